@@ -214,6 +214,7 @@ metrics! {
         DIRECTIONS,
     );
     pub client_slow_closed: IntCounter = counter("rookery_client_slow_closed_total", "Sockets closed because the client read too slowly.");
+    pub client_gathered: IntCounter = counter("rookery_client_gathered_total", "Intervals for which inputs of clients were gathered.");
     rate_limited: IntCounterVec = counters_from(
         "rookery_rate_limited_total",
         "Requests refused for their rate.",

@@ -13,6 +13,7 @@ pub fn limits_text(config: &Config) -> String {
     let limits = Limits {
         memory_bytes: config.limits.match_memory.bytes(),
         call_cpu_us: config.limits.match_cpu.as_micros() as u64,
+        traps_max: config.limits.match_failures,
         ..Limits::default()
     };
     serde_json::to_string(&limits).expect("limits are plain numbers")

@@ -23,6 +23,7 @@ fn counters(metrics: &Metrics) -> Counters {
         messages_in: metrics.client_messages_in().clone(),
         messages_out: metrics.client_messages_out().clone(),
         slow_closed: metrics.client_slow_closed.clone(),
+        gathered: metrics.client_gathered.clone(),
         rate_limited_inputs: metrics.rate_limited(RateClass::Inputs),
         rate_limited_control: metrics.rate_limited(RateClass::Control),
         rate_limited_chat: metrics.rate_limited(RateClass::Chat),
@@ -59,6 +60,7 @@ pub(super) fn settings(config: &Config, metrics: &Metrics, certificate: Option<&
         control: rate(config.limits.control),
         chat: rate(config.limits.chat),
         connections_max,
+        gather: config.listen.gather,
         tls: tls.transpose()?,
         outbox: OutboxLimits {
             bytes: config.limits.outbox.as_usize(),

@@ -5,16 +5,19 @@
 pub mod affinity;
 mod client_address;
 pub mod connection;
+mod gather;
 pub mod handshake;
 pub mod http;
 mod idle;
 pub mod limits;
 pub mod outbox;
 mod plain_socket;
+mod poller;
 pub mod proxies;
 mod proxy_protocol;
 pub mod renewal;
 pub mod settings;
+mod stream;
 pub mod tls;
 mod writers;
 

@@ -388,6 +388,12 @@ fn check_limits(config: &Config, faults: &mut Faults) {
         let written = print_duration(*duration);
         faults.rule(key, format!("{written} is hardly meant; minutes are written `5m`"));
     }
+    if !(1..=10_000).contains(&limits.match_failures) {
+        faults.rule("limits.match_failures", "must be 1 to 10000");
+    }
+    if config.listen.gather.as_millis() > 50 {
+        faults.rule("listen.gather", "must be at most 50ms");
+    }
     let durations = [
         ("limits.match_cpu", limits.match_cpu),
         ("matches.empty_after", config.matches.empty_after),

@@ -37,8 +37,10 @@ use super::handshake;
 use super::idle::IdleTimer;
 use super::outbox::{Close, Outbox};
 use super::plain_socket::Transport;
+use super::poller::Pollers;
 use super::proxies::is_forwarded;
 use super::settings::Settings;
+use super::stream::ClientStream;
 use super::writers::Writers;
 
 /// The time limit for a TLS handshake, and for an upgrade.
@@ -75,6 +77,7 @@ pub async fn serve<H: SessionHost>(
             .into_iter()
             .chain([listener.local_addr()?.port()])
             .collect(),
+        pollers: Pollers::start(settings.gather, &settings.counters.gathered)?,
         settings: Arc::new(settings),
         routes: TowerToHyperService::new(routes.fallback(not_found)),
         sockets,
@@ -146,6 +149,7 @@ struct Server<H> {
     /// The ports under which clients reach this node directly.
     ports: Vec<u16>,
     sockets: Sockets,
+    pollers: Pollers,
     writers: Writers,
     tasks: TaskTracker,
     stop: CancellationToken,
@@ -168,6 +172,10 @@ impl<H: SessionHost> Server<H> {
             return;
         };
         client.peer = peer;
+        let stream = match ClientStream::new(stream, &self.pollers) {
+            Ok(stream) => stream,
+            Err(error) => return warn!(%peer, %error, "a client's connection cannot be watched"),
+        };
         let Some(tls) = tls else {
             return self.serve_http(stream, client).await;
         };

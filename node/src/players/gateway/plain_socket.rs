@@ -9,11 +9,10 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use parking_lot::Mutex;
-use rustix::net::Shutdown;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio_rustls::server::TlsStream;
+
+use super::stream::ClientStream;
 
 /// A stream on which sockets are served.
 pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin + 'static {
@@ -24,7 +23,7 @@ pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin + 'static {
     fn into_socket(self) -> (Self::Socket, Option<Arc<SharedWriter>>);
 }
 
-impl Transport for TcpStream {
+impl Transport for ClientStream {
     type Socket = PlainSocket;
 
     fn into_socket(self) -> (PlainSocket, Option<Arc<SharedWriter>>) {
@@ -35,7 +34,7 @@ impl Transport for TcpStream {
 }
 
 /// Encryption has a state that the socket's task owns.
-impl Transport for TlsStream<TcpStream> {
+impl Transport for TlsStream<ClientStream> {
     type Socket = Self;
 
     fn into_socket(self) -> (Self, Option<Arc<SharedWriter>>) {
@@ -45,14 +44,13 @@ impl Transport for TlsStream<TcpStream> {
 
 /// What the WebSocket library reads from and writes control frames to.
 pub(super) struct PlainSocket {
-    read: OwnedReadHalf,
     writer: Arc<SharedWriter>,
 }
 
 /// The write half.
 #[derive(Debug)]
 pub(super) struct SharedWriter {
-    half: OwnedWriteHalf,
+    stream: ClientStream,
     unfinished: Mutex<Unfinished>,
 }
 
@@ -75,12 +73,10 @@ pub(super) enum Room {
 }
 
 impl PlainSocket {
-    fn new(stream: TcpStream) -> Self {
-        let (read, half) = stream.into_split();
+    fn new(stream: ClientStream) -> Self {
         let unfinished = Mutex::default();
         Self {
-            read,
-            writer: Arc::new(SharedWriter { half, unfinished }),
+            writer: Arc::new(SharedWriter { stream, unfinished }),
         }
     }
 }
@@ -95,7 +91,7 @@ impl SharedWriter {
         let written = if unfinished.is_control_cut || !unfinished.messages.is_empty() {
             0
         } else {
-            self.try_write(messages)?
+            self.stream.try_write(messages)?
         };
         if written == messages.len() {
             return Ok(Room::Left);
@@ -128,7 +124,7 @@ impl SharedWriter {
             if self.is_control_cut() || self.finish()? == Room::Left {
                 return Poll::Ready(Ok(()));
             }
-            ready!(self.half.as_ref().poll_write_ready(cx))?;
+            ready!(self.stream.registration.poll_writable(cx));
         }
     }
 
@@ -136,7 +132,7 @@ impl SharedWriter {
         if unfinished.messages.is_empty() {
             return Ok(Room::Left);
         }
-        let written = self.try_write(&unfinished.messages)?;
+        let written = self.stream.try_write(&unfinished.messages)?;
         if written < unfinished.messages.len() {
             unfinished.messages.drain(..written);
             return Ok(Room::Full);
@@ -145,34 +141,26 @@ impl SharedWriter {
         Ok(Room::Left)
     }
 
-    /// How many bytes the socket accepts now.
-    fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
-        match self.half.try_write(bytes) {
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(0),
-            written => written,
-        }
-    }
-
     /// Writes control frames of the WebSocket library.
     fn poll_write_control(&self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         loop {
             let mut unfinished = self.unfinished.lock();
             if unfinished.is_control_cut || self.finish_messages(&mut unfinished)? == Room::Left {
-                let written = self.try_write(bytes)?;
+                let written = self.stream.try_write(bytes)?;
                 if written > 0 || bytes.is_empty() {
                     unfinished.is_control_cut = written < bytes.len();
                     return Poll::Ready(Ok(written));
                 }
             }
             drop(unfinished);
-            ready!(self.half.as_ref().poll_write_ready(cx))?;
+            ready!(self.stream.registration.poll_writable(cx));
         }
     }
 }
 
 impl AsyncRead for PlainSocket {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.read).poll_read(cx, buffer)
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        self.writer.stream.poll_receive(cx, buffer)
     }
 }
 
@@ -186,7 +174,7 @@ impl AsyncWrite for PlainSocket {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(rustix::net::shutdown(self.writer.half.as_ref(), Shutdown::Write).map_err(io::Error::from))
+        Poll::Ready(self.writer.stream.end_writing())
     }
 }
 
@@ -195,8 +183,10 @@ mod tests {
     use std::future::poll_fn;
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    use tokio::net::TcpListener;
 
+    use super::super::poller::Pollers;
+    use super::super::settings::Counters;
+    use super::super::stream::tests::pair;
     use super::*;
 
     /// A small frame of text, as a server writes it: its kind, and one byte that fills it.
@@ -208,11 +198,8 @@ mod tests {
 
     #[tokio::test]
     async fn frames_stay_whole_and_in_order_while_the_socket_is_full_and_control_frames_come_between() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let (stream, _) = listener.accept().await.unwrap();
-        let small = socket2::SockRef::from(&stream);
-        small.set_send_buffer_size(4_096).unwrap();
+        let pollers = Pollers::start(std::time::Duration::ZERO, &Counters::default().gathered).unwrap();
+        let (client, stream) = pair(&pollers).await;
         let mut socket = PlainSocket::new(stream);
         let writer = Arc::clone(&socket.writer);
         let reading = tokio::spawn(async move {

@@ -33,6 +33,8 @@ pub struct Settings {
     pub heartbeat: Duration,
     /// How long a new socket may take to send `session.open`.
     pub open_within: Duration,
+    /// The interval at which sockets are polled under load (`listen.gather`).
+    pub gather: Duration,
     pub outbox: OutboxLimits,
     /// The most open connections, HTTP ones included. Further ones are closed at once.
     pub connections_max: usize,
@@ -64,6 +66,7 @@ impl Default for Settings {
             },
             heartbeat: Duration::from_secs(15),
             open_within: Duration::from_secs(10),
+            gather: Duration::from_millis(2),
             outbox: OutboxLimits::default(),
             connections_max: 100_000,
             tls: None,
@@ -82,6 +85,8 @@ pub struct Counters {
     pub messages_out: IntCounter,
     /// `rookery_client_slow_closed_total`
     pub slow_closed: IntCounter,
+    /// `rookery_client_gathered_total`
+    pub gathered: IntCounter,
     /// `rookery_rate_limited_total{class="inputs"}`
     pub rate_limited_inputs: IntCounter,
     /// `rookery_rate_limited_total{class="control"}`
@@ -102,6 +107,7 @@ impl Default for Counters {
             messages_in: counter("messages_in"),
             messages_out: counter("messages_out"),
             slow_closed: counter("slow_closed"),
+            gathered: counter("gathered"),
             rate_limited_inputs: counter("rate_limited_inputs"),
             rate_limited_control: counter("rate_limited_control"),
             rate_limited_chat: counter("rate_limited_chat"),

@@ -903,7 +903,10 @@ async fn a_connections_task_is_small() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     let settings = Arc::new(Settings::default());
-    let (io, writer) = stream.into_socket();
+    let pollers = super::poller::Pollers::start(settings.gather, &settings.counters.gathered).unwrap();
+    let (io, writer) = super::stream::ClientStream::new(stream, &pollers)
+        .unwrap()
+        .into_socket();
     let socket = connection::socket(io, &Bytes::new(), &settings).await;
     let (events, _) = mpsc::unbounded_channel();
     let (outboxes, _) = mpsc::unbounded_channel();

@@ -14,6 +14,7 @@ use super::{Applied, Diverged, Divergence, GivenUp, Match, State};
 use crate::matches::history::History;
 use crate::matches::part::HostPart;
 use crate::matches::recording::MatchCapture;
+use crate::wasm::Limits;
 use crate::wasm::cpu_time::thread_cpu_time;
 
 /// The processor time spent on undoing failed calls, as a leaky bucket: [`UNDO_TIME_MAX`] drains within a minute. It is
@@ -128,7 +129,9 @@ impl Match {
         let began = thread_cpu_time();
         self.rebuild_guest(applied);
         let took = thread_cpu_time().saturating_sub(began);
-        self.undo_time.note(now_ms, took);
+        // A match that may fail more often than by default has as much more time for it.
+        let allowance = self.part().start.limits.traps_max / Limits::default().traps_max;
+        self.undo_time.note(now_ms, took / allowance.max(1));
         applied.cost += took;
     }
 
