@@ -133,7 +133,7 @@ impl Accounts {
             store,
             tokens: Tokens::new(&options.keys),
             revoked: Revoked::new(REVOKED_FOR),
-            passwords: Passwords::new()?,
+            passwords: Passwords::new(),
             policy,
             limiter: RateLimiter::keyed(options.quota),
             rate_limited: options.rate_limited,

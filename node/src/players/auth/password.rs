@@ -20,17 +20,14 @@ const RETRY: Duration = Duration::from_secs(1);
 pub(super) struct Passwords {
     running: Semaphore,
     admitted: Semaphore,
-    /// Checked if the name is unknown, so that the time of the answer does not reveal it.
-    dummy_hash: String,
 }
 
 impl Passwords {
-    pub(super) fn new() -> Result<Self, AuthError> {
-        Ok(Self {
+    pub(super) fn new() -> Self {
+        Self {
             running: Semaphore::new(RUNNING_MAX),
             admitted: Semaphore::new(ADMITTED_MAX),
-            dummy_hash: hash(b"nobody")?,
-        })
+        }
     }
 
     /// The hash to store.
@@ -38,13 +35,15 @@ impl Passwords {
         self.run_limited(move || hash(password.as_bytes())).await
     }
 
-    /// Whether the password matches the hash. Without a hash it does the same work and returns false.
+    /// Whether the password matches the hash. Without a hash it does the same work and returns false, so that the time of the
+    /// answer does not reveal whether a name is known.
     pub(super) async fn verify(&self, password: String, stored: Option<String>) -> Result<bool, AuthError> {
-        let exists = stored.is_some();
-        let stored = stored.unwrap_or_else(|| self.dummy_hash.clone());
         self.run_limited(move || {
+            let Some(stored) = stored else {
+                return hash(password.as_bytes()).map(|_| false);
+            };
             let parsed = PasswordHash::new(&stored).map_err(|_| AuthError::Hashing)?;
-            Ok(Argon2::default().verify_password(password.as_bytes(), &parsed).is_ok() && exists)
+            Ok(Argon2::default().verify_password(password.as_bytes(), &parsed).is_ok())
         })
         .await
     }
