@@ -75,7 +75,8 @@ impl NodeContext {
 
     /// Spawns a task that is cancelled when the node stops.
     pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
-        let shutdown = self.parts.shutdown.clone();
+        // Boxed: the task would have room for it twice, and copy it at each step of its start.
+        let (shutdown, work) = (self.parts.shutdown.clone(), Box::pin(work));
         self.parts.tasks.spawn(async move {
             tokio::select! {
                 () = shutdown.cancelled() => {}

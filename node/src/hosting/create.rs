@@ -183,7 +183,7 @@ impl Matches {
             Ok(PeerAnswer::Done) => Ok(match_id),
             Ok(PeerAnswer::Refused(refusal)) => Err(refusal),
             // The owner is dead or does not answer: this node takes the match over, unless it has started after all.
-            Ok(_) | Err(_) => self.start_elsewhere(match_id, &owner).await,
+            Ok(_) | Err(_) => Box::pin(self.start_elsewhere(match_id, &owner)).await,
         }
     }
 

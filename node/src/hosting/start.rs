@@ -120,6 +120,9 @@ impl Matches {
                 self.settle_start(&row, saved_at_ms, cas)?;
                 if row.is_replicated() {
                     self.executor().await_backup(match_id).await;
+                } else {
+                    // The creator joins next, and would have to look for the match in the store.
+                    self.executor().listed(match_id).await;
                 }
                 Ok(())
             }
@@ -212,7 +215,7 @@ impl Matches {
         let saved = saved.map_err(|error| unavailable(&error))?;
         if let Some(saved) = saved {
             let saved_at_ms = saved.saved_at_ms;
-            match self.restore(row, &module, saved).await {
+            match Box::pin(self.restore(row, &module, saved)).await {
                 Ok(()) => return Ok(Some(saved_at_ms)),
                 Err(refusal) if refusal.code == ErrorCode::Unavailable || row.kind == MatchKind::Match => {
                     return Err(refusal);

@@ -67,7 +67,14 @@ async fn open_sqlite(path: &str, until: Instant) -> Result<Database, StoreError>
             .journal_mode(SqliteJournalMode::Wal)
             .synchronous(SqliteSynchronous::Normal)
             .disable_statement_logging();
-        let write = sqlx::SqliteConnection::connect_with(&options).await?;
+        // The journal of a statement that changes many rows would go to a file. Groups of writes change the same pages of indexes again
+        // and again: these stay in the cache (8 MiB), and are copied from the log once for every 16 MiB.
+        let writing = options
+            .clone()
+            .pragma("temp_store", "memory")
+            .pragma("cache_size", "-8192")
+            .pragma("wal_autocheckpoint", "4096");
+        let write = sqlx::SqliteConnection::connect_with(&writing).await?;
         let read = SqlitePoolOptions::new()
             .max_connections(SQLITE_READERS)
             .acquire_timeout(BUSY_TIMEOUT)

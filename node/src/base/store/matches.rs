@@ -255,7 +255,7 @@ const INSERT: Sql = Sql {
                  unhex(r.value ->> 6), r.value ->> 7, r.value ->> 8, r.value ->> 9, r.value ->> 10, r.value ->> 11,
                  r.value ->> 12, r.value ->> 13, r.value ->> 14, r.value ->> 15, 1, 0, 'starting', r.value ->> 16,
                  (select now_ms from clock)
-             from json_each($1) as r
+             from jsonb_each($1) as r
              where (r.value ->> 2 is null or not exists (
                      select 1 from names n join matches m on m.id = n.match_id
                      where n.name = r.value ->> 2 and m.ended_at is null))
@@ -311,7 +311,7 @@ const CONFLICTS: Sql = Sql {
 /// Each row `[id, epoch, owner, owner generation]`.
 const SET_RUNNING: Sql = Sql {
     sqlite: "update matches set status = 'running', started_at = (select now_ms from clock)
-             from json_each($1) as r
+             from jsonb_each($1) as r
              where matches.id = r.value ->> 0 and matches.epoch = r.value ->> 1 and matches.owner = r.value ->> 2
                  and matches.owner_generation = r.value ->> 3 and matches.status = 'starting'
              returning id",
@@ -326,7 +326,7 @@ const SET_RUNNING: Sql = Sql {
 const FINISH: Sql = Sql {
     sqlite: "update matches set status = r.value ->> 2, outcome = unhex(r.value ->> 3), reason = r.value ->> 4,
                  ended_at = (select now_ms from clock)
-             from json_each($1) as r
+             from jsonb_each($1) as r
              where matches.id = r.value ->> 0 and matches.epoch = r.value ->> 1 and matches.ended_at is null
              returning id",
     postgres: "update matches set status = r.v ->> 2, outcome = decode(r.v ->> 3, 'hex'), reason = r.v ->> 4,
