@@ -23,4 +23,5 @@ pub mod examples;
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod matches;
+pub mod prefetch;
 pub mod wasm;

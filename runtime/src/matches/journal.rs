@@ -19,6 +19,7 @@ use rookery_protocol::{MatchId, Seat};
 use super::effect::EffectId;
 use super::event::{Event, Outcome, Record, TrapKind};
 use super::part::{SEAT_MAX, TIME_MS_MAX};
+use crate::prefetch::Region;
 
 mod checksum;
 
@@ -138,6 +139,11 @@ impl Journal {
     /// The size of the records in bytes.
     pub fn len(&self) -> usize {
         self.bytes.len()
+    }
+
+    /// Where the next record goes.
+    pub(super) fn end(&self) -> Region {
+        Region::at(self.bytes.as_ptr_range().end.addr(), 1)
     }
 
     pub fn is_empty(&self) -> bool {

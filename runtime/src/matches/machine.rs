@@ -27,6 +27,7 @@ use super::history::History;
 use super::journal::{Journal, Recorded};
 use super::part::{HostPart, StartRecord};
 use super::ring::Ring;
+use crate::prefetch::Region;
 use crate::wasm::host::HostState;
 use crate::wasm::host::bindings::MatchLogic;
 use crate::wasm::instance::Instance;
@@ -136,6 +137,19 @@ impl Match {
     /// Fails if the module cannot be captured, and after a failed call.
     pub fn image(&mut self, previous: Option<&Image>) -> Result<Image, Failure> {
         self.instance.image(previous)
+    }
+
+    /// Memory that the next tick needs, the slowest to come first.
+    pub fn regions(&mut self) -> [Region; 3] {
+        let [guest, host] = self.instance.regions();
+        [
+            guest,
+            host,
+            self.history
+                .as_ref()
+                .map(|history| history.journal().end())
+                .unwrap_or_default(),
+        ]
     }
 
     pub fn part(&self) -> &HostPart {

@@ -18,12 +18,16 @@ use super::image::capture::{Access, Capture};
 use super::trap::Failure;
 use crate::matches::event::TrapKind;
 use crate::matches::part::HostPart;
+use crate::prefetch::Region;
 
 /// What lists and records cost the host beyond their bytes, for one call of a host function or one result.
 const LIFT_SLACK_BYTES: u64 = 64 << 10;
 
 /// The epoch deadline of the host's own calls into an instance: longer than any process lives.
 const HOST_DEADLINE_TICKS: u64 = 1 << 60;
+
+/// About what wasmtime keeps of a store before the host's state.
+const STORE_BYTES: usize = 640;
 
 /// A linked component, ready to be instantiated.
 pub(super) struct Template {
@@ -40,6 +44,8 @@ pub(crate) struct Instance {
     guest: MatchLogic,
     /// How to take images of the guest; none if its module cannot be captured.
     capture: Option<Arc<Capture>>,
+    /// The top of the guest's stack, once it was asked for. Each guest has page tables of its own, and the way through them is long.
+    stack: Option<Region>,
 }
 
 impl Instance {
@@ -67,6 +73,7 @@ impl Instance {
             component,
             guest,
             capture,
+            stack: None,
         })
     }
 
@@ -94,6 +101,19 @@ impl Instance {
         let component = self.component;
         self.as_host(|store| Capture::of_fresh(module, access, store, &component))
             .map_err(|error| Failure::from_wasmtime(&error, None, None))
+    }
+
+    /// Memory that a call needs: the guest's, and the host's.
+    pub(crate) fn regions(&mut self) -> [Region; 2] {
+        if self.stack.is_none() && self.state().part.start.tick_hz > 0 {
+            let (capture, component) = (self.capture.clone(), self.component);
+            let stack = capture.and_then(|capture| self.as_host(|store| capture.stack_top(store, &component)));
+            self.stack = Some(stack.unwrap_or_default());
+        }
+        [
+            self.stack.unwrap_or_default(),
+            Region::of(self.state()).widened(STORE_BYTES),
+        ]
     }
 
     /// Calls the accessor. The guest's budgets do not apply and are not used.

@@ -11,6 +11,7 @@ use xxhash_rust::xxh3::xxh3_128;
 use super::written::{PIECE_BYTES, Written};
 use super::{Image, Memory, PAGE_BYTES, Packer, Page, ZEROS};
 use crate::matches::event::TrapKind;
+use crate::prefetch::Region;
 use crate::wasm::accessor::{HOST, IMAGE, Layout, MemoryNames, READ, SEEK, TAKE, WRITE};
 use crate::wasm::host::HostState;
 use crate::wasm::trap::Failure;
@@ -159,6 +160,15 @@ impl Capture {
             access,
             base: Base { memories, words },
         })
+    }
+
+    /// Where the guest's stack begins, if its first global is the stack pointer as with LLVM. Its static data is usually next to it.
+    pub(in crate::wasm) fn stack_top(&self, store: &mut Store<HostState>, instance: &Instance) -> Option<Region> {
+        let top = u32::try_from(*self.base.words.first()?).ok()?;
+        let show = instance.get_typed_func::<(u32, u32), ()>(&mut *store, &self.access.memories.first()?.show);
+        show.ok()?.call(&mut *store, (0, 0)).ok()?;
+        let memory = store.data_mut().memory_view.take()?.as_le_slice(&*store).as_ptr();
+        Some(Region::at(memory.addr() + top as usize, 1))
     }
 
     /// Takes an image: what differs from a fresh instance. Pages that did not change since `previous` are shared with

@@ -11,9 +11,8 @@ mod pausing;
 mod replica_state;
 mod replicating;
 mod tallies;
+mod wakes;
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -21,10 +20,12 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rookery_protocol::MatchId;
 use rookery_protocol::peer::{Down, DownFrame};
+use rookery_runtime::prefetch::Region;
 
 use self::away::{AWAY_FOR, Away};
 use self::owned::Owned;
 use self::tallies::Tallies;
+use self::wakes::Wakes;
 use super::callbacks::{Callbacks, EffectOf};
 use super::command::{Command, ControlCommand, RoomCommand};
 use super::id_map::IdMap;
@@ -36,6 +37,9 @@ use crate::hosting::owner::throttle::CutOn;
 
 /// Commands taken between two checks for due wake-ups.
 const SLICE: usize = 64;
+
+/// Rooms whose memory is asked for at once.
+const PREFETCHED: usize = 16;
 
 /// Commands handled before their results are sent.
 const PASS: usize = 1_024;
@@ -106,7 +110,7 @@ pub(super) struct Worker {
     away: IdMap<Away>,
     /// Rooms that go there as soon as the current command is done.
     leaving: Vec<usize>,
-    wakes: BinaryHeap<Reverse<(u64, usize)>>,
+    wakes: Wakes,
     dirty: Vec<usize>,
     effects: Vec<RoomEffect>,
     /// The buffer of commands that were taken from the inbox.
@@ -189,7 +193,7 @@ impl Worker {
             tallies: Tallies::default(),
             away: IdMap::default(),
             leaving: Vec::new(),
-            wakes: BinaryHeap::new(),
+            wakes: Wakes::default(),
             dirty: Vec::new(),
             effects: Vec::new(),
             taken: Vec::new(),
@@ -266,23 +270,21 @@ impl Worker {
     /// When the first wake-up is due, on the worker's clock. Wake-ups lie on whole milliseconds (see [`Owned`]), so one sleep ends for all of
     /// one millisecond: at most 1,000 sleeps a second, however many matches there are.
     fn next_wake_us(&self) -> u64 {
-        self.wakes.peek().map_or(u64::MAX, |Reverse((due_us, _))| *due_us)
+        self.wakes.first_us().unwrap_or(u64::MAX)
     }
 
     /// Wakes the rooms that are due, in the order of their wake-ups, until the turn is over; at least one. The caller has just read the
     /// clock, and each step reads it again at its end.
     fn run_due(&mut self) {
-        let mut is_first = true;
-        loop {
+        for woken in 0.. {
             let now_us = self.clock.as_micros() as u64;
-            if !std::mem::take(&mut is_first) && self.is_turn_over() {
+            if woken > 0 && self.is_turn_over() {
                 return;
             }
-            match self.wakes.peek() {
-                Some(Reverse((due_us, _))) if *due_us <= now_us => {}
-                Some(_) | None => return,
+            if woken % PREFETCHED == 0 && self.next_wake_us() <= now_us {
+                self.prefetch_due(now_us);
             }
-            let Some(Reverse((due_us, slot))) = self.wakes.pop() else {
+            let Some((due_us, slot)) = self.wakes.pop_due(now_us) else {
                 return;
             };
             let owned = match self.rooms.get_mut(slot) {
@@ -300,6 +302,24 @@ impl Worker {
                 self.apply_deferred(slot);
                 self.send_away();
             }
+        }
+    }
+
+    /// Asks for the memory of the next rooms that are due: first for the rooms, then for what they point to.
+    fn prefetch_due(&mut self, now_us: u64) {
+        let due = || self.wakes.due(now_us).take(PREFETCHED);
+        due()
+            .filter_map(|slot| self.rooms.get(slot)?.as_deref())
+            .for_each(|owned| Region::of(owned).prefetch());
+        let mut rooms = [[Region::default(); 3]; PREFETCHED];
+        for (regions, slot) in rooms.iter_mut().zip(due()) {
+            if let Some(Some(owned)) = self.rooms.get_mut(slot) {
+                *regions = owned.room.regions();
+            }
+        }
+        // Those of one kind in a row, so that the processor walks the page tables of several guests at once.
+        for kind in 0..3 {
+            rooms.iter().for_each(|regions| regions[kind].prefetch());
         }
     }
 
@@ -543,7 +563,7 @@ impl Worker {
         if wake_us != owned.wake_us {
             owned.wake_us = wake_us;
             if let Some(wake_us) = wake_us {
-                self.wakes.push(Reverse((wake_us, slot)));
+                self.wakes.push(wake_us, slot);
             }
         }
     }

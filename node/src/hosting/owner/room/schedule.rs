@@ -10,6 +10,7 @@ use rookery_protocol::{PlayerId, Seat};
 use super::{Phase, Room, RoomEffect};
 use crate::hosting::owner::stream::Stream;
 use rookery_runtime::matches::event::{EndReason, Event, Topic};
+use rookery_runtime::prefetch::Region;
 
 /// How long a match that is over answers gateways that have not confirmed its end.
 const OVER_FOR_MS: u64 = 10_000;
@@ -22,6 +23,11 @@ impl Room {
             Phase::Running => due_ms.max(self.throttled_until_ms),
             Phase::Starting | Phase::Over { .. } => due_ms,
         })
+    }
+
+    /// Memory that a wake-up needs.
+    pub fn regions(&mut self) -> [Region; 3] {
+        self.game.regions()
     }
 
     /// When the room has something to do, whether or not the match is throttled.

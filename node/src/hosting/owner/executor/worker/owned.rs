@@ -38,7 +38,7 @@ pub(super) struct Owned {
     pub(super) deferred: VecDeque<RoomCommand>,
     /// Why the match is paused; set once its players were told.
     pub(super) paused_for: Option<&'static str>,
-    /// The wake-up in the heap that is valid; others are stale.
+    /// The wake-up in `Wakes` that is valid; others are stale.
     pub(super) wake_us: Option<u64>,
     /// The room was stepped since the last flush.
     pub(super) dirty: bool,

@@ -1,0 +1,54 @@
+//! Asks the processor for memory that is about to be used.
+//!
+//! With thousands of matches, each one's state has left the caches by the time of its next event, and most of a brief event is
+//! waiting for one line after the other. Asked for together, the lines arrive side by side. Only x86-64 has a stable way to ask.
+
+const LINE_BYTES: usize = 64;
+
+/// Addresses. Nothing is read through them, so they may have been freed.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct Region {
+    start: usize,
+    end: usize,
+}
+
+impl Region {
+    #[inline]
+    pub fn of<T: ?Sized>(value: &T) -> Self {
+        Self::at(std::ptr::from_ref(value).addr(), size_of_val(value))
+    }
+
+    #[inline]
+    pub fn at(start: usize, len: usize) -> Self {
+        Self {
+            start,
+            end: start + len,
+        }
+    }
+
+    /// With so many bytes before it.
+    #[inline]
+    pub fn widened(self, before: usize) -> Self {
+        Self {
+            start: self.start.saturating_sub(before),
+            ..self
+        }
+    }
+
+    #[inline]
+    pub fn prefetch(self) {
+        (self.start / LINE_BYTES..self.end.div_ceil(LINE_BYTES)).for_each(|line| prefetch(line * LINE_BYTES));
+    }
+}
+
+#[cfg(target_arch = "x86_64")]
+#[allow(unsafe_code)]
+#[inline]
+fn prefetch(address: usize) {
+    use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
+    // SAFETY: every x86-64 has SSE, and the instruction is a hint that faults at no address.
+    unsafe { _mm_prefetch::<_MM_HINT_T0>(std::ptr::without_provenance(address)) }
+}
+
+#[cfg(not(target_arch = "x86_64"))]
+fn prefetch(_: usize) {}
