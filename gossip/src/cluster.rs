@@ -514,7 +514,12 @@ impl Cluster {
     /// the profile promises, however slowly heartbeats came. A peer that answers is not suspected.
     pub fn check(&self, peer: &Peer) {
         // With a full queue it is left to gossip.
-        let _ = self.shared.commands.try_send(Command::Check(peer.life()));
+        let _ = self.shared.commands.try_send(Command::Check(peer.life(), None));
+    }
+
+    /// The same with this much time for the answer, where there is another sign that the peer's process is gone.
+    pub fn check_within(&self, peer: &Peer, within: Duration) {
+        let _ = self.shared.commands.try_send(Command::Check(peer.life(), Some(within)));
     }
 
     /// Takes a life of the node that has departed off the list of members, here and on all connected nodes that see it departed as

@@ -58,7 +58,7 @@ pub(super) enum Command {
         text: String,
         target: Target,
     },
-    Check(Life),
+    Check(Life, Option<Duration>),
     Report {
         answer: oneshot::Sender<ClusterReport>,
     },
@@ -333,7 +333,7 @@ impl Task {
     fn command(&mut self, command: Command) {
         match command {
             Command::AddSeed { text, target } => self.discovery(discovery::Input::Add { text, target }),
-            Command::Check(life) => self.probe(life, self.check_for, Done::Missed),
+            Command::Check(life, within) => self.probe(life, within.unwrap_or(self.check_for), Done::Missed),
             // Who asked may have gone away.
             Command::Report { answer } => drop(answer.send(self.report())),
             Command::Forget { node, answer } => drop(answer.send(self.forget(&node))),

@@ -8,6 +8,7 @@
 //! version that states no format of ours in gossip gets no copies. Matches move to and from it by their saved state (`moving`).
 
 mod copies;
+mod probe;
 mod rows;
 mod transfer;
 
@@ -46,7 +47,7 @@ const FORMATS: &str = "copy";
 const SMALL_BYTES_MAX: usize = 2 << 20;
 
 /// How often the machines of copies are woken.
-const WAKE_EVERY: Duration = Duration::from_millis(250);
+const WAKE_EVERY: Duration = Duration::from_millis(100);
 
 /// An owner that has sent no events for this long is probed, once. Under load gossip takes seconds longer to miss it.
 const QUIET_MS: u64 = 100;
@@ -255,7 +256,7 @@ impl Replicator {
                 if quiet.contains(&heard_ms)
                     && let Some(member) = self.parts.member.find(&owner.name)
                 {
-                    context.cluster().check(&member.peer);
+                    context.spawn(probe::check(Arc::clone(context), member.peer));
                 }
             }
             let before = std::mem::replace(&mut draining, lives(|member| member.state == MemberState::Draining));
