@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 use rookery_tests::harness::{Account, Client, Encoding, NodeProcess, TestCluster};
 use serde_json::json;
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 
 use super::wire::{BOTH, Wire};
 
-/// What a match says at a time, a hundred times a second: 1 MB/s.
-const LINE_LEN: usize = 10_000;
-const LINE_EVERY: Duration = Duration::from_millis(10);
+/// What a match says at a time, twenty times a second: 1 MB/s.
+const LINE_LEN: usize = 50_000;
+const LINE_EVERY: Duration = Duration::from_millis(50);
 const TABLE: usize = 10;
 
 /// The node's memory may grow by this much, and for each match and for each client that does not read. Frames are shared by all who are to
@@ -35,24 +36,22 @@ fn resident(node: &NodeProcess) -> usize {
     kib.parse::<usize>().expect("a number") << 10
 }
 
-/// Talks in a match, and hears itself, until the time. Returns how many lines it said.
-async fn talk(speaker: &Client, game: &str, until: Instant) -> u64 {
+/// Says so many lines in a match. It hears each before the next: the node refuses more than 64 KiB of inputs that are not applied yet.
+async fn talk(speaker: &Client, game: &str, lines: u64) {
     let line = "x".repeat(LINE_LEN);
-    let mut said = 0;
+    tokio::time::sleep(LINE_EVERY.mul_f64(rand::random())).await;
     let mut every = tokio::time::interval(LINE_EVERY);
-    while Instant::now() < until {
+    for n in 1..=lines {
         every.tick().await;
-        said += 1;
-        speaker.send(game, said, json!({"all": line})).await;
-        while let Ok(Some(_)) = speaker.next_push_within(Duration::ZERO).await {}
+        speaker.send(game, n, json!({"all": line})).await;
+        speaker.push_of("match.data").await;
     }
-    said
 }
 
-/// How long a message to a match and back took, again and again until the time.
-async fn measure(player: &Client, game: &str, until: Instant) -> Vec<Duration> {
+/// How long a message to a match and back took, again and again until the talk is over.
+async fn measure(player: &Client, game: &str, over: &CancellationToken) -> Vec<Duration> {
     let mut took = Vec::new();
-    while Instant::now() < until {
+    while !over.is_cancelled() {
         let asked = Instant::now();
         player.send(game, took.len() as u64 + 1, json!({"all": 0})).await;
         player.push_of("match.data").await;
@@ -97,29 +96,32 @@ async fn clients_that_stop_reading_cost_little_and_come_back_to_their_seats() {
     other.join(&quiet).await.expect("there is room");
 
     let before = resident(node);
-    let until = Instant::now() + Duration::from_secs(seconds);
+    let (began, over) = (Instant::now(), CancellationToken::new());
+    let lines = seconds * 1_000 / LINE_EVERY.as_millis() as u64;
     let mut talking = JoinSet::new();
     for (speaker, game) in speakers {
         talking.spawn(async move {
-            let said = talk(&speaker, &game, until).await;
-            (speaker, game, said)
+            talk(&speaker, &game, lines).await;
+            (speaker, game)
         });
     }
     let peak = async {
         let mut peak = before;
-        while Instant::now() < until {
+        while !over.is_cancelled() {
             peak = peak.max(resident(node));
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         peak
     };
-    let (peak, took) = tokio::join!(peak, measure(&other, &quiet, until));
-    let speakers = talking.join_all().await;
-    let said: u64 = speakers.iter().map(|(_, _, said)| said).sum();
+    let talking = async {
+        let _over = over.drop_guard_ref();
+        talking.join_all().await
+    };
+    let (speakers, peak, took) = tokio::join!(talking, peak, measure(&other, &quiet, &over));
     let bound = ANYWAY + speakers.len() * PER_MATCH + clients * PER_CLIENT;
     println!(
-        "{clients} clients read nothing of {} MB/s in each of {} matches; memory grew by {} MiB of at most {}; others waited {:?} (p50) and {:?} (p99)",
-        said as f64 * LINE_LEN as f64 / 1e6 / seconds as f64 / speakers.len() as f64,
+        "{clients} clients read nothing of {:.2} MB/s in each of {} matches; memory grew by {} MiB of at most {}; others waited {:?} (p50) and {:?} (p99)",
+        lines as f64 * LINE_LEN as f64 / 1e6 / began.elapsed().as_secs_f64(),
         speakers.len(),
         (peak - before) >> 20,
         bound >> 20,
@@ -143,8 +145,8 @@ async fn clients_that_stop_reading_cost_little_and_come_back_to_their_seats() {
         );
         back.push(client);
     }
-    for (speaker, game, said) in &speakers {
-        speaker.send(game, said + 1, json!({"all": "good morning"})).await;
+    for (speaker, game) in &speakers {
+        speaker.send(game, lines + 1, json!({"all": "good morning"})).await;
     }
     for client in back {
         client
