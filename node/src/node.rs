@@ -50,6 +50,9 @@ use crate::players::session::host::Host;
 use crate::players::session::listener::Listener;
 use rookery_runtime::wasm::{Engine, EngineConfig};
 
+/// Where in its data directory a node keeps compiled code that modules share.
+pub const SHARED_CODE_DIR: &str = "engines";
+
 /// A node that reaches no other node within this time starts as a cluster of its own.
 const JOIN_WITHIN: Duration = Duration::from_secs(5);
 
@@ -186,6 +189,7 @@ impl Node {
         } = registration::register(&store, &registration, &config.node.data_dir, &orders.end).await?;
         let engine = Engine::new(EngineConfig {
             cache_dir: Some(config.node.data_dir.join("modules")),
+            shared_cache_dir: Some(config.node.data_dir.join(SHARED_CODE_DIR)),
         })?;
         let modules = Modules::new(engine, store.clone(), module_rules(&config), Arc::clone(&metrics));
         let Listeners { client, peer, ops } = listeners;

@@ -7,3 +7,5 @@ pub mod dev;
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod load;
+mod local;
+pub mod script;

@@ -17,6 +17,9 @@ pub mod instance;
 pub mod limits;
 pub mod manifest;
 pub mod module;
+pub mod preinit;
+mod sections;
+mod shared_code;
 #[cfg(test)]
 pub(crate) mod testing;
 #[cfg(test)]

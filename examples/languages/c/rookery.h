@@ -3,6 +3,8 @@
  *     #define ROOKERY_EXPORTS          // in exactly one source file: makes the exports that the node calls
  *     #include "rookery.h"
  *
+ * Where a C library is linked, define ROOKERY_LIBC there too: memory then comes from its `malloc`.
+ *
  * You write the functions `match_*` that are declared below; in them you call the functions `rookery_*`. Everything has the
  * name and the meaning that it has in match.wit, which is the contract; this header is its canonical ABI for wasm32, by hand.
  *
@@ -295,6 +297,21 @@ ROOKERY_IMPORT("backfill", "close") void rookery_backfill_close(void);
 #if defined(ROOKERY_EXPORTS) && !defined(ROOKERY_EXPORTS_MADE)
 #define ROOKERY_EXPORTS_MADE
 
+#ifdef ROOKERY_LIBC
+#include <stdlib.h>
+#include <string.h>
+
+void *rookery_realloc(void *old, uint32_t size) {
+    void *at = realloc(old, size ? size : 1);
+    if (!at) __builtin_trap();
+    return at;
+}
+
+void *rookery_malloc(uint32_t size) { return rookery_realloc(NULL, size); }
+void rookery_free(void *at) { free(at); }
+
+#else
+
 /* ---- The C functions that compilers call by themselves; a library's own take precedence ---- */
 
 __attribute__((weak)) void *memcpy(void *restrict to, const void *restrict from, size_t len) {
@@ -375,6 +392,8 @@ void *rookery_realloc(void *old, uint32_t size) {
     rookery_free(old);
     return at;
 }
+
+#endif /* ROOKERY_LIBC */
 
 /* ---- Memory of the call: a page that is kept for good, and blocks for what does not fit, freed when the call is over ---- */
 

@@ -23,6 +23,7 @@ mod records;
 mod replay;
 pub(crate) mod secret;
 mod table;
+mod test;
 
 #[cfg(test)]
 mod tests;
@@ -69,6 +70,7 @@ enum Command {
     New(new::New),
     Build(building::Build),
     Sdk(new::Sdk),
+    Test(test::Test),
     Call(call::Call),
     Load(load::Load),
 }
@@ -92,6 +94,7 @@ impl Command {
             Self::New(command) => command.run(),
             Self::Build(command) => command.run(),
             Self::Sdk(command) => command.run(),
+            Self::Test(command) => command.run(),
             Self::Call(command) => command.run(),
             Self::Load(command) => command.run(),
         }

@@ -6,28 +6,27 @@
 //! each stops by itself when the pipe to this process closes, which the kernel ensures even if the demo is killed.
 
 mod bots;
-mod process;
 
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
 use std::io::Write;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{ExitCode, ExitStatus};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
 use serde_json::Value;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::admin::ops::view::{ClusterView, Published};
-use crate::tools::cli::operator::OpsClient;
+use crate::base::log::LogFormat;
 use crate::tools::cli::secret;
-use process::{NodeProcess, Report};
+use crate::tools::local::process::{self, Log, NodeProcess, Report};
+use crate::tools::local::{self, ASK_EVERY, Ports, Stop, check_free};
 use rookery_runtime::examples;
 
 /// More nodes than this on one machine show nothing new.
@@ -35,9 +34,6 @@ pub const NODES_MAX: u16 = 20;
 
 /// The time from starting the processes until all nodes see each other. A debug build on a busy machine needs most of it.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
-/// Nine zones start within a second or two after their module is published.
-const WORLDS_TIMEOUT: Duration = Duration::from_secs(15);
-const ASK_EVERY: Duration = Duration::from_millis(100);
 /// The pause before a node that ended is restarted, which leaves time to see on the page that it is gone.
 const RESTART_AFTER: Duration = Duration::from_secs(2);
 /// A node that ends this many times in a row, each time soon after its start, is given up.
@@ -66,30 +62,6 @@ pub enum Bots {
     Some,
 }
 
-/// The ports of a node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Ports {
-    client: u16,
-    peer: u16,
-    ops: u16,
-}
-
-impl Ports {
-    fn of(first: u16, index: u16) -> Self {
-        let client = first + 10 * index;
-        Self {
-            client,
-            peer: client + 1,
-            ops: client + 2,
-        }
-    }
-
-    fn ops_client(self) -> OpsClient {
-        let url = format!("http://127.0.0.1:{}", self.ops);
-        OpsClient::new(&url, None).expect("an address of loopback is a good URL")
-    }
-}
-
 /// The node processes, and what they are started with.
 struct Nodes<'a> {
     options: &'a Options,
@@ -113,8 +85,12 @@ impl Nodes<'_> {
     fn start(&mut self, index: u16, short: u32) -> anyhow::Result<()> {
         let mut environment = environment(self.ports, index, &self.secret, self.directory);
         environment.push(("ROOKERY_NODE__WITHOUT", self.options.without.clone()));
-        let (level, reports) = (&self.options.log_level, self.reports.clone());
-        let process = NodeProcess::start(index, &self.config, &environment, level, reports)?;
+        let log = Log {
+            level: self.options.log_level.clone(),
+            format: LogFormat::Text,
+            print: Arc::new(|name, line| eprintln!("{name} | {line}")),
+        };
+        let process = NodeProcess::start(index, &self.config, &environment, &log, self.reports.clone())?;
         let began = Instant::now();
         self.running.insert(index, RunningNode { process, began, short });
         Ok(())
@@ -180,7 +156,7 @@ async fn play(nodes: &mut Nodes<'_>, inbox: &mut mpsc::Receiver<Report>) -> anyh
     let mut not_ready = ports.len();
     while not_ready > 0 {
         match tokio::time::timeout_at(deadline, inbox.recv()).await {
-            Ok(Some(Report::Ready)) => not_ready -= 1,
+            Ok(Some(Report::Ready { .. })) => not_ready -= 1,
             Ok(Some(Report::Exited { index, status })) => bail!("{} ended: {status}", process::name(index)),
             Ok(None) => bail!("all nodes are gone"),
             Err(_) => bail!("{not_ready} nodes are not ready after {} s", READY_TIMEOUT.as_secs()),
@@ -200,7 +176,7 @@ async fn play(nodes: &mut Nodes<'_>, inbox: &mut mpsc::Receiver<Report>) -> anyh
     stdout.flush()?;
     loop {
         match inbox.recv().await {
-            Some(Report::Ready) => {}
+            Some(Report::Ready { .. }) => {}
             Some(Report::Exited { index, status }) => nodes.restart(index, status).await?,
             None => bail!("all nodes are gone"),
         }
@@ -210,7 +186,7 @@ async fn play(nodes: &mut Nodes<'_>, inbox: &mut mpsc::Receiver<Report>) -> anyh
 async fn wait_for_exit(inbox: &mut mpsc::Receiver<Report>) -> anyhow::Error {
     loop {
         match inbox.recv().await {
-            Some(Report::Ready) => {}
+            Some(Report::Ready { .. }) => {}
             Some(Report::Exited { index, status }) => {
                 return anyhow::anyhow!("{} ended: {status}", process::name(index));
             }
@@ -265,90 +241,19 @@ async fn prepare(ports: &[Ports], deadline: Instant) -> anyhow::Result<()> {
         anyhow::Ok(())
     });
     published.await??;
-    wait_for_worlds(ports[0]).await
-}
-
-/// Waits until all worlds are online. If one takes long the demo starts anyway, as the page shows what it is waiting for.
-async fn wait_for_worlds(ports: Ports) -> anyhow::Result<()> {
-    let deadline = Instant::now() + WORLDS_TIMEOUT;
-    loop {
-        let asked = tokio::task::spawn_blocking(move || ports.ops_client().get::<Value>("/v1/worlds")).await?;
-        let offline = match asked {
-            Ok(view) => view["worlds"]
-                .as_array()
-                .is_some_and(|worlds| worlds.iter().any(|world| world["online"] != true)),
-            // This node does not run worlds.
-            Err(_) => return Ok(()),
-        };
-        if !offline {
-            return Ok(());
-        }
-        if Instant::now() >= deadline {
-            eprintln!("demo: the village is not online yet; `rookery call` with world.list says why");
-            return Ok(());
-        }
-        tokio::time::sleep(ASK_EVERY).await;
+    // The demo starts anyway, as the page shows what it is waiting for.
+    if !local::wait_for_worlds(ports[0].ops_client()).await? {
+        eprintln!("demo: the village is not online yet; `rookery call` with world.list says why");
     }
+    Ok(())
 }
 
 /// The configuration of node `index`, as environment variables.
 fn environment(ports: &[Ports], index: u16, secret: &str, directory: &Path) -> Vec<(&'static str, String)> {
-    let own = ports[usize::from(index)];
-    let address = |port: u16| format!("127.0.0.1:{port}");
-    let others = ports
-        .iter()
-        .filter(|ports| **ports != own)
-        .map(|ports| address(ports.peer));
-    let name = process::name(index);
-    vec![
-        ("ROOKERY_NODE__DATA_DIR", directory.join(&name).display().to_string()),
-        ("ROOKERY_NODE__NAME", name),
+    let mut environment = local::environment(ports, index, secret, directory);
+    environment.extend([
         ("ROOKERY_NODE__DEMO_PAGE", "true".into()),
         ("ROOKERY_CLUSTER__NAME", "rookery-demo".into()),
-        ("ROOKERY_CLUSTER__SECRET", secret.into()),
-        ("ROOKERY_CLUSTER__SEEDS", others.collect::<Vec<_>>().join(",")),
-        ("ROOKERY_CLUSTER__PROFILE", "lan".into()),
-        ("ROOKERY_LISTEN__CLIENT", address(own.client)),
-        ("ROOKERY_LISTEN__PEER", address(own.peer)),
-        ("ROOKERY_LISTEN__OPS", address(own.ops)),
-        (
-            "ROOKERY_STORE__URL",
-            format!("sqlite://{}", directory.join("rookery.db").display()),
-        ),
-    ]
-}
-
-/// Reports a port that is in use before any process is started.
-fn check_free(ports: Ports) -> anyhow::Result<()> {
-    let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let taken = |port: u16| format!("port {port} is taken; end what uses it, or choose another first port with --port");
-    for port in [ports.client, ports.ops] {
-        TcpListener::bind(address(port)).with_context(|| taken(port))?;
-    }
-    UdpSocket::bind(address(ports.peer)).with_context(|| taken(ports.peer))?;
-    Ok(())
-}
-
-/// The signals that end the demo. The nodes are in their own process groups, so a terminal's Ctrl-C reaches only this
-/// process. It therefore knows why the nodes end.
-struct Stop {
-    signals: [tokio::signal::unix::Signal; 3],
-}
-
-impl Stop {
-    fn listen() -> std::io::Result<Self> {
-        let [interrupt, terminate, hangup] = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
-        Ok(Self {
-            signals: [signal(interrupt)?, signal(terminate)?, signal(hangup)?],
-        })
-    }
-
-    async fn signalled(&mut self) {
-        let [interrupt, terminate, hangup] = &mut self.signals;
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-            _ = hangup.recv() => {}
-        }
-    }
+    ]);
+    environment
 }

@@ -1,8 +1,15 @@
-//! `rookery dev`: one node in this process with one module and the playground. It leaves nothing behind when it ends.
+//! `rookery dev` for a component ([`project`] is for a script):
+//! one node in this process with one module and the playground. It leaves nothing behind when it ends.
 //! If it watches the component's file, each new version is checked, published, and applied to the running matches.
 //!
 //! It controls the node like an operator, over the operators' listener, and has no other access to it.
 
+mod board;
+mod builder;
+mod nodes;
+pub mod project;
+mod release;
+mod view;
 mod watch;
 
 use std::io;
@@ -14,10 +21,10 @@ use anyhow::{Context, bail};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
-use crate::admin::ops::view::{MatchPage, Published, UpgradeRequest, Upgraded};
+use crate::admin::ops::view::Published;
 use crate::base::config::Config;
 use crate::node::{Addresses, Orders};
-use crate::tools::cli::operator::{OpsClient, segment};
+use crate::tools::cli::operator::OpsClient;
 use crate::tools::cli::{ready_line, say};
 use rookery_runtime::wasm::{Engine, EngineConfig};
 use watch::Watched;
@@ -119,7 +126,10 @@ impl Publisher {
         // The check compiles the component into the node's cache, so the node need not compile it again.
         let cache_dir = Some(config.node.data_dir.join("modules"));
         Ok(Self {
-            engine: Engine::new(EngineConfig { cache_dir })?,
+            engine: Engine::new(EngineConfig {
+                cache_dir,
+                shared_cache_dir: Some(config.node.data_dir.join(crate::node::SHARED_CODE_DIR)),
+            })?,
             token: crate::node::ops_token(config).map(str::to_owned),
             client: None,
         })
@@ -151,38 +161,9 @@ impl Publisher {
     fn release(&self, component: &[u8]) -> anyhow::Result<()> {
         let began = Instant::now();
         let report = self.engine.check(component);
-        let Some(manifest) = report.manifest.as_ref().filter(|_| report.is_ok()) else {
+        if !report.is_ok() {
             bail!("{report}\nthis version is not played; the matches go on as they are");
-        };
-        let client = self.client()?;
-        let published: Published = client.publish(component, None)?;
-        let (mut upgraded, mut cursor) = (0, None::<String>);
-        loop {
-            let after = cursor
-                .map(|cursor| format!("&cursor={}", segment(&cursor)))
-                .unwrap_or_default();
-            let module = segment(&manifest.name);
-            let page: MatchPage = client.get(&format!("/v1/matches?limit=100&module={module}{after}"))?;
-            for game_match in page.matches.iter().filter(|found| found.digest != published.digest) {
-                let path = format!("/v1/matches/{}/upgrade", game_match.id);
-                let to = Some(published.digest.to_string());
-                match client.post::<Upgraded>(&path, UpgradeRequest { to }) {
-                    Ok(_) => upgraded += 1,
-                    Err(error) => say(format!("match {} stays as it is: {error}", game_match.id)),
-                }
-            }
-            cursor = page.cursor;
-            if cursor.is_none() {
-                break;
-            }
         }
-        let Published {
-            name, version, digest, ..
-        } = published;
-        let took_ms = began.elapsed().as_millis();
-        say(format!(
-            "{name} {version} {digest} is live; {upgraded} matches upgraded in {took_ms} ms"
-        ));
-        Ok(())
+        release::release(self.client()?, component, began, |line, _| say(line)).map(drop)
     }
 }

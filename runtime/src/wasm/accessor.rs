@@ -22,10 +22,11 @@ use wasmparser::BinaryReader;
 
 mod survey;
 
+use super::sections::{HEADER_BYTES, append_section, sections};
 use survey::{CoreModule, IndexSpaces, NumberType, Piece, Survey, survey};
 
-/// Increase it with every change of what [`append`] produces. Compiled code of another version is not used.
-pub(super) const VERSION: u32 = 1;
+/// Increase it with every change of what [`append`] or `shared_code` produces. Compiled code of another version is not used.
+pub(super) const VERSION: u32 = 2;
 
 /// The prefix of names that authors may not use.
 const RESERVED: &str = "rookery:accessor/";
@@ -196,13 +197,10 @@ fn with_state_exports(module: &[u8], defined: &CoreModule) -> Result<Vec<u8>, No
         section.as_slice().encode(bytes);
     };
     let mut bytes = Vec::with_capacity(module.len() + exports.len() + 16);
-    let mut reader = BinaryReader::new(module, 0);
-    bytes.extend_from_slice(reader.read_bytes(8)?);
+    let sections = sections(module)?;
+    bytes.extend_from_slice(&module[..HEADER_BYTES]);
     let mut done = false;
-    while !reader.eof() {
-        let id = reader.read_u8()?;
-        let len = reader.read_var_u32()?;
-        let section = reader.read_bytes(len as usize)?;
+    for (id, section) in sections {
         if id == EXPORTS {
             let mut exported = BinaryReader::new(section, 0);
             let already = exported.read_var_u32()?;
@@ -215,8 +213,7 @@ fn with_state_exports(module: &[u8], defined: &CoreModule) -> Result<Vec<u8>, No
             export_section(&mut bytes, count, &[]);
             done = true;
         }
-        bytes.push(id);
-        section.encode(&mut bytes);
+        append_section(&mut bytes, id, section);
     }
     if !done {
         export_section(&mut bytes, count, &[]);

@@ -35,16 +35,33 @@ impl Cache {
         }
     }
 
-    /// The compiled component, if it is cached and intact.
-    pub(super) fn load(&self, engine: &wasmtime::Engine, digest: Digest) -> Option<Component> {
+    /// Takes code from the cache, if there is one, or compiles it and puts it there.
+    pub(super) fn load_or_compile<C: Code>(
+        cache: Option<&Cache>,
+        engine: &wasmtime::Engine,
+        digest: Digest,
+        binary: &[u8],
+    ) -> wasmtime::Result<C> {
+        if let Some(code) = cache.and_then(|cache| cache.load(engine, digest)) {
+            return Ok(code);
+        }
+        let code = C::compile(engine, binary)?;
+        if let Some(cache) = cache {
+            cache.store(digest, &code);
+        }
+        Ok(code)
+    }
+
+    /// The compiled code, if it is cached and intact.
+    fn load<C: Code>(&self, engine: &wasmtime::Engine, digest: Digest) -> Option<C> {
         let path = self.path(digest);
         let bytes = std::fs::read(&path).ok()?;
         let Some(code) = verified(&bytes) else {
             warn!(path = %path.display(), "compiled module is damaged, compiling it again");
             return None;
         };
-        match deserialize(engine, code) {
-            Ok(component) => Some(component),
+        match C::from_cache(engine, code) {
+            Ok(code) => Some(code),
             Err(error) => {
                 debug!(path = %path.display(), error = %error, "compiled module is of another build, compiling it again");
                 None
@@ -58,10 +75,10 @@ impl Cache {
     }
 
     /// Stores compiled code. A failure only costs the next start a compilation, so it is logged and ignored.
-    pub(super) fn store(&self, digest: Digest, component: &Component) {
+    fn store(&self, digest: Digest, code: &impl Code) {
         let path = self.path(digest);
-        let written = component
-            .serialize()
+        let written = code
+            .to_cache()
             .map_err(std::io::Error::other)
             .and_then(|code| self.write(&path, &code));
         if let Err(error) = written {
@@ -84,15 +101,41 @@ impl Cache {
     }
 }
 
+/// What came out of [`Code::to_cache`] of this product, and is intact.
+pub(super) struct Verified<'a>(&'a [u8]);
+
 /// The code in a cache file, if its checksum is valid.
-fn verified(bytes: &[u8]) -> Option<&[u8]> {
+fn verified(bytes: &[u8]) -> Option<Verified<'_>> {
     let (checksum, code) = bytes.split_at_checked(SHA256_OUTPUT_LEN)?;
-    (digest(&SHA256, code).as_ref() == checksum).then_some(code)
+    (digest(&SHA256, code).as_ref() == checksum).then_some(Verified(code))
 }
 
-#[allow(unsafe_code)]
-fn deserialize(engine: &wasmtime::Engine, code: &[u8]) -> wasmtime::Result<Component> {
-    // SAFETY: these bytes came out of `Component::serialize` of this product and are intact (the caller has checked
-    // them). wasmtime itself refuses code of another version, processor or configuration.
-    unsafe { Component::deserialize(engine, code) }
+/// What wasmtime compiles: a component or a core module.
+pub(super) trait Code: Sized {
+    fn compile(engine: &wasmtime::Engine, binary: &[u8]) -> wasmtime::Result<Self>;
+    fn to_cache(&self) -> wasmtime::Result<Vec<u8>>;
+    fn from_cache(engine: &wasmtime::Engine, code: Verified<'_>) -> wasmtime::Result<Self>;
 }
+
+macro_rules! code {
+    ($kind:ty) => {
+        impl Code for $kind {
+            fn compile(engine: &wasmtime::Engine, binary: &[u8]) -> wasmtime::Result<Self> {
+                Self::from_binary(engine, binary)
+            }
+
+            fn to_cache(&self) -> wasmtime::Result<Vec<u8>> {
+                self.serialize()
+            }
+
+            #[allow(unsafe_code)]
+            fn from_cache(engine: &wasmtime::Engine, code: Verified<'_>) -> wasmtime::Result<Self> {
+                // SAFETY: see `Verified`. wasmtime itself refuses code of another kind, version, processor or configuration.
+                unsafe { Self::deserialize(engine, code.0) }
+            }
+        }
+    };
+}
+
+code!(Component);
+code!(wasmtime::Module);

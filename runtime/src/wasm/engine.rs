@@ -10,6 +10,7 @@ use rookery_protocol::Digest;
 use super::cache::Cache;
 use super::limits::WASM_STACK_BYTES;
 use super::module::{Module, ModuleError};
+use super::shared_code::SharedCode;
 use super::ticker::{Running, Ticker};
 
 /// Address space that is reserved for each linear memory; it costs no memory. With 4 GiB, compiled code needs no bounds
@@ -25,6 +26,8 @@ pub const MEMORY_ADDRESS_BYTES: u64 = MEMORY_RESERVATION_BYTES + (64 << 20);
 pub struct EngineConfig {
     /// Where compiled code is kept between starts. Without it, every start compiles again.
     pub cache_dir: Option<PathBuf>,
+    /// The same for code that components share, such as the engine of scripts.
+    pub shared_cache_dir: Option<PathBuf>,
 }
 
 /// Compiles modules. Cheap to clone; the ticker's thread ends with the last clone.
@@ -38,6 +41,7 @@ struct Shared {
     wasmtime: WasmtimeEngine,
     ticker: Arc<Ticker>,
     cache: Option<Cache>,
+    shared_code: SharedCode,
 }
 
 /// A wrapper, because wasmtime's engine has no `Debug`.
@@ -64,11 +68,13 @@ impl Engine {
             wasmtime::Engine::new(&settings()).map_err(|error| EngineError::Unsupported(format!("{error:#}")))?;
         let ticker = Ticker::start(wasmtime.weak()).map_err(EngineError::Thread)?;
         let cache = config.cache_dir.map(|dir| Cache::new(dir, &wasmtime));
+        let shared_code = SharedCode::new(config.shared_cache_dir.map(|dir| Cache::new(dir, &wasmtime)));
         Ok(Engine {
             shared: Arc::new(Shared {
                 wasmtime: WasmtimeEngine(wasmtime),
                 ticker,
                 cache,
+                shared_code,
             }),
         })
     }
@@ -90,6 +96,10 @@ impl Engine {
 
     pub(super) fn cache(&self) -> Option<&Cache> {
         self.shared.cache.as_ref()
+    }
+
+    pub(super) fn shared_code(&self) -> &SharedCode {
+        &self.shared.shared_code
     }
 
     /// See [`Ticker::running`].

@@ -12,6 +12,7 @@ use wasmtime::component::{Component, HasSelf, Linker};
 
 use super::accessor::{self, Layout, NotCapturable};
 use super::bounds::{self, OutOfBounds};
+use super::cache::Cache;
 use super::engine::Engine;
 use super::host::HostState;
 use super::host::bindings::{self, MatchLogic, MatchLogicIndices};
@@ -19,6 +20,7 @@ use super::image::Image;
 use super::image::capture::{Access, Capture, add_to_linker};
 use super::instance::{Instance, Template};
 use super::manifest::{Durability, Manifest};
+use super::shared_code;
 use super::trap::Failure;
 use crate::matches::part::{HostPart, StartRecord};
 
@@ -85,8 +87,12 @@ impl Module {
         }
         let accessor = accessor::append(bytes);
         let shown = accessor.as_ref().map_or(bytes, |accessor| &accessor.component);
-        let component = load_or_compile(engine, shown, digest)?;
-        let template = link(engine, &component).map_err(|error| ModuleError::World(format!("{error:#}")))?;
+        let split = engine.shared_code().split(engine.wasmtime(), shown);
+        let shown = split.as_ref().map_or(shown, |split| &split.component);
+        let component: Component = Cache::load_or_compile(engine.cache(), engine.wasmtime(), digest, shown)
+            .map_err(|error| ModuleError::Compile(format!("{error:#}")))?;
+        let template = link(engine, &component, split.map(|split| split.code))
+            .map_err(|error| ModuleError::World(format!("{error:#}")))?;
         // A temporary instance. Whatever it does besides returning its manifest is discarded.
         let start = StartRecord::of_manifest(MatchId::from_u128(0), &Manifest::unknown(), digest, 0, 0);
         let mut fresh = Instance::new(&template, None, HostPart::new(start)).map_err(describe_error)?;
@@ -216,20 +222,11 @@ pub(crate) fn is_broken_by_accessor(bytes: &[u8]) -> bool {
     accessor::append(bytes).is_ok_and(|accessor| is_valid(bytes) && !is_valid(&accessor.component))
 }
 
-fn load_or_compile(engine: &Engine, bytes: &[u8], digest: Digest) -> Result<Component, ModuleError> {
-    if let Some(component) = engine.cache().and_then(|cache| cache.load(engine.wasmtime(), digest)) {
-        return Ok(component);
-    }
-    let component =
-        Component::from_binary(engine.wasmtime(), bytes).map_err(|error| ModuleError::Compile(format!("{error:#}")))?;
-    if let Some(cache) = engine.cache() {
-        cache.store(digest, &component);
-    }
-    Ok(component)
-}
-
-fn link(engine: &Engine, component: &Component) -> wasmtime::Result<Template> {
+fn link(engine: &Engine, component: &Component, shared: Option<wasmtime::Module>) -> wasmtime::Result<Template> {
     let mut linker = Linker::new(engine.wasmtime());
+    if let Some(code) = &shared {
+        linker.root().module(shared_code::IMPORT, code)?;
+    }
     MatchLogic::add_to_linker::<HostState, HasSelf<HostState>>(&mut linker, |state| state)?;
     add_to_linker(&mut linker)?;
     let pre = linker.instantiate_pre(component)?;

@@ -201,6 +201,7 @@ fn compiled_code_is_kept_and_damage_is_noticed() {
     let engine = || {
         Engine::new(EngineConfig {
             cache_dir: Some(dir.path().join("modules")),
+            ..EngineConfig::default()
         })
         .unwrap()
     };
@@ -227,6 +228,7 @@ fn compiled_code_is_kept_and_damage_is_noticed() {
     // The next start reads the cache: another module's code under this digest proves it.
     let other = Engine::new(EngineConfig {
         cache_dir: Some(dir.path().join("other")),
+        ..EngineConfig::default()
     })
     .unwrap();
     other.compile(&Guest::new("other").component()).unwrap();
@@ -267,6 +269,7 @@ fn a_directory_that_cannot_be_written_costs_only_the_cache() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let engine = Engine::new(EngineConfig {
         cache_dir: Some(file.path().to_owned()),
+        ..EngineConfig::default()
     })
     .unwrap();
     assert!(engine.compile(&Guest::new("plain").component()).is_ok());

@@ -49,6 +49,7 @@ impl World {
         let store = Store::open(&self.url(), StoreOptions::default()).await.unwrap();
         let engine = Engine::new(EngineConfig {
             cache_dir: Some(self.dir.path().join(name)),
+            ..EngineConfig::default()
         });
         Modules::new(engine.unwrap(), store, rules, Metrics::new())
     }

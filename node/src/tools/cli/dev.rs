@@ -1,5 +1,6 @@
 //! `rookery dev` on the command line. `crate::tools::dev` runs it.
 
+use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -8,24 +9,33 @@ use clap::Args;
 
 use super::LogOptions;
 use super::config::FileOption;
+use super::new::BadArgument;
 use crate::base::config::{Config, Sources};
 use crate::base::log;
+use crate::tools::demo::NODES_MAX;
 use crate::tools::dev;
+use crate::tools::script::Script;
 
-/// The default log level for authors: warnings, and everything that match logic logs.
-const LEVEL: &str = "warn,module=debug";
+/// The default log level for authors: warnings but those about crowds, and everything that match logic logs.
+const LEVEL: &str = "warn,module=debug,rookery::node::open_files=error";
 
-/// Run one node with this module and a playground, where one person plays it as several.
+/// Play a game while you write it: as several players, and with each change put under the running matches.
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  rookery dev chess.wasm --watch")]
+#[command(after_help = "Example:\n  rookery dev match.ts --nodes 3\n  rookery dev chess.wasm --watch")]
 pub(super) struct Dev {
-    /// The component, as `rookery build` makes it.
-    #[arg(value_name = "MODULE.wasm")]
+    /// A script, a project with match.ts, or a component as `rookery build` makes it.
+    #[arg(default_value = ".")]
     module: PathBuf,
-    /// Put each new version of the file under the running matches.
+    /// Put each new version of a component under the running matches. A script is always watched.
     #[arg(long)]
     watch: bool,
-    /// Where players connect; peers' port is this + 1 and operators' this + 2. 0 takes any that are free.
+    /// For a script: how many nodes run it. The ports of each are 10 above those of the one before.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=i64::from(NODES_MAX)))]
+    nodes: u16,
+    /// For a script: open no browser. None is opened without a terminal.
+    #[arg(long)]
+    no_open: bool,
+    /// Where players connect; peers' port is this + 1, operators' this + 2 and a project's page this + 3. 0 takes any that are free.
     #[arg(long, default_value_t = 7700, value_parser = clap::value_parser!(u16).range(..=64_000))]
     port: u16,
     /// More configuration, such as a world.
@@ -37,6 +47,22 @@ pub(super) struct Dev {
 
 impl Dev {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        match Script::at(&self.module) {
+            Some(script) => block_on(dev::project::run(dev::project::Options {
+                script,
+                nodes: self.nodes,
+                port: self.port,
+                config: self.file.config,
+                log_level: self.log.level_or(LEVEL),
+                opens_browser: !self.no_open && std::io::stdout().is_terminal(),
+            })),
+            None if self.module.is_dir() => Err(BadArgument::NoProject(self.module.display().to_string()).into()),
+            None if self.nodes > 1 => Err(BadArgument::OnlyFor("--nodes", "a script").into()),
+            None => self.run_component(),
+        }
+    }
+
+    fn run_component(self) -> anyhow::Result<ExitCode> {
         let directory = tempfile::Builder::new()
             .prefix("rookery-dev-")
             .tempdir()
@@ -64,9 +90,13 @@ impl Dev {
             watch: self.watch,
             config,
         };
-        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-        let ended = runtime.block_on(dev::run(options));
-        runtime.shutdown_timeout(super::node::BLOCKED_TASKS_TIMEOUT);
-        ended
+        block_on(dev::run(options))
     }
+}
+
+fn block_on<T>(run: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let ended = runtime.block_on(run);
+    runtime.shutdown_timeout(super::node::BLOCKED_TASKS_TIMEOUT);
+    ended
 }

@@ -15,8 +15,9 @@ use super::say;
 use super::table::table;
 use crate::admin::ops::view::{ModuleView, ModulesView, Published};
 use crate::base::signature::SigningKey;
+use crate::tools::script::{self, read_module};
+use rookery_runtime::wasm::Severity;
 use rookery_runtime::wasm::module::digest_of;
-use rookery_runtime::wasm::{Engine, EngineConfig, Severity};
 
 /// The maximum width of the list of nodes in a module's row.
 const NODES_LEN_MAX: usize = 32;
@@ -58,7 +59,7 @@ impl Module {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery module check duel.wasm")]
 struct Check {
-    /// The component, as `rookery build` makes it.
+    /// A script such as match.ts, or a component as `rookery build` makes it.
     file: PathBuf,
     /// Print the findings as JSON.
     #[arg(long)]
@@ -67,7 +68,7 @@ struct Check {
 
 impl Check {
     fn run(self) -> anyhow::Result<ExitCode> {
-        let report = Engine::new(EngineConfig::default())?.check(&read(&self.file)?);
+        let report = script::engine()?.check(&read_module(&self.file)?);
         if self.json {
             let findings = report.findings.iter().map(|finding| {
                 let severity = match finding.severity {
@@ -126,7 +127,7 @@ fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery module publish duel.wasm --ops http://127.0.0.1:7702")]
 struct Publish {
-    /// The component, as `rookery build` makes it.
+    /// A script such as match.ts, or a component as `rookery build` makes it.
     file: PathBuf,
     /// Sign it with this private key, as `rookery module keygen` writes it. Needed where the cluster sets `modules.keys`.
     #[arg(long, value_name = "FILE", conflicts_with = "signature")]
@@ -140,7 +141,7 @@ struct Publish {
 
 impl Publish {
     fn run(self) -> anyhow::Result<ExitCode> {
-        let component = read(&self.file)?;
+        let component = read_module(&self.file)?;
         let signature = match (&self.key, self.signature) {
             (Some(key), _) => Some(signing_key(key)?.sign(&digest_of(&component)).to_string()),
             (None, signature) => signature.map(|signature| signature.trim().to_owned()),
@@ -288,7 +289,7 @@ impl Keygen {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery module sign duel.wasm --key module.key")]
 struct Sign {
-    /// The component, as `rookery build` makes it.
+    /// A script such as match.ts, or a component as `rookery build` makes it.
     file: PathBuf,
     /// The private key, as `rookery module keygen` or `openssl genpkey -algorithm ed25519` writes it.
     #[arg(long, value_name = "FILE", default_value = "module.key")]
@@ -298,7 +299,7 @@ struct Sign {
 impl Sign {
     fn run(self) -> anyhow::Result<ExitCode> {
         let key = signing_key(&self.key)?;
-        say(key.sign(&digest_of(&read(&self.file)?)));
+        say(key.sign(&digest_of(&read_module(&self.file)?)));
         Ok(ExitCode::SUCCESS)
     }
 }

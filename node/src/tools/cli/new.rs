@@ -1,10 +1,12 @@
 //! `rookery new` and `rookery sdk`: write a crate of match logic that builds and passes its own tests, and the SDK that it depends on.
-//! The contents are in `new/template.rs` and `new/sdk.rs`; this file decides where they go and what is refused.
+//! The contents are in `new/template.rs` and `new/sdk.rs`, and for TypeScript in `new/project.rs`;
+//! this file decides where they go and what is refused.
 //!
 //! The SDK is not on a registry yet. Its sources are embedded in this binary and copied into the crate, so that the
 //! crate builds on any machine and in any directory, with the interface of exactly this version. A path into a clone
 //! would only work on one machine, and a git dependency needs a network and a working server.
 
+mod project;
 mod sdk;
 mod template;
 
@@ -18,21 +20,25 @@ use anyhow::{Context, bail};
 use clap::ValueEnum;
 
 use super::say;
+use crate::tools::script::{self, Script, types, write};
 use sdk::Dependency;
 
-/// Write a new crate of match logic, which builds and passes its own tests.
+/// Write a new game that passes its own tests: a crate of match logic, or a project in TypeScript with its web page.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  rookery new chess --template turn-based\n\nThe templates are in Rust. The same match in C, \
+    after_help = "Example:\n  rookery new chess --template turn-based\n  rookery new racers --lang ts\n\nThe same match in C, \
                         AssemblyScript, JavaScript and Python is in examples/languages\nof the repository, each a directory to copy."
 )]
 pub(super) struct New {
     /// The directory to make; its last part is the name of the crate and of the module: a-z, 0-9, '-', '_'.
     #[arg(value_name = "NAME")]
     path: PathBuf,
-    /// What kind of match it begins as.
-    #[arg(long, value_enum, default_value_t)]
-    template: Template,
+    /// What kind of match it begins as; without it turn-based in Rust, and realtime in TypeScript.
+    #[arg(long, value_enum)]
+    template: Option<Template>,
+    /// The language of the match logic.
+    #[arg(long, value_enum, default_value_t, ignore_case = true)]
+    lang: Language,
     /// The SDK to depend on instead of the one in this binary: the directory of its sources, or a version on the registry.
     #[arg(long, value_name = "PATH|VERSION")]
     sdk: Option<String>,
@@ -40,20 +46,29 @@ pub(super) struct New {
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
 pub(super) enum Template {
-    /// Two players take turns; JSON.
+    /// Players take turns.
     #[default]
     TurnBased,
-    /// Many move at once, 20 ticks a second; MessagePack.
+    /// Many move at once, 20 ticks a second.
     Realtime,
-    /// A place of a world that players walk through; JSON.
+    /// A place of a world that players walk through.
     Zone,
 }
 
-/// Replace the SDK's sources in a crate with those of this binary.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
+enum Language {
+    #[default]
+    #[value(alias = "rs")]
+    Rust,
+    #[value(alias = "typescript")]
+    Ts,
+}
+
+/// Replace the SDK's sources in a crate with those of this binary, or write the types beside a script.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  rookery sdk chess")]
 pub(super) struct Sdk {
-    /// The crate's directory.
+    /// The directory of the crate or project, or the script.
     #[arg(value_name = "DIR", default_value = ".")]
     dir: PathBuf,
 }
@@ -69,28 +84,69 @@ pub(super) enum BadArgument {
         "there is no SDK in {0}: --sdk takes the directory that has the Cargo.toml of rookery-sdk, or a version such as 0.1"
     )]
     NoSdk(String),
+    #[error("{0} has no match.ts: name a script or a component, or begin with `rookery new NAME --lang ts`")]
+    NoProject(String),
+    #[error("{0} is for {1} only")]
+    OnlyFor(&'static str, &'static str),
 }
 
 impl New {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let name = name_of(&self.path)?;
+        match self.lang {
+            Language::Rust => self.write_crate(),
+            Language::Ts if self.sdk.is_some() => Err(BadArgument::OnlyFor("--sdk", "Rust").into()),
+            Language::Ts => self.write_project(),
+        }
+    }
+
+    fn write_project(self) -> anyhow::Result<ExitCode> {
+        let name = match name_of(&self.path) {
+            Ok(name) | Err(BadArgument::Taken(name)) => name,
+            Err(error) => return Err(error.into()),
+        };
+        check_empty(&self.path)?;
+        project::create(&self.path, &name, self.template.unwrap_or(Template::Realtime))?;
+        say(format!(
+            "{0} is a game in TypeScript. Next:\n  cd {0}",
+            self.path.display()
+        ));
+        say("  rookery dev     plays it in a browser, as two players");
+        say("  rookery test    plays whole matches without a server");
+        Ok(ExitCode::SUCCESS)
+    }
+
+    fn write_crate(self) -> anyhow::Result<ExitCode> {
+        let (name, template) = (name_of(&self.path)?, self.template.unwrap_or_default());
         let dependency = match &self.sdk {
             Some(asked) => Dependency::parse(asked, &self.path)?,
             None => Dependency::Own,
         };
-        create(&self.path, &name, self.template, &dependency)?;
-        let kind = self.template.to_possible_value().expect("no variant is hidden");
+        create(&self.path, &name, template, &dependency)?;
+        let kind = template.to_possible_value().expect("no variant is hidden");
         say(format!("{} is a {} match. Next:", self.path.display(), kind.get_name()));
         say(format!("  cd {}", self.path.display()));
         say("  cargo test       plays it natively");
         say(format!("  rookery build    makes {name}.wasm"));
         say(format!("  rookery dev {name}.wasm --watch    plays it in a browser"));
+        say("With --lang ts it is a game in TypeScript with its web page, which needs no compiler.");
         Ok(ExitCode::SUCCESS)
     }
 }
 
 impl Sdk {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        if let Some(script) = Script::at(&self.dir) {
+            // A script that is not finished needs its types most. `rookery dev` fills in the name.
+            let module =
+                script::read_module(&self.dir).and_then(|component| Ok(script::engine()?.compile(&component)?));
+            let name = module.map(|module| module.manifest().name.clone()).unwrap_or_default();
+            types::write_for(&script, &name, types::LOCAL_SERVER)?;
+            say(format!(
+                "{} has the types; tsconfig.json must extend the one there",
+                script.root.join(types::DIR).display()
+            ));
+            return Ok(ExitCode::SUCCESS);
+        }
         if !self.dir.join("Cargo.toml").is_file() {
             bail!(
                 "{} has no Cargo.toml: name the directory of a match-logic crate",
@@ -117,11 +173,16 @@ impl Sdk {
     }
 }
 
-/// Writes the crate. Refuses a directory that is not empty.
-fn create(dir: &Path, name: &str, template: Template, dependency: &Dependency) -> anyhow::Result<()> {
+fn check_empty(dir: &Path) -> anyhow::Result<()> {
     if std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
         bail!("{} is there already and not empty; nothing was written", dir.display());
     }
+    Ok(())
+}
+
+/// Writes the crate. Refuses a directory that is not empty.
+fn create(dir: &Path, name: &str, template: Template, dependency: &Dependency) -> anyhow::Result<()> {
+    check_empty(dir)?;
     for (path, text) in template::files(template, name, dependency) {
         write(&dir.join(path), &text)?;
     }
@@ -131,12 +192,6 @@ fn create(dir: &Path, name: &str, template: Template, dependency: &Dependency) -
         }
     }
     Ok(())
-}
-
-fn write(path: &Path, text: &str) -> anyhow::Result<()> {
-    let parent = path.parent().unwrap_or(path);
-    std::fs::create_dir_all(parent).with_context(|| format!("cannot make {}", parent.display()))?;
-    std::fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
 }
 
 /// The last part of the path, if it is a valid name for both a module and a crate.

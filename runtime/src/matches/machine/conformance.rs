@@ -1,6 +1,7 @@
-//! The same small match in five languages (examples/languages), and the table of what all of them must answer:
+//! The same small match in six languages (examples/languages), and the table of what all of them must answer:
 //! `conformance.txt` there. In it, a line `> ..` is an event, and the lines after it are everything that comes out of
-//! it. The committed components (Rust, C, AssemblyScript) are always played. Others (JavaScript, Python, fresh builds)
+//! it. The committed components (Rust, C, AssemblyScript) and the script are always played.
+//! Others (JavaScript, Python, fresh builds)
 //! are played if `ROOKERY_CONFORMANCE` lists them, as scripts/languages does.
 
 use std::path::{Path, PathBuf};
@@ -51,7 +52,9 @@ fn compiled() -> Vec<Candidate> {
     let more = std::env::var_os(MORE).unwrap_or_default();
     let more = std::env::split_paths(&more).filter(|path| !path.as_os_str().is_empty());
     let committed = COMMITTED.iter().copied().map(committed);
-    committed.chain(more).map(|path| candidate(read(&path))).collect()
+    let script = super::scripts::component(&Path::new(LANGUAGES).join("typescript")).unwrap();
+    let components = committed.chain(more).map(|path| read(&path));
+    components.chain([script]).map(candidate).collect()
 }
 
 fn committed(language: &str) -> PathBuf {

@@ -1,8 +1,9 @@
-//! A node of the demo as a child process: starts it, waits for its ready line, prints its log lines with its name, and ends it.
+//! A node as a child process: starts it, waits for its ready line, passes on its log lines, and ends it.
 
 use std::env;
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -13,16 +14,20 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+use crate::base::log::LogFormat;
+
 /// There are two reports for each life of a node. If the queue is full, senders wait.
-pub(super) const REPORTS_MAX: usize = 64;
+pub(crate) const REPORTS_MAX: usize = 64;
 
 /// The time between the signal and the kill. The demo promises to end within 5 s.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A change of a node's state.
 #[derive(Debug)]
-pub(super) enum Report {
-    Ready,
+pub(crate) enum Report {
+    Ready {
+        index: u16,
+    },
     /// The node ended without being told to.
     Exited {
         index: u16,
@@ -30,8 +35,18 @@ pub(super) enum Report {
     },
 }
 
+/// Takes a node's name and a line of its log.
+type Print = Arc<dyn Fn(&str, &str) + Send + Sync>;
+
+/// What nodes log, and where that goes.
+pub(crate) struct Log {
+    pub(crate) level: String,
+    pub(crate) format: LogFormat,
+    pub(crate) print: Print,
+}
+
 /// A running node. Dropping it kills the process.
-pub(super) struct NodeProcess {
+pub(crate) struct NodeProcess {
     pid: Option<Pid>,
     /// Never written to. The node stops when it closes.
     stdin: Option<ChildStdin>,
@@ -41,24 +56,27 @@ pub(super) struct NodeProcess {
 }
 
 /// For people, nodes are counted from 1.
-pub(super) fn name(index: u16) -> String {
+pub(crate) fn name(index: u16) -> String {
     format!("node-{}", index + 1)
 }
 
 impl NodeProcess {
-    pub(super) fn start(
+    pub(crate) fn start(
         index: u16,
         config: &Path,
         environment: &[(&'static str, String)],
-        log_level: &str,
+        log: &Log,
         reports: mpsc::Sender<Report>,
     ) -> anyhow::Result<Self> {
         let name = name(index);
         let binary = env::current_exe().context("this binary's path is not known")?;
         let mut command = Command::new(binary);
-        command.args(["node", "--exit-with-stdin", "--log-level", log_level, "--config"]);
+        command.args(["node", "--exit-with-stdin", "--log-level", &log.level, "--config"]);
         command.arg(config);
-        // The operator's own configuration must not apply to the demo.
+        if log.format == LogFormat::Json {
+            command.args(["--log-format", "json"]);
+        }
+        // The operator's own configuration must not apply to these nodes.
         let inherited = env::vars_os().map(|(key, _)| key);
         for key in inherited.filter(|key| key.to_str().is_some_and(|key| key.starts_with("ROOKERY_"))) {
             command.env_remove(key);
@@ -73,10 +91,10 @@ impl NodeProcess {
             .spawn()
             .with_context(|| format!("{name} could not be started"))?;
         if let Some(stderr) = child.stderr.take() {
-            tokio::spawn(print_lines(name.clone(), stderr));
+            tokio::spawn(print_lines(name, stderr, Arc::clone(&log.print)));
         }
         if let Some(stdout) = child.stdout.take() {
-            tokio::spawn(watch_stdout(name.clone(), stdout, reports.clone()));
+            tokio::spawn(watch_stdout(index, stdout, reports.clone()));
         }
         let pid = child.id().and_then(|pid| Pid::from_raw(pid.cast_signed()));
         let stopping = CancellationToken::new();
@@ -86,6 +104,13 @@ impl NodeProcess {
             waiter: tokio::spawn(wait(index, child, stopping.clone(), reports)),
             stopping,
         })
+    }
+
+    /// As a crash does. The end is reported.
+    pub(crate) fn kill(&self) {
+        if let Some(pid) = self.pid.filter(|_| !self.waiter.is_finished()) {
+            let _ = kill_process(pid, Signal::KILL);
+        }
     }
 
     fn stop(&mut self) {
@@ -99,7 +124,7 @@ impl NodeProcess {
 }
 
 /// Ends all nodes, and kills those that do not stop in time. Returns when no process is left.
-pub(super) async fn end_all(mut nodes: Vec<NodeProcess>) {
+pub(crate) async fn end_all(mut nodes: Vec<NodeProcess>) {
     nodes.iter_mut().for_each(NodeProcess::stop);
     for node in nodes {
         // The task ends by itself. If it panicked, dropping the child has killed the process.
@@ -112,32 +137,32 @@ async fn wait(index: u16, mut child: Child, stopping: CancellationToken, reports
         exited = child.wait() => exited,
         () = stopping.cancelled() => {
             if tokio::time::timeout(STOP_TIMEOUT, child.wait()).await.is_err() {
-                eprintln!("demo: {} does not end, killing it", name(index));
+                eprintln!("rookery: {} does not end, killing it", name(index));
                 let _ = child.kill().await;
             }
             return;
         }
     };
     if let Ok(status) = exited {
-        // If the demo is ending already there is no receiver.
+        // If the command is ending already there is no receiver.
         let _ = reports.send(Report::Exited { index, status }).await;
     }
 }
 
-async fn watch_stdout(name: String, stdout: impl AsyncRead + Unpin, reports: mpsc::Sender<Report>) {
+async fn watch_stdout(index: u16, stdout: impl AsyncRead + Unpin, reports: mpsc::Sender<Report>) {
     let mut lines = BufReader::new(stdout).lines();
     while let Ok(Some(line)) = lines.next_line().await {
         if line.starts_with("rookery ready ") {
-            let _ = reports.send(Report::Ready).await;
+            let _ = reports.send(Report::Ready { index }).await;
         } else {
-            eprintln!("{name} | {line}");
+            eprintln!("{} | {line}", name(index));
         }
     }
 }
 
-async fn print_lines(name: String, stderr: impl AsyncRead + Unpin) {
+async fn print_lines(name: String, stderr: impl AsyncRead + Unpin, print: Print) {
     let mut lines = BufReader::new(stderr).lines();
     while let Ok(Some(line)) = lines.next_line().await {
-        eprintln!("{name} | {line}");
+        print(&name, &line);
     }
 }

@@ -1,0 +1,221 @@
+//! Scripts (the crate `rookery_script`) as matches. The conformance suite has the calls of `match.wit`; here is what only a script can do.
+
+mod hostile;
+
+use std::path::Path;
+use std::time::Duration;
+
+use rookery_protocol::client::Role;
+use rookery_script::{ENGINE, Project};
+
+use super::super::event::Event;
+use super::stage::{Stage, engine, start_record};
+use super::{Applied, Match, Saved};
+use crate::wasm::preinit::Budget;
+use crate::wasm::{Engine, EngineConfig, Module};
+
+const BUDGET: Budget = Budget {
+    cpu: Duration::from_secs(2),
+    memory_bytes: 32 << 20,
+};
+
+fn project(dir: &Path) -> Project {
+    Project::new(dir, |path| {
+        std::fs::read_to_string(path).map_err(|error| error.to_string())
+    })
+}
+
+/// Of the `match.ts` in this directory.
+pub(super) fn component(dir: &Path) -> Result<Vec<u8>, String> {
+    let bundle = project(dir)
+        .match_logic("match.ts")
+        .map_err(|error| error.to_string())?;
+    engine()
+        .preinit(ENGINE, &bundle, BUDGET, |_| ())
+        .map_err(|error| error.to_string())
+}
+
+fn of_text(text: &str) -> Result<Vec<u8>, String> {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("match.ts"), text).unwrap();
+    component(dir.path())
+}
+
+fn class(members: &str) -> String {
+    format!("export default class Game {{ static manifest = {{ name: 'game', tickHz: 1 }}; {members} }}")
+}
+
+fn module(text: &str) -> Module {
+    engine().compile(&of_text(text).unwrap()).unwrap()
+}
+
+/// A match that evaluates its messages, and replies with their values.
+const EVALUATES: &str = "message(ctx, from, code) { ctx.send(from, eval(code)); }";
+
+/// With one player. The budget of time is wide, since the host's functions are not optimised here.
+fn started(module: &Module, seed: u64) -> Stage {
+    let mut start = start_record(module);
+    (start.seed, start.limits.call_cpu_us) = (seed, 500_000);
+    let game = Match::create(module, start).unwrap();
+    let mut stage = Stage {
+        game,
+        now_ms: 0,
+        last: Applied::default(),
+    };
+    stage.game.keep_history();
+    stage.apply(Event::Start);
+    stage.join(1, Role::Player);
+    stage
+}
+
+impl Stage {
+    /// What comes out of a message, or why it failed.
+    fn run(&mut self, code: &str) -> String {
+        self.send(1, &serde_json::to_vec(code).unwrap());
+        self.result()
+    }
+
+    fn result(&self) -> String {
+        match (&self.last.failure, self.last.log.last()) {
+            (Some(failure), Some((_, line))) if line.starts_with("uncaught") => {
+                format!("{}: {line}", failure.kind.as_str())
+            }
+            (Some(failure), _) => failure.to_string(),
+            (None, _) => self
+                .output_lines()
+                .iter()
+                .map(|line| line.trim_start_matches("1 "))
+                .collect::<Vec<_>>()
+                .join(" "),
+        }
+    }
+}
+
+#[test]
+fn the_tests_of_the_sdk_and_of_the_templates_pass() {
+    let files = [
+        "test/sdk",
+        "templates/realtime/match",
+        "templates/turn-based/match",
+        "templates/zone/match",
+    ];
+    let mut project = project(concat!(env!("CARGO_MANIFEST_DIR"), "/../script").as_ref());
+    let bundle = project.tests(&files.map(|file| format!("{file}.test.ts"))).unwrap();
+    let budget = Budget {
+        cpu: Duration::from_secs(60),
+        ..BUDGET
+    };
+    engine()
+        .preinit(ENGINE, &bundle, budget, |line| println!("{line}"))
+        .unwrap();
+}
+
+#[test]
+fn what_is_thrown_has_the_lines_of_the_authors_file_and_is_undone() {
+    let text = "interface Unused {\n  a: 1;\n}\nenum Kind { A, B }\n\nfunction boom(kind: Kind): never {\n  throw new Error(Kind[kind]);\n}\n";
+    let members = "count = 0;\n\n async message(ctx, from, input) {\n ctx.send(from, ++this.count);\n await 0;\n if (input) boom(1); }";
+    let mut stage = started(&module(&format!("{text}{}", class(members))), 1);
+    let thrown = stage.run("throw");
+    assert!(
+        thrown.starts_with("trap: uncaught Error: B\n    at boom (match.ts:7:"),
+        "{thrown}"
+    );
+    assert!(
+        thrown.contains("\n    at message (match.ts:14:") && !thrown.contains("rookery:"),
+        "{thrown}"
+    );
+    assert_eq!(stage.run(""), "1");
+}
+
+#[test]
+fn a_script_that_cannot_be_a_module_is_told_why() {
+    let manifest =
+        |fields: &str| format!("export default class {{ static manifest = {{ name: 'a', {fields} }}; tick() {{}} }}");
+    for (text, expected) in [
+        ("export const a = 1;".into(), "the script needs `export default class"),
+        (manifest("tick_hz: 1"), "a manifest has no `tick_hz`, only name, "),
+        (
+            manifest("tickHz: 1.5"),
+            "`tickHz` of the manifest must be a whole number, not 1.5",
+        ),
+        (manifest("codec: 'JSON'"), "must be json or binary"),
+        (manifest(""), "`tick` would never be called"),
+        (class("#secret = 1;"), "the field #secret of Game cannot be saved"),
+        (class("save() {}"), "needs `load`"),
+        ("type A = 1;\n\nnull.a;".into(), "match.ts:3:"),
+        ("import { nothing } from 'rookery'; nothing();".into(), "nothing"),
+        ("setTimeout(() => {});".into(), "set timers in `start`"),
+        (
+            "await new Promise(() => {});".into(),
+            "awaits something that does not happen",
+        ),
+        ("for (;;);".into(), "still running after 2 s"),
+        ("new Uint8Array(40e6);".into(), "out of memory"),
+    ] {
+        let error = of_text(&text).err().unwrap();
+        assert!(error.contains(expected), "{text}: {error}");
+    }
+}
+
+#[test]
+fn time_and_chance_are_the_matchs_and_constant_before_it() {
+    let text = format!("const before = [Date.now(), Math.random()]; {}", class(EVALUATES));
+    assert!(of_text(&text) == of_text(&text));
+    let module = module(&text);
+    let [mut one, mut same, mut other] = [1, 1, 2].map(|seed| started(&module, seed));
+    let drawn = [&mut one, &mut same, &mut other].map(|stage| stage.run("Math.random()"));
+    assert!(drawn[0] == drawn[1] && drawn[0] != drawn[2], "{drawn:?}");
+    one.now_ms = 1_234;
+    let time = one.run("[before[0], new Date(), performance.now(), new Date().getTimezoneOffset()]");
+    assert_eq!(time, r#"[0,"2023-11-14T22:13:21.234Z",1234,0]"#);
+}
+
+#[test]
+fn a_match_is_upgraded_with_its_fields_and_replayed_bit_for_bit() {
+    let mut stage = started(&module(&class(&format!("gold = new Map(); {EVALUATES}"))), 1);
+    stage.run("this.gold.set(from, 5)");
+    let saved = Saved {
+        by: "0.1.0".into(),
+        state: stage.save().unwrap(),
+    };
+    let next = module(&class(&format!("gold = new Map(); gems = 2; {EVALUATES}")));
+    stage.game.upgrade(0, &next, saved, &mut stage.last).unwrap();
+    assert_eq!(stage.run("[this.gold.get(1), this.gems]"), "[5,2]");
+    for round in 0..60 {
+        stage.run("for (let i = 0; i < 200; i++) { const a = { r: Math.random() }; a.a = a; this.gold.set(i, a); }");
+        if round == 20 {
+            stage.game.renew_base();
+        }
+    }
+    let mut replayed = stage.game.history().unwrap().rebuild(&next).unwrap();
+    assert_eq!(
+        replayed.image(None).unwrap().hash(),
+        stage.game.image(None).unwrap().hash()
+    );
+}
+
+#[test]
+fn the_engine_is_compiled_once_for_all_scripts() {
+    let dir = tempfile::tempdir().unwrap();
+    let (own, shared) = (dir.path().join("own"), dir.path().join("shared"));
+    let sizes = |dir: &Path| -> Vec<u64> {
+        dir.read_dir()
+            .unwrap()
+            .map(|file| file.unwrap().metadata().unwrap().len())
+            .collect()
+    };
+    for number in [1, 2, 1] {
+        let engine = Engine::new(EngineConfig {
+            cache_dir: Some(own.clone()),
+            shared_cache_dir: Some(shared.clone()),
+        });
+        let component = of_text(&class(&format!("number = {number}; {EVALUATES}"))).unwrap();
+        let module = engine.unwrap().compile(&component).unwrap();
+        assert_eq!(started(&module, 1).run("this.number"), number.to_string());
+    }
+    let (own, shared) = (sizes(&own), sizes(&shared));
+    assert!(
+        own.len() == 2 && shared.len() == 1 && own[0] < shared[0] / 2,
+        "{own:?} {shared:?}"
+    );
+}

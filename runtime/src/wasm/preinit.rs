@@ -1,0 +1,140 @@
+//! Makes a component of an interpreter and its input: the interpreter evaluates the input once, and its memory after that is the
+//! component's initial memory. Matches share these pages until they write to them. (The technique is that of Wizer.)
+//!
+//! The interpreter is a core module of `match.wit`, with its stack first in memory and no mutable global but the stack pointer. It also
+//! exports `preinit_input(len) -> address` and `preinit(address)`. These may log and call nothing else. It fails by logging an error and
+//! then trapping.
+//!
+//! Invariant: the same interpreter and input give the same component.
+
+mod assemble;
+
+use std::time::Duration;
+
+use wasmtime::{Caller, Linker, Memory, MemoryType, Store, StoreLimits, StoreLimitsBuilder, Trap, UpdateDeadline};
+
+use self::assemble::{Interpreter, MEMORY};
+use super::accessor;
+use super::cpu_time::thread_cpu_time;
+use super::engine::Engine;
+
+/// `level.error` of match.wit.
+const ERROR: u32 = 3;
+
+/// What an evaluation may use.
+#[derive(Debug, Clone, Copy)]
+pub struct Budget {
+    pub cpu: Duration,
+    pub memory_bytes: usize,
+}
+
+/// Why no component was made. The text is for the author.
+#[derive(Debug, thiserror::Error)]
+pub enum PreinitError {
+    /// In the interpreter's words.
+    #[error("{0}")]
+    Failed(String),
+    #[error("the script is still running after {} s of CPU time; is there a loop without an end?", .0.as_secs_f64())]
+    Time(Duration),
+    #[error("the script cannot be evaluated: {0}")]
+    Engine(String),
+}
+
+struct Evaluation {
+    limits: StoreLimits,
+    log: fn(&str),
+    /// The last line, if it is an error: it may be the reason of a trap.
+    error: Option<String>,
+}
+
+impl Evaluation {
+    fn release_error(&mut self) {
+        if let Some(line) = self.error.take() {
+            (self.log)(&line);
+        }
+    }
+}
+
+impl Engine {
+    /// Evaluates the input and returns the component. Blocks for seconds if the interpreter is not compiled yet.
+    pub fn preinit(
+        &self,
+        interpreter: &[u8],
+        input: &[u8],
+        budget: Budget,
+        log: fn(&str),
+    ) -> Result<Vec<u8>, PreinitError> {
+        let limits = StoreLimitsBuilder::new().memory_size(budget.memory_bytes).build();
+        let mut store = Store::new(
+            self.wasmtime(),
+            Evaluation {
+                limits,
+                log,
+                error: None,
+            },
+        );
+        store.limiter(|evaluation| &mut evaluation.limits);
+        let made = self.evaluate(&mut store, interpreter, input, budget.cpu);
+        let made = made.map_err(|error| match error.downcast_ref::<Trap>() {
+            Some(Trap::Interrupt) => PreinitError::Time(budget.cpu),
+            Some(trap) => PreinitError::Failed(store.data_mut().error.take().unwrap_or_else(|| trap.to_string())),
+            None => PreinitError::Engine(error.root_cause().to_string()),
+        });
+        store.data_mut().release_error();
+        made
+    }
+
+    fn evaluate(
+        &self,
+        store: &mut Store<Evaluation>,
+        interpreter: &[u8],
+        input: &[u8],
+        cpu: Duration,
+    ) -> wasmtime::Result<Vec<u8>> {
+        let interpreter = Interpreter::read(interpreter)?;
+        // The code as nodes have it, so that it is compiled once for both.
+        let fresh = accessor::append(&interpreter.component(&interpreter.memory)?)?.component;
+        let split = self.shared_code().split(self.wasmtime(), &fresh);
+        let code = split
+            .ok_or_else(|| wasmtime::format_err!("its engine does not compile"))?
+            .code;
+
+        let memory = Memory::new(
+            &mut *store,
+            MemoryType::new((interpreter.memory.len() >> 16) as u32, None),
+        )?;
+        memory.write(&mut *store, 0, &interpreter.memory)?;
+        let mut linker = Linker::new(self.wasmtime());
+        linker.define(&*store, MEMORY.0, MEMORY.1, memory)?;
+        let write = move |mut caller: Caller<'_, Evaluation>, level: u32, at: u32, len: u32| {
+            let (bytes, evaluation) = memory.data_and_store_mut(&mut caller);
+            let line = String::from_utf8_lossy(bytes.get(at as usize..at as usize + len as usize).unwrap_or_default());
+            evaluation.release_error();
+            match level {
+                ERROR => evaluation.error = Some(line.into_owned()),
+                _ => (evaluation.log)(&line),
+            }
+        };
+        linker.func_wrap("rookery:game/log@1.0.0", "write", write)?;
+        linker.define_unknown_imports_as_traps(&code)?;
+
+        let _running = self.running(cpu);
+        let until = thread_cpu_time() + cpu;
+        store.set_epoch_deadline(1);
+        store.epoch_deadline_callback(move |_| {
+            Ok(if thread_cpu_time() > until {
+                UpdateDeadline::Interrupt
+            } else {
+                UpdateDeadline::Continue(1)
+            })
+        });
+        let instance = linker.instantiate(&mut *store, &code)?;
+        let place = instance.get_typed_func::<u32, u32>(&mut *store, "preinit_input")?;
+        let at = place.call(&mut *store, input.len().try_into()?)?;
+        memory.write(&mut *store, at as usize, input)?;
+        instance
+            .get_typed_func::<u32, ()>(&mut *store, "preinit")?
+            .call(&mut *store, at)?;
+        interpreter.component(memory.data(&*store))
+    }
+}

@@ -1,0 +1,138 @@
+//! An interpreter as a component of two core modules: one has the memory, and the other the code, which is the same for every input.
+
+use std::convert::Infallible;
+
+use wasm_encoder::reencode::{Error, Reencode, ReencodeComponent};
+use wasm_encoder::{
+    Component, ComponentSectionId, ConstExpr, DataSection, Encode, EntityType, ExportKind, ExportSection,
+    InstanceSection, MemorySection, Module, ModuleArg, ModuleSection, RawSection, SectionId,
+};
+use wasmparser::{BinaryReader, DataKind, DataSectionReader, Instance, MemorySectionReader, Operator, Parser};
+
+use crate::component::componentize;
+use crate::wasm::sections::{HEADER_BYTES, append_section, sections};
+use crate::wasm::shared_code::{MARK, plain_memory};
+
+/// How the code imports the memory.
+pub(super) const MEMORY: (&str, &str) = ("preinit", "memory");
+
+pub(super) struct Interpreter {
+    /// The component that the module makes as it is.
+    whole: Vec<u8>,
+    /// The module without its memory.
+    code: Vec<u8>,
+    /// As it is before anything has run.
+    pub(super) memory: Vec<u8>,
+    /// The stack is below.
+    data_at: usize,
+}
+
+impl Interpreter {
+    pub(super) fn read(module: &[u8]) -> wasmtime::Result<Self> {
+        let mut read = Self {
+            whole: componentize(module)?,
+            code: module[..HEADER_BYTES].to_vec(),
+            memory: Vec::new(),
+            data_at: usize::MAX,
+        };
+        for (id, bytes) in sections(module)? {
+            let mut reader = BinaryReader::new(bytes, 0);
+            if id == SectionId::Import as u8 {
+                let mut imports = Vec::new();
+                (reader.read_var_u32()? + 1).encode(&mut imports);
+                imports.extend_from_slice(&bytes[reader.current_position()..]);
+                MEMORY.0.encode(&mut imports);
+                MEMORY.1.encode(&mut imports);
+                EntityType::Memory(plain_memory(1)).encode(&mut imports);
+                append_section(&mut read.code, id, &imports);
+            } else if id == SectionId::Memory as u8 {
+                for memory in MemorySectionReader::new(reader)? {
+                    read.memory = vec![0; (memory?.initial as usize) << 16];
+                }
+            } else if id == SectionId::Data as u8 {
+                for segment in DataSectionReader::new(reader)? {
+                    read.place(&segment?)?;
+                }
+            } else if id != SectionId::DataCount as u8 {
+                append_section(&mut read.code, id, bytes);
+            }
+        }
+        read.code.extend_from_slice(MARK);
+        Ok(read)
+    }
+
+    fn place(&mut self, segment: &wasmparser::Data<'_>) -> wasmtime::Result<()> {
+        if let DataKind::Active { offset_expr, .. } = &segment.kind
+            && let Operator::I32Const { value } = offset_expr.get_operators_reader().read()?
+            && let at = value as u32 as usize
+            && let Some(place) = self.memory.get_mut(at..at + segment.data.len())
+        {
+            place.copy_from_slice(segment.data);
+            self.data_at = self.data_at.min(at);
+            return Ok(());
+        }
+        wasmtime::bail!("the interpreter has data without a fixed place")
+    }
+
+    /// The component whose instances begin with this memory.
+    pub(super) fn component(&self, memory: &[u8]) -> wasmtime::Result<Vec<u8>> {
+        let end = memory.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+        let at = self.data_at.min(end);
+        let mut with_memory = Module::new();
+        with_memory.section(MemorySection::new().memory(plain_memory(memory.len() as u64 >> 16)));
+        with_memory.section(ExportSection::new().export(MEMORY.1, ExportKind::Memory, 0));
+        with_memory.section(DataSection::new().active(
+            0,
+            &ConstExpr::i32_const(at as i32),
+            memory[at..end].iter().copied(),
+        ));
+        let mut component = Component::new();
+        component.section(&ModuleSection(&with_memory));
+        component.section(InstanceSection::new().instantiate::<_, &str>(0, []));
+        BehindMemory { code: Some(&self.code) }.parse_component(&mut component, Parser::new(0), &self.whole)?;
+        Ok(component.finish())
+    }
+}
+
+/// Copies a component behind one core module and its instance. The first core module that it has is replaced by `code`.
+struct BehindMemory<'a> {
+    code: Option<&'a [u8]>,
+}
+
+impl Reencode for BehindMemory<'_> {
+    type Error = Infallible;
+}
+
+impl ReencodeComponent for BehindMemory<'_> {
+    fn module_index(&mut self, index: u32) -> u32 {
+        index + 1
+    }
+
+    fn instance_index(&mut self, index: u32) -> u32 {
+        index + 1
+    }
+
+    fn parse_component_submodule(&mut self, component: &mut Component, _: Parser, module: &[u8]) -> Result<(), Error> {
+        let (id, data) = (ComponentSectionId::CoreModule as u8, self.code.take().unwrap_or(module));
+        component.section(&RawSection { id, data });
+        Ok(())
+    }
+
+    fn parse_instance(&mut self, instances: &mut InstanceSection, instance: Instance<'_>) -> Result<(), Error> {
+        let Instance::Instantiate { module_index: 0, args } = instance else {
+            return wasm_encoder::reencode::component_utils::parse_instance(self, instances, instance);
+        };
+        let args = args.iter().map(|arg| (arg.name, ModuleArg::Instance(arg.index + 1)));
+        instances.instantiate(1, args.chain([(MEMORY.0, ModuleArg::Instance(0))]).collect::<Vec<_>>());
+        Ok(())
+    }
+
+    /// Names of indices that have moved, and the versions of tools.
+    fn parse_component_custom_section(
+        &mut self,
+        _: &mut Component,
+        _: wasmparser::CustomSectionReader<'_>,
+    ) -> Result<(), Error> {
+        Ok(())
+    }
+}

@@ -1,0 +1,160 @@
+//! Code that many components have in common, such as the engine of scripts, is compiled once for all of them.
+//!
+//! A component offers one of its core modules for this by ending it with [`MARK`]. That module is compiled by itself and known by its
+//! digest. In the component that wasmtime gets, an import takes its place and its index. A node of a version without this compiles the
+//! component as a whole.
+//!
+//! Invariant: the component behaves the same either way.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+use rookery_protocol::Digest;
+use wasm_encoder::{
+    ComponentImportSection, ComponentSection, ComponentSectionId, ComponentTypeRef, CoreTypeSection, EntityType,
+    GlobalType, MemoryType, ModuleType, ValType,
+};
+use wasmparser::Validator;
+use wasmtime::ExternType;
+
+use super::cache::Cache;
+use super::module::digest_of;
+use super::sections::{HEADER_BYTES, append_section, sections};
+
+/// An empty custom section with this name.
+pub(super) const MARK: &[u8] = b"\0\x14\x13rookery:shared-code";
+
+/// The name of the import. Authors cannot import it: see `module::check_imports`.
+pub(super) const IMPORT: &str = "rookery-shared-code";
+
+/// Compiled modules that are kept for the next component. There is one for each version of an engine that is in use.
+const KEPT_MAX: usize = 4;
+
+/// Filled by the first thread that needs it, while the others wait. None if it does not compile.
+type Compiled = Arc<OnceLock<Option<wasmtime::Module>>>;
+
+#[derive(Debug)]
+pub(super) struct SharedCode {
+    cache: Option<Cache>,
+    kept: Mutex<VecDeque<(Digest, Compiled)>>,
+}
+
+/// A component that imports its shared code.
+pub(super) struct Split {
+    pub(super) component: Vec<u8>,
+    pub(super) code: wasmtime::Module,
+}
+
+impl SharedCode {
+    pub(super) fn new(cache: Option<Cache>) -> Self {
+        Self {
+            cache,
+            kept: Mutex::default(),
+        }
+    }
+
+    /// None if the component offers nothing that can be shared. If that is because it is invalid, compiling it whole says why.
+    pub(super) fn split(&self, engine: &wasmtime::Engine, whole: &[u8]) -> Option<Split> {
+        let sections = sections(whole).ok()?;
+        let is_offered =
+            |(id, bytes): &(u8, &[u8])| *id == ComponentSectionId::CoreModule as u8 && bytes.ends_with(MARK);
+        let offered = sections.iter().position(is_offered)?;
+        // The import's type is to be the only core type, so that no index moves.
+        if sections.iter().any(|(id, _)| *id == ComponentSectionId::CoreType as u8) {
+            return None;
+        }
+        let code = self.compile(engine, sections[offered].1)?;
+        let mut component = whole[..HEADER_BYTES].to_vec();
+        for (index, (id, bytes)) in sections.into_iter().enumerate() {
+            if index == offered {
+                let mut types = CoreTypeSection::new();
+                types.ty().module(&type_of(&code)?);
+                types.append_to_component(&mut component);
+                ComponentImportSection::new()
+                    .import(IMPORT, ComponentTypeRef::Module(0))
+                    .append_to_component(&mut component);
+            } else {
+                append_section(&mut component, id, bytes);
+            }
+        }
+        Validator::new().validate_all(&component).ok()?;
+        Some(Split { component, code })
+    }
+
+    fn compile(&self, engine: &wasmtime::Engine, code: &[u8]) -> Option<wasmtime::Module> {
+        let digest = digest_of(code);
+        let compiled = {
+            let mut kept = self.kept.lock();
+            let found = kept
+                .iter()
+                .position(|(of, _)| *of == digest)
+                .and_then(|index| kept.remove(index));
+            kept.push_front(found.unwrap_or_else(|| (digest, Compiled::default())));
+            kept.truncate(KEPT_MAX);
+            Arc::clone(&kept[0].1)
+        };
+        let compile = || Cache::load_or_compile(self.cache.as_ref(), engine, digest, code).ok();
+        let module = compiled.get_or_init(compile).clone();
+        if module.is_none() {
+            // Perhaps for lack of memory.
+            self.kept.lock().retain(|(of, _)| *of != digest);
+        }
+        module
+    }
+}
+
+/// None if it imports or exports more than functions and globals of numbers, and plain memories.
+fn type_of(module: &wasmtime::Module) -> Option<ModuleType> {
+    let mut all = ModuleType::new();
+    for import in module.imports() {
+        let entity = entity(&mut all, import.ty())?;
+        all.import(import.module(), import.name(), entity);
+    }
+    for export in module.exports() {
+        let entity = entity(&mut all, export.ty())?;
+        all.export(export.name(), entity);
+    }
+    Some(all)
+}
+
+fn entity(within: &mut ModuleType, of: ExternType) -> Option<EntityType> {
+    Some(match of {
+        ExternType::Func(function) => {
+            let params: Option<Vec<_>> = function.params().map(number).collect();
+            let results: Option<Vec<_>> = function.results().map(number).collect();
+            within.ty().function(params?, results?);
+            EntityType::Function(within.type_count() - 1)
+        }
+        ExternType::Global(global) => EntityType::Global(GlobalType {
+            val_type: number(global.content().clone())?,
+            mutable: global.mutability().is_var(),
+            shared: false,
+        }),
+        ExternType::Memory(memory) if !memory.is_64() && !memory.is_shared() => EntityType::Memory(MemoryType {
+            maximum: memory.maximum(),
+            ..plain_memory(memory.minimum())
+        }),
+        ExternType::Memory(_) | ExternType::Table(_) | ExternType::Tag(_) => return None,
+    })
+}
+
+fn number(of: wasmtime::ValType) -> Option<ValType> {
+    match of {
+        wasmtime::ValType::I32 => Some(ValType::I32),
+        wasmtime::ValType::I64 => Some(ValType::I64),
+        wasmtime::ValType::F32 => Some(ValType::F32),
+        wasmtime::ValType::F64 => Some(ValType::F64),
+        wasmtime::ValType::V128 | wasmtime::ValType::Ref(_) => None,
+    }
+}
+
+pub(super) fn plain_memory(pages: u64) -> MemoryType {
+    MemoryType {
+        minimum: pages,
+        maximum: None,
+        memory64: false,
+        shared: false,
+        page_size_log2: None,
+    }
+}

@@ -1,0 +1,21 @@
+/* What the files of the engine share. */
+#ifndef ENGINE_H
+#define ENGINE_H
+
+#include "quickjs.h"
+#include "rookery.h"
+
+/* The one context of an instance. */
+extern JSContext *js;
+
+/* sources.c: takes a bundle (script/src/bundle.rs), which must stay where it is. Returns the name of its first module. */
+const char *sources_open(const uint32_t *bundle);
+
+/* imports.c: the `Host` of sdk/host.ts. */
+JSValue imports_object(void);
+
+/* system.c: while no match runs the clock is this value, and the node is not asked. */
+extern bool is_in_match;
+extern double fixed_unix_ms;
+
+#endif

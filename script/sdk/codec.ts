@@ -1,0 +1,24 @@
+// Values as payloads.
+
+import { engine, type Payload } from "./host.ts";
+
+export interface Codec {
+  encode(value: unknown): Payload;
+  decode(payload: Payload): unknown;
+}
+
+const { parse, stringify } = JSON;
+
+export const CODECS: Record<"json" | "binary", Codec> = {
+  json: {
+    encode: (value) => stringify(value) ?? "null",
+    decode: (payload) => (payload === "" ? undefined : parse(payload as string)),
+  },
+  binary: {
+    encode(value) {
+      if (value instanceof Uint8Array || typeof value === "string") return value;
+      throw new TypeError("a payload of a module with the codec binary is a Uint8Array or a string");
+    },
+    decode: (payload) => (typeof payload === "string" ? engine.encode(payload) : payload),
+  },
+};

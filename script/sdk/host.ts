@@ -1,0 +1,58 @@
+// What the SDK is built on: the imports of match.wit, and a few functions of the engine. Enums of match.wit are their numbers.
+
+/** JSON text, or bytes. */
+export type Payload = string | Uint8Array;
+export type Pairs = [string, string][];
+
+export const ROLES = ["player", "spectator", "bot"] as const;
+export const LEAVE_REASONS = ["left", "timed-out", "kicked", "transferred", "ended"] as const;
+export const LEVELS = { debug: 0, info: 1, warn: 2, error: 3 } as const;
+export const TO = { everyone: 0, players: 1, spectators: 2, one: 3, except: 5 } as const;
+
+/** The node (engine/imports.c), or its mock. */
+export interface Host {
+  send(to: number, seat: number, data: Payload): void;
+  /** Four bytes a seat. */
+  sendToSome(seats: Uint8Array, data: Payload): void;
+  publish(seat: number | undefined, key: string, data: Payload | undefined): void;
+  kick(seat: number, reason: string): void;
+  addBot(name: string): number | undefined;
+  setJoinable(joinable: number): void;
+  setLabel(...namesAndValues: string[]): void;
+  finish(result: Payload): void;
+  now(): number;
+  unix(): number;
+  setTimer(id: number, afterMs: number): void;
+  cancelTimer(id: number): void;
+  bits(): bigint;
+  below(limit: number): number;
+  unit(): number;
+  log(level: number, line: string): void;
+  tell(request: number, target: string, data: Payload): void;
+  transfer(request: number, seat: number, target: string, data: Payload): void;
+  say(channel: string, text: string): void;
+  claim(request: number, name: string): void;
+  release(name: string): void;
+  read(request: number, owner: string | undefined, collection: string, key: string): void;
+  write(request: number, owner: string | undefined, collection: string, key: string, value?: Payload, version?: string): void;
+  scan(request: number, owner: string | undefined, collection: string, prefix: string, limit: number): void;
+  readContent(request: number, collection: string, key: string): void;
+  openBackfill(seats: number): void;
+  closeBackfill(): void;
+}
+
+/** See engine/exports.c. */
+interface Engine {
+  host: Host;
+  /** Runs the jobs of promises, and throws what was rejected without a handler. */
+  settle(): void;
+  encode(text: string): Uint8Array;
+  decode(bytes: Uint8Array): string;
+  /** What `Date` says in tests. */
+  setClock(unixMs: number): void;
+  /** Set by the SDK: the log line for what a call has thrown. */
+  explain(thrown: unknown): string;
+}
+
+export const engine: Engine = Reflect.get(globalThis, "rookeryEngine");
+Reflect.deleteProperty(globalThis, "rookeryEngine");

@@ -1,0 +1,168 @@
+// Plays one match without a node.
+
+import { CODECS, type Codec } from "./codec.ts";
+import { enter } from "./globals.ts";
+import { engine, LEAVE_REASONS, type Pairs, type Payload, ROLES } from "./host.ts";
+import { manifestOf } from "./manifest.ts";
+import { Recorder, type Request } from "./recorder.ts";
+import { Refusal } from "./refusal.ts";
+import type { Entry, Invitee, LeaveReason, MatchClass, Seat, Signal, StateOf, TypesOf } from "./rookery.d.ts";
+import { Runner, type SetupRow } from "./runner.ts";
+
+export interface MockOptions {
+  params?: unknown;
+  /** The match's registered name, such as `world/zone`. */
+  name?: string;
+  invited?: Invitee[];
+  seed?: number;
+  /** When the match begins. */
+  unixMs?: number;
+}
+
+export interface JoinOptions {
+  data?: unknown;
+  role?: "player" | "spectator";
+  team?: number;
+  transferredFrom?: string;
+}
+
+/** A match that has started. What it throws or refuses is thrown to the test, and not undone. It has no budgets. */
+export class MockHost<M extends object> {
+  readonly #codec: Codec;
+  readonly #node: Recorder;
+  readonly #setup: SetupRow;
+  readonly #inputs = new Map<Seat, number>();
+  #runner: Runner;
+  #tickedMs = 0;
+
+  constructor(
+    private readonly logic: MatchClass<M>,
+    { params, name, invited = [], seed = 1, unixMs = Date.UTC(2030, 0) }: MockOptions = {},
+  ) {
+    const manifest = manifestOf(logic);
+    this.#codec = CODECS[manifest.codec];
+    this.#node = new Recorder(this.#codec, manifest, BigInt(seed), unixMs);
+    const rows: SetupRow[3] = invited.map((one) => [one.playerId, one.team, one.party, JSON.stringify(one.properties)]);
+    this.#setup = ["mock", name, this.#payload(params), rows, []];
+    this.#runner = new Runner(logic, this.#node);
+    refuse(this.#call((runner) => runner.start(this.#setup)));
+  }
+
+  /** The match's own object. */
+  get game(): M {
+    return this.#runner.game as M;
+  }
+
+  /** What the match has finished with; none while it runs. */
+  get result(): TypesOf<M>["result"] | undefined {
+    return this.#node.finished?.result as TypesOf<M>["result"];
+  }
+
+  /** What the match has set and logged, and who sits in it. */
+  get node(): Readonly<Pick<Recorder, "seats" | "label" | "isJoinable" | "backfill" | "lines" | "nowMs">> {
+    return this.#node;
+  }
+
+  /** Seats a player, whose id is their name. */
+  join(name: string, { data, role = "player", team, transferredFrom }: JoinOptions = {}): Seat {
+    if (!this.#node.isJoinable && role === "player") throw new Refusal("the match is closed");
+    const seat = this.#node.seat(role);
+    if (seat === undefined) throw new Refusal("the match is full");
+    const extra: Pairs = transferredFrom === undefined ? [] : [["from", transferredFrom]];
+    const refusal = this.#call((runner) => runner.join([seat, name, name, ROLES.indexOf(role), team, extra], this.#payload(data)));
+    if (refusal !== undefined) this.#node.seats.delete(seat);
+    refuse(refusal);
+    return seat;
+  }
+
+  leave(seat: Seat, reason: LeaveReason = "left"): void {
+    if (this.#node.seats.delete(seat)) this.#call((runner) => runner.leave(seat, LEAVE_REASONS.indexOf(reason)));
+  }
+
+  message(from: Seat, input: TypesOf<M>["input"]): void {
+    if (!this.#node.seats.has(from)) throw new Error(`nobody has seat ${from}`);
+    const n = (this.#inputs.get(from) ?? 0) + 1;
+    this.#inputs.set(from, n);
+    this.#call((runner) => runner.message(from, n, this.#payload(input)));
+  }
+
+  /** Lets time pass, with each timer and tick at its moment. */
+  advance(ms: number): void {
+    const node = this.#node;
+    const untilMs = node.nowMs + ms;
+    while (!node.finished) {
+      const { tickHz } = this.#runner.manifest;
+      const tickMs = tickHz ? Math.ceil(((Math.floor((this.#tickedMs * tickHz) / 1_000) + 1) * 1_000) / tickHz) : Infinity;
+      const [id, timerMs] = [...node.timers].sort((one, other) => one[1] - other[1] || one[0] - other[0])[0] ?? [0, Infinity];
+      node.nowMs = Math.max(node.nowMs, Math.min(tickMs, timerMs, untilMs));
+      if (timerMs <= node.nowMs) {
+        node.timers.delete(id);
+        this.#call((runner) => runner.timer(id));
+      } else if (tickMs <= node.nowMs) {
+        const elapsedMs = node.nowMs - this.#tickedMs;
+        this.#tickedMs = node.nowMs;
+        this.#call((runner) => runner.tick(elapsedMs));
+      } else return;
+    }
+  }
+
+  /** What was sent to a seat since it was last asked. */
+  heard(seat: Seat): TypesOf<M>["data"][] {
+    return (this.#node.heard.get(seat)?.splice(0) ?? []) as TypesOf<M>["data"][];
+  }
+
+  /** The value of a key for everybody, or the one for this seat alone. */
+  published<K extends string & keyof StateOf<TypesOf<M>>>(key: K, seat: Seat = 0): StateOf<TypesOf<M>>[K] | undefined {
+    return this.#node.published.get(`${seat} ${key}`) as StateOf<TypesOf<M>>[K] | undefined;
+  }
+
+  /** What the match has asked for since the last time. */
+  takeRequests(): Request[] {
+    return this.#node.requests.splice(0);
+  }
+
+  /** Answers a request with entries, or with the word of an error. */
+  answer(request: number, outcome: Entry[] | string): void {
+    const rowOf = ({ key, data, version }: Entry): [string, Payload, string] => [key, this.#payload(data), version];
+    this.#call((runner) => runner.answer(request, typeof outcome === "string" ? outcome : outcome.map(rowOf)));
+  }
+
+  receive(sender: string, data: unknown): void {
+    this.#call((runner) => runner.receive(sender, this.#payload(data)));
+  }
+
+  signal({ topic, ...data }: Signal): void {
+    this.#call((runner) => runner.signal(topic, JSON.stringify(data)));
+  }
+
+  resync(seat: Seat): void {
+    this.#call((runner) => runner.resync(seat));
+  }
+
+  /** Saves the match and continues it in a new object, as a hot upgrade does. */
+  upgrade(next: MatchClass<object> = this.logic): void {
+    const { version } = this.#runner.manifest;
+    const saved = this.#call((runner) => runner.save());
+    this.#runner = new Runner(next, this.#node);
+    refuse(this.#call((runner) => runner.load(this.#setup, version, saved)));
+    this.signal({ topic: "match.resumed", reason: "upgrade" });
+  }
+
+  #payload(value: unknown): Payload {
+    return value === undefined ? "" : this.#codec.encode(value).slice();
+  }
+
+  #call<R>(call: (runner: Runner) => R): R {
+    if (this.#node.finished) throw new Error("the match is over");
+    enter(this.#runner);
+    engine.setClock(this.#node.unix());
+    const result = call(this.#runner);
+    engine.settle();
+    for (const [seat, reason] of this.#node.leaving.splice(0)) if (!this.#node.finished) this.leave(seat, reason);
+    return result;
+  }
+}
+
+function refuse(reason: string | undefined): void {
+  if (reason !== undefined) throw new Refusal(reason);
+}

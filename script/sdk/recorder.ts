@@ -1,0 +1,172 @@
+// The node's side of a match in tests: it keeps what the match asks for.
+
+import type { Codec } from "./codec.ts";
+import { engine, type Host, type Payload, TO } from "./host.ts";
+import type { LeaveReason, Player, Seat } from "./rookery.d.ts";
+
+/** Something that a match has asked of the world outside. `kind` is the name of the method, and the other fields are its arguments. */
+export interface Request {
+  kind: "tell" | "transfer" | "say" | "claim" | "release" | "read" | "write" | "delete" | "scan" | "readContent";
+  /** The number for `answer`. */
+  request?: number;
+  [argument: string]: unknown;
+}
+
+export class Recorder implements Host {
+  readonly seats = new Map<Seat, Player["role"]>();
+  readonly heard = new Map<Seat, unknown[]>();
+  /** By seat and key; seat 0 is everybody. */
+  readonly published = new Map<string, unknown>();
+  readonly timers = new Map<number, number>();
+  readonly leaving: [Seat, LeaveReason][] = [];
+  readonly requests: Request[] = [];
+  readonly lines: string[] = [];
+  label: Record<string, string> = {};
+  finished: { result: unknown } | undefined;
+  isJoinable = true;
+  backfill = 0;
+  nowMs = 0;
+  private lastSeat = 0;
+
+  constructor(
+    private readonly codec: Codec,
+    private readonly room: { maxPlayers: number; maxSpectators: number },
+    private seed: bigint,
+    private readonly beganMs: number,
+  ) {}
+
+  /** None when the match is full. */
+  seat(role: Player["role"]): Seat | undefined {
+    const watches = role === "spectator";
+    const alike = [...this.seats.values()].filter((other) => (other === "spectator") === watches);
+    if (alike.length >= (watches ? this.room.maxSpectators : this.room.maxPlayers)) return undefined;
+    this.seats.set(++this.lastSeat, role);
+    this.heard.set(this.lastSeat, []);
+    return this.lastSeat;
+  }
+
+  send(to: number, one: Seat, data: Payload): void {
+    for (const [seat, role] of this.seats) {
+      const hears = [TO.everyone, role === "spectator" ? TO.spectators : TO.players, seat === one ? TO.one : TO.except];
+      if (hears.some((audience) => audience === to)) this.heard.get(seat)?.push(this.received(data));
+    }
+  }
+
+  sendToSome(seats: Uint8Array, data: Payload): void {
+    for (const seat of new Set(new Uint32Array(seats.buffer))) this.send(TO.one, seat, data);
+  }
+
+  publish(seat: Seat | undefined, key: string, data: Payload | undefined): void {
+    if (data === undefined) this.published.delete(`${seat ?? 0} ${key}`);
+    else this.published.set(`${seat ?? 0} ${key}`, this.received(data));
+  }
+
+  kick(seat: Seat): void {
+    this.leaving.push([seat, "kicked"]);
+  }
+
+  addBot(): Seat | undefined {
+    return this.seat("bot");
+  }
+
+  setJoinable(joinable: number): void {
+    this.isJoinable = joinable === 1;
+  }
+
+  setLabel(...texts: string[]): void {
+    this.label = Object.fromEntries(texts.flatMap((name, at) => (at % 2 ? [] : [[name, String(texts[at + 1])]])));
+  }
+
+  finish(result: Payload): void {
+    this.finished = { result: this.received(result) };
+  }
+
+  now(): number {
+    return this.nowMs;
+  }
+
+  unix(): number {
+    return this.beganMs + this.nowMs;
+  }
+
+  setTimer(id: number, afterMs: number): void {
+    this.timers.set(id, this.nowMs + Math.max(afterMs, 1));
+  }
+
+  cancelTimer(id: number): void {
+    this.timers.delete(id);
+  }
+
+  /** SplitMix64. */
+  bits(): bigint {
+    this.seed = BigInt.asUintN(64, this.seed + 0x9e3779b97f4a7c15n);
+    const once = BigInt.asUintN(64, (this.seed ^ (this.seed >> 30n)) * 0xbf58476d1ce4e5b9n);
+    const twice = BigInt.asUintN(64, (once ^ (once >> 27n)) * 0x94d049bb133111ebn);
+    return twice ^ (twice >> 31n);
+  }
+
+  below(limit: number): number {
+    if (limit !== limit >>> 0) throw new TypeError(`below takes a whole number from 0 to 4294967295, not ${limit}`);
+    return Math.floor(this.unit() * limit);
+  }
+
+  unit(): number {
+    return Number(this.bits() >> 11n) / 2 ** 53;
+  }
+
+  log(level: number, line: string): void {
+    this.lines.push(line);
+    engine.host.log(level, line);
+  }
+
+  tell(request: number, target: string, data: Payload): void {
+    this.requests.push({ kind: "tell", request, target, data: this.received(data) });
+  }
+
+  transfer(request: number, seat: Seat, target: string, data: Payload): void {
+    this.requests.push({ kind: "transfer", request, seat, target, data: this.received(data) });
+    this.leaving.push([seat, "transferred"]);
+  }
+
+  say(channel: string, text: string): void {
+    this.requests.push({ kind: "say", channel, text });
+  }
+
+  claim(request: number, name: string): void {
+    this.requests.push({ kind: "claim", request, name });
+  }
+
+  release(name: string): void {
+    this.requests.push({ kind: "release", name });
+  }
+
+  read(request: number, playerId: string | undefined, collection: string, key: string): void {
+    this.requests.push({ kind: "read", request, playerId, collection, key });
+  }
+
+  write(request: number, playerId: string | undefined, collection: string, key: string, value?: Payload, ifVersion?: string): void {
+    const place = { request, playerId, collection, key, ifVersion };
+    this.requests.push(value === undefined ? { kind: "delete", ...place } : { kind: "write", ...place, value: this.received(value) });
+  }
+
+  scan(request: number, playerId: string | undefined, collection: string, prefix: string, limit: number): void {
+    this.requests.push({ kind: "scan", request, playerId, collection, prefix, limit });
+  }
+
+  readContent(request: number, collection: string, key: string): void {
+    this.requests.push({ kind: "readContent", request, collection, key });
+  }
+
+  openBackfill(seats: number): void {
+    this.backfill = seats;
+  }
+
+  closeBackfill(): void {
+    this.backfill = 0;
+  }
+
+  /** A copy, as its receiver has it. */
+  private received(data: Payload): unknown {
+    return this.codec.decode(data.slice());
+  }
+}

@@ -1,0 +1,146 @@
+// The exports of match.wit, as calls of the author's class. The engine calls a runner, and so does the mock host. Records are arrays.
+
+import { CODECS, type Codec } from "./codec.ts";
+import { contextOf } from "./context.ts";
+import { enter } from "./globals.ts";
+import { engine, type Host, LEAVE_REASONS, type Pairs, type Payload, ROLES } from "./host.ts";
+import { manifestOf, manifestRow } from "./manifest.ts";
+import { Refusal } from "./refusal.ts";
+import type { Context, Manifest, Match, MatchClass, Setup } from "./rookery.d.ts";
+import { pack, unpack } from "./state.ts";
+import { FIRST_TIMEOUT, Timeouts } from "./timeouts.ts";
+
+type InviteeRow = [playerId: string, team: number, party: string | undefined, properties: string];
+export type SetupRow = [matchId: string, name: string | undefined, params: Payload, invited: InviteeRow[], extra: Pairs];
+type PlayerRow = [seat: number, id: string, name: string, role: number, team: number | undefined, extra: Pairs];
+type EntryRow = [key: string, data: Payload, version: string];
+
+/** How a state begins that holds the match's fields, and not what its own `save` returned. The number is that of the format. */
+const FIELDS = '{"rookery.fields":1,';
+
+export class Runner {
+  readonly manifest: Required<Manifest>;
+  readonly timeouts: Timeouts;
+  private readonly codec: Codec;
+  private readonly ctx: Context;
+  /** Made when the match begins, so that initial values of fields may draw random numbers. */
+  game: Match = {};
+
+  constructor(
+    private readonly logic: MatchClass,
+    readonly host: Host,
+  ) {
+    this.manifest = manifestOf(logic);
+    this.codec = CODECS[this.manifest.codec];
+    this.ctx = contextOf(host, this.codec);
+    this.timeouts = new Timeouts(host);
+    enter(this);
+  }
+
+  describe(): unknown[] {
+    return manifestRow(this.manifest);
+  }
+
+  start(setup: SetupRow): string | undefined {
+    this.game = new this.logic();
+    return refusalOf(() => this.game.start?.(this.ctx, this.setupOf(setup)));
+  }
+
+  join([seat, id, name, role, team, pairs]: PlayerRow, data: Payload): string | undefined {
+    const extra = Object.fromEntries(pairs);
+    const player = { seat, id, name, role: ROLES[role] ?? "player", team, transferredFrom: extra.from, extra };
+    return refusalOf(() => this.game.join?.(this.ctx, player, this.decodeForeign(data)));
+  }
+
+  leave(seat: number, reason: number): void {
+    this.game.leave?.(this.ctx, seat, LEAVE_REASONS[reason] ?? "left");
+  }
+
+  message(seat: number, n: number, data: Payload): void {
+    let input: unknown;
+    try {
+      input = this.codec.decode(data);
+    } catch {
+      // Nested too deeply. As a failed call, a player could end the match with fifty of them.
+      return;
+    }
+    this.game.message?.(this.ctx, seat, input, n);
+  }
+
+  tick(elapsedMs: number): void {
+    this.game.tick?.(this.ctx, elapsedMs);
+  }
+
+  timer(id: number): void {
+    if (id >= FIRST_TIMEOUT) this.timeouts.fire(id);
+    else this.game.timer?.(this.ctx, id);
+  }
+
+  receive(sender: string, data: Payload): void {
+    this.game.receive?.(this.ctx, sender, this.decodeForeign(data));
+  }
+
+  answer(request: number, rows: EntryRow[] | string): void {
+    const outcome =
+      typeof rows === "string"
+        ? { entries: [], error: rows }
+        : { entries: rows.map(([key, data, version]) => ({ key, data: this.decodeForeign(data), version })) };
+    this.game.answer?.(this.ctx, request, outcome);
+  }
+
+  signal(topic: string, data: string): void {
+    this.game.signal?.(this.ctx, { ...JSON.parse(data), topic });
+  }
+
+  resync(seat: number): void {
+    this.game.resync?.(this.ctx, seat);
+  }
+
+  save(): Payload {
+    if (this.game.save) return this.codec.encode(this.game.save());
+    // A field that holds a function is a method, and the next version brings its own.
+    const fields = Object.fromEntries(Object.entries(this.game).filter(([, value]) => typeof value !== "function"));
+    const packed = pack(fields, this.logic.classes ?? {}, [this.game, this.ctx]);
+    return `${FIELDS}"timeouts":${this.timeouts.count},"fields":${JSON.stringify(packed)}}`;
+  }
+
+  load(setup: SetupRow, by: string, saved: Payload): string | undefined {
+    this.game = new this.logic();
+    const text = typeof saved === "string" ? saved : engine.decode(saved);
+    let state: unknown;
+    if (text.startsWith(FIELDS)) {
+      const { timeouts, fields } = JSON.parse(text);
+      this.timeouts.count = timeouts;
+      state = unpack(fields, this.logic.classes, [this.game, this.ctx]);
+      Object.assign(this.game, state);
+    } else if (this.game.load) state = this.decodeForeign(saved);
+    else return `version ${by} has a \`save\` of its own, so this one needs \`load\``;
+    return refusalOf(() => this.game.load?.(this.ctx, this.setupOf(setup), { by, state }));
+  }
+
+  private setupOf([matchId, name, params, rows, extra]: SetupRow): Setup {
+    const invited = rows.map(([playerId, team, party, properties]) => ({ playerId, team, party, properties: JSON.parse(properties) }));
+    return { matchId, name, params: this.decodeForeign(params), invited, extra: Object.fromEntries(extra) };
+  }
+
+  /** What another module wrote need not be JSON: then it stays text. */
+  private decodeForeign(data: Payload): unknown {
+    try {
+      return this.codec.decode(data);
+    } catch {
+      return data;
+    }
+  }
+}
+
+/** The reason of a `Refusal` that the call throws, also in an `async` method. */
+function refusalOf(call: () => void): string | undefined {
+  try {
+    call();
+    engine.settle();
+    return undefined;
+  } catch (error) {
+    if (error instanceof Refusal) return error.message.toWellFormed();
+    throw error;
+  }
+}

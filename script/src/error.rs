@@ -1,0 +1,27 @@
+//! What is wrong with a script, as editors and terminals link it: `file:line:column`.
+
+/// How much of a line is shown before a fault, and after it.
+const AROUND_CHARS: usize = 80;
+
+/// The text is for the author, and may have several lines.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct ScriptError(pub(crate) String);
+
+impl ScriptError {
+    /// A fault at this byte of a file, with its line.
+    pub(crate) fn at(file: &str, text: &str, offset: usize, message: impl std::fmt::Display) -> Self {
+        let (before, after) = text.split_at(text.floor_char_boundary(offset));
+        let line = before.matches('\n').count() + 1;
+        let before = before.rsplit('\n').next().unwrap_or_default();
+        let column = before.chars().count();
+        let before = before.chars().skip(column.saturating_sub(AROUND_CHARS));
+        let shown = before.chain(after.chars().take_while(|c| *c != '\n').take(AROUND_CHARS));
+        let shown: String = shown.map(|c| if c.is_control() { ' ' } else { c }).collect();
+        let indent = " ".repeat(column.min(AROUND_CHARS));
+        Self(format!(
+            "{file}:{line}:{}: {message}\n    {shown}\n    {indent}^",
+            column + 1
+        ))
+    }
+}

@@ -1,0 +1,25 @@
+//! Match logic and web pages in TypeScript or JavaScript: follows imports, checks the syntax and strips the types. Nothing here runs a script.
+//!
+//! [`ENGINE`] is QuickJS-ng as a core module of `match.wit` (`engine/`). It takes a bundle of the author's files and of the SDK (`sdk/`), and
+//! `rookery_runtime::wasm::preinit` makes an ordinary component of the two. So a node knows nothing of scripts, and a published module
+//! keeps the engine and the SDK that it was made with.
+//!
+//! Invariant: a bundle depends on the files' texts and relative paths alone.
+
+mod bundle;
+mod error;
+mod graph;
+mod page;
+mod sdk;
+mod strip;
+
+#[cfg(test)]
+mod tests;
+
+pub use error::ScriptError;
+pub use graph::{Project, ReadText, is_script};
+pub use sdk::SDK;
+pub use strip::to_javascript;
+
+/// Made by `engine/build`.
+pub static ENGINE: &[u8] = include_bytes!("../engine/engine.wasm");

@@ -1,0 +1,123 @@
+//! What needs no engine. Scripts are played in `runtime/src/matches/machine/scripts.rs`.
+
+use std::fs;
+
+use super::*;
+
+fn project(files: &[(&str, &str)]) -> (tempfile::TempDir, Project) {
+    let dir = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        let path = dir.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+    let project = Project::new(dir.path(), |path| {
+        fs::read_to_string(path).map_err(|error| error.to_string())
+    });
+    (dir, project)
+}
+
+fn bundle(files: &[(&str, &str)]) -> Result<Vec<u8>, ScriptError> {
+    project(files).1.match_logic("match.ts")
+}
+
+#[test]
+fn a_fault_is_named_with_its_place() {
+    let (deep, large) = ("(".repeat(100_000), " ".repeat(5 << 20));
+    for (text, expected) in [
+        (
+            "type A = 1;\nconst é = ;",
+            "match.ts:2:11: Unexpected token\n    const é = ;\n              ^",
+        ),
+        (
+            "let a;\r\nlet a;",
+            "match.ts:2:5: Identifier `a` has already been declared",
+        ),
+        ("import './gone';", "match.ts:1:8: there is no file gone"),
+        (
+            "import 'node:fs';",
+            "match.ts:1:8: \"node:fs\" cannot be imported here, only \"rookery\" and files",
+        ),
+        (
+            "import 'rookery:host.ts';",
+            "match.ts:1:8: \"rookery:host.ts\" cannot be imported",
+        ),
+        ("import './a.css';", "match.ts:1:8: a.css cannot be imported"),
+        ("import './a.json';", "a.json is not JSON: "),
+        ("import './lib/a.js';", "lib/a.js:1:"),
+        (&deep, "match.ts:1:2001: more than 2000 brackets are open"),
+        (&large, "match.ts makes the script larger than 4 MiB"),
+    ] {
+        let files = [
+            ("match.ts", text),
+            ("a.css", ""),
+            ("a.json", "{,}"),
+            ("lib/a.js", "let a: number;"),
+        ];
+        let error = bundle(&files).unwrap_err().to_string();
+        assert!(error.starts_with(expected), "{error}");
+    }
+    assert_eq!(bundle(&[]).unwrap_err().to_string(), "match.ts is not there");
+}
+
+#[test]
+fn the_directory_and_the_line_ends_change_nothing() {
+    let text = "// One.\nexport const a = `x\ny`;\n";
+    let clean = bundle(&[("match.ts", text)]).unwrap();
+    for end in ["\n", "\r\n", "\r"] {
+        assert!(
+            bundle(&[("match.ts", &text.replace('\n', end))]).unwrap() == clean,
+            "{end:?}"
+        );
+    }
+}
+
+#[test]
+fn a_page_has_each_file_once_however_it_is_named_and_none_of_which_it_needs_only_types() {
+    let main = "import '../lib'; import '../lib/index'; export * from '../lib/index.js'; import './../lib/./index.ts';
+        import { Secret } from '../match'; export let secret: Secret; import 'game';";
+    let files = [
+        ("client/main.ts", main),
+        ("lib/index.ts", "import '../client/main'; import './a b.json';"),
+        ("lib/a b.json", "1"),
+    ];
+    let page = project(&files)
+        .1
+        .page(&[("main.js".into(), "client/main.ts".into())], &[("game", "")])
+        .unwrap();
+    let names: Vec<&str> = page.keys().map(String::as_str).collect();
+    assert_eq!(
+        names,
+        [
+            "main.js",
+            "m~client~main.ts.js",
+            "m~lib~a_20b.json.js",
+            "m~lib~index.ts.js",
+            "m~rookery_3agame.js"
+        ]
+    );
+    assert_eq!(
+        page["m~client~main.ts.js"].matches("\"./m~lib~index.ts.js\"").count(),
+        4
+    );
+}
+
+#[test]
+fn a_change_is_noticed_in_what_was_imported_or_missed() {
+    for (file, counts) in [("match.ts", true), ("rules.ts", true), ("other.ts", false)] {
+        let (dir, mut project) = project(&[("match.ts", "import './rules';")]);
+        assert!(project.match_logic("match.ts").is_err() && !project.has_changed());
+        fs::write(dir.path().join(file), "").unwrap();
+        assert_eq!(project.has_changed(), counts, "{file}");
+    }
+}
+
+#[test]
+fn every_file_of_the_sdk_is_embedded() {
+    let files = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/sdk")).unwrap();
+    let mut names: Vec<String> = files
+        .map(|file| file.unwrap().file_name().into_string().unwrap())
+        .collect();
+    names.sort();
+    assert_eq!(names, SDK.iter().map(|(name, _)| *name).collect::<Vec<_>>());
+}

@@ -1,0 +1,52 @@
+import { ahead, type Car, PAD, PADS, type Point, ROAD, TRACK } from "../shared/driving.ts";
+import type { Racer } from "../shared/types.ts";
+import { colourOf, element } from "./page.ts";
+
+const pen = element<HTMLCanvasElement>("field").getContext("2d") as CanvasRenderingContext2D;
+const road = new Path2D(`M${TRACK.map(({ x, y }) => `${x},${y}`).join("L")}Z`);
+
+/** Where each car is drawn. It glides to where it is, which hides steps and corrections. */
+const shown = new Map<number, Car>();
+
+export function draw(racers: Racer[], own: number, elapsedMs: number): void {
+  pen.fillStyle = "#24503a";
+  pen.fillRect(0, 0, pen.canvas.width, pen.canvas.height);
+  stroke(road, "#dfe5dc", 2 * ROAD + 8);
+  stroke(road, "#363c44", 2 * ROAD);
+  stroke(road, "#6b737d", 2, [14, 18]);
+  stroke(new Path2D(`M${TRACK[0].x},${TRACK[0].y - ROAD}v${2 * ROAD}`), "#fff", 10, [8, 8]);
+  for (const pad of PADS) dot(pad, PAD, "#f08a24");
+  for (const racer of racers) {
+    const car = shown.get(racer.seat) ?? { ...racer };
+    const share = 1 - Math.exp(-elapsedMs / (racer.seat === own ? 30 : 80));
+    for (const key of ["x", "y", "angle"] as const) car[key] += (racer[key] - car[key]) * share;
+    shown.set(racer.seat, car);
+    if (racer.seat === own) dot(ahead(racer, 3), 4, colourOf(own));
+    drawCar(car, colourOf(racer.seat), racer.seat === own ? "you" : racer.name);
+  }
+}
+
+function drawCar({ x, y, angle }: Car, colour: string, name: string): void {
+  pen.save();
+  pen.translate(x, y);
+  Object.assign(pen, { fillStyle: colour, font: "600 18px system-ui", textAlign: "center" });
+  pen.fillText(name, 0, -20);
+  pen.rotate(angle);
+  pen.fill(new Path2D("M-15,-9H8L17,-4V4L8,9H-15Z"));
+  pen.fillStyle = "#1b2026";
+  pen.fillRect(0, -6, 6, 12);
+  pen.restore();
+}
+
+function stroke(path: Path2D, strokeStyle: string, lineWidth: number, dashes: number[] = []): void {
+  Object.assign(pen, { strokeStyle, lineWidth, lineJoin: "round" });
+  pen.setLineDash(dashes);
+  pen.stroke(path);
+}
+
+function dot({ x, y }: Point, radius: number, colour: string): void {
+  pen.fillStyle = colour;
+  pen.beginPath();
+  pen.arc(x, y, radius, 0, 2 * Math.PI);
+  pen.fill();
+}

@@ -1,0 +1,68 @@
+// The track, and how a car moves. The match runs this to decide, and each client runs it to predict.
+
+export const STEP_MS = 1000 / 30;
+export const ROAD = 46;
+export const PAD = 20;
+const THRUST = 0.55;
+const STEERING = 0.11;
+
+export interface Point {
+  x: number;
+  y: number;
+}
+
+export interface Car extends Point {
+  vx: number;
+  vy: number;
+  angle: number;
+  /** How many points of the track it has passed. */
+  passed: number;
+}
+
+export interface Controls {
+  /** From -1, which is left, to 1. */
+  turn: number;
+  gas: boolean;
+}
+
+/** The middle of the road. */
+export const TRACK: Point[] = Array.from({ length: 60 }, (_, index) => {
+  const around = (index / 60) * 2 * Math.PI;
+  const dent = 250 * Math.max(0, -Math.cos(around)) ** 6;
+  return { x: 450 + 380 * Math.sin(around), y: 270 + 290 * Math.cos(around) + dent };
+});
+
+export const PADS: Point[] = [TRACK[6], TRACK[48]];
+
+export function ahead(car: Car, points: number): Point {
+  return TRACK[(car.passed + points + TRACK.length) % TRACK.length];
+}
+
+export function lapsOf(car: Car): number {
+  return Math.floor(car.passed / TRACK.length);
+}
+
+export function onGrid(place: number): Car {
+  return { x: TRACK[0].x - 24 - 14 * place, y: TRACK[0].y + (place % 2 ? 14 : -20), vx: 0, vy: 0, angle: 0, passed: 0 };
+}
+
+/** One step. */
+export function drive(car: Car, { turn, gas }: Controls): void {
+  const away = (point: Point): number => Math.hypot(point.x - car.x, point.y - car.y);
+  const thrust = PADS.some((pad) => away(pad) < PAD) ? 4 * THRUST : gas ? THRUST : 0;
+  const keeps = TRACK.some((point) => away(point) < ROAD + 4) ? 0.94 : 0.82;
+  car.angle += turn * STEERING;
+  car.vx = (car.vx + Math.cos(car.angle) * thrust) * keeps;
+  car.vy = (car.vy + Math.sin(car.angle) * thrust) * keeps;
+  car.x = Math.min(Math.max(car.x + car.vx, 0), 900);
+  car.y = Math.min(Math.max(car.y + car.vy, 0), 640);
+  // A corner may be cut, but not half of the track.
+  if ([1, 2, 3].some((points) => away(ahead(car, points)) < Math.min(away(ahead(car, 0)), 3 * ROAD))) car.passed += 1;
+}
+
+/** How bots and tests drive. */
+export function autopilot(car: Car): Controls {
+  const to = ahead(car, 3);
+  const off = Math.atan2(to.y - car.y - 5 * car.vy, to.x - car.x - 5 * car.vx) - car.angle;
+  return { turn: Math.min(Math.max(4 * Math.atan2(Math.sin(off), Math.cos(off)), -1), 1), gas: true };
+}

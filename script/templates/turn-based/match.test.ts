@@ -1,0 +1,32 @@
+import { assertEqual, MockHost, test } from "rookery/testing";
+import Boxes from "./match.ts";
+import { freeLines, SIDE } from "./shared/board.ts";
+
+function table() {
+  const host = new MockHost(Boxes);
+  const seats = [host.join("Rook"), host.join("Wren")];
+  const [first, second] = host.game.turn === seats[0] ? seats : seats.reverse();
+  return { host, first, second };
+}
+
+test("whoever closes a box gets it and draws again", () => {
+  const { host, second } = table();
+  for (const line of [1, SIDE, SIDE + 2, 2 * SIDE + 1]) host.message(host.game.turn, { line });
+  assertEqual(host.published("table")?.board[SIDE + 1], second);
+  assertEqual(host.published("table")?.turn, second);
+});
+
+test("a move out of turn or beside the lines is refused", () => {
+  const { host, first, second } = table();
+  host.message(second, { line: 1 });
+  host.message(first, { line: 0 });
+  assertEqual(host.heard(second), [{ refused: "It is not your turn" }]);
+  assertEqual(host.heard(first), [{ refused: "That is no free line" }]);
+});
+
+test("a round ends even if nobody moves, also across a new version", () => {
+  const { host, first } = table();
+  host.upgrade();
+  while (freeLines(host.game.board).length > 0) host.advance(1000);
+  assertEqual(host.heard(first).map(Object.keys), [["winners"]]);
+});

@@ -1,0 +1,58 @@
+import { name, type Types } from "rookery/game";
+import { type Direction, PLACES, type Tile, WALK_MS } from "../shared/world.ts";
+import { colourOf, element, showScores, showStatus, signIn } from "./page.ts";
+
+const TILE = 64;
+const KEYS: Record<string, Direction | undefined> = {
+  ...{ ArrowUp: "north", ArrowRight: "east", ArrowDown: "south", ArrowLeft: "west" },
+  ...{ KeyW: "north", KeyD: "east", KeyS: "south", KeyA: "west" },
+};
+const SHAPES = {
+  floor: new Path2D("M-31,-31h62v62h-62z"),
+  gem: new Path2D("M-14,-5l7,-8h14l7,8l-14,19z"),
+  walker: new Path2D("M-18,4a18,18 0 0 1 36,0a18,18 0 0 1 -36,0"),
+  ghost: new Path2D("M-18,22v-24a18,18 0 0 1 36,0v24l-9,-8l-9,8l-9,-8zM-10,-8v9h6v-9zM4,-8v9h6v-9z"),
+};
+
+const pen = element<HTMLCanvasElement>("field").getContext("2d") as CanvasRenderingContext2D;
+const game = await signIn();
+// This stays the same object while the player walks from zone to zone.
+const match = await game.enter<Types>(name);
+
+function paint(shape: Path2D, { x, y }: Tile, fillStyle: string, label = ""): void {
+  pen.setTransform(1, 0, 0, 1, (x + 0.5) * TILE, (y + 0.5) * TILE);
+  Object.assign(pen, { fillStyle, font: "600 18px system-ui", textAlign: "center" });
+  pen.fill(shape);
+  pen.fillText(label, 0, -20);
+}
+
+let newsUntilMs = 0;
+match.on("data", ({ news }) => {
+  showStatus(news);
+  newsUntilMs = performance.now() + 2000;
+});
+match.on("over", () => showStatus("You have left the world. Reload to come back."));
+match.state.on("change", (_key, view) => {
+  if (!view) return;
+  const { rows, colour, danger } = PLACES[view.zone];
+  pen.reset();
+  for (const [y, row] of rows.entries()) {
+    for (const [x, kind] of [...row].entries()) paint(SHAPES.floor, { x, y }, kind === "#" ? "#0b120f" : colour);
+  }
+  for (const gem of view.gems) paint(SHAPES.gem, gem, "#7ff5e6");
+  for (const walker of view.walkers) paint(SHAPES.walker, walker, colourOf(walker.seat), walker.seat === match.seat ? "you" : walker.name);
+  paint(SHAPES.ghost, view.ghost, "#ffffffcc");
+  if (performance.now() > newsUntilMs) showStatus(`The ${view.zone}: a gem counts ${danger}`);
+  showScores(view.walkers.map(({ seat, name, gems }) => ({ seat, text: `${name}: ${gems}` })));
+});
+
+let walking: { code: string; timer: number } | undefined;
+addEventListener("keydown", ({ code, repeat }) => {
+  const walk = KEYS[code];
+  if (!walk || repeat) return;
+  clearInterval(walking?.timer);
+  match.latest("walk", { walk });
+  walking = { code, timer: setInterval(() => match.latest("walk", { walk }), WALK_MS) };
+});
+addEventListener("keyup", ({ code }) => code === walking?.code && clearInterval(walking.timer));
+addEventListener("blur", () => clearInterval(walking?.timer));

@@ -1,0 +1,69 @@
+// A bad network for the WebSockets of one page. As with TCP, a lost frame is sent again, and holds up all behind it.
+
+/** The least that TCP waits before it sends again. */
+const RESEND_MS = 200;
+
+export class Network {
+  /** There and back. */
+  latencyMs = 0;
+  /** From 0 to 1. */
+  loss = 0;
+  readonly sockets = new Set<WebSocket>();
+
+  /** What was on its way is gone. */
+  drop(): void {
+    for (const socket of this.sockets) socket.close(4000, "dropped");
+    this.sockets.clear();
+  }
+
+  /** A class that takes the place of a page's `WebSocket`. */
+  socketClass(Base: typeof WebSocket): typeof WebSocket {
+    const { sockets } = this;
+    const direction = (): ((deliver: () => void) => void) => this.direction();
+    sockets.clear();
+    return class extends Base {
+      private readonly up = direction();
+
+      constructor(url: string | URL, protocols?: string | string[]) {
+        super(url, protocols);
+        sockets.add(this);
+        const down = direction();
+        // These listeners are the first. They hold back the browser's events, and let their own copies pass.
+        const delay = (event: Event, deliver: () => void): void => {
+          if (!event.isTrusted) return;
+          event.stopImmediatePropagation();
+          down(deliver);
+        };
+        this.addEventListener("message", (event) =>
+          delay(event, () => sockets.has(this) && this.dispatchEvent(new MessageEvent("message", { data: event.data }))),
+        );
+        this.addEventListener("close", (event) =>
+          delay(event, () => {
+            sockets.delete(this);
+            this.dispatchEvent(new CloseEvent("close", event));
+          }),
+        );
+      }
+
+      override send(...data: Parameters<WebSocket["send"]>): void {
+        this.up(() => this.readyState === Base.OPEN && super.send(...data));
+      }
+
+      override close(code?: number, reason?: string): void {
+        if (reason === "dropped") super.close(code, reason);
+        else this.up(() => super.close(code, reason));
+      }
+    };
+  }
+
+  /** Delivers late, and in order. */
+  private direction(): (deliver: () => void) => void {
+    let before: Promise<unknown> = Promise.resolve();
+    return (deliver) => {
+      let ms = this.latencyMs / 2;
+      while (Math.random() < this.loss) ms += RESEND_MS + this.latencyMs;
+      const arrived = ms > 0 ? new Promise((resolve) => setTimeout(resolve, ms)) : undefined;
+      before = Promise.all([before, arrived]).then(deliver).catch(reportError);
+    };
+  }
+}
