@@ -8,7 +8,7 @@ bench_hostile() {
         die "the cases cannot be written"
     start_node "$rookery" 1h
     publish_modules "$rookery"
-    line=$(taskset -c 0 "$binaries/hostile" "${url#http://}" "${ops#http://}" "$server" "$cases" 500 2) || code=$?
+    line=$(taskset -c 0 "$binaries/hostile" "${url#http://}" "${ops#http://}" "$server" "$cases" 500 "${seconds:=2}") || code=$?
     stop_server
     [[ -z ${ROOKERY_BENCH_VERBOSE:-} ]] || say "$line"
     # hostile_row WHAT VALUE UNIT LIMIT
@@ -23,8 +23,10 @@ bench_hostile() {
     hostile_row 'cases that came to something else' "$(json_figure "$line" wrong)" '' 0
     hostile_row 'tick lateness, p99, nobody misbehaving' "$(json_figure "$line" quiet_p99_ms)" ms 10
     hostile_row 'tick lateness, p99, over all cases' "$(json_figure "$line" p99_ms)" ms 10
-    printf '| tick lateness, p99, in the two seconds of the worst case (%s) | %s ms | | |\n' \
+    printf '| tick lateness, p99, during the worst case (%s) | %s ms | | |\n' \
         "$(sed -n 's/.*"worst":"\([^"]*\)".*/\1/p' <<<"$line")" "$(json_figure "$line" worst_p99_ms)"
+    hostile_row 'tick lateness, p99, beside 25 matches whose inputs loop' "$(json_figure "$line" beside_loops_p99_ms)" ms 10
+    hostile_row 'from a cut to the answer to the next input, p99' "$(printf %.1f "$(json_figure "$line" played_on_p99_ms)")" ms 100
     hostile_row 'memory: more than before' "$(json_figure "$line" rss_grown_kib)" KiB 32768
     ((code == 0)) || failed=$((failed + 1))
 }

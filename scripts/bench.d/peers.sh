@@ -32,7 +32,7 @@ install_peers() {
             echo "${peer_packages[$runtime]}" >"$dir/installed"
         fi
         # Beside the packages, where the runtimes look for them.
-        cp scripts/peers/*.ts "$dir/"
+        cp scripts/peers/*.ts tests/guests/movers/movers.ts "$dir/"
     done
 }
 

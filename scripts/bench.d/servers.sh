@@ -27,7 +27,7 @@ prepare_servers() {
         cargo build --locked --quiet "${config[@]}" -p rookery --bin rookery -p rookery-tests --bin floor --bin machine
         binaries=${CARGO_TARGET_DIR:-target}/debug
     elif [[ -z $binaries ]]; then
-        cargo build --release --quiet -p rookery --bin rookery -p rookery-tests --bin floor --bin machine --bin hostile
+        cargo build --release --quiet -p rookery --bin rookery -p rookery-tests --bin floor --bin machine --bin hostile --bin runtime
         binaries=${CARGO_TARGET_DIR:-target}/release
     fi
     rookery=$binaries/rookery floor=$binaries/floor
@@ -105,6 +105,10 @@ start() {
     case $mode.$1 in
         replication.memory) start_cluster examples/echo/echo.wasm ;;
         replication.rookery) start_cluster tests/guests/mirror/mirror.wasm ;;
+        scripts.rookery | scripts.rust)
+            start_node "$rookery" "$empty_after"
+            publish_movers "$1"
+            ;;
         *.rookery | *.before)
             start_node "$(binary_of "$1")" "$empty_after"
             publish_modules "$(binary_of "$1")"

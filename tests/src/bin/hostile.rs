@@ -34,6 +34,9 @@ const MESSAGES_MAX: u64 = 1_000;
 /// How long a match that does something by itself is left alone, when nothing is to come of it.
 const LEFT_ALONE: Duration = Duration::from_millis(2_500);
 
+/// So many matches whose inputs loop are played at once, for so long.
+const LOOPING: (usize, Duration) = (25, Duration::from_secs(10));
+
 /// A match that is over is kept for ten seconds; then nothing of it is there.
 const SETTLED_AFTER: Duration = Duration::from_secs(15);
 
@@ -191,7 +194,12 @@ async fn main() -> anyhow::Result<()> {
     if driver.ops.metric(running).await != Some(matches as f64) {
         driver.wrong.push("a match beside them has ended".into());
     }
-    let mut played_on = driver.played_on.into_inner().expect("nobody panicked");
+    let mut played_on = driver.played_on.lock().expect("nobody panicked").clone();
+    let looping = cases
+        .iter()
+        .position(|case| case.name == "a loop in message")
+        .context("no case loops")?;
+    let beside_loops = driver.beside_loops(&cases[looping], &digests[looping]).await?;
     played_on.sort_unstable();
     let played_on_ms = |share: f64| {
         let index = (played_on.len() as f64 * share) as usize;
@@ -210,6 +218,7 @@ async fn main() -> anyhow::Result<()> {
             "p99_ms": all.p99_ms(),
             "worst_p99_ms": worst_ms,
             "worst": worst,
+            "beside_loops_p99_ms": beside_loops.p99_ms(),
             "played_on_p50_ms": played_on_ms(0.5),
             "played_on_p99_ms": played_on_ms(0.99),
             "rss_before_kib": before_kib,
@@ -272,6 +281,13 @@ impl Driver {
                 .push(format!("{}: {} have not moved", case.name, counters.join(" and ")));
         }
         times
+    }
+
+    /// How late the others tick while many matches play this case.
+    async fn beside_loops(&self, case: &Case, digest: &str) -> anyhow::Result<Lateness> {
+        let (before, until) = (self.lateness().await, Instant::now() + LOOPING.1);
+        futures_util::future::try_join_all((0..LOOPING.0).map(|_| self.once(case, digest, until))).await?;
+        Ok(self.lateness().await.since(&before))
     }
 
     /// One match of it.

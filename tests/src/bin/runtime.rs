@@ -4,7 +4,8 @@
 //!
 //!     cargo run --release -p rookery-tests --bin runtime
 //!
-//! prints one line of JSON. Each figure is the middle one of several rounds. The guest is `tests/guests/crowd`.
+//! prints one line of JSON. Each figure is the middle one of several rounds. The guest is `tests/guests/crowd`. With the path of
+//! a component as its argument it measures that one instead, for `scripts/bench scripts`; a second one says where compiled engines are.
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -188,8 +189,44 @@ fn resident_bytes() -> usize {
     kib.expect("every process has it") << 10
 }
 
+/// A game of JSON as a node has it: recorded, and with the time of its bases.
+fn measure_game(module: &Module) {
+    let before = resident_bytes();
+    let mut matches = Vec::new();
+    while matches.len() < 500 {
+        let mut playing = Playing::recorded(module, 1);
+        (0..20).for_each(|_| playing.recorded_tick());
+        playing.game.renew_base();
+        matches.push(playing);
+    }
+    let kib = (resident_bytes() - before) as f64 / 1_024.0 / matches.len() as f64;
+    let create = each(50, || matches.push(Playing::recorded(module, 1)));
+    let mut playing = Playing::recorded(module, 1).with_player();
+    let message = each(5_000, || {
+        let began = Instant::now();
+        playing.message(Bytes::from_static(br#"{"kind":"steer","x":0.5,"y":-1,"step":1234}"#));
+        playing.keep_record(began.elapsed());
+    });
+    assert_eq!(playing.applied.outputs.len(), 1, "it comes back");
+    let tick = each(1_000, || playing.recorded_tick());
+    let [create, message, tick] = [create, message, tick].map(|time| time.as_secs_f64() * 1e6);
+    println!(
+        "{}",
+        serde_json::json!({"create_us": create, "message_us": message, "tick_us": tick, "kib_per_match": kib})
+    );
+}
+
 fn main() {
-    let engine = Engine::new(EngineConfig::default()).expect("this machine runs WebAssembly");
+    let shared_cache_dir = std::env::args_os().nth(2).map(Into::into);
+    let engine = Engine::new(EngineConfig {
+        cache_dir: None,
+        shared_cache_dir,
+    })
+    .expect("this machine runs WebAssembly");
+    if let Some(file) = std::env::args_os().nth(1) {
+        let component = std::fs::read(file).expect("the component can be read");
+        return measure_game(&engine.compile(&component).expect("it is match logic"));
+    }
     let module = engine.compile(CROWD).expect("it is committed");
     let (us, ms) = (
         |time: Duration| time.as_secs_f64() * 1e6,

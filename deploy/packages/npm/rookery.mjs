@@ -1,0 +1,34 @@
+#!/usr/bin/env node
+// The command of the npm package `rookery`: it runs the binary that the package for this platform carries.
+
+import { spawn } from "node:child_process";
+import { createRequire } from "node:module";
+import { constants } from "node:os";
+
+/** @returns {string} */
+function binary() {
+  const platform = `${process.platform}-${process.arch}`;
+  try {
+    return createRequire(import.meta.url).resolve(`@rookery/${platform}/rookery`);
+  } catch {
+    console.error(`rookery: @rookery/${platform} is not installed. There are binaries for Linux, also in WSL and in containers.`);
+    console.error("If this is Linux, install again without --omit=optional.");
+    process.exit(1);
+  }
+}
+
+// In a group of its own, so that Ctrl-C reaches it once: a node takes a second signal as the order to stop without draining.
+const child = spawn(binary(), process.argv.slice(2), { stdio: "inherit", detached: true });
+let signalledMs = -Infinity;
+for (const signal of /** @type {const} */ (["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"])) {
+  process.on(signal, () => {
+    // npm passes on what the terminal has sent here too.
+    if (performance.now() - signalledMs > 100) child.kill(signal);
+    signalledMs = performance.now();
+  });
+}
+child.on("error", (error) => {
+  console.error(`rookery: ${error.message}`);
+  process.exit(1);
+});
+child.on("exit", (code, signal) => process.exit(signal ? 128 + constants.signals[signal] : code));

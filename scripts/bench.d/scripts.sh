@@ -1,0 +1,49 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# One game (tests/guests/movers) as a script, in Rust, and as a room of Colyseus: without sockets, and through a whole server.
+
+heading[rust]=Rust
+movers=tests/guests/movers
+
+# publish_movers WHO: on the node that is up. The first time, for which the node compiles the engine, and a version that it has not seen.
+publish_movers() {
+    local began between
+    options=(--module movers)
+    [[ $1 == rookery ]] || { "$rookery" module publish $movers/movers.wasm --ops "$ops" >/dev/null; return; }
+    cp $movers/*.ts "$scratch/"
+    echo "export const round = $round;" >>"$scratch/match.ts"
+    began=$(date +%s%3N)
+    "$rookery" module publish $movers/match.ts --ops "$ops" >/dev/null
+    between=$(date +%s%3N)
+    "$rookery" module publish "$scratch/match.ts" --ops "$ops" >/dev/null
+    echo "{\"first_ms\":$((between - began)),\"next_ms\":$(($(date +%s%3N) - between))}" >"$scratch/rookery.publish.$round"
+}
+
+bench_scripts() {
+    local runtimes=(node)
+    contenders=(rookery rust colyseus)
+    heading[rookery]='a script'
+    : "${rounds:=6}" "${seconds:=3}" "${warmup:=3}" "${write:=yes}"
+    install_peers node
+    local -x XDG_CACHE_HOME=$scratch
+    "$rookery" build $movers/match.ts --out "$scratch/script.wasm" >/dev/null
+    for ((round = 1; round <= rounds; round++)); do
+        taskset -c 1 "$binaries/runtime" "$scratch/script.wasm" "$scratch/rookery/engines" >"$scratch/rookery.alone.$round"
+        taskset -c 1 "$binaries/runtime" $movers/movers.wasm >"$scratch/rust.alone.$round"
+        (cd "$peers_dir/node" && NODE_ENV=production GAME=measure taskset -c 1 "node_modules/$peer_node/bin/node" colyseus.ts) \
+            >"$scratch/colyseus.alone.$round"
+    done
+    GAME=movers play_rounds echo
+    {
+        head_of_rows 'a hundred entities'
+        row 'create and start a match' alone create_us µs most:300
+        row 'a message of JSON, read and sent back' alone message_us µs most:12
+        row 'a tick' alone tick_us µs most:50
+        row 'memory of a match (of 500) that has ticked' alone kib_per_match KiB most:320
+        row 'echo of 1,000 players through the server: CPU a message' echo server_cpu_us_per_message µs
+        row "\`module publish\`" publish next_ms ms most:1000
+        row "the first on a node, which compiles the engine" publish first_ms ms
+        peer_versions
+        machine
+    } >"$scratch/table"
+    publish scripts <"$scratch/table"
+}

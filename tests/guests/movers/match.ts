@@ -1,0 +1,18 @@
+// The game of `scripts/bench scripts`, as src/lib.rs beside it.
+
+import type { Context, Manifest, Match, Seat } from "rookery";
+import { move, spawn } from "./movers.ts";
+
+export default class Movers implements Match {
+  static manifest: Manifest = { name: "movers", maxPlayers: 10, tickHz: 10 };
+
+  movers = spawn();
+
+  message(ctx: Context, from: Seat, input: unknown): void {
+    ctx.send(from, input);
+  }
+
+  tick(_ctx: Context, elapsedMs: number): void {
+    move(this.movers, elapsedMs);
+  }
+}
