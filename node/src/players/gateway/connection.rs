@@ -96,13 +96,16 @@ where
 }
 
 /// Serves one socket until it ends. `writer`: the write half, if it is shared.
-pub(super) async fn run<IO, H>(
+///
+/// No `async fn`, whose future would keep room for the arguments beside the connection.
+pub(super) fn run<IO, H>(
     socket: WebSocketStream<IO>,
     writer: Option<Arc<SharedWriter>>,
     host: Arc<H>,
     settings: Arc<Settings>,
     info: SocketInfo,
-) where
+) -> impl Future<Output = ()>
+where
     IO: AsyncRead + AsyncWrite + Unpin,
     H: SessionHost,
 {
@@ -123,15 +126,17 @@ pub(super) async fn run<IO, H>(
         blocked: false,
     };
     connection.wake_at += connection.settings.open_within;
-    let ending = connection.serve().await;
-    let Connection {
-        socket, info, session, ..
-    } = connection;
-    info.outbox.disconnect();
-    drop(session);
-    if let Ending::Close(close) = ending {
-        // A client that does not take the close frame in time only sees the connection end.
-        let _ = timeout(CLOSE_WITHIN, Box::pin(close_socket(socket, close))).await;
+    async move {
+        let ending = connection.serve().await;
+        let Connection {
+            socket, info, session, ..
+        } = connection;
+        info.outbox.disconnect();
+        drop(session);
+        if let Ending::Close(close) = ending {
+            // A client that does not take the close frame in time only sees the connection end.
+            let _ = timeout(CLOSE_WITHIN, Box::pin(close_socket(socket, close))).await;
+        }
     }
 }
 

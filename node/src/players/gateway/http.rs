@@ -40,7 +40,7 @@ use super::plain_socket::Transport;
 use super::poller::Pollers;
 use super::proxies::is_forwarded;
 use super::settings::Settings;
-use super::stream::ClientStream;
+use super::stream::{ClientStream, limit_unsent};
 use super::writers::Writers;
 
 /// The time limit for a TLS handshake, and for an upgrade.
@@ -51,6 +51,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 const ACCEPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
 /// How long HTTP requests in progress may take when the server stops.
 const STOP_WITHIN: Duration = Duration::from_secs(5);
+/// With more connections than this, new ones may keep less in the kernel.
+const CROWD: usize = 100;
 /// How long a browser may cache the answer to a preflight.
 const PREFLIGHT_SECONDS: &str = "600";
 
@@ -120,6 +122,9 @@ pub async fn serve<H: SessionHost>(
         if let Err(error) = stream.set_nodelay(true) {
             debug!(%peer, %error, "client gone before it was served");
             continue;
+        }
+        if connections_max - free_connections.available_permits() > CROWD {
+            limit_unsent(&stream);
         }
         let client = Client {
             peer,

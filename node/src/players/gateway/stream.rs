@@ -57,6 +57,14 @@ impl ClientStream {
     }
 }
 
+/// Linux keeps up to 4 MiB for a client that does not read. For a thousand such clients, filling that made others wait 140 ms. What is on
+/// its way does not count, so this limits no speed. Without the option the outbox still ends it.
+pub(super) fn limit_unsent(stream: &tokio::net::TcpStream) {
+    let _socket = socket2::SockRef::from(stream);
+    #[cfg(target_os = "linux")]
+    let _ = _socket.set_tcp_notsent_lowat(64 << 10);
+}
+
 impl AsyncRead for ClientStream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         self.poll_receive(cx, buffer)
