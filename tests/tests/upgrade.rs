@@ -12,5 +12,6 @@ mod upgrade {
     mod metrics;
     mod recordings;
     mod released;
+    mod scripts;
     mod secrets;
 }
