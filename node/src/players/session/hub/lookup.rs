@@ -189,9 +189,13 @@ impl Hub {
                         // another node.
                         let _ = self.matches().lose_matches_of(&owner.name, owner.generation).await;
                     } else if epoch > newest || is_second {
+                        let is_member = self.member().is_member(&owner);
                         link.lock()
                             .located(self.context().now_ms(), owner, epoch, incarnation, &*self);
-                        return;
+                        // An unknown node may be new. But if it was forgotten, no verdict on it starts another lookup.
+                        if is_member {
+                            return;
+                        }
                     }
                 }
             }
