@@ -19,10 +19,11 @@ const FLOORS: [&str; 8] = [
 /// The most files that may import each other in a circle. A type and the few files that carry out its methods are one thing; more are a knot.
 const CIRCLE_MAX: usize = 6;
 
-const CRATES: [&str; 8] = [
+const CRATES: [&str; 9] = [
     "protocol",
     "gossip",
     "runtime",
+    "script",
     "ownership",
     "node",
     "wasm-sdk",

@@ -17,7 +17,7 @@ const TABLE: usize = 10;
 
 /// The node's memory may grow by this much, and for each match and for each client that does not read. Frames are shared by all who are to
 /// hear them, so it is what the slowest of a match lacks that counts, once in each encoding.
-const ANYWAY: usize = 16 << 20;
+const ANYWAY: usize = 64 << 20;
 const PER_MATCH: usize = 6 << 20;
 const PER_CLIENT: usize = 64 << 10;
 
