@@ -39,6 +39,7 @@ bench_scripts() {
         row 'a message of JSON, read and sent back' alone message_us µs most:12
         row 'a tick' alone tick_us µs most:50
         row 'memory of a match (of 500) that has ticked' alone kib_per_match KiB most:320
+        row 'as RSS has it, which counts shared pages for each match' alone rss_kib KiB
         row 'echo of 1,000 players through the server: CPU a message' echo server_cpu_us_per_message µs
         row "\`module publish\`" publish next_ms ms most:1000
         row "the first on a node, which compiles the engine" publish first_ms ms

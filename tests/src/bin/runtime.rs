@@ -182,16 +182,17 @@ fn echo(plain: &mut Playing, recorded: &mut Playing) -> (Duration, Duration) {
     (middle(times.0), middle(times.1))
 }
 
-fn resident_bytes() -> usize {
-    let status = std::fs::read_to_string("/proc/self/status").expect("this is Linux");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+/// `Rss:` counts a page for each match that maps it, and `Pss:` once.
+fn resident_bytes(kind: &str) -> usize {
+    let sums = std::fs::read_to_string("/proc/self/smaps_rollup").expect("this is Linux");
+    let line = sums.lines().find_map(|line| line.strip_prefix(kind));
     let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<usize>().ok());
     kib.expect("every process has it") << 10
 }
 
 /// A game of JSON as a node has it: recorded, and with the time of its bases.
 fn measure_game(module: &Module) {
-    let before = resident_bytes();
+    let before = ["Pss:", "Rss:"].map(|kind| (kind, resident_bytes(kind)));
     let mut matches = Vec::new();
     while matches.len() < 500 {
         let mut playing = Playing::recorded(module, 1);
@@ -199,7 +200,7 @@ fn measure_game(module: &Module) {
         playing.game.renew_base();
         matches.push(playing);
     }
-    let kib = (resident_bytes() - before) as f64 / 1_024.0 / matches.len() as f64;
+    let [kib, rss_kib] = before.map(|(kind, before)| (resident_bytes(kind) - before) / 1_024 / matches.len());
     let create = each(50, || matches.push(Playing::recorded(module, 1)));
     let mut playing = Playing::recorded(module, 1).with_player();
     let message = each(5_000, || {
@@ -212,7 +213,7 @@ fn measure_game(module: &Module) {
     let [create, message, tick] = [create, message, tick].map(|time| time.as_secs_f64() * 1e6);
     println!(
         "{}",
-        serde_json::json!({"create_us": create, "message_us": message, "tick_us": tick, "kib_per_match": kib})
+        serde_json::json!({"create_us": create, "message_us": message, "tick_us": tick, "kib_per_match": kib, "rss_kib": rss_kib})
     );
 }
 
@@ -281,7 +282,7 @@ fn main() {
     figure("restore_ms", ms(restore));
 
     // Last, for they take all the memory.
-    let before = resident_bytes();
+    let before = resident_bytes("Rss:");
     let mut matches: Vec<Playing> = (0..MATCHES)
         .map(|number| Playing::recorded(&module, number as u128))
         .collect();
@@ -291,7 +292,7 @@ fn main() {
     }
     figure(
         "kib_per_match",
-        (resident_bytes() - before) as f64 / 1_024.0 / MATCHES as f64,
+        (resident_bytes("Rss:") - before) as f64 / 1_024.0 / MATCHES as f64,
     );
     let round = each(1, || matches.iter_mut().for_each(Playing::recorded_tick));
     figure("core_for_10000_at_10_hz", round.as_secs_f64() * 10.0);
