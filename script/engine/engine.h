@@ -14,9 +14,6 @@ const char *sources_open(const uint32_t *bundle);
 /* imports.c: the `Host` of sdk/host.ts. */
 JSValue imports_object(void);
 
-/* arenas.c: uses up the gaps that the parser has left between objects. A match that put its own there would copy a page for each. */
-void rookery_fill_gaps(JSRuntime *rt);
-
 /* system.c: while no match runs the clock is this value, and the node is not asked. */
 extern bool is_in_match;
 extern double fixed_unix_ms;

@@ -223,7 +223,6 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     is_in_match = true;
     /* A collection writes to every object, and so copies pages that matches could share. The first one comes as late as any other. */
     JS_RunGC(runtime);
-    rookery_fill_gaps(runtime);
     JSMemoryUsage usage;
     JS_ComputeMemoryUsage(runtime, &usage);
     JS_SetGCThreshold(runtime, usage.malloc_size * 3 / 2);
