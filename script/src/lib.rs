@@ -1,4 +1,4 @@
-//! Match logic and web pages in TypeScript or JavaScript: follows imports, checks the syntax and strips the types. Nothing here runs a script.
+//! Match logic and web pages in TypeScript or JavaScript: follows imports, checks the syntax and strips the types. It runs none.
 //!
 //! [`ENGINE`] is QuickJS-ng as a core module of `match.wit` (`engine/`). It takes a bundle of the author's files and of the SDK (`sdk/`), and
 //! `rookery_runtime::wasm::preinit` makes an ordinary component of the two. So a node knows nothing of scripts, and a published module

@@ -1,7 +1,7 @@
 //! When sockets are polled at intervals, and not whenever one has input: interrupt moderation, as network cards do it.
 //!
 //! With hundreds of players a thread is woken thousands of times a second, each time with cold caches and for one input. To take all that
-//! came within some milliseconds is much cheaper, and outputs for one client share a packet. It costs an input half the interval, so it is
+//! came within some milliseconds is cheaper, and outputs for one client share a packet. It costs an input about one interval, so it is
 //! done neither for few players, nor for clients that send their next input as soon as they have an answer.
 //!
 //! Pure.
