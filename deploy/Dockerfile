@@ -3,7 +3,7 @@
 #     docker build -f deploy/Dockerfile -t rookery .
 #     docker run --rm -p 7700:7700 rookery demo --port 7700
 #
-# The build takes ten to fifteen minutes on two cores: optimised, with link-time optimisation.
+# The build takes some twenty minutes on two cores: optimised, with link-time optimisation.
 FROM rust:1-slim-bookworm AS build
 WORKDIR /src
 RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev && rm -rf /var/lib/apt/lists/*
