@@ -245,10 +245,7 @@ fn deep_recursion_of_every_kind_throws_an_error_that_can_be_caught() {
         let result = stage.run(&format!("{nest} try {{ {code} }} catch (error) {{ error.message }}"));
         // The parser calls it a fault of syntax when it was looking ahead.
         let is_named = result.contains("stack") || result.contains("missing formal parameter");
-        assert!(
-            stage.last.failure.is_none() && is_named,
-            "{code}: {result:.300}"
-        );
+        assert!(stage.last.failure.is_none() && is_named, "{code}: {result:.300}");
     }
     let depth = stage.run("let depth = 0; try { (function f() { depth++; f(); })(); } catch {} depth");
     assert!(depth.parse::<u32>().unwrap() >= 400, "{depth}");
