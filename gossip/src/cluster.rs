@@ -513,13 +513,21 @@ impl Cluster {
     /// Probes a peer whose messages have stopped, and suspects it if it does not answer. Its death is then known at the early end of what
     /// the profile promises, however slowly heartbeats came. A peer that answers is not suspected.
     pub fn check(&self, peer: &Peer) {
-        // With a full queue it is left to gossip.
-        let _ = self.shared.commands.try_send(Command::Check(peer.life(), None));
+        drop(self.begin_check(peer));
     }
 
-    /// The same with this much time for the answer, where there is another sign that the peer's process is gone.
-    pub fn check_within(&self, peer: &Peer, within: Duration) {
-        let _ = self.shared.commands.try_send(Command::Check(peer.life(), Some(within)));
+    /// The same. What it returns ends when the peer has answered or is suspected.
+    pub fn begin_check(&self, peer: &Peer) -> impl Future<Output = ()> + use<> {
+        let (under_way, over) = oneshot::channel();
+        // With a full queue it is left to gossip.
+        let _ = self.shared.commands.try_send(Command::Check(peer.life(), under_way));
+        async { over.await.unwrap_or_default() }
+    }
+
+    /// Checks a peer whose host says that its port is closed. It is dead after half a second, in either profile, if other members
+    /// confirm that it does not answer.
+    pub fn check_closed(&self, peer: &Peer) {
+        let _ = self.shared.commands.try_send(Command::CheckClosed(peer.life()));
     }
 
     /// Takes a life of the node that has departed off the list of members, here and on all connected nodes that see it departed as

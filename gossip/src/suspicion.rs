@@ -18,9 +18,13 @@
 //! half of its peers at once trusts itself less: every running round starts again, so that no verdict rests on what happened before,
 //! and this can put a verdict off by at most 5 s, not counting the pause itself.
 //!
-//! The invariants: no peer is declared dead within `confirm` of the last sign of life, nor within `confirm` of the moment at which this
-//! node woke up; a peer is shown suspect at most four times at once, and then once in 4 s, and one that answers is not shown suspect for
-//! longer than that; and what is said of a life that is not watched, or not any more, changes nothing for any other life of its node.
+//! A round waits for a peer that may only be paused. One whose host says that its port is closed is not, so its round is short: helpers are
+//! asked at once, and it is dead when all of them have found silence. Without helpers, or if one says nothing, the round has its full length.
+//!
+//! The invariants: unless its port is closed, no peer is declared dead within `confirm` of the last sign of life, nor within `confirm` of the
+//! moment at which this node woke up; a peer is shown suspect at most four times at once, and then once in 4 s, and one that answers is not
+//! shown suspect for longer than that; and what is said of a life that is not watched, or not any more, changes nothing for any other life
+//! of its node.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,6 +58,9 @@ const HELPERS_MAX: usize = 3;
 /// How long after it was asked a helper must have said something, though it be that the suspect is silent. Helpers say so after 400 ms
 /// (`control.rs`), so this leaves 200 ms for the way.
 const NACK_WITHIN: Duration = Duration::from_millis(600);
+
+/// The shortest round, for a closed port: as long as helpers probe. A nack that comes sooner is of an earlier round.
+const CONFIRM_CLOSED: Duration = Duration::from_millis(400);
 
 /// How often a peer that was declared dead is probed when there are signs that it lives.
 const REVIVAL_INTERVAL: Duration = Duration::from_secs(2);
@@ -107,6 +114,8 @@ pub(crate) enum Input {
     Forget(Life),
     /// There is reason to think that the peer is gone.
     Doubt(Life),
+    /// The peer's host says that its port is closed, and the peer does not answer.
+    Closed(Life),
     /// There is reason to think that it is not.
     Sign(Life, Sign),
     /// A direct probe was given up.
@@ -187,6 +196,19 @@ struct Round {
     /// Who was asked, and what became of it.
     helpers: BTreeMap<Life, Help>,
     probes: u32,
+    is_port_closed: bool,
+}
+
+impl Round {
+    /// Whether a closed port is being looked into. A heartbeat refutes nothing meanwhile: the last ones are still passed around.
+    fn awaits_witnesses(&self) -> bool {
+        self.is_port_closed && self.helpers.values().any(|help| *help == Help::Asked)
+    }
+
+    fn has_proved_crash(&self, now: Time) -> bool {
+        let all_nacked = !self.helpers.is_empty() && self.helpers.values().all(|help| *help == Help::Nacked);
+        self.is_port_closed && all_nacked && self.asked_at.is_some_and(|at| now >= at + CONFIRM_CLOSED)
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -364,6 +386,7 @@ impl Suspicion {
                 self.peers.remove(&life);
             }
             Input::Doubt(life) => self.doubt(now, life, out),
+            Input::Closed(life) => self.closed(now, life, out),
             Input::Sign(life, sign) => self.sign(now, life, sign, out),
             Input::Silent(life) => self.silent(&life),
             Input::Nack { suspect, helper } => self.nack(&suspect, &helper),
@@ -457,9 +480,17 @@ impl Suspicion {
             asked_at: None,
             helpers: BTreeMap::new(),
             probes: 1,
+            is_port_closed: false,
         });
         watched.probed_at = Some(now);
         out.push(Effect::Probe(life));
+    }
+
+    fn closed(&mut self, now: Time, life: Life, out: &mut Vec<Effect>) {
+        self.doubt(now, life.clone(), out);
+        if let Some(Condition::Suspect(round)) = self.peers.get_mut(&life).map(|watched| &mut watched.condition) {
+            round.is_port_closed = !self.isolation.is_isolated;
+        }
     }
 
     fn sign(&mut self, now: Time, life: Life, sign: Sign, out: &mut Vec<Effect>) {
@@ -474,6 +505,7 @@ impl Suspicion {
         }
         match (&watched.condition, sign) {
             (Condition::Well | Condition::HeldDown { .. }, _) => {}
+            (Condition::Suspect(round), Sign::Heartbeat) if round.awaits_witnesses() => {}
             (Condition::Suspect(round), _) => {
                 match (round.asked_at, sign) {
                     // It is alive and did not answer in time: that may be this node's fault.
@@ -581,6 +613,7 @@ impl Suspicion {
             }
             round.began_at = now;
             round.asked_at = None;
+            round.is_port_closed = false;
             round.helpers.clear();
             round.probes += 1;
             watched.probed_at = Some(now);
@@ -607,14 +640,14 @@ impl Suspicion {
                     }
                 }
             }
-            if now >= round.began_at + confirm {
+            if now >= round.began_at + confirm || round.has_proved_crash(now) {
                 if unread && now <= round.suspected_at + POSTPONED_MAX {
                     continue;
                 }
                 watched.condition = Condition::Dead { died_at: now };
                 self.isolation.unheard.remove(life);
                 out.push(Effect::Died(life.clone()));
-            } else if now >= round.began_at + direct_probe && round.asked_at.is_none() {
+            } else if (round.is_port_closed || now >= round.began_at + direct_probe) && round.asked_at.is_none() {
                 round.asked_at = Some(now);
                 unanswered.push(life.clone());
             }

@@ -32,6 +32,9 @@ use crate::view::{self, Parting, Report, View};
 /// How often gossip's state is read. A key's way through the cluster takes several gossip intervals, so this adds little.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
+/// How long a peer has to show that its port is not closed, before it is suspected.
+const CHECK_CLOSED_FOR: Duration = Duration::from_millis(100);
+
 /// How often discovery, empty groups and round trips are looked at, in polls.
 const SLOW_EVERY: u32 = 4;
 
@@ -58,7 +61,9 @@ pub(super) enum Command {
         text: String,
         target: Target,
     },
-    Check(Life, Option<Duration>),
+    /// The sender is dropped when the check is over.
+    Check(Life, oneshot::Sender<()>),
+    CheckClosed(Life),
     Report {
         answer: oneshot::Sender<ClusterReport>,
     },
@@ -76,6 +81,8 @@ enum Done {
     Silent(Life),
     /// It did not answer a check.
     Missed(Life),
+    /// The same, and its port is closed.
+    Closed(Life),
     /// It answered a helper.
     Vouched(Life),
     /// A helper says that it does not.
@@ -333,7 +340,11 @@ impl Task {
     fn command(&mut self, command: Command) {
         match command {
             Command::AddSeed { text, target } => self.discovery(discovery::Input::Add { text, target }),
-            Command::Check(life, within) => self.probe(life, within.unwrap_or(self.check_for), Done::Missed),
+            Command::Check(life, under_way) => self.probe(life, self.check_for, |life| {
+                drop(under_way);
+                Done::Missed(life)
+            }),
+            Command::CheckClosed(life) => self.probe(life, CHECK_CLOSED_FOR, Done::Closed),
             // Who asked may have gone away.
             Command::Report { answer } => drop(answer.send(self.report())),
             Command::Forget { node, answer } => drop(answer.send(self.forget(&node))),
@@ -345,6 +356,7 @@ impl Task {
             Done::Answered(life) => self.suspicion(suspicion::Input::Sign(life, Sign::Direct)),
             Done::Silent(life) => self.suspicion(suspicion::Input::Silent(life)),
             Done::Missed(life) => self.suspicion(suspicion::Input::Doubt(life)),
+            Done::Closed(life) => self.suspicion(suspicion::Input::Closed(life)),
             Done::Vouched(life) => self.suspicion(suspicion::Input::Sign(life, Sign::Vouched)),
             Done::Nack { suspect, helper } => self.suspicion(suspicion::Input::Nack { suspect, helper }),
             Done::Resolved { source, result } => self.discovery(discovery::Input::Resolved { source, result }),
@@ -617,7 +629,7 @@ impl Task {
             .spawn(self.shared.stop.clone().run_until_cancelled_owned(work));
     }
 
-    fn probe(&self, life: Life, round: Duration, unanswered: fn(Life) -> Done) {
+    fn probe(&self, life: Life, round: Duration, unanswered: impl FnOnce(Life) -> Done + Send + 'static) {
         let Some(addr) = self.view.identity(&life).map(|identity| identity.gossip_addr) else {
             return;
         };

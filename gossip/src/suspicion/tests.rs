@@ -125,6 +125,42 @@ fn a_doubt_is_probed_directly_then_through_others_and_then_a_verdict() {
     assert_eq!(world.deaths().len(), 1);
 }
 
+/// When a peer whose port is closed dies, if its two helpers and others say this 100 ms later.
+fn death_behind_a_closed_port(peers: usize, said: Vec<Input>) -> Option<Time> {
+    let mut world = World::new(peers);
+    world.helpers_nack = false;
+    world.input(Input::Closed(life(0)));
+    world.pass(ms(100));
+    said.into_iter().for_each(|input| world.input(input));
+    world.pass(ms(5_000));
+    world.deaths().first().map(|(at, _)| *at)
+}
+
+#[test]
+fn a_closed_port_shortens_the_round_only_if_all_helpers_find_silence() {
+    let nack = |helper| Input::Nack {
+        suspect: life(0),
+        helper: life(helper),
+    };
+    let sign = |sign| Input::Sign(life(0), sign);
+    for (peers, said, expected) in [
+        (3, vec![nack(1), nack(2)], Some(400)),
+        (3, vec![sign(Sign::Heartbeat), nack(1), nack(2)], Some(400)),
+        (3, vec![nack(1)], Some(2_100)),
+        (3, vec![nack(1), sign(Sign::Vouched)], None),
+        (3, vec![nack(1), nack(2), sign(Sign::Direct)], None),
+        (3, vec![Input::Suspended, nack(1), nack(2)], Some(2_400)),
+        (1, vec![], Some(2_000)),
+        (1, vec![sign(Sign::Heartbeat)], None),
+    ] {
+        assert_eq!(
+            death_behind_a_closed_port(peers, said.clone()),
+            expected.map(ms),
+            "{said:?}"
+        );
+    }
+}
+
 #[test]
 fn any_answer_clears_a_suspicion() {
     for sign in [Sign::Direct, Sign::Heartbeat] {
