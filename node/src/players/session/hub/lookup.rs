@@ -22,6 +22,13 @@ use crate::players::session::link::{HOLD_MS, Route, Uplink};
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 const LOOK_AGAIN_AT_LATEST: Duration = Duration::from_secs(2);
 
+/// How long the matches of a dead node that have a backup are not looked up. The backup announces them. Before that, lookups would compete
+/// with it for the store, and would have all waiting inputs sent to a node that cannot take them yet.
+const ANNOUNCED_WITHIN: Duration = Duration::from_secs(3);
+
+/// Rows that are read in one statement.
+const ROWS_AT_ONCE: usize = 512;
+
 /// The most lookups that run at once. Each reads the store every two seconds, and more often at first.
 const LOOKUPS_AT_ONCE: usize = 256;
 
@@ -38,11 +45,34 @@ impl Hub {
         let hub = Arc::clone(self);
         self.context().spawn(async move {
             hub.lose_matches_of(&life).await;
+            hub.locate_unless_backed_up(&life).await;
+            tokio::time::sleep(ANNOUNCED_WITHIN).await;
             for link in hub.links_of(&life) {
                 let match_id = link.lock().match_id();
                 hub.locate(match_id);
             }
         });
+    }
+
+    async fn locate_unless_backed_up(&self, life: &NodeLife) {
+        for links in self.links_of(life).chunks(ROWS_AT_ONCE) {
+            let ids: Vec<MatchId> = links.iter().map(|link| link.lock().match_id()).collect();
+            // The lookups deal with a store that does not answer.
+            let rows = self.context().store().read_matches(&ids).await.unwrap_or_default();
+            for (link, match_id) in links.iter().zip(ids) {
+                let is_backed_up = rows.get(&match_id).is_some_and(|row| {
+                    let Configuration { owner, backup, .. } = &row.configuration;
+                    row.status.is_live() && row.is_replicated() && (backup.is_some() || owner != life)
+                });
+                let mut link = link.lock();
+                if link.is_owned_by(&life.name, life.generation) {
+                    match is_backed_up {
+                        true => link.notify_paused("owner"),
+                        false => self.locate(match_id),
+                    }
+                }
+            }
+        }
     }
 
     /// Marks the matches of a dead node as lost in the store, unless the node turns out to be alive.
@@ -123,6 +153,7 @@ impl Hub {
         let (mut is_notified, mut is_warned, mut is_second) = (false, false, false);
         let mut look_again = Backoff::new(LOOK_AGAIN, LOOK_AGAIN_AT_LATEST);
         let mut read_again = backoff::STORE;
+        let stale = self.link(match_id).map_or(0, |link| link.lock().route().epoch());
         loop {
             let located = retry::until_answered(
                 || self.locate_for_link(match_id),
@@ -147,6 +178,11 @@ impl Hub {
                 }
             };
             read_again.reset();
+            // The next owner has announced itself meanwhile, and everything was resent to it.
+            if matches!(link.lock().route(), Route::Known { owner, epoch } if *epoch > stale && self.member().is_member(owner))
+            {
+                return;
+            }
             let row = match located {
                 Located::Known(owner) => {
                     let Owner {
