@@ -25,14 +25,14 @@ use crate::base::store::{Cas, FinalStatus, Finish, MatchRow, Pin};
 use crate::base::{backoff, retry};
 
 /// Copies of one statement that are replayed at the same time.
-const REBUILT_AT_ONCE: usize = 8;
+const REBUILT_AT_ONCE: usize = 32;
 
 /// A row that was read longer ago is confirmed before the match sends. This node may have been suspended for longer than its lease.
 const ROW_HOLDS_MS: u64 = 2_000;
 
 /// How long a match that is rebuilt waits for the others of its statement. Once it runs it gets seconds of inputs at once, and behind
-/// those of a hundred matches the next ones took seconds.
-const WAIT_FOR_OTHERS: Duration = Duration::from_secs(1);
+/// those of a hundred matches the next ones took seconds. Less than [`ROW_HOLDS_MS`].
+const WAIT_FOR_OTHERS: Duration = Duration::from_millis(1_800);
 
 /// A match that is rebuilt and sends nothing yet.
 struct OnThread {
@@ -83,6 +83,7 @@ impl Matches {
             .take_until(tokio::time::sleep(WAIT_FOR_OTHERS))
             .collect()
             .await;
+        tracing::debug!(matches = first.len(), "copies are rebuilt");
         stream::iter(first)
             .chain(rebuilt)
             .boxed()

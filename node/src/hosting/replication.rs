@@ -284,7 +284,7 @@ impl PrimaryIo for Replicator {
     fn send(&self, to: &NodeLife, message: Replication) {
         let bytes = peer::encode(&message);
         if bytes.len() > SMALL_BYTES_MAX {
-            return self.transfers.send(to, move || bytes);
+            return self.transfers.send(to, bytes.len(), move || bytes);
         }
         self.parts
             .context
@@ -295,7 +295,7 @@ impl PrimaryIo for Replicator {
     }
 
     fn send_snapshot(&self, to: &NodeLife, match_id: MatchId, epoch: u64, at: u64, room: CapturedRoom) {
-        self.transfers.send(to, move || {
+        self.transfers.send(to, room.bytes(), move || {
             let snapshot = Box::new(room.encode());
             let body = ReplicationBody::Snapshot { at, snapshot };
             peer::encode(&Replication { match_id, epoch, body })

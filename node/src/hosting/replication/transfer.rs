@@ -19,6 +19,10 @@ use crate::cluster::member::node_id;
 
 const PIECE_BYTES: usize = 256 << 10;
 
+/// A smaller snapshot is encoded within a millisecond. On a busy node the way to another thread and back takes longer, and hundreds of
+/// snapshots that wait for each other would be seconds old.
+const ENCODED_IN_PLACE_BYTES: usize = 512 << 10;
+
 /// The largest message: a guest has 4 GiB at most, and `limits.match_memory` is far below this.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
 
@@ -51,8 +55,8 @@ impl Transfers {
         }
     }
 
-    /// Sends what `encode` returns. It is called when the message has its turn.
-    pub(super) fn send(&self, to: &NodeLife, encode: impl FnOnce() -> Bytes + Send + 'static) {
+    /// Sends what `encode` returns, about so many bytes. It is called when the message has its turn.
+    pub(super) fn send(&self, to: &NodeLife, bytes: usize, encode: impl FnOnce() -> Bytes + Send + 'static) {
         let turn = self.turn(&to.name);
         let Some(node) = node_id(&to.name).filter(|_| Arc::strong_count(&turn) <= WAITING_MAX) else {
             return;
@@ -62,7 +66,10 @@ impl Transfers {
         self.context.spawn(async move {
             let sending = async {
                 let _turn = turn.lock().await;
-                let whole = tokio::task::spawn_blocking(encode).await.ok()?;
+                let whole = match bytes {
+                    0..ENCODED_IN_PLACE_BYTES => encode(),
+                    _ => tokio::task::spawn_blocking(encode).await.ok()?,
+                };
                 send_pieces(&context, &node, transfer, whole).await.ok()
             };
             if !matches!(tokio::time::timeout(SENT_WITHIN, sending).await, Ok(Some(()))) {

@@ -12,8 +12,8 @@ const RECORD_BYTES_PER_BYTE: usize = 4;
 /// The most, however large the snapshot is.
 const RECORD_BYTES_MAX: usize = 32 << 20;
 
-/// The replay that a take-over may need in any case. A node that takes over a hundred busy matches replays for half a second.
-const REPLAY_MIN: Duration = Duration::from_millis(10);
+/// The replay that a take-over may need in any case. A node may take over hundreds of busy matches at once.
+const REPLAY_MIN: Duration = Duration::from_millis(2);
 
 /// How much more for each byte of the snapshot: ten times what it costs to send one at 300 MB/s.
 const REPLAY_NS_PER_BYTE: u64 = 30;
@@ -61,8 +61,8 @@ mod tests {
             schedule.played(Duration::from_millis(played_ms));
             schedule.is_due()
         };
-        assert!(!is_due(10 << 10, 100 << 10, 10));
-        assert!(is_due(10 << 10, 110 << 10, 0) && is_due(10 << 10, 0, 11));
+        assert!(!is_due(10 << 10, 100 << 10, 2));
+        assert!(is_due(10 << 10, 110 << 10, 0) && is_due(10 << 10, 0, 3));
         assert!(!is_due(16 << 20, 30 << 20, 500));
         assert!(is_due(16 << 20, 33 << 20, 0) && is_due(16 << 20, 0, 520));
     }

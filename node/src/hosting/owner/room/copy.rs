@@ -30,11 +30,17 @@ use crate::hosting::owner::stream::Stream;
 #[derive(Debug)]
 pub struct CapturedRoom {
     history: History,
+    bytes: usize,
     now_ms: u64,
     room: Arc<RoomState>,
 }
 
 impl CapturedRoom {
+    /// Its approximate size.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub fn encode(self) -> Snapshot {
         Snapshot {
             image: self.history.image().map(Image::encode).unwrap_or_default().into(),
@@ -210,6 +216,7 @@ impl Room {
         }
         Some(CapturedRoom {
             history: self.game.history()?.clone(),
+            bytes: self.game.base_bytes(),
             now_ms,
             room: self.state(),
         })
