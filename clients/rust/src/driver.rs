@@ -105,6 +105,7 @@ pub(crate) fn start(options: Options) -> Handle {
 
 impl Driver {
     async fn run(mut self, mut commands: mpsc::Receiver<Command>, mut heard: mpsc::Receiver<(SocketId, SocketEvent)>) {
+        let (mut sleep, mut sleeps_until) = (std::pin::pin!(tokio::time::sleep_until(self.began)), None);
         loop {
             while let Some(input) = self.inputs.pop_front() {
                 self.feed(input);
@@ -112,24 +113,27 @@ impl Driver {
             if !self.is_leaving() {
                 self.closing.drain(..).for_each(|reply| drop(reply.send(Ok(()))));
             }
+            // Nearly every message puts the next wake-up off. It is cheaper to wake too early now and then.
             let wake_at = self.session.next_wake();
-            let sleep = async {
-                match wake_at {
-                    Some(at) => tokio::time::sleep_until(self.began + Duration::from_millis(at)).await,
-                    None => std::future::pending().await,
-                }
-            };
+            if let Some(at) = wake_at.filter(|at| sleeps_until.is_none_or(|until| *at < until)) {
+                sleep.as_mut().reset(self.began + Duration::from_millis(at));
+                sleeps_until = wake_at;
+            }
             tokio::select! {
                 command = commands.recv() => match command {
                     Some(command) => self.take(command),
                     None => break,
                 },
                 Some((socket, event)) = heard.recv() => self.hear(socket, event),
-                Some(renewed) = self.renewals.join_next() => {
+                Some(renewed) = self.renewals.join_next(), if !self.renewals.is_empty() => {
                     self.renewed(renewed.unwrap_or_else(|_| Err(Error::new(Code::Network, "nobody renewed the token"))));
                 }
                 Some(_) = self.sockets.join_next() => {}
-                () = sleep => self.inputs.push_back(Input::Wake),
+                () = &mut sleep, if sleeps_until.is_some() => {
+                    if sleeps_until.take() == wake_at {
+                        self.inputs.push_back(Input::Wake);
+                    }
+                }
             }
         }
         self.feed(Input::Stop);

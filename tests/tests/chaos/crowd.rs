@@ -262,9 +262,7 @@ impl Player {
             } else {
                 said
             };
-            open.push_back(Box::pin(
-                self.seat.submit(said).await.expect("the session lasts").into_future(),
-            ));
+            open.push_back(self.seat.submit(said).await.expect("the session lasts"));
             while let Some(applied) = open.front_mut().and_then(FutureExt::now_or_never) {
                 applied.expect("every input is applied");
                 open.pop_front();
