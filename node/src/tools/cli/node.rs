@@ -98,6 +98,7 @@ impl Node {
         if let Some(NodeCommand::Forget(forget)) = self.command {
             return forget.run();
         }
+        do_without_huge_pages();
         let sources = self.sources();
         let (config, warnings) = Config::load_with_warnings(sources.clone())?;
         let traces = config.telemetry.otlp.as_deref();
@@ -134,6 +135,16 @@ impl Node {
             flags: given.collect(),
             ..Sources::of_process(self.file.config.clone())
         }
+    }
+}
+
+/// Huge pages save a node some 2 % of its processor time, and cost it half as much memory again. An operator who sets the allocator's own
+/// variable has decided.
+fn do_without_huge_pages() {
+    #[cfg(target_os = "linux")]
+    if std::env::var_os("MIMALLOC_ALLOW_THP").is_none() {
+        // A node works with them as well.
+        let _ = rustix::thread::disable_transparent_huge_pages(true);
     }
 }
 
