@@ -194,6 +194,16 @@ static JSValue set_clock(JSContext *ctx, JSValueConst self, int argc, JSValueCon
 
 ROOKERY_EXPORT("preinit_input") void *preinit_input(uint32_t len) { return rookery_malloc(len); }
 
+/* A match copies each page that it writes to. Its first objects shall lie side by side, and not in the gaps that the parser has left all over
+ * the heap. The allocator takes the smallest gap that fits, so large ones stay. */
+static void fill_gaps(void) {
+    size_t pages = __builtin_wasm_memory_size(0);
+    for (int block = 0; block < 16384 && __builtin_wasm_memory_size(0) == pages; block++) {
+        void *volatile kept = malloc(1);
+        (void)kept;
+    }
+}
+
 /* Evaluates the bundle's first module. Its default export is a function that returns the runner; that of tests returns none. */
 ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     JSRuntime *runtime = JS_NewRuntime();
@@ -223,6 +233,7 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     is_in_match = true;
     /* A collection writes to every object, and so copies pages that matches could share. The first one comes as late as any other. */
     JS_RunGC(runtime);
+    fill_gaps();
     JSMemoryUsage usage;
     JS_ComputeMemoryUsage(runtime, &usage);
     JS_SetGCThreshold(runtime, usage.malloc_size * 3 / 2);

@@ -8,6 +8,19 @@
     char rookery_frame[bytes]; \
     __asm__ volatile("" : : "r"(rookery_frame))
 
+/* QuickJS frees a shape with its last object, so each `{x, y, z}` would build the shapes of `{x}` and `{x, y}` anew. The newest small ones
+ * of plain objects are kept. Their prototype lives anyway, so they keep no object alive. */
+#define ROOKERY_KEEP_SHAPE(ctx, shape) \
+    extern bool is_in_match; \
+    if (is_in_match && (shape)->is_hashed && (shape)->prop_count <= 12 && \
+        (shape)->proto == JS_VALUE_GET_OBJ((ctx)->class_proto[JS_CLASS_OBJECT])) { \
+        static JSShape *kept[64]; \
+        static unsigned count; \
+        JSShape **place = &kept[count++ % countof(kept)], *oldest = *place; \
+        *place = js_dup_shape(shape); \
+        js_free_shape_null((ctx)->rt, oldest); \
+    }
+
 /* Turns a place in a module's JavaScript into the place in the author's file. */
 void rookery_original_place(const char *module, int *line, int *column);
 
