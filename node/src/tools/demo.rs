@@ -234,7 +234,8 @@ async fn prepare(ports: &[Ports], deadline: Instant) -> anyhow::Result<()> {
                 break;
             }
         }
-        for (name, component) in examples::BUNDLED {
+        // The village first, whose zones then start while the others are compiled.
+        for (name, component) in examples::BUNDLED.iter().rev() {
             let published: Result<Published, _> = first.publish(component, None);
             published.with_context(|| format!("the module {name} could not be published"))?;
         }
