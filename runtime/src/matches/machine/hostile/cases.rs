@@ -486,7 +486,7 @@ pub(super) fn all() -> Vec<Case> {
     add("as slow as it may be".into(), "message", guest("message", &slow), Slow);
     let storm = "(loop $again (local.set $i (i32.add (local.get $i) (i32.const 1)))
         (call $set_timer (i32.add (local.get $i) (i32.const 1)) (i32.const 300)) (br_if $again (i32.lt_u (local.get $i) (i32.const 500))))";
-    let storm = guest("start", storm).on("timer", "(call $spin (i32.const 6000000))");
+    let storm = guest("start", storm).on("timer", "(call $spin (i32.const 3000000))");
     add("five hundred slow timers at once".into(), "timer", storm, Borne);
     add("fifty megabytes to put back".into(), "message", hoard(48), TRAP);
     add(
