@@ -32,7 +32,7 @@ impl Source {
         let tokens = tokens_of(&lines);
         let mut at = 0;
         while at < tokens.len() {
-            if tokens[at] == "use" {
+            if tokens[at] == "use" && tokens[at + 1] != "<" {
                 let is_reexport = is_public(&tokens[..at]);
                 at = source.read_use(&tokens, at + 1, &mut Vec::new(), is_reexport) + 1;
                 continue;
@@ -69,6 +69,7 @@ impl Source {
                     at += 1;
                     while tokens[at] != "}" {
                         at = self.read_use(tokens, at, prefix, is_reexport);
+                        assert!(tokens[at] != ";", "this is no import: {prefix:?}");
                         if tokens[at] == "," {
                             at += 1;
                         }
@@ -203,7 +204,7 @@ fn a_source_is_read_without_its_tests() {
         use std::sync::Arc;
         pub use self::a::{B, c::D as E};
         // use crate::comment::No;
-        fn f<'a>(x: &'a str) -> char { let y = \"crate::string::No\"; super::g::h(x); '\\'' }
+        fn f<'a>(x: &'a str) -> impl Sized + use<> { let y = \"crate::string::No\"; super::g::h(x); '\\'' }
         #[cfg(test)]
         mod tests;
         #[cfg(test)]
