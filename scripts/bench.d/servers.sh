@@ -101,6 +101,7 @@ start() {
     local empty_after=60s
     # Twenty thousand empty matches a run would measure the machine's memory; they are gone after a second instead.
     [[ $2 != create* ]] || empty_after=1s
+    [[ $2 != matches* ]] || empty_after=1h
     options=()
     case $mode.$1 in
         replication.memory) start_cluster examples/echo/echo.wasm ;;
