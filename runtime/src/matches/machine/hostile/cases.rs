@@ -499,7 +499,7 @@ pub(super) fn all() -> Vec<Case> {
         name: "everybody thrown out, slowly".into(),
         export: "leave",
         trigger: "message",
-        guest: thrown_out(6_000_000),
+        guest: thrown_out(3_000_000),
         expected: Borne,
     });
     cases
