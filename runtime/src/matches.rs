@@ -16,4 +16,5 @@ pub mod recording;
 pub mod ring;
 pub mod seats;
 pub mod timers;
+mod varint;
 mod version;

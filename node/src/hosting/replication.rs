@@ -21,7 +21,7 @@ use rand::seq::IteratorRandom;
 use rookery_gossip::{Member, MemberState};
 use rookery_ownership::message::{Answer, Batch, Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;
-use rookery_protocol::peer::replication::{FORMAT, Piece, Replication, ReplicationBody};
+use rookery_protocol::peer::replication::{FORMAT, FORMAT_PACKED, Piece, Replication, ReplicationBody};
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
 
 pub use self::copies::Promotion;
@@ -93,7 +93,10 @@ impl Replicator {
         context.spawn(Arc::clone(self).ask_rows(promote));
         context.spawn(Arc::clone(self).watch_members());
         context.spawn(Arc::clone(self).compare_copies());
-        if let Err(error) = context.cluster().set_fact(FORMATS, &FORMAT.to_string()) {
+        if let Err(error) = context
+            .cluster()
+            .set_fact(FORMATS, &format!("{FORMAT},{FORMAT_PACKED}"))
+        {
             tracing::error!(%error, "this node cannot offer itself as a backup");
         }
     }
@@ -295,8 +298,12 @@ impl PrimaryIo for Replicator {
     }
 
     fn send_snapshot(&self, to: &NodeLife, match_id: MatchId, epoch: u64, at: u64, room: CapturedRoom) {
+        let member = self.parts.member.find(&to.name);
+        let format = member
+            .and_then(|member| common_format(member.facts.get(FORMATS)?))
+            .unwrap_or(FORMAT);
         self.transfers.send(to, room.bytes(), move || {
-            let snapshot = Box::new(room.encode());
+            let snapshot = Box::new(room.encode(format));
             let body = ReplicationBody::Snapshot { at, snapshot };
             peer::encode(&Replication { match_id, epoch, body })
         });
@@ -333,6 +340,23 @@ impl PrimaryIo for Replicator {
 }
 
 fn takes_copies(member: &Member) -> bool {
-    let formats = member.facts.get(FORMATS);
-    formats.is_some_and(|formats| formats.split(',').any(|format| format.parse() == Ok(FORMAT)))
+    member
+        .facts
+        .get(FORMATS)
+        .is_some_and(|stated| common_format(stated).is_some())
+}
+
+/// The newest of a node's formats that this one writes.
+fn common_format(stated: &str) -> Option<u32> {
+    let formats = stated.split(',').filter_map(|format| format.parse().ok());
+    formats.filter(|format| matches!(*format, FORMAT | FORMAT_PACKED)).max()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_node_gets_the_newest_format_that_both_know() {
+        let chosen = ["1", "1,2", "2,3", "3", ""].map(super::common_format);
+        assert_eq!(chosen, [Some(1), Some(2), Some(2), None, None]);
+    }
 }

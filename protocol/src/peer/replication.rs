@@ -15,6 +15,9 @@ use crate::{Digest, MatchId};
 /// and gets copies only in one of these.
 pub const FORMAT: u32 = 1;
 
+/// The same, but the ring of recent outputs in a [`Snapshot`] has a compact encoding.
+pub const FORMAT_PACKED: u32 = 2;
+
 /// A message about the copy of one match.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Replication {

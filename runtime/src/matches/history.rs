@@ -106,6 +106,10 @@ impl History {
         &self.part
     }
 
+    pub fn into_part(self) -> HostPart {
+        self.part
+    }
+
     pub fn journal(&self) -> &Journal {
         &self.journal
     }

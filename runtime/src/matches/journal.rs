@@ -19,6 +19,7 @@ use rookery_protocol::{MatchId, Seat};
 use super::effect::EffectId;
 use super::event::{Event, Outcome, Record, TrapKind};
 use super::part::{SEAT_MAX, TIME_MS_MAX};
+use super::varint::{Reader, put_number};
 use crate::prefetch::Region;
 
 mod checksum;
@@ -342,8 +343,7 @@ fn read_event(reader: &mut Reader, tag: u8) -> Result<Event, &'static str> {
         tag::MESSAGE => {
             let seat = reader.seat()?;
             let n = reader.number_up_to(NUMBER_MAX)?;
-            let len = reader.number_up_to(u64::from(u32::MAX))?;
-            let data = reader.take(len as usize)?;
+            let data = reader.counted()?;
             Event::Message { seat, n, data }
         }
         tag::TIMER => Event::Timer { id: reader.small()? },
@@ -390,68 +390,13 @@ fn read_event(reader: &mut Reader, tag: u8) -> Result<Event, &'static str> {
     Ok(event)
 }
 
-/// Encodes a number as a varint: seven bits a byte, the lowest first.
-fn put_number(out: &mut Vec<u8>, mut number: u64) {
-    while number >= 0x80 {
-        out.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.push(number as u8);
-}
-
 fn put_effect_id(out: &mut Vec<u8>, id: EffectId) {
     put_number(out, u64::from(id.incarnation));
     put_number(out, id.event);
     put_number(out, u64::from(id.index));
 }
 
-#[derive(Debug, Clone)]
-struct Reader {
-    bytes: Bytes,
-    at: usize,
-}
-
 impl Reader {
-    fn byte(&mut self) -> Result<u8, &'static str> {
-        let byte = self.bytes.get(self.at).copied().ok_or("it is cut off")?;
-        self.at += 1;
-        Ok(byte)
-    }
-
-    /// The next bytes, without copying them.
-    fn take(&mut self, len: usize) -> Result<Bytes, &'static str> {
-        if len > self.bytes.len() - self.at {
-            return Err("it is cut off");
-        }
-        let taken = self.bytes.slice(self.at..self.at + len);
-        self.at += len;
-        Ok(taken)
-    }
-
-    fn number_up_to(&mut self, max: u64) -> Result<u64, &'static str> {
-        let mut number = 0_u64;
-        for shift in (0..64).step_by(7) {
-            let byte = self.byte()?;
-            let bits = u64::from(byte & 0x7f);
-            if bits << shift >> shift != bits {
-                return Err("a number that is too large");
-            }
-            number |= bits << shift;
-            if byte & 0x80 == 0 {
-                return if number <= max {
-                    Ok(number)
-                } else {
-                    Err("a number that is too large")
-                };
-            }
-        }
-        Err("a number that does not end")
-    }
-
-    fn small(&mut self) -> Result<u32, &'static str> {
-        Ok(self.number_up_to(u64::from(u32::MAX))? as u32)
-    }
-
     fn seat(&mut self) -> Result<Seat, &'static str> {
         Ok(self.number_up_to(u64::from(SEAT_MAX))? as Seat)
     }

@@ -27,6 +27,7 @@ use super::timers::Timers;
 use crate::wasm::manifest::TICK_HZ_MAX;
 
 mod mail;
+mod packed;
 mod start_record;
 
 pub use self::mail::{FORWARDED_FOR_MS, Forward, Mark, Posted};

@@ -15,6 +15,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::output::{Body, Output};
 
+mod packed;
+
 /// The most outputs that are kept.
 pub const OUTPUTS_MAX: usize = 4_096;
 

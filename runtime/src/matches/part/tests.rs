@@ -367,3 +367,59 @@ fn transfer(player: PlayerId) -> Effect {
         ctx: Bytes::new(),
     }
 }
+
+fn part_with_outputs() -> impl Strategy<Value = HostPart> {
+    let audience = prop_oneof![
+        Just(Audience::Everyone),
+        Just(Audience::Players),
+        any::<Seat>().prop_map(Audience::One),
+        any::<Seat>().prop_map(Audience::Except),
+    ];
+    let body = prop_oneof![
+        any::<Vec<u8>>().prop_map(|data| Body::Data { data: data.into() }),
+        any::<String>().prop_map(|reason| Body::Kicked { reason }),
+    ];
+    let outputs = prop::collection::vec((1..300_u64, any::<u64>(), audience, body), 0..20);
+    (0..1_u64 << 50, outputs).prop_map(|(mut seq, outputs)| {
+        let mut ring = Ring::starting_after(seq);
+        for (step, at_ms, audience, body) in outputs {
+            seq += step;
+            ring.push(Arc::new(Output {
+                seq,
+                at_ms,
+                audience,
+                body,
+            }));
+        }
+        HostPart { ring, ..part(0) }
+    })
+}
+
+proptest! {
+    #[test]
+    fn a_backup_reads_both_encodings(part in part_with_outputs()) {
+        for bytes in [part.encode(), part.clone().pack()] {
+            prop_assert_eq!(&HostPart::unpack(bytes.into()).unwrap(), &part);
+        }
+    }
+
+    #[test]
+    fn a_damaged_packed_part_is_refused_or_possible(part in part_with_outputs(), at: prop::sample::Index, byte: u8) {
+        let mut bytes = part.pack();
+        *at.get_mut(&mut bytes) = byte;
+        prop_assert!(HostPart::unpack(bytes.into()).ok().is_none_or(|part| part.ring.is_ordered()));
+    }
+}
+
+#[test]
+fn a_packed_ring_keeps_its_bytes_and_its_bound() {
+    let mut part = part(0);
+    part.ring.push(output(3, 2));
+    part.ring.push(output(4, 0));
+    let (mut bytes, next) = (part.pack(), [1, 1, 0, 0, 0]);
+    assert!(bytes.ends_with(&[&[0, 1, 3, 0, 0, 2, 0, 0][..], &next].concat()));
+    bytes.extend(next.repeat(OUTPUTS_MAX - 2));
+    assert_eq!(HostPart::unpack(bytes.clone().into()).unwrap().ring.len(), OUTPUTS_MAX);
+    bytes.extend(next);
+    assert!(HostPart::unpack(bytes.into()).is_err());
+}

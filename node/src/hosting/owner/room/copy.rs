@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use rookery_protocol::client::Role;
 use rookery_protocol::peer::Over;
-use rookery_protocol::peer::replication::{Changes, RoomState, Snapshot};
+use rookery_protocol::peer::replication::{Changes, FORMAT_PACKED, RoomState, Snapshot};
 use rookery_protocol::{Digest, NodeLife};
 use rookery_runtime::matches::event::{Event, Outcome};
 use rookery_runtime::matches::history::History;
@@ -41,14 +41,18 @@ impl CapturedRoom {
         self.bytes
     }
 
-    pub fn encode(self) -> Snapshot {
+    /// Encodes it in a format that the backup reads.
+    pub fn encode(self, format: u32) -> Snapshot {
         Snapshot {
             image: self.history.image().map(Image::encode).unwrap_or_default().into(),
-            part: self.history.part().encode().into(),
             since: Changes {
                 now_ms: self.now_ms,
                 journal: self.history.journal().encode().into(),
                 room: Some(self.room),
+            },
+            part: match format {
+                FORMAT_PACKED => self.history.into_part().pack().into(),
+                _ => self.history.part().encode().into(),
             },
         }
     }
@@ -94,7 +98,11 @@ impl Rebuilt {
         let module_of = |room: &RoomState| modules.get(&room.digest).ok_or(RebuildError::Module);
         let image = (!snapshot.image.is_empty()).then(|| Image::decode(&snapshot.image));
         let mut rebuilt = Self {
-            game: Match::from_base(module_of(&room)?, HostPart::decode(&snapshot.part)?, image.transpose()?)?,
+            game: Match::from_base(
+                module_of(&room)?,
+                HostPart::unpack(snapshot.part.clone())?,
+                image.transpose()?,
+            )?,
             room,
             streams: Vec::new(),
             failed_inputs: VecDeque::new(),
