@@ -20,6 +20,7 @@ pub mod module;
 pub mod preinit;
 mod sections;
 mod shared_code;
+mod spares;
 #[cfg(test)]
 pub(crate) mod testing;
 #[cfg(test)]

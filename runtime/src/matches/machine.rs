@@ -127,6 +127,13 @@ impl Match {
         })
     }
 
+    /// Drops the match. A later one of its module may get its instance, with nothing of this match left in it.
+    pub fn retire(self) {
+        if self.state != State::Failed {
+            self.instance.retire();
+        }
+    }
+
     /// Aborts the next call of the guest that reaches its host call with this number.
     #[cfg(test)]
     pub(super) fn abort_at_host_call(&mut self, host_call: Option<u32>) {

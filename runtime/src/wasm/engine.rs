@@ -8,9 +8,11 @@ use std::time::Duration;
 use rookery_protocol::Digest;
 
 use super::cache::Cache;
+use super::instance::Spare;
 use super::limits::WASM_STACK_BYTES;
 use super::module::{Module, ModuleError};
 use super::shared_code::SharedCode;
+use super::spares::Spares;
 use super::ticker::{Running, Ticker};
 
 /// Address space that is reserved for each linear memory; it costs no memory. With 4 GiB, compiled code needs no bounds
@@ -42,6 +44,7 @@ struct Shared {
     ticker: Arc<Ticker>,
     cache: Option<Cache>,
     shared_code: SharedCode,
+    spares: Spares<Spare>,
 }
 
 /// A wrapper, because wasmtime's engine has no `Debug`.
@@ -75,6 +78,7 @@ impl Engine {
                 ticker,
                 cache,
                 shared_code,
+                spares: Spares::new(),
             }),
         })
     }
@@ -100,6 +104,10 @@ impl Engine {
 
     pub(super) fn shared_code(&self) -> &SharedCode {
         &self.shared.shared_code
+    }
+
+    pub(super) fn spares(&self) -> &Spares<Spare> {
+        &self.shared.spares
     }
 
     /// See [`Ticker::running`].

@@ -78,6 +78,11 @@ impl HostState {
         }
     }
 
+    /// Begins anew in the same instance, whose memories and tables stay counted.
+    pub(crate) fn renew(&mut self, part: HostPart) {
+        self.guard = std::mem::replace(self, Self::new(part)).guard;
+    }
+
     /// Updates the peak usage at the end of a call.
     pub(crate) fn note_peak(&mut self) {
         let (peak, call) = (&mut self.peak, &self.call);

@@ -48,9 +48,30 @@ pub(crate) struct Instance {
     stack: Option<Region>,
 }
 
+/// An instance without a match, as good as new. It does not hold the engine, which holds it.
+pub(super) struct Spare {
+    store: Store<HostState>,
+    component: wasmtime::component::Instance,
+    guest: MatchLogic,
+    capture: Arc<Capture>,
+}
+
+impl Spare {
+    pub(super) fn is_of(&self, module: &Arc<Capture>) -> bool {
+        Arc::ptr_eq(&self.capture, module)
+    }
+}
+
 impl Instance {
     pub(super) fn new(template: &Template, capture: Option<Arc<Capture>>, part: HostPart) -> Result<Instance, Failure> {
         let engine = &template.engine;
+        if let Some(capture) = &capture
+            && let Some(spare) = engine
+                .spares()
+                .take(|spare| spare.is_of(capture) && spare.store.data().part.start.limits == part.start.limits)
+        {
+            return Ok(Self::of_spare(engine, spare, part));
+        }
         let bytes_out = part.start.limits.bytes_out;
         let mut store = Store::new(engine.wasmtime(), HostState::new(part));
         store.limiter(|state| &mut state.guard);
@@ -75,6 +96,37 @@ impl Instance {
             capture,
             stack: None,
         })
+    }
+
+    fn of_spare(engine: &Engine, mut spare: Spare, part: HostPart) -> Instance {
+        spare.store.data_mut().renew(part);
+        Instance {
+            engine: engine.clone(),
+            store: spare.store,
+            component: spare.component,
+            guest: spare.guest,
+            capture: Some(spare.capture),
+            stack: None,
+        }
+    }
+
+    /// Keeps this instance for another match of its module, if it can be made fresh again.
+    pub(crate) fn retire(mut self) {
+        let (Some(capture), component) = (self.capture.take(), self.component) else {
+            return;
+        };
+        // After a trap wasmtime refuses every call.
+        if !self.as_host(|store| capture.reset(store, &component)).unwrap_or(false) {
+            return;
+        }
+        let state = self.store.data_mut();
+        state.renew(HostPart::new(state.part.start.clone()));
+        self.engine.spares().keep(Spare {
+            store: self.store,
+            component,
+            guest: self.guest,
+            capture,
+        });
     }
 
     /// Captures the guest's memory between two events. Pages that did not change since `previous` are shared with it.

@@ -40,6 +40,21 @@ struct Inner {
     capture: Result<Arc<Capture>, NotCapturable>,
 }
 
+/// Spare instances would keep the compiled code in memory.
+impl Drop for Inner {
+    fn drop(&mut self) {
+        if let Ok(capture) = &self.capture {
+            while self
+                .template
+                .engine
+                .spares()
+                .take(|spare| spare.is_of(capture))
+                .is_some()
+            {}
+        }
+    }
+}
+
 impl std::fmt::Debug for Module {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Module")

@@ -178,6 +178,10 @@ impl Room {
         &self.game
     }
 
+    pub fn into_game(self) -> Match {
+        self.game
+    }
+
     pub fn config(&self) -> &RoomConfig {
         &self.config
     }

@@ -23,6 +23,9 @@ const READ_BYTES_MAX: u64 = 64 << 20;
 /// larger one would be mapped each time.
 const WRITE_PAGES_MAX: usize = 16;
 
+/// The most written pages of an instance that is reset. They stay resident, whether the next match needs them or not.
+const RESET_PAGES_MAX: usize = 16;
+
 /// What is needed to take images of a module's instances, with the state of a fresh instance. Shared by all matches of
 /// the module.
 pub(in crate::wasm) struct Capture {
@@ -242,6 +245,43 @@ impl Capture {
             self.put(memory, store, instance, &image.pages).map_err(failed)?;
         }
         self.write(store, instance, &image.words).map_err(failed)
+    }
+
+    /// Makes an instance equal to a fresh one. False if it has written too much, or if a memory has grown, which cannot
+    /// be taken back. Then it must be dropped.
+    pub(in crate::wasm) fn reset(&self, store: &mut Store<HostState>, instance: &Instance) -> wasmtime::Result<bool> {
+        let fresh_pages: usize = self.base.memories.iter().map(|base| base.pages.len()).sum();
+        if store.data().guard.memory_bytes() != (fresh_pages * PAGE_BYTES) as u64 {
+            return Ok(false);
+        }
+        let seek = instance.get_typed_func::<(u32,), ()>(&mut *store, &self.access.seek)?;
+        let mut count = 0;
+        for (memory, base) in self.access.memories.iter().zip(&self.base.memories) {
+            let (mut pages, mut first) = (Vec::new(), 0);
+            self.access.show(memory, store, instance, |bytes| {
+                for piece in bytes.chunks(PIECE_BYTES) {
+                    let (written, len) = (Written::of(piece), piece.len() / PAGE_BYTES);
+                    pages.extend(
+                        (0..len)
+                            .filter(|page| written.has(page * PAGE_BYTES))
+                            .map(|page| first + page),
+                    );
+                    first += len;
+                }
+            })?;
+            count += pages.len();
+            if count > RESET_PAGES_MAX {
+                return Ok(false);
+            }
+            let put = instance.get_typed_func::<(&[u8],), ()>(&mut *store, &memory.put)?;
+            for page in pages {
+                seek.call(&mut *store, ((page * PAGE_BYTES) as u32,))?;
+                put.call(&mut *store, (base.page(page),))?;
+            }
+        }
+        let words: Vec<_> = (0..).zip(self.base.words.iter().copied()).collect();
+        self.write(store, instance, &words)?;
+        Ok(true)
     }
 
     fn grow(

@@ -612,5 +612,6 @@ impl Worker {
         if self.place == Place::Slow {
             home.push_always(Command::MayReturn(match_id));
         }
+        owned.room.into_game().retire();
     }
 }
