@@ -59,6 +59,9 @@ pub mod context;
 #[doc(hidden)]
 pub mod guest;
 pub mod guide;
+#[cfg(target_arch = "wasm32")]
+#[doc(hidden)]
+pub mod heap;
 pub mod manifest;
 mod matches;
 #[cfg(not(target_arch = "wasm32"))]
@@ -137,6 +140,25 @@ macro_rules! export {
         const _: () = {
             const fn is_a_match<M: $crate::Match>() {}
             is_a_match::<$game>();
+        };
+    };
+}
+
+/// Sets a global allocator with which a small match takes less of a node's memory, and is cheaper to create: it uses the
+/// memory that an instance begins with before it asks for more, and a node reuses only instances that never asked.
+///
+/// Leave it out if the crate uses any other allocator, [`std::alloc::System`] included. Natively it does nothing.
+///
+/// ```
+/// rookery_sdk::compact_heap!();
+/// ```
+#[macro_export]
+macro_rules! compact_heap {
+    () => {
+        #[cfg(target_arch = "wasm32")]
+        const _: () = {
+            #[global_allocator]
+            static HEAP: $crate::heap::Heap = $crate::heap::Heap;
         };
     };
 }

@@ -190,6 +190,7 @@ fn encode_happening(happening: Happening) -> Vec<u8> {
 }
 
 rookery_sdk::export!(Arena);
+rookery_sdk::compact_heap!();
 
 #[cfg(test)]
 mod tests;

@@ -294,6 +294,7 @@ impl Duellist {
 }
 
 rookery_sdk::export!(Duel);
+rookery_sdk::compact_heap!();
 
 #[cfg(test)]
 mod tests;

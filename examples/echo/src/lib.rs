@@ -25,6 +25,7 @@ impl Match for Echo {
 }
 
 rookery_sdk::export!(Echo);
+rookery_sdk::compact_heap!();
 
 #[cfg(test)]
 mod tests {

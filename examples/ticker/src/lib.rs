@@ -15,3 +15,4 @@ impl Match for Ticker {
 }
 
 rookery_sdk::export!(Ticker);
+rookery_sdk::compact_heap!();

@@ -394,6 +394,7 @@ fn list(words: &[String]) -> String {
 }
 
 rookery_sdk::export!(Village);
+rookery_sdk::compact_heap!();
 
 #[cfg(test)]
 mod tests;

@@ -200,6 +200,7 @@ impl Game {
 }
 
 rookery_sdk::export!(Game);
+rookery_sdk::compact_heap!();
 
 #[cfg(test)]
 mod tests;

@@ -22,6 +22,9 @@ const TARGET: &str = "wasm32-unknown-unknown";
 /// snapshots copy. 256 KiB is several times what serde_json needs for its deepest nesting (128 levels).
 const STACK_BYTES: u32 = 256 * 1024;
 
+/// The least room behind the data of a fresh instance, for `rookery_sdk::compact_heap!`. It costs nothing until it is written.
+const HEAP_BYTES: u32 = 64 * 1024;
+
 /// Where `rookery new` puts the SDK's sources in a crate.
 const OWN_SDK: &str = ".rookery/sdk";
 
@@ -154,7 +157,10 @@ fn no_module(manifest: &Path) -> String {
 /// Panic messages contain the paths of source files. The paths are shortened, so that a component does not depend on
 /// the machine that built it and does not reveal anything about it.
 fn rustflags(packages: &[Package], rustc: &Path) -> anyhow::Result<Vec<String>> {
-    let mut flags = vec![format!("-Clink-arg=-zstack-size={STACK_BYTES}")];
+    let mut flags = vec![
+        format!("-Clink-arg=-zstack-size={STACK_BYTES}"),
+        format!("-Clink-arg=--initial-heap={HEAP_BYTES}"),
+    ];
     let mut remap = |from: &Path, to: &str| flags.push(format!("--remap-path-prefix={}={to}", from.display()));
     for package in packages {
         remap(

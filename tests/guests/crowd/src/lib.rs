@@ -103,6 +103,7 @@ fn number(input: &[u8]) -> Option<usize> {
 }
 
 rookery_sdk::export!(Crowd);
+rookery_sdk::compact_heap!();
 
 #[cfg(test)]
 mod tests {

@@ -225,6 +225,7 @@ fn overflow(depth: u64) -> u64 {
 }
 
 rookery_sdk::export!(Hostile);
+rookery_sdk::compact_heap!();
 
 #[cfg(test)]
 mod tests {

@@ -50,6 +50,7 @@ impl Match for Mirror {
 }
 
 rookery_sdk::export!(Mirror);
+rookery_sdk::compact_heap!();
 
 #[cfg(test)]
 mod tests {

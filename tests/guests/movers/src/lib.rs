@@ -35,3 +35,4 @@ impl Match for Movers {
 }
 
 rookery_sdk::export!(Movers);
+rookery_sdk::compact_heap!();

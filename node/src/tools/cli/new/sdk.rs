@@ -18,6 +18,7 @@ const SOURCES: &[(&str, &str)] = sources!(
     "src/context.rs",
     "src/guest.rs",
     "src/guide.rs",
+    "src/heap.rs",
     "src/lib.rs",
     "src/manifest.rs",
     "src/manifest/tests.rs",
