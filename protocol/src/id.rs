@@ -36,14 +36,18 @@ macro_rules! ulid_id {
             pub const fn from_u128(bits: u128) -> Self {
                 Self(bits)
             }
+
+            /// The id as text, in lower case.
+            pub(crate) fn to_text(self, buffer: &mut [u8; ulid::ULID_LEN]) -> &str {
+                let text = Ulid(self.0).array_to_str(buffer);
+                text.make_ascii_lowercase();
+                text
+            }
         }
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                let mut text = [0; ulid::ULID_LEN];
-                let text = Ulid(self.0).array_to_str(&mut text);
-                text.make_ascii_lowercase();
-                f.pad(text)
+                f.pad(self.to_text(&mut [0; _]))
             }
         }
 
@@ -63,10 +67,7 @@ macro_rules! ulid_id {
 
         impl Serialize for $name {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let mut text = [0; ulid::ULID_LEN];
-                let text = Ulid(self.0).array_to_str(&mut text);
-                text.make_ascii_lowercase();
-                serializer.serialize_str(text)
+                serializer.serialize_str(self.to_text(&mut [0; _]))
             }
         }
 

@@ -34,7 +34,10 @@ pub struct PeerDecodeError(#[from] rmp_serde::decode::Error);
 
 /// Returns the bytes of a peer message.
 pub fn encode<T: Serialize>(message: &T) -> Bytes {
-    Bytes::from(rmp_serde::to_vec_named(message).expect("peer messages have string keys and known lengths"))
+    // Room for an input, or a frame with one output.
+    let mut bytes = Vec::with_capacity(256);
+    rmp_serde::encode::write_named(&mut bytes, message).expect("peer messages have string keys and known lengths");
+    bytes.into()
 }
 
 /// How deep values may be nested. The protocol's own messages have a tenth of it. An unknown field may hold anything, and skipping one as deep as

@@ -64,7 +64,8 @@ fn read(message: Result<Value<'_>, Fault>, frame: &Bytes) -> Result<Envelope, Ba
         Err(fault) => (None, Err(fault)),
     };
     read.and(id_read).map_err(|fault| BadFrame::bad(id, fault))?;
-    let kind = fields.text(Field::Type).map_err(|fault| BadFrame::bad(id, fault))?;
+    let kind = fields.need(Field::Type).and_then(|kind| kind.text(Field::Type.name()));
+    let kind = kind.map_err(|fault| BadFrame::bad(id, fault))?;
     match fields.request(&kind, frame).map_err(|fault| BadFrame::bad(id, fault))? {
         Some(request) => Ok(Envelope { id, request }),
         None => {

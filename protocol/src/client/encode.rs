@@ -194,7 +194,7 @@ pub fn encode_match_data(
 ) -> Bytes {
     let room = 96 + key.map_or(0, str::len) + data.map_or(0, |data| room_for(encoding, data));
     message(encoding, room, "match.data", None, |map| {
-        map.display("match", &target);
+        map.field("match").plain(target.to_text(&mut [0; _]));
         map.unsigned("seq", seq);
         map.unsigned("at", at);
         if let Some(data) = data {
@@ -210,7 +210,7 @@ pub fn encode_match_data(
 /// Returns a `match.ack` frame.
 pub fn encode_match_ack(encoding: Encoding, target: MatchId, n: u64, seq: u64) -> Bytes {
     message(encoding, 96, "match.ack", None, |map| {
-        map.display("match", &target);
+        map.field("match").plain(target.to_text(&mut [0; _]));
         map.unsigned("n", n);
         map.unsigned("seq", seq);
     })
@@ -226,7 +226,7 @@ pub fn encode_match_applied(
 ) -> Bytes {
     let room = 96 + data.map_or(0, |data| room_for(encoding, data));
     message(encoding, room, "match.applied", id, |map| {
-        map.display("match", &target);
+        map.field("match").plain(target.to_text(&mut [0; _]));
         if let Some(n) = n {
             map.unsigned("n", n);
         }
@@ -281,6 +281,7 @@ impl Writer {
     }
 
     /// Writes text that has no characters which JSON escapes.
+    #[inline]
     fn plain(&mut self, text: &str) {
         match self.encoding {
             Encoding::Json => {
@@ -292,9 +293,9 @@ impl Writer {
         }
     }
 
-    fn digits(&mut self, number: impl std::fmt::Display) {
-        use std::io::Write as _;
-        write!(self.out, "{number}").expect("writing into memory cannot fail");
+    fn digits(&mut self, number: impl itoa::Integer) {
+        self.out
+            .extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
     }
 
     fn unsigned(&mut self, value: u64) {
@@ -458,6 +459,7 @@ struct MapWriter<'w> {
 
 impl MapWriter<'_> {
     /// Writes the field's name; its value must be written next.
+    #[inline]
     fn field(&mut self, name: &'static str) -> &mut Writer {
         if self.writer.encoding == Encoding::Json && self.pairs > 0 {
             self.writer.out.push(b',');
