@@ -78,7 +78,8 @@ impl Matches {
         Ok(row?.map_or(Located::Nowhere, |row| Located::Stored(Box::new(row))))
     }
 
-    fn owner_here(&self, match_id: MatchId, stale: Option<u64>) -> Option<Owner> {
+    /// This node, if the match runs here under a later epoch than `stale`.
+    pub fn owner_here(&self, match_id: MatchId, stale: Option<u64>) -> Option<Owner> {
         let Tenure { epoch, incarnation } = self.executor.tenure_of(match_id)?;
         stale.is_none_or(|stale| epoch > stale).then(|| Owner {
             node: self.context.local().clone(),

@@ -1,14 +1,18 @@
 //! The listener for clients: HTTP, the upgrade to a WebSocket, and one small task for each socket. The task turns
 //! frames into requests, and the frames of an outbox into writes. It knows nothing of matches and players: requests go
-//! to a session, behind the two traits of [`connection`].
+//! to a session, behind the traits [`SessionHost`] and [`SessionHandle`].
 
 pub mod affinity;
 mod client_address;
-pub mod connection;
+mod connection;
+mod direct_read;
+mod framing;
 mod gather;
 pub mod handshake;
+mod host;
 pub mod http;
 mod idle;
+mod intake;
 pub mod limits;
 pub mod outbox;
 mod plain_socket;
@@ -21,7 +25,7 @@ mod stream;
 pub mod tls;
 mod writers;
 
-pub use connection::{SessionHandle, SessionHost, SocketInfo};
+pub use host::{SessionHandle, SessionHost, SocketInfo};
 pub use http::serve;
 pub use outbox::{Close, Outbox};
 pub use settings::Settings;

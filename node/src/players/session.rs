@@ -40,7 +40,7 @@ const DEPARTED_MAX: usize = 8;
 /// A refusal of an input without a request number is pushed at most this often.
 const INPUT_REFUSAL_EVERY_MS: u64 = 1_000;
 
-/// A link, shared by the sockets' tasks and the task that receives the owner's frames. Its lock is never held over an
+/// A link, shared by the tasks that read sockets and the task that receives the owner's frames. Its lock is never held over an
 /// await.
 type SharedLink = Arc<Mutex<MatchLink<Session>>>;
 

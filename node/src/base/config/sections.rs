@@ -136,8 +136,8 @@ section! {
         /// `off` sets none. Nothing depends on it: any node serves any player.
         affinity_cookie: String = "rookery_node".into(),
         /// With more than some 200 active players for each processor, their inputs are read together after a pause of this length. That
-        /// saved an eighth of the processor time with 500 players, and cost them 3 ms. `0ms` reads each at once.
-        gather: Duration = Duration::from_millis(2),
+        /// saves processor time, and delays an input by about the pause. `0ms` reads each at once.
+        gather: Duration = Duration::from_millis(4),
         /// The load balancers and other proxies in front of the client listener, as addresses or networks such as `10.0.0.0/8`. Where
         /// their clients are is taken from `X-Forwarded-For`; without this all players behind a proxy share one `limits.accounts`. Name
         /// nobody else: who is named here can pretend to be at any address.

@@ -32,8 +32,9 @@ use tokio_util::task::TaskTracker;
 use tracing::{debug, warn};
 
 use super::client_address::ClientAddresses;
-use super::connection::{self, SessionHost, SocketInfo};
+use super::connection;
 use super::handshake;
+use super::host::{SessionHost, SocketInfo};
 use super::idle::IdleTimer;
 use super::outbox::{Close, Outbox};
 use super::plain_socket::Transport;
@@ -274,7 +275,7 @@ impl<H: SessionHost> Server<H> {
                 };
                 // `read_buf` keeps hyper's whole buffer allocated, even if it is empty. It must not live as long as the
                 // socket.
-                let (io, writer) = parts.io.into_inner().into_socket();
+                let (io, writer) = parts.io.into_inner().into_socket(&parts.read_buf);
                 let socket = connection::socket(io, &parts.read_buf, &server.settings).await;
                 (socket, writer)
             };

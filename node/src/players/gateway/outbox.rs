@@ -19,7 +19,7 @@ use prometheus::IntCounter;
 use rookery_protocol::MatchId;
 use rookery_protocol::client::{Encoding, ServerMessage};
 
-use super::plain_socket::{Room, SharedWriter};
+use super::plain_socket::{Room, SharedSocket};
 use super::writers::WriteQueue;
 use rookery_runtime::matches::ring;
 
@@ -139,7 +139,7 @@ struct State {
 /// How others than the socket's task write to it.
 #[derive(Debug)]
 struct Direct {
-    socket: Arc<SharedWriter>,
+    socket: Arc<SharedSocket>,
     queue: Arc<WriteQueue>,
     messages_out: IntCounter,
     this: Weak<Outbox>,
@@ -182,7 +182,7 @@ impl Outbox {
     /// From now on a writer writes the messages while the socket's task sleeps.
     pub(super) fn write_directly(
         self: &Arc<Self>,
-        socket: &Arc<SharedWriter>,
+        socket: &Arc<SharedSocket>,
         queue: &Arc<WriteQueue>,
         messages_out: &IntCounter,
     ) {
@@ -333,7 +333,12 @@ impl Outbox {
     pub(super) fn set_awake(&self) -> bool {
         let mut state = self.lock();
         state.wants_frames = false;
-        state.queue.len() - state.keyed_frames > self.limits.frames / 2 || state.bytes > self.limits.bytes / 2
+        state.is_congested(&self.limits)
+    }
+
+    /// Whether so much is queued that no more requests should be read.
+    pub(super) fn is_congested(&self) -> bool {
+        self.lock().is_congested(&self.limits)
     }
 
     /// The socket is gone: drops the queue.
@@ -403,6 +408,10 @@ impl State {
         self.is_disconnected || self.close.is_some()
     }
 
+    fn is_congested(&self, limits: &OutboxLimits) -> bool {
+        self.queue.len() - self.keyed_frames > limits.frames / 2 || self.bytes > limits.bytes / 2
+    }
+
     /// Writes the queue, many frames with one system call.
     fn write(&mut self, encoding: Encoding) -> io::Result<Room> {
         let Some(direct) = self.direct.take() else {
@@ -424,7 +433,13 @@ impl State {
                 room
             });
         }
-        direct.messages_out.inc_by(count);
+        if self.queue.is_empty() {
+            // The next frame takes the first place again, which is in the processor's cache.
+            self.queue.clear();
+        }
+        if count > 0 {
+            direct.messages_out.inc_by(count);
+        }
         self.direct = Some(direct);
         room
     }

@@ -1,7 +1,8 @@
-//! A socket without TLS, whose write half is shared: the socket's task reads and sends control frames, and messages can
-//! be written from elsewhere (`writers`) without waking that task.
+//! A socket without TLS, which is shared: the socket's task has the WebSocket library, and messages can be read
+//! (`direct_read`) and written (`writers`) from elsewhere without waking that task.
 //!
-//! Invariant: frames are never mixed. What the socket has accepted in part is finished before anything else is written.
+//! Invariant: frames are never mixed. What the socket has accepted in part is finished before anything else is written,
+//! and what was read for the library reaches it before anything else is read.
 
 use std::io;
 use std::pin::Pin;
@@ -12,6 +13,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
 
+use super::framing::Framing;
 use super::stream::ClientStream;
 
 /// A stream on which sockets are served.
@@ -19,15 +21,17 @@ pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin + 'static {
     /// The same for the WebSocket library.
     type Socket: AsyncRead + AsyncWrite + Send + Unpin;
 
-    /// Takes the stream for a socket, with its write half if others than the socket's task may write.
-    fn into_socket(self) -> (Self::Socket, Option<Arc<SharedWriter>>);
+    /// Takes the stream for a socket, and shares it if others than the socket's task may use it. `read` has the bytes that
+    /// the library gets besides.
+    fn into_socket(self, read: &[u8]) -> (Self::Socket, Option<Arc<SharedSocket>>);
 }
 
 impl Transport for ClientStream {
     type Socket = PlainSocket;
 
-    fn into_socket(self) -> (PlainSocket, Option<Arc<SharedWriter>>) {
+    fn into_socket(self, read: &[u8]) -> (PlainSocket, Option<Arc<SharedSocket>>) {
         let socket = PlainSocket::new(self);
+        socket.writer.unread.lock().framing.pass(read);
         let writer = Arc::clone(&socket.writer);
         (socket, Some(writer))
     }
@@ -37,21 +41,30 @@ impl Transport for ClientStream {
 impl Transport for TlsStream<ClientStream> {
     type Socket = Self;
 
-    fn into_socket(self) -> (Self, Option<Arc<SharedWriter>>) {
+    fn into_socket(self, _: &[u8]) -> (Self, Option<Arc<SharedSocket>>) {
         (self, None)
     }
 }
 
 /// What the WebSocket library reads from and writes control frames to.
 pub(super) struct PlainSocket {
-    writer: Arc<SharedWriter>,
+    writer: Arc<SharedSocket>,
 }
 
-/// The write half.
+/// The stream, and what is half done on it.
 #[derive(Debug)]
-pub(super) struct SharedWriter {
-    stream: ClientStream,
+pub(super) struct SharedSocket {
+    pub(super) stream: ClientStream,
     unfinished: Mutex<Unfinished>,
+    unread: Mutex<Unread>,
+}
+
+/// What the WebSocket library has read, and has yet to.
+#[derive(Debug, Default)]
+struct Unread {
+    framing: Framing,
+    /// Taken from the socket by the poller.
+    left: Vec<u8>,
 }
 
 /// What the socket had no room for.
@@ -68,20 +81,35 @@ struct Unfinished {
 pub(super) enum Room {
     /// All is written.
     Left,
-    /// The socket is full. Someone must wait until it has room: [`SharedWriter::poll_finish`].
+    /// The socket is full. Someone must wait until it has room: [`SharedSocket::poll_finish`].
     Full,
 }
 
 impl PlainSocket {
     fn new(stream: ClientStream) -> Self {
-        let unfinished = Mutex::default();
+        let (unfinished, unread) = Default::default();
         Self {
-            writer: Arc::new(SharedWriter { stream, unfinished }),
+            writer: Arc::new(SharedSocket {
+                stream,
+                unfinished,
+                unread,
+            }),
         }
     }
 }
 
-impl SharedWriter {
+impl SharedSocket {
+    /// Whether the library has got whole messages only, and all that was read for it.
+    pub(super) fn is_between_messages(&self) -> bool {
+        let unread = self.unread.lock();
+        unread.left.is_empty() && unread.framing.is_between_messages()
+    }
+
+    /// Keeps bytes that were read from the socket for the library.
+    pub(super) fn put_back(&self, bytes: &[u8]) {
+        self.unread.lock().left.extend_from_slice(bytes);
+    }
+
     /// Writes whole messages, or keeps what the socket does not accept now.
     ///
     /// # Errors
@@ -160,7 +188,15 @@ impl SharedWriter {
 
 impl AsyncRead for PlainSocket {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.writer.stream.poll_receive(cx, buffer)
+        let (unread, filled) = (&mut *self.writer.unread.lock(), buffer.filled().len());
+        if unread.left.is_empty() {
+            ready!(self.writer.stream.poll_receive(cx, buffer))?;
+        } else {
+            let rest = unread.left.split_off(unread.left.len().min(buffer.remaining()));
+            buffer.put_slice(&std::mem::replace(&mut unread.left, rest));
+        }
+        unread.framing.pass(&buffer.filled()[filled..]);
+        Poll::Ready(Ok(()))
     }
 }
 

@@ -1,26 +1,39 @@
-//! Wakes the tasks of clients' sockets. These are not registered with the runtime, but in sets of their own, so that under load they can be
-//! polled at intervals (`gather`) while traffic between nodes is still handled at once.
+//! Has clients' sockets read, or wakes their tasks. The sockets are not registered with the runtime, but in sets of their own, so that under
+//! load they can be polled at intervals (`gather`) while traffic between nodes is still handled at once.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use mio::{Events, Interest, Registry, Token};
 use parking_lot::Mutex;
 use prometheus::IntCounter;
+use rookery_runtime::prefetch::Region;
 use tokio::io::unix::AsyncFd;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::gather::{Gather, LastSeen};
 
-/// Tasks that are woken before they and all others run. They fit into the queue of a thread (256), whose overflow waits behind newer ones.
+/// Sockets that are served before other tasks run. Their tasks fit into the queue of a thread (256), whose overflow waits behind newer ones.
 const EVENTS_PER_TURN: usize = 192;
 
 /// The pause after an error of the system, which is then asked again.
 const RETRY_AFTER: Duration = Duration::from_millis(1);
+
+/// What a [`DirectReader`] reads at once: dozens of inputs.
+const READ_BYTES: usize = 4 << 10;
+
+/// Reads a socket in the poller's task.
+pub(super) trait DirectReader: Send + Sync {
+    /// Takes the event that there is something to read. What it does not read it leaves to [`Registration::wake_reader`].
+    fn read(&self, now: Instant, buffer: &mut [u8]);
+
+    /// Asks for the memory that the next read needs.
+    fn prefetch(&self);
+}
 
 /// One poller for each thread of the runtime. They end when this is dropped.
 pub(super) struct Pollers {
@@ -51,7 +64,15 @@ struct Readiness {
     has_ended: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
+    direct: Option<Weak<dyn DirectReader>>,
     last_seen: LastSeen,
+}
+
+/// Who has something to do after a poll. They are called when no lock is held.
+#[derive(Default)]
+struct Due {
+    tasks: Vec<Waker>,
+    readers: Vec<Arc<dyn DirectReader>>,
 }
 
 /// A socket's place in a set.
@@ -102,9 +123,12 @@ impl Pollers {
 
 impl SocketSet {
     async fn run(self: Arc<Self>, mut poll: mio::Poll, interval: Duration, gathered: IntCounter) {
-        let (mut events, mut wakers, mut gather) =
-            (Events::with_capacity(EVENTS_PER_TURN), Vec::new(), Gather::default());
-        let (began, mut alarm) = (Instant::now(), None);
+        let (mut events, mut due, mut gather) = (
+            Events::with_capacity(EVENTS_PER_TURN),
+            Due::default(),
+            Gather::default(),
+        );
+        let (began, mut alarm, mut buffer) = (Instant::now(), None, vec![0; READ_BYTES]);
         loop {
             let polled = Instant::now();
             let is_gathering = gather.is_on(polled - began) && !interval.is_zero();
@@ -112,8 +136,9 @@ impl SocketSet {
                 tokio::time::sleep(RETRY_AFTER).await;
                 continue;
             }
-            self.note(&events, &mut gather, &mut wakers);
-            wakers.drain(..).for_each(Waker::wake);
+            self.note(&events, &mut gather, &mut due);
+            due.tasks.drain(..).for_each(Waker::wake);
+            due.read(polled, &mut buffer);
             if events.iter().count() == EVENTS_PER_TURN {
                 tokio::task::yield_now().await;
             } else if is_gathering {
@@ -128,7 +153,7 @@ impl SocketSet {
         }
     }
 
-    fn note(&self, events: &Events, gather: &mut Gather, wakers: &mut Vec<Waker>) {
+    fn note(&self, events: &Events, gather: &mut Gather, due: &mut Due) {
         let slots = self.slots.lock();
         for event in events {
             let Some(Some(readiness)) = slots.sockets.get(event.token().0) else {
@@ -138,13 +163,32 @@ impl SocketSet {
             gather.note_event(&mut readiness.last_seen);
             readiness.has_ended |= event.is_read_closed() || event.is_error();
             if event.is_readable() || readiness.has_ended {
-                readiness.is_readable = true;
-                wakers.extend(readiness.reader.take());
+                let direct = readiness.direct.as_ref().filter(|_| !readiness.has_ended);
+                if let Some(reader) = direct.and_then(Weak::upgrade) {
+                    due.readers.push(reader);
+                } else {
+                    readiness.is_readable = true;
+                    due.tasks.extend(readiness.reader.take());
+                }
             }
             if event.is_writable() || event.is_write_closed() || event.is_error() {
                 readiness.is_writable = true;
-                wakers.extend(readiness.writer.take());
+                due.tasks.extend(readiness.writer.take());
             }
+        }
+    }
+}
+
+impl Due {
+    /// With thousands of sockets the state of each has left the caches. That of the next ones arrives during a system call.
+    fn read(&mut self, now: Instant, buffer: &mut [u8]) {
+        let mut readers = self.readers.drain(..);
+        while let Some(reader) = readers.next() {
+            if let [next, later @ ..] = readers.as_slice() {
+                later.first().inspect(|later| Region::of(&***later).prefetch());
+                next.prefetch();
+            }
+            reader.read(now, buffer);
         }
     }
 }
@@ -164,6 +208,20 @@ async fn next_event(alarm: &mut Option<AsyncFd<Arc<Registry>>>, set: &Arc<Regist
 }
 
 impl Registration {
+    /// From now on this reader gets the events that there is something to read.
+    pub(super) fn read_directly(&self, reader: Weak<dyn DirectReader>) {
+        self.readiness.lock().direct = Some(reader);
+    }
+
+    /// Gives such an event to the socket's task.
+    pub(super) fn wake_reader(&self) {
+        let mut readiness = self.readiness.lock();
+        readiness.is_readable = true;
+        let reader = readiness.reader.take();
+        drop(readiness);
+        reader.into_iter().for_each(Waker::wake);
+    }
+
     /// Takes the event that there is something to read, before the read.
     pub(super) fn poll_readable(&self, cx: &Context<'_>) -> Poll<()> {
         let readiness = &mut *self.readiness.lock();

@@ -66,7 +66,7 @@ impl Default for Settings {
             },
             heartbeat: Duration::from_secs(15),
             open_within: Duration::from_secs(10),
-            gather: Duration::from_millis(2),
+            gather: Duration::from_millis(4),
             outbox: OutboxLimits::default(),
             connections_max: 100_000,
             tls: None,

@@ -29,7 +29,7 @@ impl ClientStream {
         let budget = ready!(coop::poll_proceed(cx));
         loop {
             ready!(self.registration.poll_readable(cx));
-            let read = (&self.socket).read(buffer.initialize_unfilled());
+            let read = self.try_read(buffer.initialize_unfilled());
             if read
                 .as_ref()
                 .is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
@@ -42,6 +42,11 @@ impl ClientStream {
             budget.made_progress();
             return Poll::Ready(read.map(|len| buffer.advance(len)));
         }
+    }
+
+    /// Reads what has arrived, without waiting.
+    pub(super) fn try_read(&self, buffer: &mut [u8]) -> io::Result<usize> {
+        (&self.socket).read(buffer)
     }
 
     /// How many bytes the socket accepts now.

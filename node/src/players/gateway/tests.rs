@@ -31,13 +31,21 @@ use super::outbox::OutboxLimits;
 use super::plain_socket::Transport;
 use super::*;
 
+mod direct;
+
 /// Longer than anything here takes, so that a lost wake-up fails a test and does not hang it.
 const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A request with this number is reported as [`SessionEvent::Read`].
+const WHO_READS: i64 = -77;
 
 /// A call of a session.
 #[derive(Debug, PartialEq)]
 enum SessionEvent {
     Request(Option<i64>, Request),
+    Read {
+        is_direct: bool,
+    },
     Refused {
         match_id: String,
         n: Option<u64>,
@@ -55,6 +63,8 @@ struct Host {
 
 struct Session {
     events: mpsc::UnboundedSender<SessionEvent>,
+    /// That of its socket.
+    task: tokio::task::Id,
 }
 
 impl SessionHost for Host {
@@ -87,6 +97,7 @@ impl SessionHost for Host {
         Ok((
             Arc::new(Session {
                 events: self.events.clone(),
+                task: tokio::task::id(),
             }),
             opened,
         ))
@@ -102,6 +113,10 @@ impl SessionHost for Host {
 
 impl SessionHandle for Session {
     fn request(self: &Arc<Self>, id: Option<i64>, request: Request) {
+        if id == Some(WHO_READS) {
+            let is_direct = tokio::task::id() != self.task;
+            return drop(self.events.send(SessionEvent::Read { is_direct }));
+        }
         let _ = self.events.send(SessionEvent::Request(id, request));
     }
 
@@ -906,7 +921,7 @@ async fn a_connections_task_is_small() {
     let pollers = super::poller::Pollers::start(settings.gather, &settings.counters.gathered).unwrap();
     let (io, writer) = super::stream::ClientStream::new(stream, &pollers)
         .unwrap()
-        .into_socket();
+        .into_socket(&[]);
     let socket = connection::socket(io, &Bytes::new(), &settings).await;
     let (events, _) = mpsc::unbounded_channel();
     let (outboxes, _) = mpsc::unbounded_channel();

@@ -50,8 +50,13 @@ impl Writers {
 impl WriteQueue {
     /// Has the messages of a socket written.
     pub(super) fn add(&self, outbox: Arc<Outbox>) {
-        self.outboxes.lock().push(outbox);
-        self.ready.notify_one();
+        let mut outboxes = self.outboxes.lock();
+        outboxes.push(outbox);
+        let is_first = outboxes.len() == 1;
+        drop(outboxes);
+        if is_first {
+            self.ready.notify_one();
+        }
     }
 
     async fn write(&self) {

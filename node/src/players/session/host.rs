@@ -18,7 +18,7 @@ use super::player_search::PlayerLocation;
 use super::{Identity, Session};
 use crate::base::metrics::ResumedFrom;
 use crate::players::auth::{self, Accounts, ResumeToken};
-use crate::players::gateway::connection::{SessionHost, SocketInfo};
+use crate::players::gateway::{SessionHost, SocketInfo};
 
 /// The grace period that clients are told. Each module's manifest has its own; this is the default of the SDK.
 const GRACE: Duration = Duration::from_secs(15);

@@ -19,7 +19,7 @@ use super::{JoinedMatch, Session, is_over};
 use crate::base::metrics::RateClass;
 use crate::base::traces::TARGET;
 use crate::hosting::create::CreateRequest;
-use crate::players::gateway::connection::SessionHandle;
+use crate::players::gateway::SessionHandle;
 use crate::players::gateway::outbox::Close;
 
 /// The most requests of one session that run in the background at once.
@@ -70,31 +70,17 @@ impl SessionHandle for Session {
                 role,
                 since,
             } => {
-                self.run_in_background(id, |hub, session| async move {
-                    let options = JoinOptions {
-                        role,
-                        ctx: ctx.into(),
-                        moved_from: None,
-                        returning: since.map(|seq| Returning {
-                            seq,
-                            session: None,
-                            keeps_seat: false,
-                        }),
-                    };
-                    let request = SeatRequest {
-                        session: Arc::clone(&session),
-                        id,
-                        options,
-                        reply: None,
-                    };
-                    match (hub.join(&match_id, request).await, match_id.parse()) {
-                        (Ok(()), _) => Ok(None),
-                        (Err(refusal), Ok(match_id)) if is_over(&refusal) => {
-                            Err(hub.with_ending(match_id, session.player, refusal).await)
-                        }
-                        (Err(refusal), _) => Err(refusal),
-                    }
-                });
+                let options = JoinOptions {
+                    role,
+                    ctx: ctx.into(),
+                    moved_from: None,
+                    returning: since.map(|seq| Returning {
+                        seq,
+                        session: None,
+                        keeps_seat: false,
+                    }),
+                };
+                self.match_join(id, match_id, options);
             }
             Request::MatchCreate {
                 module,
@@ -198,6 +184,30 @@ impl Session {
                 }
             }
         }
+    }
+
+    fn match_join(self: &Arc<Self>, id: Option<i64>, match_id: String, options: JoinOptions) {
+        let mut request = SeatRequest {
+            session: Arc::clone(self),
+            id,
+            options,
+            reply: None,
+        };
+        if let Ok(match_id) = match_id.parse() {
+            match self.hub.join_known(match_id, request) {
+                Ok(()) => return,
+                Err(unknown) => request = unknown,
+            }
+        }
+        self.run_in_background(id, |hub, session| async move {
+            match (hub.join(&match_id, request).await, match_id.parse()) {
+                (Ok(()), _) => Ok(None),
+                (Err(refusal), Ok(match_id)) if is_over(&refusal) => {
+                    Err(hub.with_ending(match_id, session.player, refusal).await)
+                }
+                (Err(refusal), _) => Err(refusal),
+            }
+        });
     }
 
     fn match_leave(self: &Arc<Self>, id: Option<i64>, match_id: &str) {

@@ -16,18 +16,38 @@ use crate::players::session::link::{JoinOptions, Route, SeatRequest};
 use crate::players::session::listener::Moved;
 
 impl Hub {
+    /// Asks for a seat in a match that has a link or runs on this node, which needs no waiting.
+    ///
+    /// # Errors
+    /// Returns the request if the match has to be looked for.
+    #[allow(clippy::result_large_err, reason = "the request itself comes back")]
+    pub fn join_known(
+        self: &Arc<Self>,
+        match_id: MatchId,
+        mut request: SeatRequest<Session>,
+    ) -> Result<(), SeatRequest<Session>> {
+        if let Some(link) = self.link(match_id).filter(|link| !link.lock().is_over()) {
+            match Arc::clone(&request.session).request_seat(&link, request) {
+                Ok(()) => return Ok(()),
+                Err(retired) => request = retired,
+            }
+        }
+        let Some(owner) = self.matches().owner_here(match_id, None) else {
+            return Err(request);
+        };
+        self.join_at(match_id, route_to(owner), request);
+        Ok(())
+    }
+
     /// Asks for a seat in a match, by its id or its name. The answer comes in the frames of the match.
     ///
     /// # Errors
     /// What is known without asking the owner: `match.not_found`, `match.closed`, `unavailable`.
-    pub async fn join(self: &Arc<Self>, match_id: &str, mut request: SeatRequest<Session>) -> Result<(), Refusal> {
+    pub async fn join(self: &Arc<Self>, match_id: &str, request: SeatRequest<Session>) -> Result<(), Refusal> {
         if let Ok(match_id) = match_id.parse::<MatchId>() {
-            if let Some(link) = self.link(match_id).filter(|link| !link.lock().is_over()) {
-                match Arc::clone(&request.session).request_seat(&link, request) {
-                    Ok(()) => return Ok(()),
-                    Err(retired) => request = retired,
-                }
-            }
+            let Err(request) = self.join_known(match_id, request) else {
+                return Ok(());
+            };
             let row = match self.matches().locate(match_id, None).await {
                 Ok(Located::Known(owner)) => {
                     self.join_at(match_id, route_to(owner), request);

@@ -1,0 +1,100 @@
+//! Reads requests in the poller's task while the socket's own task sleeps. To wake that task, and to pass through the WebSocket library and
+//! its buffer, costs more than all that a session does with an input.
+//!
+//! Only the common case is handled here: whole, well-formed requests of an open session. From the first byte that is anything else,
+//! everything goes to the socket's task, which gives reading back between two messages. So all that can end a connection is decided there.
+
+use std::io;
+use std::sync::{Arc, Weak};
+
+use parking_lot::{Mutex, MutexGuard};
+use rookery_protocol::client::{self, Envelope};
+use rookery_runtime::prefetch::Region;
+use tokio::time::Instant;
+
+use super::framing::whole_message;
+use super::host::SessionHost;
+use super::intake::{FRAMES_PER_TURN, Intake};
+use super::plain_socket::SharedSocket;
+use super::poller::DirectReader;
+
+/// An intake. Whoever reads its socket holds the lock meanwhile, so requests keep their order.
+pub(super) struct SharedIntake<H: SessionHost> {
+    intake: Mutex<Intake<H>>,
+    /// None with TLS.
+    socket: Option<Arc<SharedSocket>>,
+}
+
+impl<H: SessionHost> SharedIntake<H> {
+    pub(super) fn new(intake: Intake<H>, socket: Option<Arc<SharedSocket>>) -> Arc<Self> {
+        let intake = Mutex::new(intake);
+        let shared = Arc::new(Self { intake, socket });
+        if let Some(socket) = &shared.socket {
+            let reader: Weak<Self> = Arc::downgrade(&shared);
+            socket.stream.registration.read_directly(reader);
+        }
+        shared
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, Intake<H>> {
+        self.intake.lock()
+    }
+
+    /// Returns whether all that has arrived is handled.
+    fn read_all(&self, socket: &SharedSocket, now: Instant, buffer: &mut [u8]) -> bool {
+        let Some(mut intake) = self.intake.try_lock().filter(|intake| intake.is_read_directly) else {
+            return false;
+        };
+        intake.is_read_directly = !intake.info.outbox.is_congested()
+            && match socket.stream.try_read(buffer) {
+                Ok(len) => {
+                    let rest = take_requests(&mut intake, now, &buffer[..len]);
+                    if !rest.is_empty() {
+                        socket.put_back(rest);
+                    }
+                    // A read that leaves room has taken all. One of nothing is the end.
+                    rest.is_empty() && (1..buffer.len()).contains(&len)
+                }
+                // After any other error the task reads the end.
+                Err(error) => error.kind() == io::ErrorKind::WouldBlock,
+            };
+        intake.is_read_directly
+    }
+}
+
+impl<H: SessionHost> DirectReader for SharedIntake<H> {
+    fn read(&self, now: Instant, buffer: &mut [u8]) {
+        if let Some(socket) = &self.socket
+            && !self.read_all(socket, now, buffer)
+        {
+            socket.stream.registration.wake_reader();
+        }
+    }
+
+    fn prefetch(&self) {
+        if let (Some(intake), Some(socket)) = (self.intake.try_lock(), &self.socket) {
+            Region::of(&**socket).prefetch();
+            Region::of(&*intake.info.outbox).prefetch();
+            intake
+                .session
+                .iter()
+                .for_each(|session| Region::of(&**session).prefetch());
+        }
+    }
+}
+
+/// Handles the requests at the beginning of these bytes, and returns the rest.
+fn take_requests<'a, H: SessionHost>(intake: &mut Intake<H>, now: Instant, mut bytes: &'a [u8]) -> &'a [u8] {
+    let (encoding, mut taken) = (intake.info.encoding, 0);
+    while taken < FRAMES_PER_TURN
+        && let Some((message, rest)) = whole_message(bytes, encoding, intake.settings.frame_bytes_max)
+        && let Ok(Envelope { id, request }) = client::decode(encoding, &message)
+    {
+        intake.received_at = intake.received_at.max(now);
+        intake.settings.counters.messages_in.inc();
+        // With an open session no request ends the turn.
+        intake.request(id, request);
+        (bytes, taken) = (rest, taken + 1);
+    }
+    bytes
+}

@@ -1,0 +1,173 @@
+//! Where a client's WebSocket frames begin and end (RFC 6455, 5.2). Headers are parsed by the WebSocket library, which also gets every frame
+//! that is unusual or wrong.
+//!
+//! Pure.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::io::Cursor;
+
+use bytes::Bytes;
+use rookery_protocol::client::Encoding;
+use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Control, Data, OpCode};
+
+/// With the longest length, and a mask.
+const HEADER_BYTES_MAX: usize = 14;
+
+/// The message at the beginning of these bytes, unmasked, and what follows it. None unless it is there whole, in one frame of the
+/// encoding's kind.
+pub(super) fn whole_message(bytes: &[u8], encoding: Encoding, len_max: usize) -> Option<(Bytes, &[u8])> {
+    let mut cursor = Cursor::new(bytes);
+    let (header, len) = FrameHeader::parse(&mut cursor).ok()??;
+    let kind = match encoding {
+        Encoding::Json => Data::Text,
+        Encoding::MsgPack => Data::Binary,
+    };
+    let is_ordinary = header.is_final && !(header.rsv1 || header.rsv2 || header.rsv3);
+    let mask = header
+        .mask
+        .filter(|_| is_ordinary && header.opcode == OpCode::Data(kind))?;
+    let len = usize::try_from(len).ok().filter(|len| *len <= len_max)?;
+    let (masked, rest) = bytes[cursor.position() as usize..].split_at_checked(len)?;
+    let mut message = masked.to_vec();
+    let (words, last) = message.as_chunks_mut();
+    for word in words {
+        *word = (u32::from_ne_bytes(*word) ^ u32::from_ne_bytes(mask)).to_ne_bytes();
+    }
+    last.iter_mut().zip(mask).for_each(|(byte, mask)| *byte ^= mask);
+    Some((message.into(), rest))
+}
+
+/// Follows the frames in a stream of bytes.
+#[derive(Debug, Default)]
+pub(super) struct Framing {
+    /// The beginning of a header, and its length.
+    header: [u8; HEADER_BYTES_MAX],
+    header_len: usize,
+    payload_left: u64,
+    /// The last data frame was not the last of its message.
+    is_fragmented: bool,
+    /// After a close frame, or a header that is none.
+    has_ended: bool,
+}
+
+impl Framing {
+    pub(super) fn is_between_messages(&self) -> bool {
+        self.header_len == 0 && self.payload_left == 0 && !self.is_fragmented && !self.has_ended
+    }
+
+    /// Takes the next bytes.
+    pub(super) fn pass(&mut self, mut bytes: &[u8]) {
+        while !bytes.is_empty() && !self.has_ended {
+            let passed = match self.payload_left.min(bytes.len() as u64) {
+                0 => self.pass_header(bytes),
+                payload => {
+                    self.payload_left -= payload;
+                    payload as usize
+                }
+            };
+            bytes = &bytes[passed..];
+        }
+    }
+
+    /// Returns how many of the bytes belong to the header.
+    fn pass_header(&mut self, bytes: &[u8]) -> usize {
+        let had = std::mem::take(&mut self.header_len);
+        let has = HEADER_BYTES_MAX.min(had + bytes.len());
+        self.header[had..has].copy_from_slice(&bytes[..has - had]);
+        let mut cursor = Cursor::new(&self.header[..has]);
+        match FrameHeader::parse(&mut cursor) {
+            Ok(Some((header, len))) => {
+                match header.opcode {
+                    OpCode::Data(_) => self.is_fragmented = !header.is_final,
+                    OpCode::Control(kind) => self.has_ended = kind == Control::Close,
+                }
+                self.payload_left = len;
+                return cursor.position() as usize - had;
+            }
+            Ok(None) => self.header_len = has,
+            Err(_) => self.has_ended = true,
+        }
+        has - had
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const TEXT: OpCode = OpCode::Data(Data::Text);
+
+    fn frame(opcode: OpCode, is_final: bool, payload: &[u8]) -> Vec<u8> {
+        let (mask, mut bytes) = ([1, 22, 133, 244], Vec::new());
+        let header = FrameHeader {
+            opcode,
+            is_final,
+            mask: Some(mask),
+            ..FrameHeader::default()
+        };
+        header.format(payload.len() as u64, &mut bytes).unwrap();
+        bytes.extend(payload.iter().zip(mask.iter().cycle()).map(|(byte, mask)| byte ^ mask));
+        bytes
+    }
+
+    #[test]
+    fn only_a_whole_masked_message_of_the_right_kind_and_size_is_taken() {
+        let good = frame(TEXT, true, b"hello");
+        let taken = |bytes: &[u8], len_max| whole_message(bytes, Encoding::Json, len_max).map(|(text, _)| text);
+        assert_eq!(taken(&good, 5).unwrap(), "hello");
+        assert_eq!(taken(&good, 4), None);
+        assert_eq!(whole_message(&good, Encoding::MsgPack, 5), None);
+        assert!((0..good.len()).all(|len| taken(&good[..len], 5).is_none()));
+        // The bits of the first byte are the last frame's, three reserved ones and the kind; the next is the mask's.
+        for bit in 0..9 {
+            let mut other = good.clone();
+            other[bit / 8] ^= 0x80 >> (bit % 8);
+            assert_eq!(taken(&other, 5), None, "bit {bit}");
+        }
+    }
+
+    #[test]
+    fn nothing_is_a_message_after_a_close_or_a_wrong_header() {
+        for end in [OpCode::Control(Control::Close), OpCode::Data(Data::Reserved(3))] {
+            let mut framing = Framing::default();
+            framing.pass(&[frame(end, true, b""), frame(TEXT, true, b"x")].concat());
+            assert!(!framing.is_between_messages());
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_message_is_unmasked_whatever_its_length(message in prop::collection::vec(any::<u8>(), 0..300), rest: Vec<u8>) {
+            let bytes = [frame(TEXT, true, &message), rest.clone()].concat();
+            prop_assert_eq!(whole_message(&bytes, Encoding::Json, 300), Some((message.into(), &rest[..])));
+        }
+
+        #[test]
+        fn the_ends_of_messages_are_found_however_the_bytes_are_cut(
+            frames in prop::collection::vec((0..3, prop::sample::select(vec![0, 1, 125, 126, 65_536])), 1..6),
+            step in 1..40_usize,
+        ) {
+            let (mut bytes, mut ends, mut is_open) = (Vec::new(), Vec::new(), false);
+            for (kind, len) in frames {
+                let data = if is_open { OpCode::Data(Data::Continue) } else { TEXT };
+                if kind == 0 {
+                    bytes.extend(frame(OpCode::Control(Control::Ping), true, &vec![7; len.min(125)]));
+                } else {
+                    is_open = kind == 1;
+                    bytes.extend(frame(data, !is_open, &vec![7; len]));
+                }
+                ends.extend((!is_open).then_some(bytes.len()));
+            }
+            let (mut framing, mut at) = (Framing::default(), 0);
+            for piece in bytes.chunks(step) {
+                framing.pass(piece);
+                at += piece.len();
+                assert_eq!(framing.is_between_messages(), ends.contains(&at), "at {at}");
+            }
+        }
+    }
+}

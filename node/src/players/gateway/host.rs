@@ -1,0 +1,49 @@
+//! What the gateway knows of sessions: who opens them, and how one is told of its socket.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use rookery_protocol::client::{Encoding, Request, ServerMessage, SessionOpen};
+use rookery_protocol::error::Refusal;
+
+use super::outbox::Outbox;
+
+/// Opens sessions for sockets.
+pub trait SessionHost: Send + Sync + 'static {
+    type Session: SessionHandle;
+
+    /// Opens or resumes a session, and returns its `session.opened`. That message is written first, before any frame
+    /// that is pushed into the socket's outbox in the meantime. The connection reads nothing until this returns, and
+    /// sets no timeout.
+    fn open(
+        &self,
+        open: SessionOpen,
+        socket: SocketInfo,
+    ) -> impl Future<Output = Result<(Arc<Self::Session>, ServerMessage), Refusal>> + Send;
+
+    /// Whether sessions may be opened now. The refusal is `not_ready` or `draining`.
+    fn accepting(&self) -> Result<(), Refusal>;
+}
+
+/// An open session, as its socket sees it. No method may block: answers go into the outbox, and slow requests run in
+/// tasks.
+pub trait SessionHandle: Send + Sync + 'static {
+    /// Handles a request that is within the rate limits. `session.open` and `session.ping` never arrive here.
+    fn request(self: &Arc<Self>, id: Option<i64>, request: Request);
+
+    /// An input for this match (named as the client names it) was refused for its rate, and the client has been told.
+    /// Its number is not used up. The session must send `match.resend` after `retry_ms`, and drop higher numbers of
+    /// that seat until then.
+    fn input_refused(self: &Arc<Self>, match_id: String, n: Option<u64>, retry_ms: u64);
+
+    /// The socket is gone, and nothing more is written from its outbox. Called once.
+    fn socket_closed(&self);
+}
+
+/// What a session needs to know of its socket.
+#[derive(Debug, Clone)]
+pub struct SocketInfo {
+    pub peer: SocketAddr,
+    pub encoding: Encoding,
+    pub outbox: Arc<Outbox>,
+}

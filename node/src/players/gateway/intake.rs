@@ -1,0 +1,232 @@
+//! What becomes of a client's messages, whoever has read them. This enforces the rate limits, answers what needs no session (pings,
+//! malformed frames, requests before `session.open`), and gives the rest to the session.
+
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use bytes::Bytes;
+use rookery_protocol::ErrorCode;
+use rookery_protocol::client::{
+    self, BadFrame, ChannelRequest, Encoding, Envelope, Request, ServerMessage, SessionOpen,
+};
+use rookery_protocol::error::Refusal;
+use tokio::time::Instant;
+use tokio_tungstenite::tungstenite::error::Error as SocketError;
+use tokio_tungstenite::tungstenite::protocol::Message;
+
+use super::host::{SessionHandle, SessionHost, SocketInfo};
+use super::limits::{Class, Limits, Refused};
+use super::outbox::Close;
+use super::settings::Settings;
+
+/// The most frames that are read in one turn, before the answers are written and other sockets are read.
+pub(super) const FRAMES_PER_TURN: usize = 64;
+
+/// The receiving side of one connection.
+pub(super) struct Intake<H: SessionHost> {
+    pub(super) host: Arc<H>,
+    pub(super) settings: Arc<Settings>,
+    pub(super) info: SocketInfo,
+    pub(super) session: Option<Arc<H::Session>>,
+    pub(super) received_at: Instant,
+    /// The socket's task sleeps, and has left reading to the poller (`direct_read`).
+    pub(super) is_read_directly: bool,
+    limits: Limits,
+}
+
+/// How a turn ended.
+pub(super) enum Turn {
+    /// There is nothing to do until the task is woken.
+    Idle,
+    /// There may be more to read, after other tasks have run.
+    Yield,
+    /// The client asks for a session. Nothing is read until that is answered.
+    Open(Option<i64>, SessionOpen),
+    End(Ending),
+}
+
+/// How a connection ends.
+pub(super) enum Ending {
+    /// The client is gone, and is not told a reason.
+    Gone,
+    Close(Close),
+}
+
+impl<H: SessionHost> Intake<H> {
+    pub(super) fn new(host: Arc<H>, settings: Arc<Settings>, info: SocketInfo) -> Self {
+        Self {
+            limits: Limits::new(settings.inputs, settings.control, settings.chat),
+            host,
+            settings,
+            info,
+            session: None,
+            received_at: Instant::now(),
+            is_read_directly: false,
+        }
+    }
+
+    pub(super) fn failed(&mut self, error: &SocketError) -> Turn {
+        Turn::End(match error {
+            SocketError::Capacity(_) => {
+                let message = format!("a message may have {} bytes", self.settings.frame_bytes_max);
+                self.refuse(None, Refusal::new(ErrorCode::TooLarge, message));
+                Ending::Close(Close::TOO_LARGE)
+            }
+            SocketError::Utf8(_) => Ending::Close(Close::NOT_UTF8),
+            SocketError::Protocol(_) => Ending::Close(Close::PROTOCOL),
+            _ => Ending::Gone,
+        })
+    }
+
+    pub(super) fn message(&mut self, message: Message) -> Turn {
+        match (message, self.info.encoding) {
+            (Message::Text(text), Encoding::Json) => self.frame(&Bytes::from(text)),
+            (Message::Binary(bytes), Encoding::MsgPack) => self.frame(&bytes),
+            (Message::Text(_), Encoding::MsgPack) => self.wrong_frame_type("binary frames"),
+            (Message::Binary(_), Encoding::Json) => self.wrong_frame_type("text frames"),
+            // The WebSocket layer answers pings and close frames. After a close frame the stream of messages ends, and nothing may follow
+            // its answer.
+            (Message::Close(_), _) => {
+                self.info.outbox.disconnect();
+                Turn::Idle
+            }
+            (Message::Ping(_) | Message::Pong(_) | Message::Frame(_), _) => Turn::Idle,
+        }
+    }
+
+    fn wrong_frame_type(&mut self, wanted: &str) -> Turn {
+        let message = format!("this subprotocol has {wanted}");
+        self.reject_frame(BadFrame {
+            id: None,
+            code: ErrorCode::BadMessage,
+            message,
+        })
+    }
+
+    fn frame(&mut self, frame: &Bytes) -> Turn {
+        match client::decode(self.info.encoding, frame) {
+            Ok(Envelope { id, request }) => self.request(id, request),
+            Err(bad) => self.reject_frame(bad),
+        }
+    }
+
+    /// Answers a malformed frame and counts it. An unknown type is not counted: the client may be newer than the node.
+    /// Before a session is open, it is refused like any other request.
+    fn reject_frame(&mut self, bad: BadFrame) -> Turn {
+        if bad.code == ErrorCode::UnknownType && self.session.is_none() {
+            self.refuse(bad.id, not_open());
+            return Turn::Idle;
+        }
+        let is_malformed = bad.code == ErrorCode::BadMessage;
+        self.refuse(bad.id, bad.into_refusal());
+        if is_malformed && !self.limits.bad_frame(self.received_at.into_std()) {
+            return Turn::End(Ending::Close(Close::RATE_LIMITED));
+        }
+        Turn::Idle
+    }
+
+    pub(super) fn request(&mut self, id: Option<i64>, request: Request) -> Turn {
+        let Some(session) = &self.session else {
+            return self.request_before_open(id, request);
+        };
+        let class = class_of(&request);
+        if let Err(refused) = self.limits.admit(class, self.received_at.into_std()) {
+            let session = Arc::clone(session);
+            self.refuse_for_rate(id, class, refused);
+            if let Request::MatchSend {
+                target: match_id, n, ..
+            } = request
+            {
+                session.input_refused(match_id, n, refused.retry_ms);
+            }
+            return Turn::Idle;
+        }
+        match request {
+            Request::SessionPing { t } => {
+                let now = SystemTime::now()
+                    .duration_since(UNIX_EPOCH)
+                    .map_or(0, |now| now.as_millis() as u64);
+                self.info.outbox.send(id, &ServerMessage::SessionPong { t, now });
+            }
+            Request::SessionOpen(_) => {
+                self.refuse(id, Refusal::new(ErrorCode::BadMessage, "the session is open already"));
+            }
+            request @ (Request::SessionClose
+            | Request::MatchCreate { .. }
+            | Request::MatchQuick { .. }
+            | Request::MatchList { .. }
+            | Request::MatchJoin { .. }
+            | Request::MatchLeave { .. }
+            | Request::MatchSend { .. }
+            | Request::Queue(_)
+            | Request::Party(_)
+            | Request::Channel(_)
+            | Request::Presence(_)
+            | Request::Storage(_)
+            | Request::World(_)) => session.request(id, request),
+        }
+        Turn::Idle
+    }
+
+    fn request_before_open(&mut self, id: Option<i64>, request: Request) -> Turn {
+        if let Err(refused) = self.limits.admit(Class::Control, self.received_at.into_std()) {
+            self.refuse_for_rate(id, Class::Control, refused);
+            return Turn::Idle;
+        }
+        let Request::SessionOpen(open) = request else {
+            self.refuse(id, not_open());
+            return Turn::Idle;
+        };
+        match self.host.accepting() {
+            Ok(()) => Turn::Open(id, open),
+            Err(refusal) => {
+                let is_leaving = refusal.code == ErrorCode::Draining;
+                self.refuse(id, refusal);
+                // No session is opened here any more. The refusal names the other nodes.
+                if is_leaving {
+                    Turn::End(Ending::Close(Close::GOING_AWAY))
+                } else {
+                    Turn::Idle
+                }
+            }
+        }
+    }
+
+    /// Refuses a request for its rate. With a request number it is answered every time, otherwise at most once a
+    /// second. A refused chat line is always reported, because clients do not resend it by themselves as they do with
+    /// inputs.
+    fn refuse_for_rate(&self, id: Option<i64>, class: Class, refused: Refused) {
+        let (counter, what) = match class {
+            Class::Inputs => (&self.settings.counters.rate_limited_inputs, "too many inputs"),
+            Class::Control => (&self.settings.counters.rate_limited_control, "too many requests"),
+            Class::Chat => (&self.settings.counters.rate_limited_chat, "too many lines"),
+        };
+        counter.inc();
+        if id.is_some() || refused.notice || class == Class::Chat {
+            self.refuse(
+                id,
+                Refusal::new(ErrorCode::RateLimited, what).with("retry_ms", refused.retry_ms),
+            );
+        }
+    }
+
+    pub(super) fn refuse(&self, id: Option<i64>, refusal: Refusal) {
+        self.info.outbox.send(id, &ServerMessage::Error(refusal));
+    }
+}
+
+fn not_open() -> Refusal {
+    Refusal::new(ErrorCode::Unauthenticated, "the first message must be session.open")
+}
+
+fn class_of(request: &Request) -> Class {
+    match request {
+        Request::MatchSend { .. } => Class::Inputs,
+        Request::SessionOpen(_) | Request::SessionPing { .. } | Request::SessionClose => Class::Control,
+        Request::MatchCreate { .. } | Request::MatchQuick { .. } | Request::MatchList { .. } => Class::Control,
+        Request::MatchJoin { .. } | Request::MatchLeave { .. } => Class::Control,
+        Request::Channel(ChannelRequest::Send { .. }) => Class::Chat,
+        Request::Queue(_) | Request::Party(_) | Request::Channel(_) => Class::Control,
+        Request::Presence(_) | Request::Storage(_) | Request::World(_) => Class::Control,
+    }
+}
