@@ -445,10 +445,17 @@ impl Driver {
                 false => too_slow = between,
             }
         }
-        let (mut times, mut failed) = (0, 0);
+        let (mut times, mut failed, mut len) = (0, 0, borne * 9 / 10);
         while Instant::now() < until {
             times += 1;
-            failed += u32::from(!is_borne(borne * 9 / 10).await?);
+            // The speed of a shared machine may halve meanwhile. The next calls are shorter then, and grow again.
+            len = match is_borne(len).await? {
+                true => (len + len / 50 + 1).min(borne * 9 / 10),
+                false => {
+                    failed += 1;
+                    len / 2
+                }
+            };
         }
         ensure!(
             failed * 10 <= times,

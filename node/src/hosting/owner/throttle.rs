@@ -5,7 +5,7 @@
 //! a message on which the match logic loops can send it to every match of the module again and again, and can create new matches for
 //! it. So the matches of a module share an account, with two rules:
 //!
-//! - On the slow thread they use a fifth of a processor. Half a second of its time they may use ahead; then a match whose call is cut
+//! - On the slow thread they use a quarter of a processor. Half a second of its time they may use ahead; then a match whose call is cut
 //!   off rests until the account is balanced, and no new match of the module is started before.
 //! - Ordinary threads give them a hundredth of a processor. While they have had more, new matches begin on the slow thread.
 //!
@@ -21,8 +21,9 @@ use rookery_protocol::Digest;
 /// The longest time for which a match rests, or a new one waits.
 pub const REST_MAX: Duration = Duration::from_secs(5);
 
-/// The share of a processor that the failing calls of a module have on the slow thread: one of this many parts.
-const PARTS: u32 = 5;
+/// The share of a processor that the failing calls of a module have on the slow thread: one of this many parts. A call that is
+/// cut off and undone takes up to twice its budget of 10 ms, and its match must go on within 100 ms.
+const PARTS: u32 = 4;
 
 /// How far ahead of its share a module may be. In half a second of processor time, calls of 25 matches can be cut off twice each.
 const AHEAD_MAX: Duration = Duration::from_millis(500 * PARTS as u64);
@@ -104,11 +105,11 @@ mod tests {
             now += rest;
         }
         let share = used.as_secs_f64() / (now - BEGAN).as_secs_f64();
-        assert!((0.19..0.25).contains(&share), "{share}");
+        assert!((0.24..0.3).contains(&share), "{share}");
     }
 
     #[test]
-    fn matches_of_one_module_share_a_fifth_of_a_processor_and_others_do_not_wait() {
+    fn matches_of_one_module_share_a_quarter_of_a_processor_and_others_do_not_wait() {
         let mut throttle = Throttle::default();
         let mut rests = |count: u32, now: Duration| -> Vec<Duration> {
             (0..count).map(|_| throttle.add(A, CALL, CutOn::Slow, now)).collect()
