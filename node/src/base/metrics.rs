@@ -392,7 +392,7 @@ pub struct ModuleMetrics {
     pub event_seconds: Histogram,
     pub undo_seconds: Histogram,
     pub ticks_late: IntCounter,
-    tick_late_seconds: Histogram,
+    pub tick_late_seconds: Histogram,
     pub rest_seconds: Histogram,
     pub log_dropped: IntCounter,
     traps: [IntCounter; TrapKind::ALL.len()],
@@ -402,12 +402,6 @@ impl ModuleMetrics {
     pub fn trapped(&self, kind: TrapKind) {
         let index = TrapKind::ALL.iter().position(|known| *known == kind);
         self.traps[index.expect("ALL holds every kind")].inc();
-    }
-
-    /// Counts a tick that began this long after it was due. The delay is in whole milliseconds, and one is added, so
-    /// that no tick looks earlier than it was.
-    pub fn tick_began(&self, late_ms: u64) {
-        self.tick_late_seconds.observe((late_ms + 1) as f64 / 1_000.0);
     }
 
     /// Counts one finished call of match logic.

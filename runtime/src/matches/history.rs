@@ -44,8 +44,8 @@ pub struct History {
     /// The guest of the base; none for a fresh instance.
     image: Option<Image>,
     /// The host's part of the base, with its ring: whether the guest is called may depend on the outputs that a seat
-    /// has missed.
-    part: HostPart,
+    /// has missed. Boxed, because the rest of a room is fetched from memory for every tick.
+    part: Box<HostPart>,
     journal: Journal,
     /// The approximate time that the events since the base took.
     event_time: Duration,
@@ -59,7 +59,7 @@ impl History {
         History {
             image: None,
             journal: Journal::after(part.event_no(), part.now_ms()),
-            part,
+            part: Box::new(part),
             event_time: Duration::ZERO,
             base_time: Duration::ZERO,
         }
@@ -72,7 +72,7 @@ impl History {
             _ => BUFFER_BYTES_BUSY,
         };
         self.journal.restart(part.event_no(), part.now_ms(), keep_bytes);
-        (self.image, self.part) = (Some(image), part);
+        (self.image, *self.part) = (Some(image), part);
         self.event_time = Duration::ZERO;
     }
 
@@ -107,7 +107,7 @@ impl History {
     }
 
     pub fn into_part(self) -> HostPart {
-        self.part
+        *self.part
     }
 
     pub fn journal(&self) -> &Journal {
@@ -121,7 +121,7 @@ impl History {
             event: self.part.event_no(),
             how: Divergence::Instance(failure),
         };
-        let mut rebuilt = Match::assemble(module, self.part.clone(), self.image.as_ref()).map_err(instance)?;
+        let mut rebuilt = Match::assemble(module, self.part().clone(), self.image.as_ref()).map_err(instance)?;
         let mut applied = Applied::default();
         loop {
             let event = records.after().0 + 1;

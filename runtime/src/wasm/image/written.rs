@@ -16,9 +16,6 @@ pub(super) const PIECE_BYTES: usize = 2 << 20;
 
 const ENTRY_BYTES: usize = 8;
 
-/// One entry for each page of the machine, of 4 KiB or more, and one more if the piece begins within a page.
-const ENTRIES_BYTES: usize = (PIECE_BYTES / (4 << 10) + 1) * ENTRY_BYTES;
-
 const PRESENT: u64 = 1 << 63;
 const SWAPPED: u64 = 1 << 62;
 /// The page belongs to a file, or is shared: a private one has not been written.
@@ -26,7 +23,8 @@ const OF_A_FILE: u64 = 1 << 61;
 
 /// What is known about the pages of one piece of memory.
 pub(super) struct Written {
-    entries: [u8; ENTRIES_BYTES],
+    /// One for each page of the machine.
+    entries: Vec<u8>,
     /// The size of the machine's pages; none if nothing is known.
     page_bytes: Option<usize>,
     /// Where the piece begins within the first page.
@@ -46,7 +44,7 @@ impl Written {
     /// Every page counts as written.
     pub(super) fn unknown(_: &[u8]) -> Written {
         Written {
-            entries: [0; ENTRIES_BYTES],
+            entries: Vec::new(),
             page_bytes: None,
             offset: 0,
         }
@@ -56,9 +54,8 @@ impl Written {
     pub(super) fn has(&self, at: usize) -> bool {
         let Some(page_bytes) = self.page_bytes else { return true };
         let entry = (self.offset + at) / page_bytes * ENTRY_BYTES;
-        let entry = self.entries[entry..]
-            .first_chunk()
-            .map(|entry| u64::from_le_bytes(*entry));
+        let entry = self.entries.get(entry..).and_then(<[u8]>::first_chunk);
+        let entry = entry.map(|entry| u64::from_le_bytes(*entry));
         entry.is_none_or(|entry| entry & (PRESENT | SWAPPED) != 0 && entry & OF_A_FILE == 0)
     }
 }
@@ -87,14 +84,12 @@ impl Pagemap {
         let address = piece.as_ptr().addr();
         let offset = address % self.page_bytes;
         let mut written = Written {
-            entries: [0; ENTRIES_BYTES],
+            entries: vec![0; (offset + piece.len()).div_ceil(self.page_bytes) * ENTRY_BYTES],
             page_bytes: Some(self.page_bytes),
             offset,
         };
-        let entries = (offset + piece.len()).div_ceil(self.page_bytes) * ENTRY_BYTES;
-        let entries = written.entries.get_mut(..entries).ok_or(io::ErrorKind::InvalidInput)?;
         self.file
-            .read_exact_at(entries, (address / self.page_bytes * ENTRY_BYTES) as u64)?;
+            .read_exact_at(&mut written.entries, (address / self.page_bytes * ENTRY_BYTES) as u64)?;
         Ok(written)
     }
 }
@@ -105,15 +100,11 @@ mod tests {
 
     /// A piece that begins 100 bytes into its first page.
     fn written(entries: &[u64], page_bytes: usize) -> Written {
-        let mut written = Written {
+        Written {
+            entries: entries.iter().flat_map(|entry| entry.to_le_bytes()).collect(),
             page_bytes: Some(page_bytes),
             offset: 100,
-            ..Written::unknown(&[])
-        };
-        for (to, entry) in written.entries.chunks_mut(ENTRY_BYTES).zip(entries) {
-            to.copy_from_slice(&entry.to_le_bytes());
         }
-        written
     }
 
     #[test]
@@ -145,8 +136,7 @@ mod tests {
     #[test]
     fn where_nothing_is_known_all_was_written() {
         assert!(Written::unknown(&[]).has(0) && Written::unknown(&[]).has(PIECE_BYTES - 1));
-        let too_much = vec![0; PIECE_BYTES * 2];
-        assert!(Written::of(&too_much).has(0));
+        assert!(written(&[0], 4_096).has(4_096), "beyond the piece");
     }
 
     #[test]

@@ -18,6 +18,10 @@ use crate::hosting::owner::fence::Holds;
 use crate::hosting::owner::primary::Primary;
 use crate::hosting::owner::room::{BackupRule, Room};
 
+/// Matches of one tick rate tick together, at times this far apart. To sleep and wake costs as much as three ticks. No tick is held back
+/// for it: a match's clock is set forward by less than this when it comes to the node.
+const PHASE_MS: u64 = 4;
+
 /// One match of a thread.
 pub(super) struct Owned {
     pub(super) room: Room,
@@ -67,8 +71,8 @@ impl Owned {
             replicating: None,
             first_epoch: room.epoch(),
             performing: 0,
+            origin_us: origin_us(now_us, began_ms, room.game().part().start().tick_hz),
             room,
-            origin_us: origin_us(now_us, began_ms),
             held_effects: Vec::new(),
             frozen: None,
             deferred: VecDeque::new(),
@@ -203,9 +207,17 @@ impl Owned {
     }
 }
 
-/// The last whole millisecond of the thread's time from which a match that is at `began_ms` now is not ahead of its own time.
-fn origin_us(now_us: u64, began_ms: u64) -> i64 {
-    (now_us / 1_000) as i64 * 1_000 - began_ms as i64 * 1_000
+/// The last whole millisecond of the thread's time from which a match that is at `began_ms` now is not ahead of its own time, and ticks
+/// in one of the phases of its rate.
+fn origin_us(now_us: u64, began_ms: u64, tick_hz: u32) -> i64 {
+    let (origin_ms, hz) = ((now_us / 1_000) as i64 - began_ms as i64, u64::from(tick_hz));
+    // Ticks repeat every second. This is how long after a tick of a match that began with the thread this one begins.
+    let within_ms = origin_ms.rem_euclid(1_000) as u64;
+    let phase_ms = match hz {
+        0 => 0,
+        _ => within_ms - (within_ms * hz / 1_000 * 1_000).div_ceil(hz),
+    };
+    (origin_ms - (phase_ms % PHASE_MS) as i64) * 1_000
 }
 
 fn match_ms(origin_us: i64, now_us: u64) -> u64 {
@@ -223,10 +235,22 @@ mod tests {
         fn matches_wake_on_whole_milliseconds_of_their_thread_whenever_they_began(
             now_us in 0u64..1 << 50,
             began_ms in 0u64..1 << 40,
+            tick_hz in 1u32..=128,
         ) {
-            let origin_us = origin_us(now_us, began_ms);
+            prop_assert_eq!(match_ms(origin_us(now_us, began_ms, 0), now_us), began_ms);
+            let origin_us = origin_us(now_us, began_ms, tick_hz);
             prop_assert_eq!(origin_us % 1_000, 0);
-            prop_assert_eq!(match_ms(origin_us, now_us), began_ms);
+            prop_assert!((began_ms..began_ms + PHASE_MS).contains(&match_ms(origin_us, now_us)));
         }
+    }
+
+    #[test]
+    fn matches_of_one_rate_share_few_wake_ups_evenly() {
+        let mut ticks = std::collections::BTreeMap::new();
+        for created_ms in 0..1_000 {
+            let first_tick_us = origin_us(created_ms * 1_000, 70_000, 20).rem_euclid(50_000);
+            *ticks.entry(first_tick_us).or_insert(0) += 1;
+        }
+        assert_eq!((ticks.len(), ticks.values().max()), (13, Some(&80)));
     }
 }

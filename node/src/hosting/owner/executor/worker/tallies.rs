@@ -26,6 +26,7 @@ pub(super) struct Tallies {
 struct Tally {
     metrics: ModuleMetrics,
     event_seconds: LocalHistogram,
+    tick_late_seconds: LocalHistogram,
     /// Events since the last publication.
     events: u64,
 }
@@ -38,6 +39,7 @@ impl Tallies {
         let index = TallyIndex(self.tallies.len());
         self.tallies.push(Tally {
             event_seconds: metrics.event_seconds.local(),
+            tick_late_seconds: metrics.tick_late_seconds.local(),
             metrics,
             events: 0,
         });
@@ -64,7 +66,8 @@ impl Tallies {
         let seconds = took.as_secs_f64();
         (0..counts.events).for_each(|_| tally.event_seconds.observe(seconds));
         if let Some(late_ms) = counts.tick_late_ms {
-            tally.metrics.tick_began(late_ms);
+            // The delay is in whole milliseconds. With one more, no tick looks earlier than it was.
+            tally.tick_late_seconds.observe((late_ms + 1) as f64 / 1_000.0);
         }
         // The rest is rare.
         (0..counts.undone).for_each(|_| tally.metrics.undo_seconds.observe(seconds));
@@ -87,6 +90,7 @@ impl Tallies {
         for index in self.touched.drain(..) {
             let tally = &mut self.tallies[index];
             tally.event_seconds.flush();
+            tally.tick_late_seconds.flush();
             tally.metrics.events.inc_by(std::mem::take(&mut tally.events));
         }
     }
