@@ -824,21 +824,26 @@ async fn a_clients_close_is_answered_and_the_session_hears_of_it_once() {
 
 #[tokio::test]
 async fn nothing_follows_the_answer_to_a_clients_close() {
+    const PONG: &[u8] = &[0x8a, 0x80, 0, 0, 0, 0];
+    const CLOSED: &[u8] = &[0x88, 2, 0x03, 0xe8];
     let mut gateway = Gateway::start(Settings::default()).await;
-    let (mut client, _) = gateway.opened().await;
-    let stream = client.socket.get_mut();
-    // A question whose answer would be due, and the close in the same packet; both masked with zeros.
-    let question = br#"{"type":"session.ping","id":2}"#;
-    let mut frames = vec![0x81, 0x80 | question.len() as u8, 0, 0, 0, 0];
-    frames.extend_from_slice(question);
-    frames.extend_from_slice(&[0x88, 0x82, 0, 0, 0, 0, 0x03, 0xe8]);
-    stream.write_all(&frames).await.unwrap();
-    let mut answered = Vec::new();
-    timeout(TIMEOUT, stream.read_to_end(&mut answered))
-        .await
-        .unwrap()
-        .unwrap();
-    assert_eq!(answered, [0x88, 2, 0x03, 0xe8]);
+    // Behind a pong the socket's task reads all in one turn. Otherwise the poller reads the question, which may be answered in time.
+    for first in [PONG, &[]] {
+        let (mut client, _) = gateway.opened().await;
+        let stream = client.socket.get_mut();
+        // A question whose answer would be due, and the close in the same packet; both masked with zeros.
+        let question = br#"{"type":"session.ping","id":2}"#;
+        let mut frames = [first, &[0x81, 0x80 | question.len() as u8, 0, 0, 0, 0], question].concat();
+        frames.extend_from_slice(&[0x88, 0x82, 0, 0, 0, 0, 0x03, 0xe8]);
+        stream.write_all(&frames).await.unwrap();
+        let mut answered = Vec::new();
+        timeout(TIMEOUT, stream.read_to_end(&mut answered))
+            .await
+            .unwrap()
+            .unwrap();
+        let before = answered.strip_suffix(CLOSED).expect("the close is last");
+        assert!(before.is_empty() || first.is_empty(), "{before:?}");
+    }
 }
 
 #[tokio::test]
