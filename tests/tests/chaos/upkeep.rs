@@ -12,8 +12,14 @@ use super::report::{self, seconds, size};
 
 async fn move_to(cluster: &TestCluster, id: &str, node: usize) {
     let to = json!({"to": cluster.node(node).name()});
-    let (status, answer) = cluster.ops(0).post(&format!("/v1/matches/{id}/move"), to).await;
-    assert_eq!(status, 200, "{answer}");
+    // Beside other tests the next owner may stand still for half a second. Then the match stays, as it should.
+    for tries_left in (0..size(3, 1)).rev() {
+        let (status, answer) = cluster.ops(0).post(&format!("/v1/matches/{id}/move"), to.clone()).await;
+        if status == 200 {
+            return;
+        }
+        assert!(status == 503 && tries_left > 0, "{status} {answer}");
+    }
 }
 
 async fn move_around(mib: u64, moves: usize, limit_ms: u128) {
