@@ -168,8 +168,8 @@ where
     async fn open(&mut self, id: Option<i64>, open: SessionOpen) {
         // What is sent to the session before `session.opened` waits until this task writes.
         self.info.outbox.set_awake();
-        // Boxed, so that its memory is freed when the session is open.
         let host = Arc::clone(&self.intake.lock().host);
+        // Boxed, so that its memory is freed when the session is open.
         let opened = Box::pin(host.open(open, self.info.clone())).await;
         let mut intake = self.intake.lock();
         match opened {

@@ -2,9 +2,10 @@
 //! its buffer, costs more than all that a session does with an input.
 //!
 //! Only the common case is handled here: whole, well-formed requests of an open session. From the first byte that is anything else,
-//! everything goes to the socket's task, which gives reading back between two messages. So all that can end a connection is decided there.
+//! everything goes to the socket's task, which gives reading back between two messages. So what a client does wrong is judged there.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, MutexGuard};
@@ -15,6 +16,7 @@ use tokio::time::Instant;
 use super::framing::whole_message;
 use super::host::SessionHost;
 use super::intake::{FRAMES_PER_TURN, Intake};
+use super::outbox::Close;
 use super::plain_socket::SharedSocket;
 use super::poller::DirectReader;
 
@@ -64,9 +66,15 @@ impl<H: SessionHost> SharedIntake<H> {
 
 impl<H: SessionHost> DirectReader for SharedIntake<H> {
     fn read(&self, now: Instant, buffer: &mut [u8]) {
-        if let Some(socket) = &self.socket
-            && !self.read_all(socket, now, buffer)
-        {
+        let Some(socket) = &self.socket else { return };
+        // A panic ends this connection, as it would in its own task. The poller has thousands of others.
+        let has_all = catch_unwind(AssertUnwindSafe(|| self.read_all(socket, now, buffer))).unwrap_or_else(|_| {
+            let mut intake = self.lock();
+            intake.is_read_directly = false;
+            intake.info.outbox.close(Close::INTERNAL);
+            false
+        });
+        if !has_all {
             socket.stream.registration.wake_reader();
         }
     }

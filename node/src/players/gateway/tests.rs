@@ -39,6 +39,9 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// A request with this number is reported as [`SessionEvent::Read`].
 const WHO_READS: i64 = -77;
 
+/// The session panics at a request with this number.
+const PANICS: i64 = -78;
+
 /// A call of a session.
 #[derive(Debug, PartialEq)]
 enum SessionEvent {
@@ -113,6 +116,7 @@ impl SessionHost for Host {
 
 impl SessionHandle for Session {
     fn request(self: &Arc<Self>, id: Option<i64>, request: Request) {
+        assert_ne!(id, Some(PANICS));
         if id == Some(WHO_READS) {
             let is_direct = tokio::task::id() != self.task;
             return drop(self.events.send(SessionEvent::Read { is_direct }));

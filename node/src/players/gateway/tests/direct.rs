@@ -106,3 +106,15 @@ async fn text_that_is_not_utf8_still_ends_the_connection_after_the_requests_befo
     assert_eq!(gateway.event().await, SessionEvent::Closed);
     assert_closed(client.closed().await, Close::NOT_UTF8);
 }
+
+#[tokio::test]
+async fn a_panic_in_a_session_ends_its_connection_and_no_other() {
+    let mut gateway = Gateway::start(Settings::default()).await;
+    let ((mut client, _), (mut other, _)) = (gateway.opened().await, gateway.opened().await);
+    let stream = client.socket.get_mut();
+    until_read_directly(&mut gateway, stream).await;
+    stream.write_all(&whole(&request(PANICS, 0))).await.unwrap();
+    assert_eq!(gateway.event().await, SessionEvent::Closed);
+    assert_closed(client.closed().await, Close::INTERNAL);
+    until_read_directly(&mut gateway, other.socket.get_mut()).await;
+}
