@@ -248,9 +248,12 @@ async fn a_tool_speaks_for_itself_and_sees_every_frame_and_its_session_goes_on()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_reads_nothing_keeps_nobody_from_closing() {
-    let server = Server::start(|connection, asked| {
+    // The server reads on when the test is over. The client's tasks and timers must not wait behind it on its thread.
+    let (_running, over) = std::sync::mpsc::channel::<()>();
+    let over = std::sync::Mutex::new(over);
+    let server = Server::start(move |connection, asked| {
         if asked["type"] == "match.send" {
-            std::thread::sleep(Duration::from_secs(3));
+            let _ = tokio::task::block_in_place(|| over.lock().unwrap().recv());
         }
         echo(connection, asked)
     })
@@ -261,6 +264,6 @@ async fn a_server_that_reads_nothing_keeps_nobody_from_closing() {
     for _ in 0..100 {
         drop(duel.submit(&long).await.unwrap());
     }
-    let closed = tokio::time::timeout(Duration::from_secs(2), game.close()).await;
+    let closed = tokio::time::timeout(Duration::from_secs(60), game.close()).await;
     assert!(closed.is_ok(), "the client waits for the server");
 }
