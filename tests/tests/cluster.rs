@@ -9,6 +9,7 @@ mod cluster {
     mod chat;
     mod client;
     mod content;
+    mod creating;
     mod databases;
     mod delivery;
     mod demo;

@@ -260,6 +260,12 @@ impl Store {
         self.inner.refused_total.load(Ordering::Relaxed)
     }
 
+    /// Whether a write that was not answered can never take effect after a later one. SQLite has one writing connection. With PostgreSQL
+    /// a commit may still be on its way over a connection that was given up.
+    pub fn keeps_order(&self) -> bool {
+        matches!(*self.inner.database, Database::Sqlite { .. })
+    }
+
     /// Writes what is still queued and closes all connections. Later calls fail with `Unavailable`.
     pub async fn close(&self) {
         self.inner.closing.cancel();

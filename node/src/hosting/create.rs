@@ -4,7 +4,10 @@
 //! owner and epoch 1, in status `starting`. Unique indexes on names and on the keys of `match.quick` decide which of
 //! several callers creates a match. Then the owner is asked to start it (`PeerRequest::Start`). That request is only a
 //! hint: each node also looks for rows of its own that wait to be started (`start`). If the owner does not answer, this
-//! node makes itself the owner by a compare-and-swap, and starts the match.
+//! node makes itself the owner by a compare-and-swap, and starts the match. The most common kind of match takes a
+//! shorter way (`at_once`).
+
+mod at_once;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -94,6 +97,7 @@ impl Matches {
             backup: None,
             quick_key: None,
             creator_alive_max: Some(self.context.config().limits.created_per_player),
+            is_running: false,
         }
     }
 
@@ -107,25 +111,11 @@ impl Matches {
     }
 
     async fn create_row(self: &Arc<Self>, published: Published, row: NewRow) -> Result<MatchId, Refusal> {
-        let created = self
-            .context
-            .store()
-            .create_match(row.clone())
-            .await
-            .map_err(|error| match error {
-                CreateMatchError::NameTaken { existing } => {
-                    Refusal::new(ErrorCode::NameTaken, "a live match has this name").with("match", existing.to_string())
-                }
-                CreateMatchError::QuickTaken { existing } => {
-                    Refusal::new(ErrorCode::NameTaken, "the match exists").with("quick", existing.to_string())
-                }
-                CreateMatchError::TooMany { alive } => Refusal::new(
-                    ErrorCode::MatchTooMany,
-                    "the player has created as many live matches as allowed",
-                )
-                .with("alive", alive),
-                CreateMatchError::Store(error) => unavailable(&error),
-            })?;
+        if self.may_run_at_once(&row) {
+            return self.create_running(row).await;
+        }
+        let created = self.context.store().create_match(row.clone()).await;
+        let created = created.map_err(not_created)?;
         self.begin_new(published, row, created.epoch, created.created_at_ms)
             .await
     }
@@ -292,6 +282,23 @@ impl Matches {
             })
         });
         candidates.collect()
+    }
+}
+
+fn not_created(error: CreateMatchError) -> Refusal {
+    match error {
+        CreateMatchError::NameTaken { existing } => {
+            Refusal::new(ErrorCode::NameTaken, "a live match has this name").with("match", existing.to_string())
+        }
+        CreateMatchError::QuickTaken { existing } => {
+            Refusal::new(ErrorCode::NameTaken, "the match exists").with("quick", existing.to_string())
+        }
+        CreateMatchError::TooMany { alive } => Refusal::new(
+            ErrorCode::MatchTooMany,
+            "the player has created as many live matches as allowed",
+        )
+        .with("alive", alive),
+        CreateMatchError::Store(error) => unavailable(&error),
     }
 }
 

@@ -61,7 +61,7 @@ pub struct Matches {
     /// Until when this node may send for the matches under its lease.
     pub(super) fence: Fence,
     capacity: Capacity,
-    /// Matches on this node, with their epochs, of which it is not known yet whether their rows say `running`.
+    /// Matches, with their epochs, of which it is not known yet whether their rows say `running`.
     pub(super) unconfirmed: Mutex<HashSet<(MatchId, u64)>>,
     pub(super) lost: mpsc::Sender<MatchId>,
 }

@@ -200,7 +200,7 @@ impl Matches {
     }
 
     /// Puts the match on its thread. Returns when the state was saved from which it resumes.
-    async fn create_room(self: &Arc<Self>, row: &MatchRow) -> Result<Option<u64>, Refusal> {
+    pub(super) async fn create_room(self: &Arc<Self>, row: &MatchRow) -> Result<Option<u64>, Refusal> {
         let purpose = match row.incarnation {
             0 => Purpose::NewMatch,
             _ => Purpose::RunningMatch,
@@ -285,22 +285,14 @@ impl Matches {
         }
     }
 
-    async fn mark_failed(&self, match_id: MatchId, epoch: u64, refusal: &Refusal) {
-        let reason = refusal
-            .details
-            .get("reason")
-            .and_then(|reason| reason.as_str())
-            .unwrap_or(&refusal.message);
-        let finish = Finish {
-            id: match_id,
-            epoch,
-            status: FinalStatus::Failed,
-            outcome: None,
-            reason: Some(reason.to_owned()),
-        };
-        if let Err(error) = self.context.store().finish_match(finish).await {
-            tracing::warn!(target = %match_id, error = &error as &dyn std::error::Error, "a match that did not start could not be marked so");
+    /// Returns whether the store has answered.
+    pub(super) async fn mark_failed(&self, match_id: MatchId, epoch: u64, refusal: &Refusal) -> bool {
+        let finish = not_started(match_id, epoch, refusal);
+        let written = self.context.store().finish_match(finish).await;
+        if let Err(error) = &written {
+            tracing::warn!(target = %match_id, error = error as &dyn std::error::Error, "a match that did not start could not be marked so");
         }
+        written.is_ok()
     }
 
     /// Starts a match whose row waited, and logs errors: there is no caller who could be told.
@@ -314,6 +306,18 @@ impl Matches {
             }
             Err(refusal) => tracing::warn!(target = %match_id, %refusal, "a waiting match did not start"),
         }
+    }
+}
+
+/// The end of a match whose start was refused.
+pub(super) fn not_started(id: MatchId, epoch: u64, refusal: &Refusal) -> Finish {
+    let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
+    Finish {
+        id,
+        epoch,
+        status: FinalStatus::Failed,
+        outcome: None,
+        reason: Some(reason.unwrap_or(&refusal.message).to_owned()),
     }
 }
 

@@ -4,7 +4,7 @@
 use rookery_protocol::error::{ErrorCode, Refusal};
 
 use crate::base::config::Config;
-use crate::base::store::{self, Configuration, MatchRow, MatchStatus, NewMatch};
+use crate::base::store::{self, Configuration, MatchRow, NewMatch};
 use rookery_runtime::matches::part::{Invitee, StartRecord};
 use rookery_runtime::wasm::{Durability, Limits, Manifest};
 
@@ -22,6 +22,8 @@ pub fn limits_text(config: &Config) -> String {
 /// The row that is in the store for a match that was just created.
 pub fn row_of(new: NewMatch, epoch: u64, created_at_ms: u64) -> MatchRow {
     MatchRow {
+        status: new.status(),
+        started_at_ms: new.is_running.then_some(created_at_ms),
         id: new.id,
         kind: new.kind,
         name: new.name,
@@ -40,12 +42,10 @@ pub fn row_of(new: NewMatch, epoch: u64, created_at_ms: u64) -> MatchRow {
             backup: new.backup,
         },
         incarnation: 0,
-        status: MatchStatus::Starting,
         outcome: None,
         reason: None,
         quick_key: new.quick_key,
         created_at_ms,
-        started_at_ms: None,
         ended_at_ms: None,
     }
 }

@@ -7,8 +7,9 @@
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The most that are kept, of all modules together. Matches end in groups of about half as many.
-const SPARES_MAX: usize = 256;
+/// The most that are kept, of all modules together. At 4,000 matches a second some 300 end while a checkpoint of
+/// SQLite holds the new ones up.
+const SPARES_MAX: usize = 512;
 
 /// The newest is last. Instances are dropped outside of the lock, because that takes system calls.
 pub(super) struct Spares<T>(Mutex<VecDeque<T>>);

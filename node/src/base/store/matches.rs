@@ -6,18 +6,19 @@
 //!
 //! The grouped writes (`insert`, `set_running`, `finish`) handle many rows in one statement, passed as one JSON array.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use bytes::Bytes;
 use rookery_protocol::{Digest, MatchId, PlayerId};
-use serde::{Deserialize, Serialize};
+use serde::ser::SerializeSeq;
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::json;
 
 use super::batch::Write;
 use super::by_clock::DELETION_PAUSE;
 use super::nodes::NodeLife;
-use super::sql::{Row, Sql, Transaction, args};
+use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::text::readable;
 use super::{Store, StoreError};
 
@@ -129,6 +130,17 @@ pub struct NewMatch {
     pub quick_key: Option<String>,
     /// Refuses the match if its creator already has this many live ones.
     pub creator_alive_max: Option<u32>,
+    /// The row says `running` from the beginning, and not `starting`. Then nobody but the caller starts the match.
+    pub is_running: bool,
+}
+
+impl NewMatch {
+    pub fn status(&self) -> MatchStatus {
+        match self.is_running {
+            true => MatchStatus::Running,
+            false => MatchStatus::Starting,
+        }
+    }
 }
 
 /// The new row. It has epoch 1 and incarnation 0.
@@ -250,11 +262,12 @@ pub(super) use returning;
 
 const INSERT: Sql = Sql {
     sqlite: "insert into matches (id, kind, name, module, digest, durability, params, seed, limits, invited, creator, private,
-                 owner, owner_generation, backup, backup_generation, epoch, incarnation, status, quick_key, created_at)
+                 owner, owner_generation, backup, backup_generation, epoch, incarnation, status, quick_key, created_at,
+                 started_at)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, r.value ->> 5,
                  unhex(r.value ->> 6), r.value ->> 7, r.value ->> 8, r.value ->> 9, r.value ->> 10, r.value ->> 11,
-                 r.value ->> 12, r.value ->> 13, r.value ->> 14, r.value ->> 15, 1, 0, 'starting', r.value ->> 16,
-                 (select now_ms from clock)
+                 r.value ->> 12, r.value ->> 13, r.value ->> 14, r.value ->> 15, 1, 0, r.value ->> 18, r.value ->> 16,
+                 (select now_ms from clock), case r.value ->> 18 when 'running' then (select now_ms from clock) end
              from jsonb_each($1) as r
              where (r.value ->> 2 is null or not exists (
                      select 1 from names n join matches m on m.id = n.match_id
@@ -264,11 +277,12 @@ const INSERT: Sql = Sql {
              on conflict do nothing
              returning id, created_at",
     postgres: "insert into matches (id, kind, name, module, digest, durability, params, seed, limits, invited, creator, private,
-                   owner, owner_generation, backup, backup_generation, epoch, incarnation, status, quick_key, created_at)
+                   owner, owner_generation, backup, backup_generation, epoch, incarnation, status, quick_key, created_at,
+                   started_at)
                select r.v ->> 0, r.v ->> 1, r.v ->> 2, r.v ->> 3, r.v ->> 4, r.v ->> 5, decode(r.v ->> 6, 'hex'),
                    (r.v ->> 7)::bigint, r.v ->> 8, r.v ->> 9, r.v ->> 10, (r.v ->> 11)::boolean, r.v ->> 12,
-                   (r.v ->> 13)::bigint, r.v ->> 14, (r.v ->> 15)::bigint, 1, 0, 'starting', r.v ->> 16,
-                   (select now_ms from clock)
+                   (r.v ->> 13)::bigint, r.v ->> 14, (r.v ->> 15)::bigint, 1, 0, r.v ->> 18, r.v ->> 16,
+                   (select now_ms from clock), case r.v ->> 18 when 'running' then (select now_ms from clock) end
                from jsonb_array_elements($1::jsonb) as r (v)
                where (r.v ->> 2 is null or not exists (
                        select 1 from names n join matches m on m.id = n.match_id
@@ -313,13 +327,11 @@ const SET_RUNNING: Sql = Sql {
     sqlite: "update matches set status = 'running', started_at = (select now_ms from clock)
              from jsonb_each($1) as r
              where matches.id = r.value ->> 0 and matches.epoch = r.value ->> 1 and matches.owner = r.value ->> 2
-                 and matches.owner_generation = r.value ->> 3 and matches.status = 'starting'
-             returning id",
+                 and matches.owner_generation = r.value ->> 3 and matches.status = 'starting'",
     postgres: "update matches set status = 'running', started_at = (select now_ms from clock)
                from jsonb_array_elements($1::jsonb) as r (v)
                where matches.id = r.v ->> 0 and matches.epoch = (r.v ->> 1)::bigint and matches.owner = r.v ->> 2
-                   and matches.owner_generation = (r.v ->> 3)::bigint and matches.status = 'starting'
-               returning id",
+                   and matches.owner_generation = (r.v ->> 3)::bigint and matches.status = 'starting'",
 };
 
 /// Each row `[id, epoch, status, outcome in hex, reason]`.
@@ -327,13 +339,11 @@ const FINISH: Sql = Sql {
     sqlite: "update matches set status = r.value ->> 2, outcome = unhex(r.value ->> 3), reason = r.value ->> 4,
                  ended_at = (select now_ms from clock)
              from jsonb_each($1) as r
-             where matches.id = r.value ->> 0 and matches.epoch = r.value ->> 1 and matches.ended_at is null
-             returning id",
+             where matches.id = r.value ->> 0 and matches.epoch = r.value ->> 1 and matches.ended_at is null",
     postgres: "update matches set status = r.v ->> 2, outcome = decode(r.v ->> 3, 'hex'), reason = r.v ->> 4,
                    ended_at = (select now_ms from clock)
                from jsonb_array_elements($1::jsonb) as r (v)
-               where matches.id = r.v ->> 0 and matches.epoch = (r.v ->> 1)::bigint and matches.ended_at is null
-               returning id",
+               where matches.id = r.v ->> 0 and matches.epoch = (r.v ->> 1)::bigint and matches.ended_at is null",
 };
 
 const PIN: Sql = Sql::both(
@@ -390,7 +400,7 @@ const SWEEP: Sql = Sql::both(
 );
 
 impl Store {
-    /// Creates the row of a new match with status `starting`. Repeating this with the same id returns the existing row.
+    /// Creates the row of a new match. Repeating this with the same id returns the existing row.
     pub async fn create_match(&self, new: NewMatch) -> Result<Created, CreateMatchError> {
         self.submit("create_match", |reply| Write::Create(Box::new(new), reply))
             .await?
@@ -491,7 +501,7 @@ impl Store {
         .await
     }
 
-    async fn list(&self, sql: &Sql, args: Vec<super::sql::Arg>) -> Result<Vec<MatchRow>, StoreError> {
+    async fn list(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<MatchRow>, StoreError> {
         let rows = self.read("list_matches", sql, args).await?;
         rows.iter().map(match_row).collect()
     }
@@ -503,6 +513,44 @@ pub(super) struct SetRunning {
     pub(super) id: MatchId,
     pub(super) epoch: u64,
     pub(super) owner: NodeLife,
+}
+
+/// The values of one row for [`INSERT`].
+struct InsertedRow<'a> {
+    new: &'a NewMatch,
+    /// The creator must have fewer live matches.
+    room: Option<i64>,
+}
+
+impl Serialize for InsertedRow<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let (new, mut row) = (self.new, serializer.serialize_seq(None)?);
+        macro_rules! values {
+            ($($value:expr,)*) => { $(row.serialize_element(&$value)?;)* };
+        }
+        values![
+            new.id,
+            new.kind,
+            new.name,
+            new.module,
+            new.digest,
+            new.durability,
+            hex(&new.params),
+            new.seed as i64,
+            new.limits,
+            new.invited,
+            new.creator,
+            new.private,
+            new.owner.name,
+            new.owner.generation,
+            new.backup.as_ref().map(|backup| &backup.name),
+            new.backup.as_ref().map(|backup| backup.generation),
+            new.quick_key,
+            self.room,
+            new.status(),
+        ];
+        row.end()
+    }
 }
 
 /// Inserts those rows that can be inserted, and returns for each other one why not.
@@ -519,37 +567,15 @@ pub(super) async fn insert(
 
     // The statement counts live matches as of its start, so earlier rows of the same creator in this group are added here.
     let mut earlier = BTreeMap::new();
-    let rows: Vec<_> = new
-        .iter()
-        .map(|new| {
-            let room = new.creator.zip(new.creator_alive_max).map(|(creator, max)| {
-                let before: &mut i64 = earlier.entry(creator).or_default();
-                *before += 1;
-                i64::from(max) - (*before - 1)
-            });
-            json!([
-                new.id,
-                new.kind,
-                new.name,
-                new.module,
-                new.digest,
-                new.durability,
-                hex(&new.params),
-                new.seed as i64,
-                new.limits,
-                new.invited,
-                new.creator,
-                new.private,
-                new.owner.name,
-                new.owner.generation,
-                new.backup.as_ref().map(|backup| &backup.name),
-                new.backup.as_ref().map(|backup| backup.generation),
-                new.quick_key,
-                room,
-            ])
-        })
-        .collect();
-    let rows = transaction.rows(&INSERT, args![json!(rows).to_string()]).await?;
+    let rows = Arg::list(new.iter().map(|new| {
+        let room = new.creator.zip(new.creator_alive_max).map(|(creator, max)| {
+            let before: &mut i64 = earlier.entry(creator).or_default();
+            *before += 1;
+            i64::from(max) - (*before - 1)
+        });
+        InsertedRow { new, room }
+    }));
+    let rows = transaction.rows(&INSERT, vec![rows]).await?;
     let mut created = BTreeMap::new();
     for row in &rows {
         created.insert(row.parse::<MatchId>("id")?, row.unsigned("created_at")?);
@@ -621,14 +647,14 @@ fn conflict(
 
 /// Changes rows from `starting` to `running`.
 pub(super) async fn set_running(transaction: &mut Transaction, starts: &[SetRunning]) -> Result<Vec<Cas>, StoreError> {
-    let rows: Vec<_> = starts
+    let rows = starts
         .iter()
-        .map(|start| json!([start.id, start.epoch, start.owner.name, start.owner.generation]))
-        .collect();
-    let rows = transaction.rows(&SET_RUNNING, args![json!(rows).to_string()]).await?;
+        .map(|start| (start.id, start.epoch, &start.owner.name, start.owner.generation));
+    let rows = Arg::list(rows);
+    let changed = transaction.change(&SET_RUNNING, vec![rows]).await?;
     answer_changes(
         transaction,
-        &rows,
+        changed,
         starts,
         |start| start.id,
         |start, row| {
@@ -642,51 +668,43 @@ pub(super) async fn set_running(transaction: &mut Transaction, starts: &[SetRunn
 
 /// Ends matches and releases their names.
 pub(super) async fn finish(transaction: &mut Transaction, ends: &[Box<Finish>]) -> Result<Vec<Cas>, StoreError> {
-    let rows: Vec<_> = ends
-        .iter()
-        .map(|end| {
-            let status = MatchStatus::from(end.status);
-            json!([
-                end.id,
-                end.epoch,
-                status,
-                end.outcome.as_ref().map(|outcome| hex(outcome)),
-                end.reason.clone().map(readable)
-            ])
-        })
-        .collect();
-    let rows = transaction.rows(&FINISH, args![json!(rows).to_string()]).await?;
-    super::names::free(transaction, &ids(&rows)?).await?;
-    answer_changes(
+    let rows = Arg::list(ends.iter().map(|end| {
+        let (outcome, reason) = (end.outcome.as_deref().map(hex), end.reason.clone().map(readable));
+        (end.id, end.epoch, MatchStatus::from(end.status), outcome, reason)
+    }));
+    let changed = transaction.change(&FINISH, vec![rows]).await?;
+    let answers = answer_changes(
         transaction,
-        &rows,
+        changed,
         ends,
         |end| end.id,
         |end, row| row.status == end.status.into() && row.configuration.epoch == end.epoch,
     )
-    .await
+    .await?;
+    let done = ends.iter().zip(&answers).filter(|(_, answer)| **answer == Cas::Done);
+    let over: Vec<MatchId> = done.map(|(end, _)| end.id).collect();
+    super::names::free(transaction, &over).await?;
+    Ok(answers)
 }
 
-/// `Done` for changed rows and for repeats. The rows of the others are read and returned.
+/// `Done` for changed rows and for repeats, and the rows of the others. They are read only if not all were changed.
 async fn answer_changes<T>(
     transaction: &mut Transaction,
-    changed: &[Row],
+    changed: u64,
     asked: &[T],
     id: impl Fn(&T) -> MatchId,
-    is_repeat: impl Fn(&T, &MatchRow) -> bool,
+    is_done: impl Fn(&T, &MatchRow) -> bool,
 ) -> Result<Vec<Cas>, StoreError> {
-    let changed: BTreeSet<MatchId> = ids(changed)?.into_iter().collect();
-    let missed: Vec<MatchId> = asked.iter().map(&id).filter(|id| !changed.contains(id)).collect();
-    let mut found = BTreeMap::new();
-    if !missed.is_empty() {
-        for row in transaction.rows(&READ_MANY, args![json!(missed).to_string()]).await? {
-            let row = match_row(&row)?;
-            found.insert(row.id, row);
-        }
+    if changed == asked.len() as u64 {
+        return Ok(vec![Cas::Done; asked.len()]);
+    }
+    let (ids, mut found) = (Arg::list(asked.iter().map(&id)), BTreeMap::new());
+    for row in transaction.rows(&READ_MANY, vec![ids]).await? {
+        let row = match_row(&row)?;
+        found.insert(row.id, row);
     }
     let answers = asked.iter().map(|asked| match found.remove(&id(asked)) {
-        _ if changed.contains(&id(asked)) => Cas::Done,
-        Some(row) if is_repeat(asked, &row) => Cas::Done,
+        Some(row) if is_done(asked, &row) => Cas::Done,
         row => Cas::Superseded(row.map(Box::new)),
     });
     Ok(answers.collect())

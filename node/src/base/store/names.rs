@@ -5,7 +5,7 @@
 use rookery_protocol::MatchId;
 use serde_json::json;
 
-use super::sql::{Sql, Transaction, args};
+use super::sql::{Arg, Sql, Transaction, args};
 use super::{Store, StoreError};
 
 /// Names of matches and claimed names are unique across two tables, so each name is locked before it is used. SQLite
@@ -94,7 +94,7 @@ impl Store {
 /// Releases all names of matches that have ended.
 pub(super) async fn free(transaction: &mut Transaction, over: &[MatchId]) -> Result<(), StoreError> {
     if !over.is_empty() {
-        transaction.rows(&FREE, args![json!(over).to_string()]).await?;
+        transaction.rows(&FREE, vec![Arg::list(over)]).await?;
     }
     Ok(())
 }

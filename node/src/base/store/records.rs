@@ -9,7 +9,7 @@ use rookery_protocol::{MatchId, PlayerId};
 use serde_json::json;
 
 use super::matches::{MatchRow, columns, match_row};
-use super::sql::{Sql, args};
+use super::sql::{Arg, Sql, args};
 use super::{Store, StoreError};
 
 /// The most players that are returned with one record. The others find it among their own records.
@@ -36,7 +36,7 @@ pub struct RecordQuery {
 /// Each row `[match, player]`. Matches whose row is deleted already are skipped.
 const NOTE_PLAYERS: Sql = Sql {
     sqlite: "insert into match_players (match_id, player)
-             select m.id, r.value ->> 1 from json_each($1) as r join matches m on m.id = r.value ->> 0 where true
+             select m.id, r.value ->> 1 from jsonb_each($1) as r join matches m on m.id = r.value ->> 0 where true
              on conflict do nothing",
     postgres: "insert into match_players (match_id, player)
                select m.id, r.v ->> 1 from jsonb_array_elements($1::jsonb) as r (v) join matches m on m.id = r.v ->> 0
@@ -84,9 +84,9 @@ impl Store {
 
     /// Records which players were seated in which match. May be repeated.
     pub async fn note_players(&self, seated: &[(MatchId, PlayerId)]) -> Result<(), StoreError> {
-        let rows = json!(seated).to_string();
+        let rows = Arg::list(seated);
         self.write("note_players", async |transaction| {
-            transaction.rows(&NOTE_PLAYERS, args![rows]).await.map(|_| ())
+            transaction.rows(&NOTE_PLAYERS, vec![rows]).await.map(|_| ())
         })
         .await
     }

@@ -7,8 +7,10 @@
 
 use std::sync::Arc;
 
+use serde::{Serialize, Serializer};
 use sqlx::pool::PoolConnection;
 use sqlx::postgres::{PgArguments, PgRow};
+use sqlx::query::Query;
 use sqlx::sqlite::{SqliteArguments, SqliteRow};
 use sqlx::{Arguments, Decode, PgPool, Postgres, Row as _, Sqlite, SqliteConnection, SqlitePool, Type};
 use tokio::sync::{Mutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
@@ -100,6 +102,15 @@ pub(super) enum Arg {
     Int(Option<i64>),
     Text(Option<String>),
     Blob(Option<Vec<u8>>),
+}
+
+impl Arg {
+    /// A JSON array, for a statement that handles many rows.
+    pub(super) fn list(items: impl IntoIterator<Item: Serialize>) -> Self {
+        let mut text = serde_json::Serializer::new(Vec::new());
+        text.collect_seq(items).expect("plain values");
+        String::from_utf8(text.into_inner()).expect("JSON is UTF-8").into()
+    }
 }
 
 macro_rules! arg_from {
@@ -217,10 +228,13 @@ impl Checkout {
         self.connection.as_mut().expect("held until given back")
     }
 
-    async fn rows(&mut self, sql: &'static str, args: PgArguments) -> Result<Vec<PgRow>, sqlx::Error> {
+    fn query(&self, sql: &'static str, args: PgArguments) -> Query<'static, Postgres, PgArguments> {
         // A statement that is not persistent is prepared without a name.
-        let query = sqlx::query_with(sql, args).persistent(self.sessions == Sessions::Dedicated);
-        query.fetch_all(self.connection()).await
+        sqlx::query_with(sql, args).persistent(self.sessions == Sessions::Dedicated)
+    }
+
+    async fn rows(&mut self, sql: &'static str, args: PgArguments) -> Result<Vec<PgRow>, sqlx::Error> {
+        self.query(sql, args).fetch_all(self.connection()).await
     }
 
     fn complete(mut self) {
@@ -290,6 +304,20 @@ impl Transaction {
                 Ok(rows.into_iter().map(Row::Postgres).collect())
             }
         }
+    }
+
+    /// Runs a statement and returns how many rows it has changed.
+    pub(super) async fn change(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<u64, StoreError> {
+        Ok(match &mut self.0 {
+            Exchange::Sqlite(writer) => {
+                let query = sqlx::query_with(sql.sqlite, sqlite_arguments(args)?);
+                query.execute(writer.connection()).await?.rows_affected()
+            }
+            Exchange::Postgres(checkout) => {
+                let query = checkout.query(sql.postgres, postgres_arguments(args)?);
+                query.execute(checkout.connection()).await?.rows_affected()
+            }
+        })
     }
 
     /// Runs a statement and returns its first row.

@@ -133,6 +133,7 @@ fn new_match() -> NewMatch {
         backup: None,
         quick_key: None,
         creator_alive_max: None,
+        is_running: false,
     }
 }
 

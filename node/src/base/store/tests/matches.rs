@@ -4,6 +4,7 @@ use super::*;
 
 suite! {
     a_match_reads_back_as_it_was_created,
+    a_row_may_say_running_from_the_beginning,
     a_name_is_unique_among_live_matches,
     of_many_quick_creators_one_wins,
     creating_again_with_the_same_id_is_answered_by_the_row,
@@ -89,6 +90,19 @@ async fn a_match_reads_back_as_it_was_created(place: &Place) {
         store.get_match("01arz3ndektsv4rrffq69g5fav").await.unwrap().unwrap().id,
         looks.id
     );
+}
+
+async fn a_row_may_say_running_from_the_beginning(place: &Place) {
+    let store = place.open().await;
+    let new = NewMatch {
+        is_running: true,
+        ..new_match()
+    };
+    let created = store.create_match(new.clone()).await.unwrap();
+    let read = row(&store, new.id).await;
+    assert_eq!(read.status, MatchStatus::Running);
+    assert_eq!(read.started_at_ms, Some(created.created_at_ms));
+    assert_eq!(store.starting_of(&new.owner, None, 10).await.unwrap(), []);
 }
 
 async fn a_name_is_unique_among_live_matches(place: &Place) {
