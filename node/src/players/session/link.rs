@@ -30,6 +30,7 @@ use rookery_protocol::client::ServerMessage;
 use rookery_protocol::peer::{MatchHead, UpBody};
 use rookery_protocol::{MatchId, NodeLife, NodeName, Seat};
 
+use self::input_queue::Pace;
 pub use self::inputs::ClientInput;
 use self::refusals::unavailable;
 use self::requests::{Detaching, Pending};
@@ -223,7 +224,7 @@ impl<L: Listener> MatchLink<L> {
                 && now_ms >= local.sent_at_ms + RESEND_AFTER_MS
                 && local.inputs.unacked().next().is_some()
             {
-                local.resend_inputs(now_ms, *number, match_id, self.stream, owner, uplink);
+                local.resend_inputs(now_ms, Pace::All, *number, (match_id, self.stream), owner, uplink);
             }
         }
         self.resend_pending(now_ms, uplink);

@@ -5,6 +5,7 @@ use rookery_protocol::client::ServerMessage;
 use rookery_protocol::peer::{DownFrame, Item, UpBody};
 use rookery_runtime::matches::part::SEQ_PER_INCARNATION;
 
+use super::input_queue::Pace;
 use super::refusals::{not_joined, unavailable};
 use super::requests::{JoinOptions, Pending, PendingKind};
 use super::{MatchLink, RESEND_AFTER_MS, Route, Uplink};
@@ -17,6 +18,10 @@ impl<L: Listener> MatchLink<L> {
             return;
         }
         let mut is_new_owner = false;
+        // The next epoch of the same owner is that of a new backup. The owner has the inputs that it was sent.
+        let has_inputs =
+            matches!(&self.route, Route::Known { owner, epoch } if owner == from && epoch + 1 == frame.epoch);
+        let pace = (!has_inputs).then_some(Pace::FirstAhead);
         match &self.route {
             Route::Known { epoch, .. } | Route::Locating { epoch } if frame.epoch < *epoch => return,
             Route::Known { owner, epoch } if owner == from && *epoch == frame.epoch => {}
@@ -48,7 +53,7 @@ impl<L: Listener> MatchLink<L> {
                 self.report_seats(from, uplink);
             }
             if is_new_owner {
-                self.resend(now_ms, uplink);
+                self.resend_with(now_ms, pace, uplink);
             }
             return;
         }
@@ -78,7 +83,7 @@ impl<L: Listener> MatchLink<L> {
             // The owner may forget the match now.
             uplink.send(from, self.match_id, self.stream, UpBody::Confirm { last: self.last });
         } else if is_new_owner {
-            self.resend(now_ms, uplink);
+            self.resend_with(now_ms, pace, uplink);
         }
     }
 
@@ -90,7 +95,7 @@ impl<L: Listener> MatchLink<L> {
                     self.deliver(now_ms, &output, uplink);
                 }
             }
-            Item::Ack { seat, n, seq } => self.acknowledged(now_ms, seat, n, seq),
+            Item::Ack { seat, n, seq } => self.acknowledged(now_ms, seat, n, seq, uplink),
             Item::Applied { seat, id } => {
                 if let Some(local) = self.seats.get_mut(&seat)
                     && let Some(index) = local.unnumbered.iter().position(|input| input.id == id)

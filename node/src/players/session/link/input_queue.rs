@@ -21,6 +21,9 @@ const INPUT_OVERHEAD_BYTES: usize = 64;
 /// The most repeated requests that wait for the answer to one input. An honest client repeats one now and then.
 const REPEATS_MAX: usize = 8;
 
+/// So many inputs are resent to a new owner at once. Of more, the first goes ahead.
+const RESENT_AT_ONCE: usize = 3;
+
 /// An input that is not acknowledged yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct UnackedInput {
@@ -56,6 +59,15 @@ pub(super) enum Offer {
     Full,
 }
 
+/// How inputs are resent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pace {
+    All,
+    /// The others follow when the first is acknowledged. A node that has taken over hundreds of matches would otherwise get seconds of
+    /// inputs for each, and the last match would stand still until all the others have caught up.
+    FirstAhead,
+}
+
 /// The numbered inputs of one seat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct InputQueue {
@@ -64,6 +76,8 @@ pub(super) struct InputQueue {
     acked: u64,
     /// The client was asked to resend from the expected number, and has not done so yet.
     resend_requested: bool,
+    /// Only the first input was sent to the owner. The others wait for its acknowledgement.
+    holds_back: bool,
 }
 
 impl InputQueue {
@@ -74,6 +88,7 @@ impl InputQueue {
             unacked_bytes: 0,
             acked: n,
             resend_requested: false,
+            holds_back: false,
         }
     }
 
@@ -160,6 +175,17 @@ impl InputQueue {
     /// The inputs that are not acknowledged, in order.
     pub(super) fn unacked(&self) -> impl Iterator<Item = &UnackedInput> {
         self.unacked.iter()
+    }
+
+    /// The inputs to resend now.
+    pub(super) fn resend(&mut self, pace: Pace) -> impl Iterator<Item = &UnackedInput> {
+        self.holds_back = pace == Pace::FirstAhead && self.unacked.len() > RESENT_AT_ONCE;
+        self.unacked.iter().take(if self.holds_back { 1 } else { usize::MAX })
+    }
+
+    /// Whether there are inputs that were not resent yet. New ones wait behind them.
+    pub(super) fn holds_back(&self) -> bool {
+        self.holds_back
     }
 
     /// The numbers of all requests that wait for an answer.

@@ -7,7 +7,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::UpBody;
 use rookery_protocol::{NodeLife, Seat};
 
-use super::input_queue::Offer;
+use super::input_queue::{Offer, Pace};
 use super::refusals::{not_joined, out_of_turn, unavailable};
 use super::seats::{UnnumberedInput, answer_applied};
 use super::{ACK_WITHIN_MS, HOLD_MS, MatchLink, Route, Uplink};
@@ -67,6 +67,9 @@ impl<L: Listener> MatchLink<L> {
                 }
                 // An input without a number is delivered at most once. Without a route to the owner it is dropped.
                 if let Some(owner) = owner {
+                    if seat.inputs.holds_back() {
+                        seat.resend_inputs(now_ms, Pace::All, number, (match_id, stream), owner, uplink);
+                    }
                     uplink.send(
                         owner,
                         match_id,
@@ -92,6 +95,7 @@ impl<L: Listener> MatchLink<L> {
             return;
         }
         match seat.inputs.offer(n, id, data.clone()) {
+            Offer::Accepted if seat.inputs.holds_back() => seat.resend_at_ms = None,
             Offer::Accepted => {
                 seat.resend_at_ms = None;
                 seat.sent_at_ms = now_ms;
@@ -157,7 +161,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    pub(super) fn acknowledged(&mut self, now_ms: u64, seat: Seat, n: u64, seq: u64) {
+    pub(super) fn acknowledged(&mut self, now_ms: u64, seat: Seat, n: u64, seq: u64, uplink: &impl Uplink) {
         let match_id = self.match_id;
         let Some(local) = self.seats.get_mut(&seat) else { return };
         if n <= local.inputs.acked() {
@@ -170,6 +174,16 @@ impl<L: Listener> MatchLink<L> {
         local.sent_at_ms = now_ms;
         let since_ms = local.ack.map_or(now_ms, |(_, _, since_ms)| since_ms);
         local.ack = Some((n, seq, since_ms));
+        self.send_held_inputs(now_ms, seat, uplink);
+    }
+
+    /// Sends the inputs of a seat that wait for the first one: it is acknowledged, or something comes that must not overtake them.
+    pub(super) fn send_held_inputs(&mut self, now_ms: u64, seat: Seat, uplink: &impl Uplink) {
+        if let Some(local) = self.seats.get_mut(&seat).filter(|local| local.inputs.holds_back())
+            && let Route::Known { owner, .. } = &self.route
+        {
+            local.resend_inputs(now_ms, Pace::All, seat, (self.match_id, self.stream), owner, uplink);
+        }
     }
 
     /// The owner lacks input `n`. If it is kept here it is resent, otherwise the client is asked for it.
@@ -183,7 +197,7 @@ impl<L: Listener> MatchLink<L> {
         if local.inputs.unacked().next().is_some_and(|first| first.n == n) {
             // It asks once for every input behind the gap.
             if local.last_resent.replace((n, now_ms)) != Some((n, now_ms)) {
-                local.resend_inputs(now_ms, seat, match_id, stream, from, uplink);
+                local.resend_inputs(now_ms, Pace::All, seat, (match_id, stream), from, uplink);
             }
         } else if n > local.inputs.acked() + 1 || local.inputs.unacked().next().is_none() {
             for id in local.inputs.ids() {

@@ -4,6 +4,7 @@ use rookery_protocol::NodeLife;
 use rookery_protocol::peer::UpBody;
 
 use super::frames::incarnation_of;
+use super::input_queue::Pace;
 use super::{MatchLink, Route, Uplink};
 use crate::players::session::listener::Listener;
 
@@ -41,11 +42,16 @@ impl<L: Listener> MatchLink<L> {
             self.begin_incarnation();
         }
         self.route = Route::Known { owner, epoch };
-        self.resend(now_ms, uplink);
+        self.resend_with(now_ms, Some(Pace::FirstAhead), uplink);
     }
 
-    /// Resends everything that was not answered: the connection to the owner was lost, or there is a new owner.
+    /// Resends everything that was not answered: the connection to the owner was lost.
     pub fn resend(&mut self, now_ms: u64, uplink: &impl Uplink) {
+        self.resend_with(now_ms, Some(Pace::All), uplink);
+    }
+
+    /// Resends the requests that were not answered, and the inputs too if there is a pace for them.
+    pub(super) fn resend_with(&mut self, now_ms: u64, inputs: Option<Pace>, uplink: &impl Uplink) {
         let Route::Known { owner, .. } = self.route.clone() else {
             return;
         };
@@ -65,8 +71,9 @@ impl<L: Listener> MatchLink<L> {
         self.detaching
             .values_mut()
             .for_each(|detaching| detaching.sent_at_ms = now_ms);
+        let Some(pace) = inputs else { return };
         for (seat, local) in &mut self.seats {
-            local.resend_inputs(now_ms, *seat, match_id, stream, &owner, uplink);
+            local.resend_inputs(now_ms, pace, *seat, (match_id, stream), &owner, uplink);
         }
     }
 

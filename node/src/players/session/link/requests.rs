@@ -188,6 +188,7 @@ impl<L: Listener> MatchLink<L> {
         let Some((seat, number)) = self.seat_of(session) else {
             return false;
         };
+        self.send_held_inputs(now_ms, seat, uplink);
         let (session, until_ms) = (Arc::clone(session), now_ms + HOLD_MS);
         self.add_pending(
             Pending {
@@ -212,6 +213,7 @@ impl<L: Listener> MatchLink<L> {
             matches!(pending.kind, PendingKind::Leave { .. }) || !std::ptr::eq(&*pending.session, session)
         });
         if let Some((seat, number)) = self.seat_of(session) {
+            self.send_held_inputs(now_ms, seat, uplink);
             self.seats.remove(&seat);
             self.add_detaching(now_ms, session.attachment().session, seat, number, uplink);
         }

@@ -9,7 +9,7 @@ use rookery_protocol::peer::{MatchHead, UpBody};
 use rookery_protocol::{MatchId, NodeLife, Seat};
 
 use super::delivery::{send_missed, send_values};
-use super::input_queue::{InputQueue, UnackedInput};
+use super::input_queue::{InputQueue, Pace, UnackedInput};
 use super::refusals::{input_failed, unavailable};
 use super::requests::{Pending, PendingKind};
 use super::{MatchLink, Uplink};
@@ -113,15 +113,15 @@ impl<L: Listener> LocalSeat<L> {
     pub(super) fn resend_inputs(
         &mut self,
         now_ms: u64,
+        pace: Pace,
         seat: Seat,
-        match_id: MatchId,
-        stream: u64,
+        (match_id, stream): (MatchId, u64),
         owner: &NodeLife,
         uplink: &impl Uplink,
     ) {
         self.sent_at_ms = now_ms;
         let attachment = self.number;
-        for input in self.inputs.unacked() {
+        for input in self.inputs.resend(pace) {
             let body = UpBody::Input {
                 seat,
                 attachment,

@@ -7,6 +7,7 @@ use rookery_ownership::backup::{self, Backup};
 use rookery_ownership::lease::Moment;
 use rookery_ownership::message::{Batch, Body, ToBackup};
 use rookery_ownership::row::{Configuration, Row, Swap};
+use rookery_protocol::peer::Item;
 use rookery_protocol::peer::replication::{Changes, Replication, ReplicationBody, Snapshot};
 
 use super::*;
@@ -241,4 +242,94 @@ fn an_end_that_anybody_has_heard_is_heard_by_all_although_the_owner_dies() {
         }
     }
     assert!(ended.len() == 1 || ended.contains(&true) && ended.contains(&false));
+}
+
+/// The numbers of the inputs that a gateway has sent since the last call.
+fn inputs_sent(gateway: &GatewayNode) -> Vec<u64> {
+    let sent = std::mem::take(&mut *gateway.uplink.queue.lock());
+    let numbers = sent.into_iter().filter_map(|(_, up)| match up.body {
+        UpBody::Input { n, .. } => Some(n),
+        _ => None,
+    });
+    numbers.collect()
+}
+
+fn send_input(gateway: &mut GatewayNode, n: u64) {
+    let client = Arc::clone(&gateway.clients[0].0);
+    let seat = client.seat.lock().unwrap();
+    let input = ClientInput {
+        id: None,
+        n: Some(n),
+        data: Payload::Json("1".into()),
+    };
+    gateway.link.send(0, &client, seat, input, &gateway.uplink);
+}
+
+/// A gateway with six inputs of one seat, of which a new owner has got the first, and an empty frame that continues its stream.
+fn with_backlog() -> (GatewayNode, DownFrame) {
+    let mut simulation = Simulation::new(1, 0);
+    let (mut gateway, mut last) = (simulation.gateways.remove(0), None);
+    for (_, up) in std::mem::take(&mut *gateway.uplink.queue.lock()) {
+        simulation.room.up(0, &gateway.life, up, &mut Vec::new());
+        simulation.room.finish_busy(0, &mut Vec::new());
+    }
+    simulation.room.flush(|_, frame| {
+        last = Some(frame.clone());
+        gateway.link.receive_frame(0, &life("owner"), frame, &gateway.uplink);
+        true
+    });
+    (1..=5).for_each(|n| send_input(&mut gateway, n));
+    assert_eq!(inputs_sent(&gateway), [1, 2, 3, 4, 5]);
+    gateway.link.located(0, life("next"), 2, 0, &gateway.uplink);
+    send_input(&mut gateway, 6);
+    assert_eq!(inputs_sent(&gateway), [1]);
+    let last = last.unwrap();
+    let frame = DownFrame {
+        epoch: 2,
+        prev: last.last,
+        head: None,
+        items: Vec::new(),
+        ..last
+    };
+    (gateway, frame)
+}
+
+#[test]
+fn a_new_owner_gets_a_backlog_after_its_first_input_and_not_again_with_a_new_backup() {
+    let (mut gateway, frame) = with_backlog();
+    let seat = gateway.clients[0].0.seat.lock().unwrap();
+    let mut receive = |from: &str, epoch: u64, items: Vec<Item>| {
+        let frame = DownFrame {
+            epoch,
+            items,
+            ..frame.clone()
+        };
+        gateway.link.receive_frame(0, &life(from), frame, &gateway.uplink);
+        inputs_sent(&gateway)
+    };
+    assert_eq!(
+        receive("next", 2, vec![Item::Ack { seat, n: 1, seq: 0 }]),
+        [2, 3, 4, 5, 6]
+    );
+    assert!(receive("next", 3, Vec::new()).is_empty());
+    // In between another node may have had the match.
+    assert_eq!(receive("next", 5, Vec::new()), [2]);
+    assert_eq!(receive("third", 6, Vec::new()), [2]);
+}
+
+#[test]
+fn nothing_overtakes_a_backlog_and_it_does_not_wait_for_ever() {
+    let causes: [fn(&mut GatewayNode, &Arc<Client>); 4] = [
+        |gateway, _| send_input(gateway, 0),
+        |gateway, client| assert!(gateway.link.leave(0, client, None, &gateway.uplink)),
+        |gateway, client| gateway.link.detach(0, client, &gateway.uplink),
+        |gateway, _| gateway.link.wake(2_000, &gateway.uplink),
+    ];
+    for cause in causes {
+        let (mut gateway, _) = with_backlog();
+        let client = Arc::clone(&gateway.clients[0].0);
+        cause(&mut gateway, &client);
+        gateway.uplink.queue.lock().truncate(6);
+        assert_eq!(inputs_sent(&gateway), [1, 2, 3, 4, 5, 6]);
+    }
 }
