@@ -18,13 +18,11 @@ server_cores=1 client_cores=0
 
 # Builds what is measured, unless --binaries has it.
 prepare_servers() {
-    local file crate config=()
+    local file
     if [[ -z $binaries && -n $ci ]]; then
-        # Of the dependencies that the tests have compiled, so that only our own crates are compiled once more.
-        for crate in rookery rookery-gossip rookery-protocol rookery-runtime rookery-tests; do
-            config+=(--config "profile.dev.package.$crate.opt-level=2")
-        done
-        cargo build --locked --quiet "${config[@]}" -p rookery --bin rookery -p rookery-tests --bin floor --bin machine
+        # The server is the one that the tests have run.
+        cargo build --locked --quiet --config scripts/optimised.toml --config profile.dev.package.rookery-tests.opt-level=2 \
+            -p rookery --bin rookery -p rookery-tests --bin floor --bin machine
         binaries=${CARGO_TARGET_DIR:-target}/debug
     elif [[ -z $binaries ]]; then
         cargo build --release --quiet -p rookery --bin rookery -p rookery-tests --bin floor --bin machine --bin hostile --bin runtime
