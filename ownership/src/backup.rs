@@ -139,6 +139,11 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
         self.epoch
     }
 
+    /// The image and the records since, as a take-over would get them now. Only a message changes them.
+    pub fn contents(&self) -> Option<(&I, impl Iterator<Item = &R>)> {
+        Some((self.image.as_ref()?, self.journal.iter().map(|batch| &batch.records)))
+    }
+
     /// When [`Input::Wake`] is due, if nothing comes before.
     pub fn next_wake_ms(&self) -> Option<u64> {
         (self.asks_since_ms.is_some() || self.should_take_over()).then_some(self.again_ms)

@@ -94,11 +94,12 @@ impl Matches {
 
     async fn rebuild_copy(&self, promotion: Promotion) -> Result<OnThread, Refusal> {
         let modules = self.modules_of(&promotion).await?;
-        let Promotion { row, copy, .. } = promotion;
+        let Promotion { row, copy, ahead, .. } = promotion;
         let snapshot = copy.image.ok_or_else(|| unusable("it has no snapshot"))?;
         let versions = modules.clone();
-        let rebuilding = tokio::task::spawn_blocking(move || {
-            Rebuilt::new(&snapshot, copy.journal.iter().map(|batch| &batch.records), &versions).map(Box::new)
+        let rebuilding = tokio::task::spawn_blocking(move || match ahead.and_then(|ahead| ahead.take()) {
+            Some(rebuilt) => Ok(rebuilt),
+            None => Rebuilt::new(&snapshot, copy.journal.iter().map(|batch| &batch.records), &versions).map(Box::new),
         });
         let rebuilt = rebuilding.await.map_err(unusable)?.map_err(unusable)?;
         let digest = rebuilt.part().start().digest;

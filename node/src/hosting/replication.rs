@@ -7,6 +7,7 @@
 //! A match is created without a backup, and gets its first one as it gets every later one: snapshot, acknowledgement, swap. A node of a
 //! version that states no format of ours in gossip gets no copies. Matches move to and from it by their saved state (`moving`).
 
+mod ahead;
 mod copies;
 mod probe;
 mod rows;
@@ -18,7 +19,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rand::seq::IteratorRandom;
-use rookery_gossip::{Member, MemberState};
+use rookery_gossip::{Member, MemberState, Peer};
 use rookery_ownership::message::{Answer, Batch, Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;
 use rookery_protocol::peer::replication::{FORMAT, FORMAT_PACKED, Piece, Replication, ReplicationBody};
@@ -259,7 +260,7 @@ impl Replicator {
                 if quiet.contains(&heard_ms)
                     && let Some(member) = self.parts.member.find(&owner.name)
                 {
-                    context.spawn(probe::check(Arc::clone(context), member.peer));
+                    context.spawn(Arc::clone(&self).check_owner(owner.clone(), member.peer));
                 }
             }
             let before = std::mem::replace(&mut draining, lives(|member| member.state == MemberState::Draining));
@@ -267,6 +268,12 @@ impl Replicator {
                 // It goes on acknowledging until the row names the next backup, so nobody waits.
                 executor.ownership_of_all(OwnerInput::Gone(life.clone()));
             }
+        }
+    }
+
+    async fn check_owner(self: Arc<Self>, owner: NodeLife, peer: Peer) {
+        if probe::check(&self.parts.context, &peer).await {
+            ahead::replay(self.with_copies(|copies| copies.expect_take_over(&owner))).await;
         }
     }
 

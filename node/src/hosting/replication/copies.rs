@@ -1,11 +1,12 @@
 //! The copies that this node keeps of other nodes' matches, each with its machine (`rookery_ownership::backup`). A copy is bytes: nothing
-//! is decoded or executed before the match is taken over.
+//! is decoded or executed while its owner lives.
 //!
 //! Pure. A copy goes when it becomes a match. What its previous owner still sends then finds a new machine, which reads the row and refuses.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
 
 use rookery_ownership::backup::{Backup, Effect, Input, Promoted};
 use rookery_ownership::message::{Body, ToBackup, ToOwner};
@@ -15,12 +16,19 @@ use rookery_protocol::peer::replication::{Changes, Snapshot};
 use rookery_protocol::{Digest, MatchId, NodeLife};
 use rookery_runtime::wasm::Module;
 
+use super::ahead::ReplayAhead;
 use super::rows::ownership_of;
 use crate::base::store::MatchRow;
 use crate::hosting::owner::fence::Holds;
 
 /// The most copies: four times as many as a process has address space for matches. An owner that gets no answer chooses another node.
 const COPIES_MAX: usize = 1 << 17;
+
+/// The most copies of one owner that are replayed before the verdict on it.
+const AHEAD_MAX: usize = 1_024;
+
+/// How long such a replay is kept. Without a verdict by then the owner lives.
+const AHEAD_FOR_MS: u64 = 10_000;
 
 type BackupInput = Input<NodeLife, Changes, Box<Snapshot>>;
 
@@ -54,6 +62,7 @@ pub struct Promotion {
     pub heard_ms: u64,
     /// Events of the last seconds.
     pub activity: u64,
+    pub ahead: Option<Arc<ReplayAhead>>,
 }
 
 struct KeptCopy {
@@ -69,6 +78,8 @@ struct KeptCopy {
     origin_ms: i64,
     heard_ms: u64,
     activity: u64,
+    /// With the time at which it is dropped.
+    ahead: Option<(Arc<ReplayAhead>, u64)>,
 }
 
 /// All copies of a node.
@@ -146,7 +157,9 @@ impl Copies {
             origin_ms: 0,
             heard_ms: 0,
             activity: 0,
+            ahead: None,
         });
+        copy.ahead = None;
         let changes = match &message.body {
             Body::Image { image, .. } => Some((&image.since, 0)),
             Body::Append(batch) => Some((&batch.records, batch.up_to.saturating_sub(batch.after))),
@@ -197,6 +210,7 @@ impl Copies {
             origin_ms,
             heard_ms,
             activity,
+            ahead,
             ..
         } = self.remove(match_id)?;
         Some(Promotion {
@@ -208,7 +222,22 @@ impl Copies {
             origin_ms,
             heard_ms,
             activity,
+            ahead: ahead.map(|(replay, _)| replay),
         })
+    }
+
+    /// This owner has most likely crashed. Returns the replays of its matches to run, the busiest first.
+    pub(super) fn expect_take_over(&mut self, owner: &NodeLife) -> Vec<Weak<ReplayAhead>> {
+        let mut copies: Vec<&mut KeptCopy> = self.by_id.values_mut().collect();
+        copies.retain(|copy| copy.machine.owner() == owner && copy.is_named);
+        copies.sort_by_key(|copy| std::cmp::Reverse(copy.activity));
+        let until_ms = self.now_ms + AHEAD_FOR_MS;
+        let begin = |copy: &mut KeptCopy| {
+            let (snapshot, since) = copy.machine.contents().filter(|_| copy.ahead.is_none())?;
+            let replay = ReplayAhead::of(snapshot.clone(), since.cloned().collect(), copy.module.clone()?);
+            Some(Arc::downgrade(&copy.ahead.insert((replay, until_ms)).0))
+        };
+        copies.into_iter().take(AHEAD_MAX).filter_map(begin).collect()
     }
 
     /// Does what is due, and requests the matches of owners that are gone, the busiest first.
@@ -231,6 +260,7 @@ impl Copies {
     pub(super) fn compare(&mut self, named: &BTreeMap<MatchId, u64>) {
         for (match_id, copy) in &mut self.by_id {
             copy.activity /= 2;
+            copy.ahead.take_if(|(_, until_ms)| self.now_ms >= *until_ms);
             copy.is_named = named.get(match_id) == Some(&copy.machine.epoch());
             if !copy.is_named {
                 self.effects.push((*match_id, CopyEffect::AskRow(None)));
@@ -280,3 +310,6 @@ fn count(module: &Module, by: i64) -> CopyEffect {
     let module = module.manifest().name.clone();
     CopyEffect::Count { module, by }
 }
+
+#[cfg(test)]
+mod tests;

@@ -5,7 +5,6 @@
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_gossip::Peer;
@@ -16,10 +15,14 @@ use crate::base::context::NodeContext;
 /// How often the host is asked. A killed process keeps its port until its memory is freed, which takes tenths of a second.
 const ASK_EVERY: Duration = Duration::from_millis(40);
 
-pub(super) async fn check(context: Arc<NodeContext>, peer: Peer) {
+/// Returns whether its port is closed. The verdict follows then.
+pub(super) async fn check(context: &NodeContext, peer: &Peer) -> bool {
     tokio::select! {
-        () = context.cluster().begin_check(&peer) => {}
-        Ok(()) = port_closed(&peer.addr) => context.cluster().check_closed(&peer),
+        () = context.cluster().begin_check(peer) => false,
+        Ok(()) = port_closed(&peer.addr) => {
+            context.cluster().check_closed(peer);
+            true
+        }
     }
 }
 
