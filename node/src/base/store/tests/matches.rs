@@ -101,7 +101,8 @@ async fn a_row_may_say_running_from_the_beginning(place: &Place) {
     let created = store.create_match(new.clone()).await.unwrap();
     let read = row(&store, new.id).await;
     assert_eq!(read.status, MatchStatus::Running);
-    assert_eq!(read.started_at_ms, Some(created.created_at_ms));
+    // The statement reads the clock for each of the two.
+    assert!(read.started_at_ms.unwrap().abs_diff(created.created_at_ms) < 10_000);
     assert_eq!(store.starting_of(&new.owner, None, 10).await.unwrap(), []);
 }
 
