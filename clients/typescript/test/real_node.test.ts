@@ -183,9 +183,12 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
   test("when the node that they are connected to is killed, players go on elsewhere and nothing is lost or doubled", async () => {
     const watcher = client(node.url, "json");
     await watcher.guest("Wren");
-    let id = "";
-    do id = await watcher.create("echo");
-    while ((await node.ownerOf(id)) !== node.name);
+    let id = await watcher.create("echo");
+    while ((await node.ownerOf(id)) !== node.name) {
+      // Matches go to the other node until gossip says that it has more, and a player may create only 200.
+      await new Promise((resolve) => setTimeout(resolve, 100));
+      id = await watcher.create("echo");
+    }
     const heard = new Map<string, number>();
     const seen = await watcher.join<{ data: { all: string } }>(id);
     seen.on("data", ({ all }) => heard.set(all, (heard.get(all) ?? 0) + 1));

@@ -2,7 +2,7 @@
 
 use std::process::{Child, ExitStatus};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 /// A child process. It is only ever signalled by its id, and only while that is its own.
 #[derive(Debug)]
@@ -36,9 +36,14 @@ impl Running {
         }
     }
 
-    /// SIGSTOP: the process keeps its sockets and does nothing.
+    /// SIGSTOP: the process keeps its sockets, and does nothing once this returns.
     pub fn stop(&mut self) {
         self.signal(Signal::STOP);
+        if self.exited.is_none() {
+            // Its other threads go on until the one that got the signal has had a processor.
+            let until = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+            waitid(WaitId::Pid(Pid::from_child(&self.child)), until).expect("our own child can be waited for");
+        }
     }
 
     /// SIGCONT, after [`Running::stop`].
