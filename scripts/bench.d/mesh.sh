@@ -9,8 +9,8 @@ mesh_row() {
     [[ $held == yes ]] || failed=$((failed + 1))
 }
 bench_mesh() {
-    local line size profile
-    mesh_run() { cargo bench --quiet -p rookery-gossip --bench mesh -- "$@"; }
+    local line size pace
+    mesh_run() { cargo bench --quiet --profile "$profile" -p rookery-gossip --bench mesh -- "$@"; }
     line=$(mesh_run --nodes 100 --profile default --idle 30 --data) || say "the mesh of 100 nodes failed"
     [[ -z ${ROOKERY_BENCH_VERBOSE:-} ]] || say "$line"
     echo '| 100 mesh nodes in one process, default profile | | limit | held |'
@@ -23,15 +23,15 @@ bench_mesh() {
     echo
     echo '| idle processor of a node, % of a core | 10 nodes | 50 nodes | 100 nodes |'
     echo '| --- | --- | --- | --- |'
-    for profile in default lan; do
-        printf '| %s |' "$profile"
+    for pace in default lan; do
+        printf '| %s |' "$pace"
         for size in 10 50 100; do
-            line=$(mesh_run --nodes "$size" --profile "$profile" --idle 20) || line=
+            line=$(mesh_run --nodes "$size" --profile "$pace" --idle 20) || line=
             printf ' %s |' "$(json_figure "$line" idle_cpu_percent_per_node)"
         done
         echo
     done
     echo
-    ROOKERY_SCALE=full cargo test --quiet --release -p rookery-mesh-tests --test mesh -- --test-threads 1 --nocapture \
+    ROOKERY_SCALE=full cargo test --quiet --profile "$profile" -p rookery-mesh-tests --test mesh -- --test-threads 1 --nocapture \
         scale::measured || failed=$((failed + 1))
 }

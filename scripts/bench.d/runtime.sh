@@ -2,12 +2,9 @@
 # Match logic without a node, on one core: a program of its own.
 
 bench_runtime() {
-    local line empty journal from=$binaries
-    if [[ -z $from ]]; then
-        cargo build --release --quiet -p rookery-tests --bin runtime
-        from=${CARGO_TARGET_DIR:-target}/release
-    fi
-    line=$(taskset -c 1 "$from/runtime") || say "the runtime failed"
+    local line empty journal
+    build -p rookery-tests --bin runtime
+    line=$(taskset -c 1 "$binaries/runtime") || say "the runtime failed"
     [[ -z ${ROOKERY_BENCH_VERBOSE:-} ]] || say "$line"
     empty=$(json_figure "$line" empty_call_us)
     # runtime_row WHAT VALUE UNIT LIMIT [SCALE_TO_US]

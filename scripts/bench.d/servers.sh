@@ -16,18 +16,21 @@ declare -A scenario=(
 # The server's cores, and the generator's.
 server_cores=1 client_cores=0
 
-# Builds what is measured, unless --binaries has it.
+# build CARGO_ARGUMENT...: builds these programs and sets `binaries` to their folder, unless --binaries has named one.
+build() {
+    [[ -z $binaries ]] || return 0
+    cargo build --locked --quiet --profile "$profile" "$@"
+    binaries=${CARGO_TARGET_DIR:-target}/$profile
+    [[ $profile != dev ]] || binaries=${CARGO_TARGET_DIR:-target}/debug
+}
+
 prepare_servers() {
-    local file
-    if [[ -z $binaries && -n $ci ]]; then
-        # The server is the one that the tests have run.
-        cargo build --locked --quiet --config scripts/optimised.toml --config profile.dev.package.rookery-tests.opt-level=2 \
-            -p rookery --bin rookery -p rookery-tests --bin floor --bin machine
-        binaries=${CARGO_TARGET_DIR:-target}/debug
-    elif [[ -z $binaries ]]; then
-        cargo build --release --quiet -p rookery --bin rookery -p rookery-tests --bin floor --bin machine --bin hostile --bin runtime
-        binaries=${CARGO_TARGET_DIR:-target}/release
-    fi
+    local file tools=(--bin floor --bin machine)
+    case $mode in
+        hostile) tools+=(--bin hostile) ;;
+        scripts) tools+=(--bin runtime) ;;
+    esac
+    build -p rookery --bin rookery -p rookery-tests "${tools[@]}"
     rookery=$binaries/rookery floor=$binaries/floor
     for file in "$rookery" "$floor" ${against:+"$against"} examples/echo/echo.wasm examples/ticker/ticker.wasm; do
         [[ -f $file ]] || die "$file is missing: build it first (scripts/build-modules makes the modules)"
