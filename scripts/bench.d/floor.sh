@@ -3,23 +3,22 @@
 
 bench_floor() {
     local names
-    contenders=(floor rookery)
-    [[ -z $against ]] || contenders=(floor before rookery)
-    : "${rounds:=6}" "${seconds:=5}" "${warmup:=5}" "${write:=$([[ -n $against ]] && echo no || echo yes)}"
+    compare floor rookery
+    : "${rounds:=6}" "${seconds:=5}" "${warmup:=5}" "${write:=yes}"
     mapfile -t names < <(chosen echo echo-msgpack fanout crowd players connections matches create)
     play_rounds "${names[@]}"
     {
         head_of_rows 'scenario'
-        row 'echo, 1,000 players: CPU a message' echo server_cpu_us_per_message µs floor:1.6
-        row 'the same in MessagePack' echo-msgpack server_cpu_us_per_message µs floor:1.6
-        row '500 players in rooms of 10, 50,000 deliveries/s: CPU a delivery' fanout server_cpu_us_per_delivery µs floor:1
-        row '500 players in one room, 50,000 deliveries/s: CPU a delivery' crowd server_cpu_us_per_delivery µs floor:1
-        row '2,000 players at 10 Hz in rooms of 10, all to all: p99' players p99_ms ms most:50
+        row 'echo, 1,000 players: CPU a message' echo server_cpu_us_per_message µs floor:1.6 before:cost
+        row 'echo in MessagePack' echo-msgpack server_cpu_us_per_message µs floor:1.6 before:cost
+        row '500 players in rooms of 10, 50,000 deliveries/s: CPU a delivery' fanout server_cpu_us_per_delivery µs floor:1 before:cost
+        row '500 players in one room, 50,000 deliveries/s: CPU a delivery' crowd server_cpu_us_per_delivery µs floor:1 before:cost
+        row '2,000 players at 10 Hz in rooms of 10, all to all: p99' players p99_ms ms floor:2 before:latency
         row 'idle connection (of 5,000): memory' connections kib_per_connection KiB most:7
-        row 'idle match (of 2,000, 20 Hz): memory' matches kib_per_match KiB most:36
-        row 'idle match: CPU an empty tick' matches server_cpu_us_per_tick µs most:4
-        row 'create and join, 128 workers' create created_and_joined_per_s /s least:4000
-        head_beside
+        row 'idle match (of 2,000, 20 Hz): memory' matches kib_per_match KiB "most:$idle_match_kib"
+        row 'idle match: CPU an empty tick' matches server_cpu_us_per_tick µs before:cost
+        row 'create and join, 128 workers' create created_and_joined_per_s /s before:rate
+        head_beside 'further medians'
         beside 'echo: messages' echo delivered_per_s /s
         beside 'echo: p50' echo p50_ms ms
         beside 'echo: p99' echo p99_ms ms
@@ -37,7 +36,6 @@ bench_floor() {
         beside "2,000 players: the generator's core" players client_cpu_percent %
         beside 'connection: CPU to open a session' connections open_cpu_us_each µs
         beside 'connection: the core while 5,000 idle' connections idle_cpu_percent %
-        beside 'match: CPU to create' matches create_cpu_us_each µs
         beside 'match: ticks run' matches ticks_per_s /s
         beside 'create and join: CPU each' create server_cpu_ms_each ms
         beside 'create and join: p50' create p50_ms ms

@@ -36,9 +36,8 @@ play_memory() {
 
 bench_memory() {
     local who
-    contenders=(rookery)
-    [[ -z $against ]] || contenders=(before rookery)
-    : "${rounds:=1}" "${seconds:=600}" "${write:=$([[ -n $against ]] && echo no || echo yes)}"
+    compare rookery
+    : "${rounds:=1}" "${seconds:=600}" "${write:=yes}"
     warmup=0
     ((seconds >= 20)) || seconds=20
     for ((round = 1; round <= rounds; round++)); do
@@ -55,9 +54,9 @@ bench_memory() {
         row "1,000 players, after $((seconds / 10)) s of echo" memory early_mib MiB
         row "after $seconds s" memory late_mib MiB
         # Resident memory is never quite the same twice.
-        row 'that, of what it was before' memory grown × most:1.03
-        row 'a match of 2,000 that have ticked for longer than a minute, at 20 Hz' matches-old kib_per_match KiB most:36
-        row 'its tick, with recording: CPU' matches-old server_cpu_us_per_tick µs most:4
+        row 'the later figure over the earlier one' memory grown × most:1.03
+        row 'a match of 2,000 that have ticked for longer than a minute, at 20 Hz' matches-old kib_per_match KiB "most:$idle_match_kib"
+        row 'its tick, with recording: CPU' matches-old server_cpu_us_per_tick µs before:cost
         machine
     } >"$scratch/table"
     publish memory <"$scratch/table"

@@ -94,6 +94,13 @@ publish_modules() {
     done
 }
 
+# compare WHO...: sets the contenders, among which `rookery` is the one judged. The build of --against joins them as `before`.
+compare() {
+    contenders=("$@")
+    [[ -z $against || " $* " == *" before "* ]] || contenders+=(before)
+    columns=("${contenders[@]}")
+}
+
 # binary_of WHO: a node's program.
 binary_of() { if [[ $1 == before ]]; then echo "$against"; else echo "$rookery"; fi; }
 
@@ -105,10 +112,10 @@ start() {
     [[ $2 != matches* ]] || empty_after=1h
     options=()
     case $mode.$1 in
-        replication.memory) start_cluster examples/echo/echo.wasm ;;
-        replication.rookery) start_cluster tests/guests/mirror/mirror.wasm ;;
-        scripts.rookery | scripts.rust)
-            start_node "$rookery" "$empty_after"
+        replication.memory) start_cluster "$rookery" examples/echo/echo.wasm ;;
+        replication.rookery | replication.before) start_cluster "$(binary_of "$1")" tests/guests/mirror/mirror.wasm ;;
+        scripts.rookery | scripts.before | scripts.rust)
+            start_node "$(binary_of "$1")" "$empty_after"
             publish_movers "$1"
             ;;
         *.rookery | *.before)

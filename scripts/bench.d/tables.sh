@@ -3,7 +3,7 @@
 
 # The heading of each server's column.
 declare -A heading=(
-    [rookery]=Rookery [before]=before [floor]='the floor' [ws]="\`ws\` on Node.js" [bun]=Bun
+    [rookery]=Rookery [before]='the other build' [floor]='the floor' [ws]="\`ws\` on Node.js" [bun]=Bun
     [colyseus]='Colyseus on Node.js' [colyseus-bun]='Colyseus on Bun'
 )
 
@@ -23,6 +23,12 @@ ratios() {
     paste <(figures "$1" "$2" "$5") <(figures "$3" "$4" "$5") |
         awk '$1 != "-" && $2 != "-" && $2 > 0 { printf "%.4f\n", $1 / $2 }'
 }
+# relative WHO SCENARIO WHO SCENARIO FIGURE: the first one's median in units of the second one's, for people.
+relative() {
+    awk -v first="$(figures "$1" "$2" "$5" | median)" -v second="$(figures "$3" "$4" "$5" | median)" \
+        'BEGIN { if (first != "" && second > 0) print first / second }' | show ''
+}
+median() { spread | cut -d' ' -f1; }
 # Of what comes in: the middle, the least and the greatest. Nothing of nothing.
 spread() {
     sort -g | awk '$1 != "-" { value[++n] = $1 }
@@ -31,8 +37,8 @@ spread() {
 # show UNIT: a spread for people.
 show() {
     awk -v unit="${1:+ $1}" '
-        function short(value) { return sprintf(value >= 100 || value == 0 ? "%.0f" : value >= 10 ? "%.1f" : "%.2f", value) }
-        { printf "%s%s", short($1), unit; if ($2 != $3) printf " (%s–%s)", short($2), short($3) }
+        function short(value) { return sprintf(value >= 100 || value <= 0 ? "%.0f" : value >= 10 ? "%.1f" : "%.2f", value) }
+        { printf "%s%s", short($1), unit; if (NF == 3 && $2 != $3) printf " (%s–%s)", short($2), short($3) }
         END { if (!NR) printf "—" }'
 }
 
@@ -45,59 +51,63 @@ holds() {
         exit !(value != "none" && (kind == "most" ? value + 0 <= limit * slack : value + 0 >= limit / slack)) }'
 }
 
-# The head of a table with a column for each contender. How Rookery compares with each other one is in further columns, or with many of
-# them in a second line below each first one.
+# tolerance cost|rate|latency: the limit of a ratio to the other build, for a processor time, a rate, or a latency.
+#
+# On a shared machine whose speed halves and returns within seconds, one round's ratio of processor times strays from the median of six by a
+# third or more, and its ratio of latencies by a factor of two or more. Between runs, those medians differ by about a tenth and a quarter.
+# Fewer than six rounds therefore get wider limits, except with --ci, which doubles every limit.
+tolerance() {
+    local -A limit=([cost]=1.3 [rate]=0.77 [latency]=2)
+    ((rounds >= 6 || slack > 1)) || limit=([cost]=2 [rate]=0.5 [latency]=4)
+    echo "${limit[$1]}"
+}
+
+# head_of_rows TEXT: the head of a table with the figures of those in `columns`, then Rookery's ratio to each other contender.
 head_of_rows() {
     local who line="| $1 |" rule='| --- |'
-    for who in "${contenders[@]}"; do line+=" ${heading[$who]} |" rule+=' --- |'; done
-    if ((${#contenders[@]} <= 3)); then
-        for who in "${contenders[@]}"; do [[ $who == rookery ]] || line+=" × ${heading[$who]} |" rule+=' --- |'; done
-    fi
+    for who in "${columns[@]}"; do line+=" ${heading[$who]} |" rule+=' --- |'; done
+    for who in "${contenders[@]}"; do [[ $who == rookery ]] || line+=" × ${heading[$who]} |" rule+=' --- |'; done
     if ((slack == 1)); then line+=' limit |'; else line+=" limit (fails at $slack times it) |"; fi
     printf '%s held |\n%s\n' "$line" "$rule --- | --- |"
 }
 
-# row TEXT SCENARIO FIGURE UNIT [LIMIT...]: one figure of one scenario. A limit is most:VALUE or least:VALUE for Rookery's figure, or
-# WHO:RATIO for the most that it may be of another one's.
+# row TEXT SCENARIO FIGURE UNIT [LIMIT...]: one figure of one scenario. With the unit `ratios` the row shows no absolute figure, because
+# another table has it. A limit whose contender does not take part is left out. Limits:
+#
+#   WHO:RATIO                  Rookery's figure is at most this multiple of that contender's
+#   before:cost|rate|latency   it is as good as the other build's, within the tolerance
+#   most:VALUE                 it is at most this; for memory and for promises, never for speed
 row() {
-    local text=$1 name=$2 figure=$3 unit=$4 who limit value held=yes wanted='' line ratios=''
+    local text=$1 name=$2 figure=$3 unit=$4 who limit value kind held=yes wanted='' line
     shift 4
     played "$name" || return 0
     line="| $text |"
+    for who in "${columns[@]}"; do
+        if [[ $unit == ratios ]]; then line+=' — |'; else line+=" $(figures "$who" "$name" "$figure" | spread | show "$unit") |"; fi
+    done
     for who in "${contenders[@]}"; do
-        line+=" $(figures "$who" "$name" "$figure" | spread | show "$unit") |"
-        if [[ $who != rookery ]]; then
-            ratios+=" $(ratios rookery "$name" "$who" "$name" "$figure" | spread | show '') |"
-        elif ((${#contenders[@]} > 3)); then
-            ratios+=' 1 |'
-        fi
+        [[ $who == rookery ]] || line+=" $(ratios rookery "$name" "$who" "$name" "$figure" | spread | show '') |"
     done
     for limit in "$@"; do
-        value=${limit#*:} limit=${limit%%:*}
-        case $limit in
-            most | least)
-                wanted+="${wanted:+, }at $limit $value $unit"
-                holds "$(figures rookery "$name" "$figure" | spread | cut -d' ' -f1)" "$value" "$limit" || held='**no**'
-                ;;
-            *)
-                [[ " ${contenders[*]} " == *" $limit "* ]] || continue
-                wanted+="${wanted:+, }at most $value × ${heading[$limit]}"
-                holds "$(ratios rookery "$name" "$limit" "$name" "$figure" | spread | cut -d' ' -f1)" "$value" most || held='**no**'
-                ;;
-        esac
+        who=${limit%%:*} value=${limit#*:} kind=most
+        if [[ $who == most ]]; then
+            wanted+="${wanted:+, }at most $value${unit:+ $unit}"
+            holds "$(figures rookery "$name" "$figure" | median)" "$value" most || held='**no**'
+        elif [[ " ${contenders[*]} " == *" $who "* ]]; then
+            [[ $value != rate ]] || kind=least
+            [[ $who != before ]] || value=$(tolerance "$value")
+            wanted+="${wanted:+, }at $kind $value × ${heading[$who]}"
+            holds "$(ratios rookery "$name" "$who" "$name" "$figure" | median)" "$value" "$kind" || held='**no**'
+        fi
     done
     [[ -n $wanted ]] || wanted='—' held='—'
     [[ $held != '**no**' ]] || failed=$((failed + 1))
-    if ((${#contenders[@]} <= 3)); then
-        echo "$line$ratios $wanted | $held |"
-    else
-        printf '%s\n%s\n' "$line $wanted | $held |" "| Rookery, in units of that |$ratios | |"
-    fi
+    echo "$line $wanted | $held |"
 }
 
-# What a reader wants beside it; nothing here is promised.
+# head_beside TEXT: the head of a table of further medians, which have no limits.
 head_beside() {
-    local who line='| beside it |' rule='| --- |'
+    local who line="| $1 |" rule='| --- |'
     for who in "${contenders[@]}"; do line+=" ${heading[$who]} |" rule+=' --- |'; done
     printf '\n%s\n%s\n' "$line" "$rule"
 }
@@ -105,33 +115,38 @@ head_beside() {
 beside() {
     local who line="| $1 |"
     played "$2" || return 0
-    for who in "${contenders[@]}"; do line+=" $(figures "$who" "$2" "$3" | spread | cut -d' ' -f1 | show "$4") |"; done
+    for who in "${contenders[@]}"; do line+=" $(figures "$who" "$2" "$3" | median | show "$4") |"; done
     echo "$line"
 }
 
-# The machine, what it takes for the commonest things, and the run.
-machine() {
-    local model memory cost='' name text
-    model=$(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -n 1)
-    memory=$(awk '/^MemTotal/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo)
-    echo
-    if [[ -f $scratch/machine.costs.1 ]]; then
-        while IFS=: read -r name text; do
-            cost+="${cost:+; }$text $(figures machine costs "$name" | spread | show µs)"
-        done <<'END'
+# What the machine takes for the operations that a server does most.
+machine_costs() {
+    local cost='' name text
+    [[ -f $scratch/machine.costs.1 ]] || return 0
+    while IFS=: read -r name text; do
+        cost+="${cost:+; }$text $(figures machine costs "$name" | spread | show µs)"
+    done <<'END'
 syscall_us:a system call
 loopback_us:64 bytes over loopback
 page_fault_us:a page fault
-wakeup_us:a thread woken by another one of its core
-wakeup_other_core_us:by one of another core
-sleep_us:a sleep and its end
+wakeup_us:waking a thread on the same core
+wakeup_other_core_us:on another core
+sleep_us:a sleep and its wake-up
 END
-        echo "What this machine takes of a core: $cost."
-        echo
-    fi
+    printf '\nCPU time on this machine: %s.\n' "$cost"
+}
+
+# The machine and the run. The page has the machine's costs once, under its first table; other modes only print them.
+machine() {
+    local model memory plural=s
+    model=$(sed -n '/^model name/{s/^[^:]*: //p;q}' /proc/cpuinfo)
+    memory=$(awk '/^MemTotal/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo)
+    if [[ $mode == floor ]]; then machine_costs; else machine_costs >&2; fi
+    ((rounds > 1)) || plural=
+    echo
     echo "Machine: ${model:-unknown processor}, $(nproc) cores, $memory; Linux $(uname -r); $(rustc --version | cut -d' ' -f1,2)."
-    echo "Run: $(date -u +%Y-%m-%d), commit $(git rev-parse --short=12 HEAD 2>/dev/null || echo unknown), $rounds rounds of $seconds s after" \
-        "$warmup s; others took at most $others_max % of the server's core."
+    echo "Run: $(date -u +%F), $rounds round$plural of $seconds s after $warmup s of warm-up; other processes took at most $others_max %" \
+        "of the server's core."
 }
 
 # publish NAME: prints what comes in, and writes it into the page between the marks of that name. A void run is not written.
