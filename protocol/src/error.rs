@@ -36,51 +36,53 @@ macro_rules! error_codes {
 
 // Of each code the first paragraph says what it means, and the second what a client should do. docs/protocol.md shows both.
 error_codes! {
-    /// The frame is malformed, a field is missing or has a value that it cannot have; `message` says which. The 20th malformed frame within a
-    /// minute closes the socket.
+    /// The frame is malformed, or a field is missing or invalid; `message` has the details. The 20th malformed frame
+    /// within a minute closes the socket.
     ///
-    /// Mend the client: the same request is refused again.
+    /// Fix the request. Retrying it unchanged fails again.
     BadMessage = "bad_message",
     /// No request has this `type`.
     ///
-    /// Do without it: the node may be of an older version.
+    /// Do not retry. The node may run an older version.
     UnknownType = "unknown_type",
-    /// Something is larger than it may be: a frame (the socket is then closed with 1009), a line of chat, a status, or the players that a session
-    /// watches. `details.max` has the limit, where there is one to be told.
+    /// A size limit was exceeded: by a frame (the socket is then closed with 1009), a chat message, a status, or the
+    /// number of watched players. `details.max` has the limit, where one applies.
     ///
-    /// Send less.
+    /// Send less data.
     TooLarge = "too_large",
-    /// The token is missing, expired or revoked, or the name or password is wrong. Before `session.open` every request is refused so, whatever it
-    /// asks.
+    /// The token is missing, expired or revoked, or the name or password is wrong. Every request before `session.open`
+    /// also gets this code.
     ///
     /// Refresh the access token or sign in again, then open the session.
     Unauthenticated = "unauthenticated",
-    /// The player may not do this: the module's matches are not created by players or not found by `match.quick`, what a module keeps is not
-    /// written by players, only a party's leader does this, or a newer connection of the player has the seat.
+    /// The player is not allowed to do this. For example: the module does not allow `match.create` or `match.quick`, a
+    /// module's storage is read-only for players, only the party's leader may do it, or a newer connection of the
+    /// player has the seat.
     ///
-    /// Do not repeat it.
+    /// Do not retry.
     Forbidden = "forbidden",
-    /// The session, or for account calls the address, asks more than `limits.*` allows. A line of chat is always answered so; of inputs without
-    /// `id` some are dropped without an answer, and `match.resend` asks for those with `n` again.
+    /// The session (for account calls: the IP address) exceeded a rate in `limits.*`. A limited chat message always
+    /// gets this answer. Limited inputs without `id` may be dropped without one; `match.resend` then asks again for the
+    /// numbered ones.
     ///
-    /// Wait for `details.retry_ms`, then send it again.
+    /// Wait for `details.retry_ms`, then retry.
     RateLimited = "rate_limited",
-    /// The node has not joined its cluster yet, or its database does not answer.
+    /// The node has not joined its cluster yet, or the cluster refuses it. A database outage does not cause this code.
     ///
-    /// Open the session on another node, or try again in a moment.
+    /// Open the session on another node, or retry shortly.
     NotReady = "not_ready",
-    /// The node leaves the cluster and opens no more sessions. The socket is closed with 1001.
+    /// The node is draining and opens no more sessions. The socket is closed with 1001.
     ///
     /// Open the session on one of `details.nodes`.
     Draining = "draining",
-    /// What is needed for the answer cannot be reached now. Something may have been written all the same. An input that came before the one that
-    /// is due has that one in `details.n`.
+    /// The database or another node cannot be reached. A write may still have been applied. An input that arrives ahead
+    /// of its turn also gets this code, with the expected number in `details.n`.
     ///
-    /// Try again in a moment, after `details.retry_ms` if it is there. Inputs: send them again from `details.n`.
+    /// Retry shortly, after `details.retry_ms` if present. For inputs, resend from `details.n`.
     Unavailable = "unavailable",
-    /// A fault of the server. Its log says more.
+    /// An internal server error. The node's log has the details.
     ///
-    /// Tell the operator.
+    /// Report it to the operator.
     Internal = "internal",
     /// No match has this id or name.
     ///
@@ -90,29 +92,32 @@ error_codes! {
     ///
     /// Join another match, or try again later.
     MatchFull = "match.full",
-    /// The match takes no more players, or is over: then `details.status` is `ended`, `failed` or `lost`. Who played in it also gets
-    /// `details.result`, what `match.ended` said (base64 text for `binary` modules, in MessagePack too), or `details.reason`, what `match.failed`
-    /// said, for as long as the match's record is kept (`matches.records_for`).
+    /// The match accepts no more players, or is over. If it is over, `details.status` is `ended`, `failed` or `lost`.
+    /// While its record is kept (`matches.records_for`), its players also get `details.result` as in `match.ended`
+    /// (base64 text for `binary` modules, in MessagePack too) or `details.reason` as in `match.failed`.
     ///
     /// Look for another match.
     MatchClosed = "match.closed",
-    /// The match logic refuses the player, or to start with these `params`. `details.reason` is what it says.
+    /// The match logic rejected the player, or rejected the `params` at its start. `details.reason` has its
+    /// explanation.
     ///
-    /// Show the reason, or ask for something else.
+    /// Show the reason to the player, or change the request.
     MatchRefused = "match.refused",
     /// The session has no seat in the match.
     ///
     /// Join it first.
     MatchNotJoined = "match.not_joined",
-    /// The session is in as many matches as `limits.matches_per_session` allows, the player has created as many live ones as
-    /// `limits.created_per_player` allows, or they sit, by whichever session, in another zone of the world (`details.zone`, `details.match`).
+    /// The session has joined `limits.matches_per_session` matches, or the player has created
+    /// `limits.created_per_player` live matches, or the player already has a seat in another zone of the world, through
+    /// any session (`details.zone`, `details.match`).
     ///
-    /// Leave a match first, or let the world itself lead the player to the next zone.
+    /// Leave a match first, or let the match logic transfer the player to the next zone.
     MatchTooMany = "match.too_many",
-    /// The match logic failed on the input or the join, which had no effect; `details.reason` says how. An input is used up and acknowledged like
-    /// others. So is one that waits for its answer when the match fails for good.
+    /// The match logic failed on the input or the join, and the call was undone; `details.reason` says how. The input
+    /// still counts as applied and is acknowledged. An input that is pending when the match fails permanently also gets
+    /// this code.
     ///
-    /// Go on with the next input.
+    /// Continue with the next input.
     MatchInputFailed = "match.input_failed",
     /// No module of this name or version is published.
     ///
@@ -120,80 +125,83 @@ error_codes! {
     ModuleNotFound = "module.not_found",
     /// The module cannot be used, or it failed when the match was created. `details.reason` says why.
     ///
-    /// Tell the module's author.
+    /// Report it to the module's author.
     ModuleInvalid = "module.invalid",
-    /// No key that the cluster trusts has signed the module ([operating.md](operating.md#modules)). `details.reason` is `unsigned`, `other_key`
-    /// or `malformed`.
+    /// The module is not signed by a key that the cluster trusts ([signatures](operator-api.md#signatures)).
+    /// `details.reason` is `unsigned`, `other_key` or `malformed`.
     ///
-    /// Ask for another module, or try another time.
+    /// Use another module, or retry after it has been signed.
     ModuleUnsigned = "module.unsigned",
-    /// Operators only: as many modules or versions of one are published as `details.limit` allows.
+    /// Operators only: the limit on modules or on versions of one module (`details.limit`) is reached.
     ///
     /// Remove some first.
     ModuleTooMany = "module.too_many",
-    /// Operators only: the module cannot be removed, because live matches use it or its name means it.
+    /// Operators only: the version cannot be removed, because live matches run it or it is the module's current
+    /// version.
     ///
     /// End the matches, or publish a newer version.
     ModuleInUse = "module.in_use",
-    /// A live match has the name (`details.match` is its id), or an account does.
+    /// The name belongs to a live match (`details.match` is its id) or to an account.
     ///
     /// Join that match, or choose another name.
     NameTaken = "name.taken",
-    /// No queue has this name, or the player has no such ticket: it was used or left, or it has expired and the player has heard so.
+    /// The queue does not exist, or the player has no such ticket: it was used or cancelled, or it expired and the
+    /// player was notified.
     ///
     /// Join a queue again.
     QueueUnknown = "queue.unknown",
-    /// As many tickets wait as the queue takes (`details.max_waiting`).
+    /// The queue has reached its limit of waiting tickets (`details.max_waiting`).
     ///
     /// Try again later.
     QueueFull = "queue.full",
-    /// The player has a ticket in this queue (`details.ticket`), or somebody of the party does (`details.player`).
+    /// The player (`details.ticket`) or a member of the party (`details.player`) already has a ticket in this queue.
     ///
-    /// Go on with that ticket, or leave it first.
+    /// Keep that ticket, or cancel it with `queue.leave` first.
     QueueAlreadyWaiting = "queue.already_waiting",
-    /// No party has this code, the player is in none, or the other player is not in it.
+    /// No party has this code, the player is not in a party, or the named player is not a member.
     ///
-    /// Ask for the code again.
+    /// Check the code or the player's id.
     PartyNotFound = "party.not_found",
-    /// The party has as many members as it may, or more than a team of the queue (`details.members_max`).
+    /// The party is full, or is larger than a team of the queue (`details.members_max`).
     ///
-    /// Play with fewer.
+    /// Use a smaller party.
     PartyFull = "party.full",
-    /// This is no channel's name, or there is no such world or player.
+    /// The channel's name is malformed, or names a world or player that does not exist.
     ///
-    /// Mend the name.
+    /// Fix the name.
     ChannelInvalid = "channel.invalid",
-    /// The channel is for those who sit in the match.
+    /// Only players with a seat in the match may use its channel.
     ///
     /// Join the match first.
     ChannelForbidden = "channel.forbidden",
-    /// The session is in as many channels as `limits.channels_per_session` allows.
+    /// The session has joined `limits.channels_per_session` channels.
     ///
     /// Leave a channel first.
     ChannelTooMany = "channel.too_many",
-    /// The value is not of the expected version. `details.version` is the one that stands now, `""` if there is no value.
+    /// The value does not have the expected version. `details.version` is the current one, or `""` if there is no
+    /// value.
     ///
-    /// Read the value, decide, and write with its version.
+    /// Read the value again, and retry with its version.
     StorageConflict = "storage.conflict",
     /// There is no such value.
     ///
-    /// Take the value as not set.
+    /// Treat the value as not set.
     StorageNotFound = "storage.not_found",
-    /// The value is larger than `limits.storage_value`, or the player has as many values as `limits.storage_values` allows.
+    /// The value is larger than `limits.storage_value`, or the player already has `limits.storage_values` values.
     ///
-    /// Keep less, or delete something.
+    /// Store less, or delete other values.
     StorageTooLarge = "storage.too_large",
-    /// A zone of the world does not run; `details.why` says why.
+    /// A zone of the world is not running; `details.why` has the reason.
     ///
     /// Try again after `details.retry_ms`.
     WorldNotOnline = "world.not_online",
     /// There is no such world, or it has no such zone.
     ///
-    /// Ask `world.list` for those that exist.
+    /// Call `world.list` for the worlds and zones that exist.
     WorldNotFound = "world.not_found",
     /// Operators only: no node has this name.
     ///
-    /// Look at the cluster's nodes.
+    /// Check the name with `rookery status`.
     NodeNotFound = "node.not_found",
 }
 

@@ -14,16 +14,16 @@ pub enum JoinRole {
     Spectator,
 }
 
-/// Who sits where.
+/// A player and their seat.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlayerInfo {
-    /// The seat: a small number, never given to another player of the match.
+    /// The seat: a small number that is never reused within the match.
     pub seat: Seat,
-    /// The player's id, or `bot:<seat>` for a seat that the match plays itself.
+    /// The player's id, or `bot:<seat>` for a bot.
     pub player: String,
-    /// The name to show.
+    /// The display name.
     pub name: String,
-    /// What the seat is.
+    /// The seat's role.
     pub role: Role,
 }
 
@@ -76,7 +76,7 @@ impl LeaveReason {
 pub struct Departure {
     /// The seat.
     pub seat: Seat,
-    /// Why it was given up. `timed_out`: the player did not come back within the match's grace.
+    /// Why the seat was freed. `timed_out`: the player did not reconnect within the grace period.
     pub reason: LeaveReason,
 }
 
@@ -91,19 +91,19 @@ pub struct MatchJoined {
     pub seat: Seat,
     /// Outputs above this number follow.
     pub seq: u64,
-    /// The last input of the seat that was applied: go on with the one after it.
+    /// The seat's last applied input: continue with the next number.
     pub n: u64,
     /// The match's clock, in milliseconds.
     pub at: u64,
-    /// Who sits in the match.
+    /// The players in the match.
     pub players: Vec<PlayerInfo>,
     /// How payloads of the match are written.
     pub codec: PayloadCodec,
-    /// How often the match logic is called by the clock, a second; 0 for a match that only answers inputs.
+    /// The tick rate, in calls a second; 0 for a match that does not tick.
     pub tick_hz: u32,
 }
 
-/// One line of `match.listed`.
+/// One entry of `match.listed`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListedMatch {
     /// The match's id.
@@ -113,9 +113,9 @@ pub struct ListedMatch {
     pub module: String,
     /// How many players have a seat.
     pub players: u32,
-    /// How many may have one.
+    /// The most players that the match takes.
     pub max_players: u32,
-    /// What the match says of itself, to be filtered by.
+    /// Keys and values that the match logic has set, for display and filtering.
     #[serde(with = "label_map")]
     pub label: Vec<(String, String)>,
     /// Whether the match takes players now.

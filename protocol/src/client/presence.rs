@@ -5,23 +5,24 @@ use crate::{MatchId, PlayerId};
 /// `presence.*`: what a client asks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PresenceRequest {
-    /// Sets the player's status. It belongs to the player, whichever of their sessions set it last, and is gone when the player is.
+    /// Sets the player's status. All sessions of the player share it, and the last write wins. It is cleared when the
+    /// player goes offline.
     ///
     /// Answered by `presence.state`. Refused with `too_large`.
     Set {
         /// Any text of at most 128 characters. Default: none, which clears the status.
         status: Option<String>,
     },
-    /// Watches players. `presence.changed` follows at every change of `online` or `status`, none missed and none before the answer. The watches
-    /// end with the session.
+    /// Subscribes to the presence of players. After the answer, every change of `online` or `status` arrives as
+    /// `presence.changed`. The subscriptions end with the session.
     ///
     /// Answered by `presence.state`. Refused with `too_large`, `unavailable`.
     Watch {
-        /// Ids of players; a session watches `limits.presence_watches` at most. A player who never was is offline; text that is no id is
-        /// `bad_message`.
+        /// Player ids, at most `limits.presence_watches` for a session. An unknown player is reported as offline; a
+        /// malformed id is `bad_message`.
         players: Vec<String>,
     },
-    /// Ends watches. The answer has the players who are still watched.
+    /// Unsubscribes from players. The answer lists the players who are still watched.
     ///
     /// Answered by `presence.state`.
     Unwatch {
@@ -33,7 +34,7 @@ pub enum PresenceRequest {
 /// What presence says to a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PresenceMessage {
-    /// How players are: the one who asked, or those who are watched.
+    /// The presence of the requesting player, or of the watched players.
     State {
         /// The players.
         players: Vec<PlayerPresence>,
@@ -49,7 +50,7 @@ pub enum PresenceMessage {
     },
 }
 
-/// How a player is.
+/// A player's presence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlayerPresence {
     /// The player's id.

@@ -5,34 +5,36 @@ use crate::{MatchId, PartyId, PlayerId, TicketId};
 /// `queue.*`: what a client asks of the matchmaker.
 #[derive(Debug, Clone, PartialEq)]
 pub enum QueueRequest {
-    /// Waits in a queue until the matchmaker has formed a match. The player gets a ticket: one a queue, and in several queues at a time.
+    /// Enters a matchmaking queue and returns a ticket. A player may hold one ticket in each queue, and wait in several
+    /// queues at once.
     ///
-    /// A ticket waits without a socket too. It is matched only while its player was connected within the last 15 s, and after `session.close`
-    /// not before the player is back.
+    /// A ticket survives disconnects. It is matched only if its player was connected within the last 15 s; after
+    /// `session.close`, not until the player reconnects.
     ///
     /// Answered by `queue.joined`. Refused with `queue.unknown`, `queue.full`, `queue.already_waiting`, `party.not_found`, `party.full`,
     /// `forbidden`, `module.not_found`, `module.unsigned`, `module.invalid`.
     Join {
         /// The queue's name in the configuration.
         queue: String,
-        /// What this player is: a JSON object of at most 4 KiB. Properties that the queue is to match on are equal in a match, and its skills lie
-        /// within the window of the ticket that has waited longest. Default: `{}`.
+        /// The player's properties: a JSON object of at most 4 KiB. All players of a match have equal values for the
+        /// queue's `match_on` properties, and skills within the window of the oldest ticket. Default: `{}`.
         properties: String,
-        /// What the others of the match must be: a JSON object of at most 4 KiB with, for each property, a value, a list of values or
-        /// `{"min","max"}`. `null` is any, and in a list whoever does not say it. Numbers are compared exactly, however large. Default: `{}`.
+        /// Conditions on the other players' properties: a JSON object of at most 4 KiB with, for each property, a
+        /// value, a list of values or `{"min","max"}`. `null` accepts anything; within a list it accepts players who
+        /// lack the property. Numbers are compared exactly, however large. Default: `{}`.
         query: String,
-        /// The id or the code of the player's party. Its leader queues all members: all have the leader's properties, each has a ticket and hears
-        /// its pushes, and all play in one team. Default: the player alone.
+        /// The id or code of the player's party. Its leader queues all members: each gets a ticket with the leader's
+        /// properties and receives its pushes, and all play in one team. Default: the player alone.
         party: Option<String>,
     },
-    /// Gives up a ticket, in any state. A seat that was kept for it is free at once.
+    /// Cancels a ticket, in any state. A seat that was reserved for it is freed at once.
     ///
     /// Answered by `queue.left`. Refused with `queue.unknown`.
     Leave {
         /// The ticket.
         ticket: String,
     },
-    /// Asks how a ticket is.
+    /// Returns the state of a ticket.
     ///
     /// Answered by `queue.state`. Refused with `queue.unknown`.
     Status {
@@ -55,11 +57,12 @@ pub enum PartyRequest {
         /// The party's code.
         code: String,
     },
-    /// Leaves the party. The next in the order of joining leads when the leader leaves. Who has had no session for five minutes has left.
+    /// Leaves the party. If the leader leaves, the longest-standing member leads. A player without a session for five
+    /// minutes is removed.
     ///
     /// Answered by `party.state`. Refused with `party.not_found`.
     Leave,
-    /// Takes a player out of the party. Only its leader may.
+    /// Removes a player from the party. Only its leader may.
     ///
     /// Answered by `party.state`. Refused with `party.not_found`, `forbidden`.
     Kick {
@@ -78,13 +81,13 @@ pub enum QueueMessage {
         /// Members of the party who are not connected. The party waits until they are.
         absent: Vec<PlayerId>,
     },
-    /// The ticket is given up.
+    /// The ticket is cancelled.
     Left {
         /// The ticket.
         ticket: TicketId,
     },
-    /// How a ticket is. Also pushed when a match that was formed has failed or is lost before the player joined it: the ticket waits again as long
-    /// as before, and another `queue.matched` follows.
+    /// The state of a ticket. Also pushed when a formed match fails or is lost before the player joins it: the ticket
+    /// returns to the queue with its waiting time, and another `queue.matched` follows.
     State {
         /// The ticket.
         ticket: TicketId,
@@ -94,11 +97,11 @@ pub enum QueueMessage {
         state: TicketState,
         /// How long it has waited.
         waited_ms: u64,
-        /// How much longer it may take, going by the last matches.
+        /// The estimated remaining wait, based on recent matches.
         estimate_ms: Option<u64>,
     },
-    /// A match runs, and a seat in it is kept for the player for `queues.reserve`: join it now. Pushed again at the next `session.open` until
-    /// the player has joined, never twice on one connection.
+    /// A match was formed, and a seat is reserved for the player for `queues.reserve`: join it now. Pushed again after
+    /// each `session.open` until the player has joined, never twice on one connection.
     Matched {
         /// The ticket. It is used up when the player joins.
         ticket: TicketId,
@@ -106,10 +109,11 @@ pub enum QueueMessage {
         target: MatchId,
         /// The player's team.
         team: u32,
-        /// Who is in the match.
+        /// The players who were matched.
         players: Vec<MatchedPlayer>,
     },
-    /// The ticket is void: nobody fitted in time, the seat was not taken in time, the match ended before, or somebody of the party left.
+    /// The ticket expired: no match was found in time, the seat was not taken in time, the match ended first, or a
+    /// member left the party.
     Expired {
         /// The ticket.
         ticket: TicketId,
@@ -135,18 +139,19 @@ impl TicketState {
     }
 }
 
-/// Somebody in the match that was formed.
+/// A player in a formed match.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MatchedPlayer {
     /// The player's id.
     pub player: PlayerId,
-    /// The name to show.
+    /// The display name.
     pub name: String,
     /// The player's team, from 0.
     pub team: u32,
 }
 
-/// The party that the player is in. Also pushed to all members on every change, and once more to who left or was taken out, without them.
+/// The player's party. Also pushed to all members on every change, and once to a player who left or was removed,
+/// without that player in `members`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartyState {
     /// The party's id.

@@ -22,30 +22,30 @@ pub struct Envelope {
 /// What a client may ask.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Request {
-    /// Opens the session. It is the first request of every connection, due within 10 s.
+    /// Opens the session. It must be the first request of every connection, within 10 s.
     ///
     /// Answered by `session.opened`. Refused with `unauthenticated`, `not_ready`, `draining`.
     SessionOpen(SessionOpen),
-    /// Asks for the node's time, and shows that the connection works. Pings of WebSocket itself are answered too.
+    /// Returns the node's time, and tests the connection. WebSocket pings are answered too.
     ///
     /// Answered by `session.pong`.
     SessionPing {
         /// A number that comes back in the answer, such as the client's own time. Default: none.
         t: Option<f64>,
     },
-    /// Ends the session: the player's seats are given up at once, without the grace that a lost connection has.
+    /// Ends the session. The player's seats are freed at once, without the grace period of a lost connection.
     ///
     /// Answered by `session.closed`.
     SessionClose,
-    /// Creates a match, on whichever node has room. The creator gets no seat by it: join the match next. To find or create a match by its
-    /// name, create it, and join the name when the answer is `name.taken`.
+    /// Creates a match on a node that has capacity. The creator is not seated: join the match next. To find or create a
+    /// match by name, create it, and join the name if the answer is `name.taken`.
     ///
     /// Answered by `match.created`. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `name.taken`,
     /// `match.too_many`, `match.refused`, `match.closed`.
     MatchCreate {
-        /// The module that is the match's logic: `name` for its newest version, or `name@digest` for a certain one.
+        /// The match's module: `name` for its newest version, or `name@digest` for a specific one.
         module: String,
-        /// What the match logic is created with. Default: nothing.
+        /// Parameters that are passed to the match logic's `start`. Default: nothing.
         params: Payload,
         /// Whether the match is left out of `match.list` and is not found by `match.quick`. Default: `false`.
         private: bool,
@@ -53,8 +53,8 @@ pub enum Request {
         /// Default: none.
         name: Option<String>,
     },
-    /// Joins the match of a module that has most connected players and room for one more, or creates one. However many players ask at once,
-    /// on whichever nodes, no match is created where another one has room.
+    /// Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any
+    /// nodes, never create a match while another has a free seat.
     ///
     /// Answered by `match.joined`. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `match.too_many`,
     /// `match.refused`, `match.input_failed`.
@@ -63,9 +63,9 @@ pub enum Request {
         module: String,
         /// Keys and values that the match's label must have. Default: none.
         label: Vec<(String, String)>,
-        /// What a match is created with when none is found. Default: nothing.
+        /// Parameters for the new match, if one is created. Default: nothing.
         params: Payload,
-        /// What the match logic hears of the player who joins. Default: nothing.
+        /// Data that is passed to the match logic's `join`. Default: nothing.
         ctx: Payload,
     },
     /// Lists live matches of the whole cluster in the order of their creation, without private ones. A node that does not answer in time is
@@ -79,25 +79,26 @@ pub enum Request {
         label: Vec<(String, String)>,
         /// How many matches to list, at most 500. Default: 100.
         limit: Option<u32>,
-        /// Where to go on: the `cursor` of the answer before. Default: the first match.
+        /// The `cursor` of the previous page. Default: the first match.
         cursor: Option<String>,
     },
     /// Takes a seat in a match, on whichever node it runs. Published values follow the answer.
     ///
-    /// A player has one seat in a match. Who is seated already gets the same seat, and it belongs to whichever of the player's sessions joined
-    /// last, also when that one was opened first: the session that had it hears `match.kicked` with the reason `replaced`.
+    /// A player has at most one seat in a match. Joining again returns the same seat, which moves to the session that
+    /// joined last, even if that session is the older one. The session that had the seat gets `match.kicked` with the
+    /// reason `replaced`.
     ///
     /// Answered by `match.joined`. Refused with `match.not_found`, `match.closed`, `match.full`, `match.refused`, `match.too_many`,
     /// `match.input_failed`, `forbidden`.
     MatchJoin {
         /// The match's id, or its name. A session that joined by the name may use it in `match.send` and `match.leave` too.
         target: String,
-        /// What the match logic hears of the player. Default: nothing.
+        /// Data that is passed to the match logic's `join`. Default: nothing.
         ctx: Payload,
-        /// What to join as. Default: `player`.
+        /// The role to join in. Default: `player`.
         role: JoinRole,
-        /// The highest `seq` without `key` that the client has, if it was in the match before. What it missed since follows the answer, or
-        /// `match.reset` when some of that is gone. Default: none.
+        /// When rejoining, the highest `seq` without `key` that the client has received. Missed outputs follow the
+        /// answer, or `match.reset` if some are no longer kept. Default: none.
         since: Option<u64>,
     },
     /// Gives up the seat in a match.
@@ -107,7 +108,7 @@ pub enum Request {
         /// The match's id, or the name that the session joined by.
         target: String,
     },
-    /// Sends an input to the match logic. Without `id` nothing answers it: `match.ack` says how far the numbered inputs are applied.
+    /// Sends an input to the match logic. Without `id` there is no answer; `match.ack` acknowledges numbered inputs.
     ///
     /// Answered by `match.applied`. Refused with `match.not_joined`, `match.input_failed`, `unavailable`.
     MatchSend {

@@ -8,24 +8,25 @@ use crate::{MatchId, Seat};
 pub struct SessionOpen {
     /// An access token. A valid `resume.token` replaces one that has expired. Default: none.
     pub token: Option<String>,
-    /// What a client that was connected before has seen. Default: none.
+    /// The previous session, when reconnecting. Default: none.
     pub resume: Option<Resume>,
 }
 
-/// What a client that was connected before says of what it has seen.
+/// The session to resume, and what the client has already received.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Resume {
-    /// The `resume_token` of the session before.
+    /// The `resume_token` of the previous session.
     pub token: String,
-    /// The matches that the client was in, by id, with the highest `seq` without `key` that it has of each. What became of them is in
-    /// `session.opened` under `matches` and `gone`. Default: none.
+    /// The matches that the client was in, by id, each with the highest `seq` without `key` that it has received.
+    /// `session.opened` reports them under `matches` and `gone`. Default: none.
     pub matches: Vec<(String, u64)>,
-    /// The channels that the client was in, with the number of the last line that it has of each. They are joined as by `channel.join` with
-    /// that number as `since`; what would answer such a join comes as a push without `id`, refusals with `details.channel`. Default: none.
+    /// The channels that the client was in, each with the number of the last message that it has received. They are
+    /// joined as by `channel.join` with that number as `since`. The answers arrive as pushes without `id`, errors with
+    /// `details.channel`. Default: none.
     pub channels: Vec<(String, u64)>,
 }
 
-/// A match that a resumed session still sits in.
+/// A match in which a resumed session still has its seat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResumedMatch {
     /// The match's id.
@@ -34,7 +35,7 @@ pub struct ResumedMatch {
     pub seat: Seat,
     /// Outputs above this number follow.
     pub seq: u64,
-    /// The last input of the seat that was applied: send again what is above it.
+    /// The seat's last applied input: resend the inputs above it.
     pub n: u64,
     /// How payloads of the match are written.
     pub codec: PayloadCodec,
@@ -45,12 +46,13 @@ pub struct ResumedMatch {
 pub struct GoneMatch {
     /// The match, as the client named it.
     pub target: String,
-    /// `join_again`: the player may have a seat there or not, a `match.join` tells. Said of a match whose owner does not answer within a second,
-    /// of all beyond the first 64, and of all when `resume.token` is not valid any more. `moved`: the player was transferred to the match `to`;
-    /// join that one. `moving`: the player left, and within a second it was not decided, or could not be found out, where they are now; name
-    /// the match again in another `session.open` a moment later. `ended`, `failed`, `lost`: the match is over.
+    /// `join_again`: it is unknown whether the player still has a seat, and `match.join` finds out. This is reported
+    /// when the match's owner does not answer within a second, for all matches beyond the first 64, and for all when
+    /// `resume.token` is no longer valid. `moved`: the player was transferred to the match `to`; join that one.
+    /// `moving`: the player was transferred, but the destination was not known within a second; name the match again in
+    /// another `session.open` shortly. `ended`, `failed`, `lost`: the match is over.
     pub why: String,
-    /// How the match ended, as in `match.ended`, for those who played in it.
+    /// The match's result, as in `match.ended`. Only its players get it.
     pub result: Option<PayloadOut>,
     /// The match that the player was transferred to.
     pub to: Option<MatchId>,

@@ -9,11 +9,11 @@ pub enum StorageRequest {
     ///
     /// Answered by `storage.value`. Refused with `storage.not_found`, `module.not_found`, `module.unsigned`, `module.invalid`.
     Get {
-        /// What kind of values: 1 to 64 of a-z, A-Z, 0-9, `-`, `_` and `.`.
+        /// The collection: 1 to 64 of a-z, A-Z, 0-9, `-`, `_` and `.`.
         collection: String,
-        /// Which value: 1 to 128 bytes of text without control characters.
+        /// The key: 1 to 128 bytes of text without control characters.
         key: String,
-        /// The name of a module, to read what it keeps for the player. Default: the player's own values.
+        /// A module's name, to read what that module stores for the player. Default: the player's own values.
         module: Option<String>,
     },
     /// Writes one of the player's values.
@@ -26,9 +26,10 @@ pub enum StorageRequest {
         key: String,
         /// The value: JSON of at most `limits.storage_value` bytes, whatever the codec of any module.
         value: Payload,
-        /// Writes only when the value is still this version; `""` writes only when there is no value. Default: writes in any case.
+        /// Writes only if the value still has this version; `""` writes only if there is no value. Default: writes
+        /// unconditionally.
         version: Option<String>,
-        /// Players do not write what a module keeps: `forbidden`. Default: the player's own values.
+        /// A module's values are read-only for players, so naming one is `forbidden`. Default: the player's own values.
         module: Option<String>,
     },
     /// Deletes one of the player's values.
@@ -39,7 +40,7 @@ pub enum StorageRequest {
         collection: String,
         /// As in `storage.get`.
         key: String,
-        /// Deletes only when the value is still this version. Default: deletes in any case.
+        /// Deletes only if the value still has this version. Default: deletes unconditionally.
         version: Option<String>,
         /// As in `storage.put`. Default: the player's own values.
         module: Option<String>,
@@ -50,11 +51,11 @@ pub enum StorageRequest {
     List {
         /// As in `storage.get`.
         collection: String,
-        /// Only values whose keys begin so. Default: all.
+        /// Only keys with this prefix. Default: all.
         key: Option<String>,
         /// How many values, at most 1,000. Default: 100.
         limit: Option<u32>,
-        /// Where to go on: the `cursor` of the answer before. Default: the first value.
+        /// The `cursor` of the previous page. Default: the first value.
         cursor: Option<String>,
         /// As in `storage.get`. Default: the player's own values.
         module: Option<String>,
@@ -83,7 +84,7 @@ pub enum StorageMessage {
         collection: String,
         /// The values, in the order of their keys.
         values: Vec<StoredValue>,
-        /// Where the next `storage.list` goes on. Absent when there are no more.
+        /// The cursor for the next page. Absent on the last page.
         cursor: Option<String>,
     },
 }

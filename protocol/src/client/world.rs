@@ -6,18 +6,18 @@ use crate::MatchId;
 /// `world.*`: what a client asks.
 #[derive(Debug, Clone, PartialEq)]
 pub enum WorldRequest {
-    /// Lists the configured worlds and their zones. What it says is at most a second old.
+    /// Lists the configured worlds and their zones. The answer is at most a second old.
     ///
     /// Answered by `world.listed`.
     List,
-    /// Takes a seat in a zone of a world. A zone is a match named `<world>/<zone>`, and all that is said of matches holds for it.
+    /// Takes a seat in a zone of a world. A zone is a match named `<world>/<zone>`, and behaves like any other match.
     ///
     /// Answered by `match.joined`. Refused with `world.not_found`, `world.not_online`, `match.too_many`, `match.full`, `match.refused`,
     /// `match.input_failed`, `forbidden`.
     Enter {
         /// The world's name.
         world: String,
-        /// The zone's name. Default: where the player sits already, or else the world's entry.
+        /// The zone's name. Default: the zone in which the player already has a seat, or else the world's entry.
         zone: Option<String>,
         /// As in `match.join`. Default: nothing.
         ctx: Payload,
@@ -52,7 +52,7 @@ pub struct WorldState {
 pub struct ZoneState {
     /// The zone's name.
     pub zone: String,
-    /// The match that is the zone now.
+    /// The id of the match that currently runs the zone.
     pub target: Option<MatchId>,
     /// `running`, `moving` or `missing`.
     pub state: String,
