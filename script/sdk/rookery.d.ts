@@ -1,9 +1,9 @@
 // Match logic for Rookery. A script's default export is a class that implements `Match` and has a `static manifest: Manifest`.
 
-/** A player's place in this match; small, and never given twice. */
+/** A player's place in this match: a small number that is never reused. */
 export type Seat = number;
 
-/** What a match and its clients say to each other. With the codec `binary` each is a `Uint8Array`. */
+/** The types of a match's payloads. With the codec `binary` each is a `Uint8Array`. */
 export interface MatchTypes {
   /** What clients send. Nothing checks it: a client can send any JSON. */
   input?: unknown;
@@ -25,7 +25,7 @@ export type TypesOf<M> = {
 export interface Manifest {
   /** 1 to 64 of a-z, 0-9, '-', '_'. */
   name: string;
-  /** For people; the node knows a module by its digest. Default: 0.1.0. */
+  /** The displayed version; nodes identify a module by its digest. Default: 0.1.0. */
   version?: string;
   /** Payloads are JSON values, or bytes. Default: json. */
   codec?: "json" | "binary";
@@ -49,34 +49,35 @@ export interface Manifest {
 }
 
 /**
- * The node calls these methods one at a time. A call that throws is undone, and the match plays on.
+ * Match logic. The node calls these methods one at a time. A call that throws is undone, and the match continues.
  *
- * The state of a match is the fields of its object. They are carried over to each new version of the script, and a new field begins with
- * its initial value. Variables outside of the object begin anew.
+ * The state of a match is the fields of its object. They are carried over to each new version of the script, and a new field starts with
+ * its initial value. Variables outside of the object are reset.
  */
 export interface Match<T extends MatchTypes = MatchTypes> {
-  /** The match begins. Throw a `Refusal` if it cannot. */
+  /** Called once, when the match is created. Throw a `Refusal` to reject the creation. */
   start?(ctx: Context<T>, setup: Setup): void;
-  /** `data` is what the client passed, or the match that transferred the player. Throw a `Refusal` to turn them away. */
+  /** Called when a player gets a seat. `data` comes from the client or the transferring match. Throw a `Refusal` to reject the player. */
   join?(ctx: Context<T>, player: Player, data: unknown): void;
+  /** Called when a seat is freed. A disconnected player leaves only after `graceMs`. */
   leave?(ctx: Context<T>, seat: Seat, reason: LeaveReason): void;
-  /** An input of a client: check it. `n` is the client's number for it, or 0. */
+  /** Called with a client's input, which must be validated. `n` is the client's number for it, or 0. */
   message?(ctx: Context<T>, from: Seat, input: T["input"], n: number): void;
-  /** Ticks that could not be held are not made up, so `elapsedMs` may be seconds. */
+  /** Called `tickHz` times a second. Missed ticks are skipped, so `elapsedMs` may be seconds. */
   tick?(ctx: Context<T>, elapsedMs: number): void;
-  /** A timer of `ctx.setTimer` is due. */
+  /** Called when a timer of `ctx.setTimer` fires. */
   timer?(ctx: Context<T>, id: number): void;
-  /** Mail of another match. */
+  /** Called with mail from another match. */
   receive?(ctx: Context<T>, sender: string, data: unknown): void;
-  /** What became of the request with this number. */
+  /** Called with the result of a numbered request. */
   answer?(ctx: Context<T>, request: number, outcome: Outcome): void;
-  /** Everything else. Ignore topics that you do not know. */
+  /** Called for other notifications, such as disconnects. Ignore unknown topics. Nothing sends the topic `operator` yet. */
   signal?(ctx: Context<T>, signal: Signal): void;
-  /** This seat has missed messages that are gone: send it what is not published. */
+  /** Called when a seat has missed messages that are no longer kept: send it the state that is not published. */
   resync?(ctx: Context<T>, seat: Seat): void;
-  /** The state as a payload, in place of the fields. `load` gets it. */
+  /** Returns the state to save instead of the fields. `load` receives it. */
   save?(): unknown;
-  /** In place of `start` when the match continues from a saved state; saved fields are back already. Throw a `Refusal` if it cannot. */
+  /** Called instead of `start` when the match continues from a save; saved fields are restored first. May throw a `Refusal`. */
   load?(ctx: Context<T>, setup: Setup, saved: Saved): void;
 }
 
@@ -87,16 +88,16 @@ export interface MatchClass<M = Match> {
   classes?: Record<string, { prototype: object }>;
 }
 
-/** Thrown in `start`, `join` or `load`, its message is told to whoever asked. It undoes nothing, so throw it first. */
+/** Rejects a `start`, `join` or `load`; the requester gets its message. It undoes nothing, so throw it before changing state. */
 export class Refusal extends Error {}
 
 export interface Setup {
   matchId: string;
   /** The registered name of a zone or a named match. */
   name: string | undefined;
-  /** What the creator passed. */
+  /** The creator's parameters. */
   params: unknown;
-  /** Those for whom the matchmaker has reserved seats. */
+  /** The players for whom the matchmaker reserved seats. */
   invited: Invitee[];
   extra: Record<string, string>;
 }
@@ -105,7 +106,7 @@ export interface Invitee {
   playerId: string;
   team: number;
   party: string | undefined;
-  /** Those of the ticket. */
+  /** The properties of the player's ticket, as the client stated them. */
   properties: Record<string, unknown>;
 }
 
@@ -115,7 +116,7 @@ export interface Player {
   name: string;
   role: "player" | "spectator" | "bot";
   team: number | undefined;
-  /** The match that handed the player over. Without it the `data` of `join` is the client's word. */
+  /** The id of the match that transferred the player. Without it, the `data` of `join` comes from the client and must not be trusted. */
   transferredFrom: string | undefined;
   extra: Record<string, string>;
 }
@@ -135,10 +136,10 @@ export interface Entry {
   version: string;
 }
 
-/** A read has no entry or one, a scan many, and a write one with the new version. */
+/** The result of a request: no entry or one for a read, many for a scan, and one with the new version for a write. */
 export interface Outcome {
   entries: Entry[];
-  /** conflict, not_found, too_large, no_target, refused, taken, busy, unavailable; others may come. */
+  /** Why the request failed: conflict, not_found, too_large, no_target, refused, taken, busy or unavailable. Newer nodes may add more. */
   error?: string;
 }
 
@@ -151,29 +152,30 @@ export type Signal =
 
 export type Audience = "everyone" | "players" | "spectators" | Seat | readonly Seat[] | { except: Seat };
 
-/** All that a match can do. It happens when the call returns. Requests carry a number of your choice, which `answer` gets back. */
+/** The API of a match. Actions take effect when the call returns. Requests carry a number of your choice, which `answer` gets back. */
 export interface Context<T extends MatchTypes = MatchTypes> {
-  /** News: everybody whom it is for gets it once and in order. */
+  /** Sends a message. Each recipient gets it once and in order. */
   send(to: Audience, data: T["data"]): void;
-  /** State: a slow client skips to the newest value of a key, and whoever joins gets the current ones. */
+  /** Publishes a state value. A slow client skips to the newest value of a key, and players who join get the current values. */
   publish<K extends string & keyof StateOf<T>>(key: K, value: StateOf<T>[K]): void;
-  /** State that one seat sees. */
+  /** Publishes a state value that only one seat sees. */
   publishTo<K extends string & keyof StateOf<T>>(seat: Seat, key: K, value: StateOf<T>[K]): void;
   unpublish(key: string & keyof StateOf<T>, seat?: Seat): void;
-  /** `leave` follows this call. */
+  /** Removes a player from the match. `leave` follows this call. */
   kick(seat: Seat, reason: string): void;
-  /** A seat that the match plays itself; none when it is full. */
+  /** Adds a seat that the match logic controls. Returns `undefined` when the match is full. */
   addBot(name: string): Seat | undefined;
+  /** Opens or closes the match for further players. */
   setJoinable(joinable: boolean): void;
-  /** Shown in lists and usable in filters; at most 16 keys. */
+  /** Sets the label that match lists show and filter by; at most 16 keys. */
   setLabel(label: Record<string, string> | [string, string][]): void;
   /** Ends the match after this call. */
   finish(result: T["result"]): void;
-  /** Milliseconds since the match began, as `performance.now()`. They stand still within a call. */
+  /** Milliseconds since the match began, as `performance.now()`. The value is constant within a call. */
   readonly nowMs: number;
   /** Milliseconds since 1970, as `Date.now()`. */
   readonly unixMs: number;
-  /** Has `timer` called with this id, which is below 2^31; setting it again moves it. Unlike `setTimeout` it outlasts a new version. */
+  /** Calls `timer` once with this id (below 2^31). Setting the id again reschedules it. Unlike `setTimeout` it survives an upgrade. */
   setTimer(id: number, afterMs: number): void;
   cancelTimer(id: number): void;
   readonly random: Random;
@@ -182,39 +184,44 @@ export interface Context<T extends MatchTypes = MatchTypes> {
   storage(collection: string): Storage;
   /** Durable values of this module for one player, who may read them. */
   storageOf(playerId: string, collection: string): Storage;
-  /** Reads what operators have put there for all matches. */
+  /** Reads a value of the shared content that operators write. The result arrives in `answer`. */
   readContent(request: number, collection: string, key: string): void;
+  /**
+   * Has no effect yet: the node records the number of seats, but **the matchmaker does not act on backfill** and sends no players. To
+   * refill a running match, keep it joinable and let players use `game.quick` or `game.join`.
+   */
   openBackfill(seats: number): void;
+  /** Withdraws the request of `openBackfill`. Has no effect yet: the matchmaker does not act on backfill. */
   closeBackfill(): void;
 }
 
-/** Seeded for each match, so a replay draws the same. */
+/** The match's seeded random number generator. A replay draws the same numbers. */
 export interface Random {
   /** From 0 to below 1, as `Math.random()`. */
   unit(): number;
   /** A whole number from 0 to `limit - 1`. */
   below(limit: number): number;
-  /** 64 bits. */
+  /** 64 random bits. */
   bits(): bigint;
   pick<I>(items: readonly I[]): I | undefined;
-  /** In place. */
+  /** Shuffles the array in place. */
   shuffle<I>(items: I[]): I[];
 }
 
-/** A target is a match's id or a registered name. */
+/** Sends messages and players to other matches, on any node. A target is a match's id or a registered name. */
 export interface Mail {
-  /** Once and in order. Only a failure is answered. */
+  /** Sends mail, which the target gets in `receive`, once and in order. Only a failure is answered. */
   tell(request: number, target: string, data: unknown): void;
-  /** Moves a player there. If that fails they come back by `join` with the same `data`, which may not refuse. */
+  /** Moves a player to the target. If that fails, the player returns through `join` with the same `data`, and cannot be refused. */
   transfer(request: number, seat: Seat, target: string, data: unknown): void;
-  /** Writes to a channel of chat. */
+  /** Sends a chat message as the match, to a `room:`, a `world:` or the match's own channel. */
   say(channel: string, text: string): void;
   /** Registers a name for this match. */
   claim(request: number, name: string): void;
   release(name: string): void;
 }
 
-/** With `ifVersion` a value is changed only if it has that version; with "" only if there is none. */
+/** A collection of durable values. With `ifVersion` a value is changed only if it has that version; with "" only if there is none. */
 export interface Storage {
   read(request: number, key: string): void;
   write(request: number, key: string, value: unknown, ifVersion?: string): void;

@@ -1,5 +1,5 @@
-//! What match logic may ask for: the typed face of the imports of `match.wit`. The same calls reach the node when compiled for
-//! wasm32 and the mock host otherwise; nothing here keeps state of its own, so nothing here can escape a snapshot.
+//! The API that match logic calls: typed wrappers of the imports of `match.wit`. Calls go to the node on wasm32, and to
+//! the mock host otherwise. This module keeps no state of its own, so a snapshot misses nothing.
 
 use serde::Serialize;
 
@@ -41,16 +41,16 @@ pub(crate) trait Imports {
     fn backfill_close(&mut self);
 }
 
-/// How much a line in the match's log matters.
+/// The severity of a line in the match's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// For the author.
+    /// Detail for debugging.
     Debug,
-    /// Worth knowing.
+    /// Normal operation.
     Info,
-    /// Odd, and the match goes on.
+    /// Something unexpected that the match recovers from.
     Warn,
-    /// Somebody should look.
+    /// A failure that needs attention.
     Error,
 }
 
@@ -61,16 +61,16 @@ pub(crate) struct Place<'a> {
     pub(crate) collection: &'a str,
 }
 
-/// What match logic may do during one call. Outputs are heard in the order in which they were made; requests carry a number
-/// of the caller's choice and are answered later, by [`Match::answer`](crate::Match::answer).
+/// The API of a match during one call. Outputs are delivered in the order in which they were made. Requests carry a
+/// number of the caller's choice and are answered later, by [`Match::answer`](crate::Match::answer).
 pub struct Context {
     pub(crate) host: Host,
     pub(crate) input_number: u32,
 }
 
-/// Talking to the players.
+/// Messages, state and seats.
 impl Context {
-    /// Sends bytes, reliably and in order. In a module that speaks JSON they must be one JSON text.
+    /// Sends bytes, reliably and in order. In a JSON module they must be one JSON text.
     pub fn send(&mut self, to: impl Into<To>, data: &[u8]) {
         self.host.send(to.into(), data);
     }
@@ -83,7 +83,7 @@ impl Context {
         self.send(to, &to_json(value));
     }
 
-    /// Sends a value as MessagePack with field names, reliably and in order; for modules that speak binary.
+    /// Sends a value as MessagePack with field names, reliably and in order; for binary modules.
     ///
     /// # Panics
     /// When the type's own `Serialize` fails.
@@ -91,8 +91,8 @@ impl Context {
         self.send(to, &to_msgpack(value));
     }
 
-    /// Publishes a value of the match's state to everyone: a slow client gets only the newest one of each key, and who joins or
-    /// comes back gets the current ones.
+    /// Publishes a state value to everyone. A slow client gets only the newest value of each key. Players who join or
+    /// reconnect get the current values.
     pub fn publish(&mut self, key: &str, data: &[u8]) {
         self.host.publish(None, key, Some(data));
     }
@@ -144,7 +144,8 @@ impl Context {
         self.host.kick(seat, reason);
     }
 
-    /// Takes a seat that the match plays itself, or none when the match is full or has a thousand of them. [`kick`](Context::kick) frees it.
+    /// Adds a seat that the match logic controls. Returns `None` when the match is full or has 1,000 bots.
+    /// [`kick`](Context::kick) frees the seat.
     pub fn add_bot(&mut self, display_name: &str) -> Option<Seat> {
         self.host.add_bot(display_name)
     }
@@ -154,12 +155,12 @@ impl Context {
         self.host.set_joinable(joinable);
     }
 
-    /// Sets what lists show and filters find; at most 16 keys.
+    /// Sets the label that match lists show and filter by; at most 16 keys.
     pub fn set_label(&mut self, label: &[(&str, &str)]) {
         self.host.set_label(label);
     }
 
-    /// Ends the match after this call; the outcome is stored and told to the players.
+    /// Ends the match after this call. The outcome is stored and sent to the players.
     pub fn finish(&mut self, outcome: &[u8]) {
         self.host.finish(outcome);
     }
@@ -189,7 +190,7 @@ impl Context {
 
 /// Time, as of the event that is being applied.
 impl Context {
-    /// Returns the milliseconds since the match started. They never run back, and go on after a take-over.
+    /// Returns the milliseconds since the match started. The value never decreases, also across a take-over.
     pub fn now_ms(&self) -> u64 {
         self.host.now() as u64
     }
@@ -199,12 +200,13 @@ impl Context {
         self.host.unix() as u64
     }
 
-    /// Calls [`timer`](crate::Match::timer) once, after this many milliseconds. Setting an id again moves it.
+    /// Calls [`timer`](crate::Match::timer) once, after this many milliseconds. Setting the same id again reschedules
+    /// it.
     pub fn set_timer(&mut self, id: u32, after_ms: u32) {
         self.host.set_timer(id, after_ms);
     }
 
-    /// Stops a timer; one that is not set may be stopped too.
+    /// Cancels a timer. Does nothing if the timer is not set.
     pub fn cancel_timer(&mut self, id: u32) {
         self.host.cancel_timer(id);
     }
@@ -230,12 +232,12 @@ impl Context {
 
 /// The other services.
 impl Context {
-    /// Returns the match's own chance: seeded, and the same in a replay.
+    /// Returns the match's random number generator. It is seeded, so a replay draws the same numbers.
     pub fn random(&mut self) -> Random<'_> {
         Random { host: &mut self.host }
     }
 
-    /// Returns the ways to other matches and to chat.
+    /// Returns the API for mail to other matches, transfers and chat.
     pub fn mail(&mut self) -> Mail<'_> {
         Mail { host: &mut self.host }
     }
@@ -262,23 +264,27 @@ impl Context {
         }
     }
 
-    /// Asks for a value of the shared read-only data (items, skills, help texts). Answered.
+    /// Reads a value of the shared read-only content (items, skills, help texts). The result arrives in
+    /// [`Match::answer`](crate::Match::answer).
     pub fn read_content(&mut self, request: u32, collection: &str, key: &str) {
         self.host.content_read(request, collection, key);
     }
 
-    /// Asks the matchmaker for this many more players while the match runs.
+    /// Has no effect yet: the node records the number of seats, but **the matchmaker does not act on backfill** and
+    /// sends no players. To refill a running match, keep it [joinable](Context::set_joinable) and let players use quick
+    /// play or join it by id.
     pub fn open_backfill(&mut self, seats: u32) {
         self.host.backfill_open(seats);
     }
 
-    /// Asks for no more players.
+    /// Withdraws the request of [`open_backfill`](Context::open_backfill). Has no effect yet: the matchmaker does not
+    /// act on backfill.
     pub fn close_backfill(&mut self) {
         self.host.backfill_close();
     }
 }
 
-/// Chance that a replay repeats.
+/// The match's seeded random number generator. A replay draws the same numbers.
 pub struct Random<'a> {
     host: &'a mut Host,
 }
@@ -289,7 +295,7 @@ impl Random<'_> {
         self.host.random_bits()
     }
 
-    /// Returns a number from 0 to `limit` - 1, each as likely; 0 for a limit of 0.
+    /// Returns a uniformly distributed number from 0 to `limit` - 1; 0 for a limit of 0.
     pub fn below(&mut self, limit: u32) -> u32 {
         self.host.random_below(limit)
     }
@@ -299,12 +305,12 @@ impl Random<'_> {
         self.host.random_unit()
     }
 
-    /// Returns whether a chance of `numerator` in `denominator` came up.
+    /// Returns `true` with a probability of `numerator` in `denominator`.
     pub fn chance(&mut self, numerator: u32, denominator: u32) -> bool {
         self.below(denominator) < numerator
     }
 
-    /// Returns one of the items, or none of none.
+    /// Returns a random item, or `None` if the slice is empty.
     pub fn pick<'t, T>(&mut self, items: &'t [T]) -> Option<&'t T> {
         let count = u32::try_from(items.len()).unwrap_or(u32::MAX);
         items.get(self.below(count) as usize)
@@ -319,14 +325,14 @@ impl Random<'_> {
     }
 }
 
-/// Between matches, on whichever node they run. A target is a match id or a registered name.
+/// Sends messages and players to other matches, on any node. A target is a match id or a registered name.
 pub struct Mail<'a> {
     host: &'a mut Host,
 }
 
 impl Mail<'_> {
-    /// Sends mail, heard by the target as [`receive`](crate::Match::receive): in order, once. Answered only when the target
-    /// certainly never got it.
+    /// Sends mail, which the target gets in [`receive`](crate::Match::receive), once and in order. The request is
+    /// answered only if the mail was certainly not delivered.
     pub fn tell(&mut self, request: u32, target: &str, data: &[u8]) {
         self.host.tell(request, target, data);
     }
@@ -347,8 +353,9 @@ impl Mail<'_> {
         self.tell(request, target, &to_msgpack(value));
     }
 
-    /// Moves a player to another match. [`leave`](crate::Match::leave) follows this call; if the target does not take the player,
-    /// the answer says so, and the player comes back by [`join`](crate::Match::join) with `ctx`, which may not be refused.
+    /// Moves a player to another match. [`leave`](crate::Match::leave) follows this call. If the target does not accept
+    /// the player, the request is answered with the failure, and the player returns through
+    /// [`join`](crate::Match::join) with `ctx`. That join cannot be refused.
     pub fn transfer(&mut self, request: u32, seat: Seat, target: &str, ctx: &[u8]) {
         self.host.transfer(request, seat, target, ctx);
     }
@@ -369,30 +376,31 @@ impl Mail<'_> {
         self.transfer(request, seat, target, &to_msgpack(ctx));
     }
 
-    /// Writes to a chat channel in the match's name.
+    /// Sends a chat message as the match, to a `room:`, a `world:` or the match's own channel.
     pub fn say(&mut self, channel: &str, text: &str) {
         self.host.say(channel, text);
     }
 
-    /// Registers another cluster-wide name for this match (an NPC, a shop). Answered.
+    /// Registers an additional cluster-wide name for this match (an NPC, a shop). The result arrives in
+    /// [`Match::answer`](crate::Match::answer).
     pub fn claim(&mut self, request: u32, name: &str) {
         self.host.claim(request, name);
     }
 
-    /// Gives a claimed name up.
+    /// Releases a claimed name.
     pub fn release(&mut self, name: &str) {
         self.host.release(name);
     }
 }
 
-/// When a write is to happen.
+/// The condition of a storage write or delete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum If<'a> {
-    /// Whatever is there.
+    /// Applies unconditionally.
     Any,
-    /// When there is no value yet.
+    /// Applies only if there is no value yet.
     Absent,
-    /// When the value still has this version.
+    /// Applies only if the value still has this version.
     Version(&'a str),
 }
 
@@ -406,14 +414,14 @@ impl<'a> If<'a> {
     }
 }
 
-/// One collection of durable values. Every request is answered.
+/// One collection of durable values. Every request is answered in [`Match::answer`](crate::Match::answer).
 pub struct Storage<'a> {
     host: &'a mut Host,
     place: Place<'a>,
 }
 
 impl Storage<'_> {
-    /// Asks for a value.
+    /// Reads a value.
     pub fn read(&mut self, request: u32, key: &str) {
         self.host.storage_read(request, self.place, key);
     }
@@ -446,7 +454,7 @@ impl Storage<'_> {
             .storage_write(request, self.place, key, None, condition.version());
     }
 
-    /// Asks for the values whose keys begin with `prefix`, in key order, at most `limit` of them.
+    /// Reads up to `limit` values whose keys begin with `prefix`, in key order.
     pub fn scan(&mut self, request: u32, prefix: &str, limit: u32) {
         self.host.storage_scan(request, self.place, prefix, limit);
     }

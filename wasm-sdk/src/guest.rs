@@ -13,7 +13,7 @@ use bindings::rookery::game as wit;
 
 /// What `wit-bindgen` makes of `wit/match.wit`. Its glue to the component model's memory layout is unsafe by nature, and it is the
 /// only unsafe code in this crate.
-#[allow(unsafe_code, unreachable_pub, clippy::all)]
+#[allow(unsafe_code, unreachable_pub, missing_docs, clippy::all)]
 pub mod bindings {
     wit_bindgen::generate!({
         path: "wit",

@@ -3,8 +3,8 @@
 //!
 //! # Turn-based, in JSON
 //!
-//! Two take one to three stones in turn; whoever takes the last one has won. The state is published, so that who comes back
-//! or watches sees it without asking; a timer keeps the match from waiting for ever.
+//! Two players take one to three stones in turn, and the player who takes the last one wins. The state is published, so
+//! spectators and reconnecting players get it automatically. A timer limits each turn.
 //!
 //! ```
 //! use rookery_sdk::prelude::*;
@@ -83,7 +83,7 @@
 //!
 //! rookery_sdk::export!(Stones);
 //!
-//! // The test decides chance: 10 and 0 more.
+//! // The test fixes the random result: 10 + 0 stones.
 //! let mut host = mock::Host::<Stones>::builder().random([0]).start().unwrap();
 //! let (ana, ben) = (host.join("ana").unwrap(), host.join("ben").unwrap());
 //! host.message(ben, json!({ "take": 1 }));
@@ -98,7 +98,7 @@
 //! # Realtime, in MessagePack
 //!
 //! Balls on a line, ten times a second. Typed messages travel as MessagePack, and the state too: this module has no JSON in it. All
-//! time is the context's, and whatever is looked at in turn is in a `BTreeMap`, so that a replay is the same match.
+//! time comes from the context, and everything that is iterated over is in a `BTreeMap`, so that a replay is deterministic.
 //!
 //! ```
 //! use std::collections::BTreeMap;
@@ -143,7 +143,7 @@
 //!     }
 //!
 //!     fn message(&mut self, _ctx: &mut Context, from: Seat, input: Payload) {
-//!         // Other people's input: it may be no message of ours, and no number at all.
+//!         // Untrusted input: it may not decode, and a number may be NaN.
 //!         if let (Ok(Input::Push { speed }), Some(ball)) = (input.msgpack(), self.balls.get_mut(&from)) {
 //!             ball.speed = if speed.is_finite() { speed.clamp(-10.0, 10.0) } else { 0.0 };
 //!         }
@@ -153,7 +153,7 @@
 //!         for ball in self.balls.values_mut() {
 //!             ball.at += ball.speed * elapsed_ms as f32 / 1_000.0;
 //!         }
-//!         // State, and not news: a slow client skips to the newest.
+//!         // Published as state: a slow client skips to the newest value.
 //!         ctx.publish_msgpack("balls", &self.balls);
 //!     }
 //! }
@@ -171,9 +171,9 @@
 //!
 //! # Zones of a world
 //!
-//! A zone is a match that always exists and has a name, `world/zone`. Its players come and go; whoever walks on is handed over, with
-//! what they carry, to another match that may be on another machine. Everything that leaves the match (mail, transfers, storage)
-//! is a request with a number, answered later: nothing here waits.
+//! A zone is a match that always exists and has a name, `world/zone`. A player who walks on is transferred, with their data, to
+//! another match that may run on another machine. Mail, transfers and storage are numbered requests that are answered later:
+//! no call blocks.
 //!
 //! ```
 //! use rookery_sdk::prelude::*;
@@ -206,7 +206,7 @@
 //!     }
 //!
 //!     fn join(&mut self, ctx: &mut Context, player: &Player, data: Payload) -> Result<(), Refusal> {
-//!         // A purse is believed when another match sent it; a client may write what it likes.
+//!         // Trust the purse only if another match sent it; a client can send anything.
 //!         let purse = match player.transferred_from() {
 //!             Some(_) => data.json()?,
 //!             None => Purse { gold: 0 },
@@ -224,7 +224,7 @@
 //!     }
 //!
 //!     fn answer(&mut self, ctx: &mut Context, request: u32, outcome: Result<Vec<Entry>, Failure>) {
-//!         // Who could not be taken in comes back by `join`; mail that nobody got is only worth a line.
+//!         // After a failed transfer the player returns through `join`; undelivered mail is only logged.
 //!         if let (GREET, Err(failure)) = (request, outcome) {
 //!             ctx.warn(&format!("the crier heard nothing: {failure:?}"));
 //!         }

@@ -1,6 +1,6 @@
 //! Match logic for the Rookery game server.
 //!
-//! A match is a type that implements [`Match`]: it hears who joins, what they send, timers and ticks, and answers through its
+//! A match is a type that implements [`Match`]: it is called for joins, inputs, timers and ticks, and acts through its
 //! [`Context`]. [`export!`] makes it a WebAssembly component; [`mock::Host`] plays it natively, in an ordinary test.
 //!
 //! ```
@@ -54,6 +54,8 @@
 //! and makes the component. Three worked examples are in [`guide`]; what a match may rely on, its budgets and what each failure
 //! looks like are in `docs/modding.md` of Rookery.
 
+#![warn(missing_docs)]
+
 pub mod context;
 #[cfg(target_arch = "wasm32")]
 #[doc(hidden)]
@@ -91,13 +93,13 @@ pub mod prelude {
     pub use serde_json::json;
 }
 
-/// Makes the component's exports of a [`Match`]. To be used once in a crate, with the type:
+/// Exports a [`Match`] as the component's match logic. Use it once in a crate:
 ///
 /// ```text
 /// rookery_sdk::export!(Duel);
 /// ```
 ///
-/// A type that is no match is told by name, also where nothing is exported:
+/// A type that does not implement [`Match`] is a compile error, also in native builds:
 ///
 /// ```compile_fail,E0277
 /// struct Score(u32);

@@ -1,5 +1,5 @@
-//! What a module says about itself, and its builder. The node checks it when the module is published; the mock host checks
-//! the same rules, so that a test fails before a publish does.
+//! A module's manifest and its builder. The node validates it when the module is published. The mock host applies the
+//! same rules, so a test fails before a publication does.
 
 use std::ops::RangeInclusive;
 
@@ -15,11 +15,11 @@ pub enum Codec {
 /// What a match survives; each level includes the one before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Durability {
-    /// Nothing.
+    /// The match is lost when its node dies. It still moves when its node is drained.
     Memory,
-    /// The death of any one node.
+    /// The match survives the death of one node, on its backup.
     Replicated,
-    /// A restart of all nodes too, less the last second.
+    /// The match also survives a restart of all nodes, from its last save (by default at most a second old).
     Stored,
 }
 
@@ -41,13 +41,13 @@ pub struct Manifest {
 }
 
 impl Manifest {
-    /// Begins the manifest of a module that speaks JSON. The defaults: version 0.1.0, 1 to 8 players, no spectators, no ticks,
-    /// 15 s of grace, [`Durability::Memory`], not in quick play, listed.
+    /// Creates the manifest of a module with JSON payloads. The defaults: version 0.1.0, 1 to 8 players, no spectators,
+    /// no ticks, a grace period of 15 s, [`Durability::Memory`], not in quick play, listed.
     pub fn json(name: &str) -> Self {
         Self::new(name, Codec::Json)
     }
 
-    /// Begins the manifest of a module that speaks bytes of its own, with the defaults of [`Manifest::json`].
+    /// Creates the manifest of a module with binary payloads, with the defaults of [`Manifest::json`].
     pub fn binary(name: &str) -> Self {
         Self::new(name, Codec::Binary)
     }
@@ -69,20 +69,20 @@ impl Manifest {
         }
     }
 
-    /// Sets the semantic version that people see, most often `env!("CARGO_PKG_VERSION")`.
+    /// Sets the displayed version, usually `env!("CARGO_PKG_VERSION")`. Nodes identify a module by its digest.
     pub fn version(mut self, version: &str) -> Self {
         version.clone_into(&mut self.version);
         self
     }
 
-    /// Sets how few and how many players a match has.
+    /// Sets the minimum and maximum number of players.
     pub fn players(mut self, players: RangeInclusive<u32>) -> Self {
         self.min_players = *players.start();
         self.max_players = *players.end();
         self
     }
 
-    /// Sets how many may watch.
+    /// Sets the maximum number of spectators.
     pub fn spectators(mut self, max: u32) -> Self {
         self.max_spectators = max;
         self
@@ -124,7 +124,7 @@ impl Manifest {
         self
     }
 
-    /// Returns what the node would refuse about this manifest when it is published.
+    /// Returns the validation errors for which a node would reject this manifest.
     pub fn faults(&self) -> Vec<String> {
         let mut faults = Vec::new();
         let allowed = |c: char| matches!(c, 'a'..='z' | '0'..='9' | '-' | '_');

@@ -6,31 +6,32 @@ use crate::manifest::Manifest;
 use crate::payload::Payload;
 use crate::types::{Entry, Failure, LeaveReason, Player, Refusal, Saved, Seat, Setup, Signal};
 
-/// The rules of one match. The node calls one method at a time; what the method asks of its [`Context`] happens when it
-/// returns, all of it or (after a panic or an exhausted budget) none.
+/// The rules of one match. The node calls one method at a time. What a method does through its [`Context`] takes effect
+/// when it returns: all of it, or none after a panic or an exceeded budget.
 ///
-/// Only [`manifest`](Match::manifest) and [`start`](Match::start) are required. Match logic is deterministic: time and chance
-/// come from the context, so that a match can be replayed on another machine.
+/// Only [`manifest`](Match::manifest) and [`start`](Match::start) are required. Match logic is deterministic: time and
+/// randomness come from the context, so that a match can be replayed on another machine.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not the rules of a match",
     label = "`rookery_sdk::Match` is not implemented for this type",
     note = "write `impl rookery_sdk::Match for {Self} {{ .. }}` with at least `manifest` and `start`"
 )]
 pub trait Match: Sized + 'static {
-    /// Describes the module. It must say the same at every call; the node reads it once, when the module is published.
+    /// Describes the module. It must return the same value every time; the node reads it once, when the module is
+    /// published.
     fn manifest() -> Manifest;
 
-    /// Makes a new match. A refusal ends it before it began.
+    /// Creates the match's state. Returning a [`Refusal`] rejects the creation.
     fn start(ctx: &mut Context, setup: &Setup) -> Result<Self, Refusal>;
 
-    /// Takes in a player who has just been given a seat; `data` is what the client passed, or the match that transfers the
-    /// player. The reason of a refusal is told to the player, and the seat is free again.
+    /// Called when a player has been given a seat. `data` comes from the client, or from the match that transferred the
+    /// player. Returning a [`Refusal`] frees the seat and sends the reason to the player.
     fn join(&mut self, ctx: &mut Context, player: &Player, data: Payload) -> Result<(), Refusal> {
         let _ = (ctx, player, data);
         Ok(())
     }
 
-    /// Hears that a seat is free. A player whose connection dropped leaves only when the grace period is over.
+    /// Called when a seat is freed. A disconnected player leaves only after the grace period.
     fn leave(&mut self, ctx: &mut Context, seat: Seat, reason: LeaveReason) {
         let _ = (ctx, seat, reason);
     }
@@ -40,44 +41,46 @@ pub trait Match: Sized + 'static {
         let _ = (ctx, from, input);
     }
 
-    /// Is called [`tick_hz`](Manifest::tick_hz) times a second; `elapsed_ms` is the time since the last tick.
+    /// Called [`tick_hz`](Manifest::tick_hz) times a second; `elapsed_ms` is the time since the last tick.
     fn tick(&mut self, ctx: &mut Context, elapsed_ms: u32) {
         let _ = (ctx, elapsed_ms);
     }
 
-    /// Hears a timer that [`Context::set_timer`] set.
+    /// Called when a timer of [`Context::set_timer`] fires.
     fn timer(&mut self, ctx: &mut Context, id: u32) {
         let _ = (ctx, id);
     }
 
-    /// Hears mail from another match.
+    /// Called with mail from another match.
     fn receive(&mut self, ctx: &mut Context, sender: &str, data: Payload) {
         let _ = (ctx, sender, data);
     }
 
-    /// Hears the answer to a numbered request: reads give no value or one, scans give many, writes give the new version.
+    /// Called with the result of a numbered request: no entry or one for a read, many for a scan, and the new version
+    /// for a write.
     fn answer(&mut self, ctx: &mut Context, request: u32, outcome: Result<Vec<Entry>, Failure>) {
         let _ = (ctx, request, outcome);
     }
 
-    /// Hears everything else, see [`Signal::read`].
+    /// Called for other notifications, such as disconnects and reconnects. [`Signal::read`] decodes them.
     fn signal(&mut self, ctx: &mut Context, signal: Signal) {
         let _ = (ctx, signal);
     }
 
-    /// Sends the full view to a seat that missed outputs which are gone. Published values follow by themselves.
+    /// Called when a seat has missed outputs that are no longer kept: send it the full view. The node resends published
+    /// values itself.
     fn resync(&mut self, ctx: &mut Context, seat: Seat) {
         let _ = (ctx, seat);
     }
 
-    /// Returns the logical state, for [`load`](Match::load) of another version of the module. A state that serde can write needs
-    /// only [`serde_state!`](crate::serde_state) in place of both methods. The default carries nothing.
+    /// Serializes the match's state for [`load`](Match::load), in a restore or an upgrade. For a state that serde can
+    /// handle, [`serde_state!`](crate::serde_state) implements both methods. The default saves nothing.
     fn save(&self) -> Vec<u8> {
         Vec::new()
     }
 
-    /// Goes on from a saved state, instead of [`start`](Match::start). The default refuses, so that a match whose rules cannot
-    /// carry their state stays with its old version.
+    /// Restores the match from a saved state, instead of [`start`](Match::start). The default refuses, so a match that
+    /// cannot load its state keeps its old version.
     fn load(ctx: &mut Context, setup: &Setup, saved: Saved) -> Result<Self, Refusal> {
         let _ = (ctx, setup, saved);
         Err(Refusal::new(
@@ -86,16 +89,16 @@ pub trait Match: Sized + 'static {
     }
 }
 
-/// Writes [`Match::save`] and [`Match::load`] for a state that is `serde::Serialize` and `serde::Deserialize`; to be placed
-/// inside the `impl Match` block. The state travels as JSON, so that a newer version may add fields (with `#[serde(default)]`),
-/// drop some, and change their order. Maps need keys that are strings or integers, and numbers must be finite; a state that has
-/// others travels as MessagePack by `serde_state!(msgpack)`, or writes the two methods itself. A module that speaks MessagePack
-/// is smaller with `serde_state!(msgpack)`.
+/// Implements [`Match::save`] and [`Match::load`] for a state that is `serde::Serialize` and `serde::Deserialize`.
+/// Place it inside the `impl Match` block. The state is saved as JSON, so a newer version may add fields (with
+/// `#[serde(default)]`), drop some, and reorder them. Map keys must be strings or integers, and numbers must be finite;
+/// otherwise use `serde_state!(msgpack)` or write the two methods yourself. That form also makes a MessagePack module
+/// smaller.
 ///
-/// One line and no derive, because both methods belong into the `impl Match` block, of which there is one, and because a derive
-/// would need a crate of its own that compiles before everything else.
+/// This is not a derive macro, because both methods belong in the one `impl Match` block, and a derive would need a
+/// crate of its own that compiles before everything else.
 ///
-/// A field that has come since has a default, and an old state fits:
+/// Give a new field a default, so that old states still load:
 ///
 /// ```
 /// use rookery_sdk::prelude::*;

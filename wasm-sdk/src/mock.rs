@@ -1,14 +1,13 @@
-//! A host for tests: it plays one match natively, with time, seats and chance in the test's hands, and records what the match
-//! asked for.
+//! A mock host for tests. It runs one match natively, lets the test control time, seats and randomness, and records the
+//! match's outputs and requests.
 //!
-//! It keeps what a match may rely on as the node keeps it: the order of calls, seats that are never reused, `leave` after a kick,
-//! payloads that fit the codec. A call that asks for more than a node gives (calls of the host, bytes, log lines, published
-//! state, timers, see docs/modding.md) panics in the words of the node, so that the test fails where the match would. Three things
-//! are the node's alone: processor time and memory, which natively mean something else, and what becomes of outputs on the way to
-//! clients.
+//! It gives the same guarantees as a node: the order of calls, seats that are never reused, `leave` after a kick,
+//! payloads that fit the codec. A call that exceeds a budget (host calls, bytes, log lines, published state, timers;
+//! see docs/modding.md) panics with the node's message, so the test fails where the match would. It does not model CPU
+//! time, memory, or the delivery of outputs to clients.
 //!
-//! A call that fails (a panic, a budget) has not happened. A test that expects one says so with [`Host::undone`]: the match is then
-//! as it was just before that call, and can be played on.
+//! A test that expects a call to fail (a panic, a budget) wraps it in [`Host::undone`]. The match is then rolled back
+//! to just before that call, and the test can continue.
 //!
 //! ```
 //! # use rookery_sdk::prelude::*;
@@ -65,18 +64,18 @@ pub(crate) use recorder::Recorder;
 /// Unix time at which a mock match starts unless the test says otherwise: the first second of 2024.
 const EPOCH_MS: u64 = 1_704_067_200_000;
 
-/// A reliable output, as it was made.
+/// A message that the match sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Output {
-    /// Who hears it.
+    /// The recipients, as the match named them.
     pub to: To,
-    /// What is said.
+    /// The payload.
     pub data: Payload,
-    /// The seats that were taken when it was made, and hear it.
+    /// The seats that received the message.
     pub heard_by: Vec<Seat>,
 }
 
-/// A request on the outside, as it was made.
+/// A request that the match made: mail, chat, storage, content or backfill.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the fields are the parameters of the calls of the same name")]
 pub enum Request {
@@ -128,6 +127,7 @@ pub enum Request {
         collection: String,
         key: String,
     },
+    /// The match asked for backfill. A node records this, but its matchmaker does not act on it.
     Backfill {
         seats: u32,
     },
@@ -148,7 +148,7 @@ pub enum JoinError {
     Refused(String),
 }
 
-/// One match and the world around it.
+/// Runs one match natively, for tests.
 pub struct Host<M: Match> {
     game: M,
     ctx: Context,
@@ -200,7 +200,7 @@ impl<M: Match> fmt::Debug for Host<M> {
     }
 }
 
-/// How a mock match is created.
+/// Configures and starts a mock match.
 #[derive(Debug, Clone)]
 pub struct Builder<M> {
     beginning: Beginning,
@@ -214,13 +214,13 @@ impl<M: Match> Builder<M> {
         self
     }
 
-    /// Sets where chance begins. The same seed and the same calls give the same match.
+    /// Sets the random seed. The same seed and the same calls give the same match.
     pub fn seed(mut self, seed: u64) -> Self {
         self.beginning.seed = seed;
         self
     }
 
-    /// Decides the first results of chance, as [`Host::script_random`] does for later ones.
+    /// Fixes the first random results, as [`Host::script_random`] does for later ones.
     pub fn random(mut self, results: impl IntoIterator<Item = u64>) -> Self {
         self.beginning.scripted.extend(results);
         self
@@ -308,7 +308,7 @@ impl<M: Match> Host<M> {
     }
 }
 
-/// Playing it.
+/// Playing the match.
 impl<M: Match> Host<M> {
     /// Seats a player whose id and name are `name`.
     pub fn join(&mut self, name: &str) -> Result<Seat, JoinError> {
@@ -320,7 +320,8 @@ impl<M: Match> Host<M> {
         self.join_as(name, Role::Spectator, Payload::default())
     }
 
-    /// Seats somebody who passes `data`. Who is seated already gets the same seat, and the match is not asked.
+    /// Seats a player with a role and join `data`. A player who is already seated gets the same seat, and `join` is not
+    /// called.
     pub fn join_as(&mut self, name: &str, role: Role, data: impl Into<Payload>) -> Result<Seat, JoinError> {
         self.admit(name, role, data.into(), None)
     }
@@ -330,10 +331,10 @@ impl<M: Match> Host<M> {
         self.admit(name, Role::Player, ctx.into(), Some(from))
     }
 
-    /// Brings back a player whom the match `from` did not take in, on a new seat, with the `ctx` of the transfer.
+    /// Returns a player whose transfer the match `from` refused, on a new seat, with the `ctx` of the transfer.
     ///
     /// # Panics
-    /// When the match refuses, which it may not.
+    /// When the match refuses the player, which is not allowed here.
     pub fn turn_back(&mut self, name: &str, from: &str, ctx: impl Into<Payload>) -> Seat {
         let seated = self.admit(name, Role::Player, ctx.into(), Some(from));
         seated.expect("a match may not refuse a player who comes back")
@@ -388,10 +389,10 @@ impl<M: Match> Host<M> {
         Ok(seat)
     }
 
-    /// Frees a seat and tells the match.
+    /// Frees a seat and calls `leave`.
     ///
     /// # Panics
-    /// When nobody sits there: the test is wrong about the match.
+    /// When the seat is empty.
     pub fn leave(&mut self, seat: Seat, reason: LeaveReason) {
         self.steps.push(Step::Leave(seat, reason));
         assert!(self.ctx.host.seats.contains_key(&seat), "nobody sits on seat {seat}");
@@ -402,7 +403,8 @@ impl<M: Match> Host<M> {
     /// Sends an input without a number.
     ///
     /// # Panics
-    /// When nobody sits there, the match has ended, or the payload does not fit the codec: the node would not pass it on.
+    /// When the seat is empty, the match has ended, or the payload does not fit the codec. A node would not deliver
+    /// such an input.
     pub fn message(&mut self, from: Seat, data: impl Into<Payload>) {
         self.message_numbered(from, 0, data);
     }
@@ -424,7 +426,7 @@ impl<M: Match> Host<M> {
         self.settle();
     }
 
-    /// Lets time pass: every timer and tick that becomes due is played at its time, timers before the tick of the same moment.
+    /// Advances the clock, and runs every timer and tick at its time. Timers run before a tick of the same moment.
     pub fn advance(&mut self, ms: u64) {
         self.steps.push(Step::Advance(ms));
         let until_ms = self.ctx.host.now_ms + ms;
@@ -524,8 +526,8 @@ impl<M: Match> Host<M> {
         state
     }
 
-    /// Goes on from a logical state that the version `saved_by` of the module wrote, as after a hot upgrade. A refusal leaves the
-    /// match as it was.
+    /// Loads a state that version `saved_by` of the module saved, as a hot upgrade does. A refusal leaves the match
+    /// unchanged.
     pub fn load(&mut self, saved_by: &str, state: impl Into<Payload>) -> Result<(), Refusal> {
         let saved = Saved {
             by: saved_by.to_owned(),
@@ -541,34 +543,34 @@ impl<M: Match> Host<M> {
         Ok(())
     }
 
-    /// Saves the match and goes on from what it saved, as a hot upgrade would.
+    /// Saves the match and loads it again, as a hot upgrade does.
     pub fn save_and_load(&mut self) -> Result<(), Refusal> {
         let state = self.save();
         let saved_by = self.ctx.host.manifest.version.clone();
         self.load(&saved_by, state)
     }
 
-    /// Decides the next results of [`Random::below`](crate::context::Random::below) and
-    /// [`Random::bits`](crate::context::Random::bits); afterwards the seed decides again.
+    /// Fixes the next results of [`Random::below`](crate::context::Random::below) and
+    /// [`Random::bits`](crate::context::Random::bits). Later results come from the seed again.
     pub fn script_random(&mut self, results: impl IntoIterator<Item = u64>) {
         let results: Vec<u64> = results.into_iter().collect();
         self.ctx.host.scripted.extend(&results);
         self.steps.push(Step::Script(results));
     }
 
-    /// Decides the next results of [`Random::unit`](crate::context::Random::unit), each in 0 .. 1.
+    /// Fixes the next results of [`Random::unit`](crate::context::Random::unit), each in 0 .. 1.
     pub fn script_units(&mut self, results: impl IntoIterator<Item = f64>) {
         // The inverse of how a unit is made of 64 bits, of which it has 53.
         let bits = |unit: f64| ((unit * (1u64 << 53) as f64) as u64) << 11;
         self.script_random(results.into_iter().map(bits));
     }
 
-    /// Plays `play`, whose last call must fail, and takes that call back: the match, its seats, timers, chance and everything it
-    /// asked for are as they were just before it, and the test goes on. Returns what was said, which begins with the kind of the
-    /// failure when a budget ran out (`host_calls: ...`). An [`advance`](Host::advance) is taken back as a whole.
+    /// Runs `play`, whose last call must fail, and undoes that call: the match, its seats, timers, random state and
+    /// requests are as they were before it. Returns the failure's message, which begins with its kind when a budget was
+    /// exceeded (`host_calls: ...`). An [`advance`](Host::advance) is undone as a whole.
     ///
-    /// The match is played again from its beginning up to there, as a node does it, so match logic that keeps anything outside of
-    /// itself (a static, a file) shows itself here.
+    /// The undo replays the match from its start, so it exposes match logic that keeps state outside of itself (a
+    /// static, a file).
     ///
     /// # Panics
     /// When nothing fails.
@@ -618,7 +620,7 @@ impl<M: Match> Host<M> {
     }
 }
 
-/// What came of it.
+/// Inspecting the match.
 impl<M: Match> Host<M> {
     /// Returns the match itself.
     pub fn game(&self) -> &M {
@@ -636,7 +638,7 @@ impl<M: Match> Host<M> {
         std::mem::take(&mut self.ctx.host.outputs)
     }
 
-    /// Returns the reliable outputs that this seat hears, in order, of those not yet taken.
+    /// Returns the messages that this seat received, in order, except those already taken.
     pub fn heard(&self, seat: Seat) -> Vec<Payload> {
         let outputs = self.ctx.host.outputs.iter();
         outputs
@@ -645,7 +647,7 @@ impl<M: Match> Host<M> {
             .collect()
     }
 
-    /// Returns what this seat hears, as JSON.
+    /// Returns the messages that this seat received, as JSON.
     ///
     /// # Panics
     /// When an output is not JSON.
@@ -656,10 +658,10 @@ impl<M: Match> Host<M> {
             .collect()
     }
 
-    /// Returns what this seat hears, as values that are written as MessagePack.
+    /// Returns the messages that this seat received, decoded from MessagePack.
     ///
     /// # Panics
-    /// When an output is no such value.
+    /// When a message does not decode as `T`.
     pub fn heard_msgpack<T: DeserializeOwned>(&self, seat: Seat) -> Vec<T> {
         self.heard(seat)
             .iter()
@@ -686,10 +688,10 @@ impl<M: Match> Host<M> {
             .map(|data| data.json().expect("the value is not JSON"))
     }
 
-    /// Returns the published value of a key that everyone sees, as a value that is written as MessagePack.
+    /// Returns the published value of a key that everyone sees, decoded from MessagePack.
     ///
     /// # Panics
-    /// When it is no such value.
+    /// When the value does not decode as `T`.
     pub fn published_msgpack<T: DeserializeOwned>(&self, key: &str) -> Option<T> {
         self.published(key)
             .map(|data| data.msgpack().expect("the value is not this type in MessagePack"))
@@ -713,10 +715,10 @@ impl<M: Match> Host<M> {
         self.outcome().map(|data| data.json().expect("the outcome is not JSON"))
     }
 
-    /// Returns the outcome as a value that is written as MessagePack, once the match has ended.
+    /// Returns the outcome, decoded from MessagePack, once the match has ended.
     ///
     /// # Panics
-    /// When it is no such value.
+    /// When the outcome does not decode as `T`.
     pub fn outcome_msgpack<T: DeserializeOwned>(&self) -> Option<T> {
         self.outcome()
             .map(|data| data.msgpack().expect("the outcome is not this type in MessagePack"))
@@ -728,7 +730,7 @@ impl<M: Match> Host<M> {
         seats.map(|(seat, occupant)| (*seat, occupant.role)).collect()
     }
 
-    /// Returns the name of who sits there.
+    /// Returns the name of the seat's occupant.
     pub fn name_of(&self, seat: Seat) -> Option<&str> {
         let occupant = self.ctx.host.seats.get(&seat);
         occupant.map(|occupant| occupant.name.as_str())

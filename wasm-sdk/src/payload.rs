@@ -1,4 +1,4 @@
-//! Bytes that clients and other matches sent, and how they are read. Payloads are other people's input: reading may fail, and
+//! Payloads from clients and other matches, and their decoding. Payloads are untrusted input: decoding may fail, and
 //! never panics.
 
 use std::fmt;
@@ -9,9 +9,9 @@ use serde::de::DeserializeOwned;
 
 /// A payload as it arrived: JSON text in a module whose codec is JSON, any bytes otherwise. Dereferences to its bytes.
 ///
-/// Messages are best types of the author's own, which serde reads and writes. A module that begins its manifest with
-/// [`Manifest::json`](crate::Manifest::json) uses the calls that end in `_json`, one that begins with
-/// [`Manifest::binary`](crate::Manifest::binary) those that end in `_msgpack`, or bytes of its own:
+/// Define your own message types with serde. A module with [`Manifest::json`](crate::Manifest::json) uses the calls
+/// that end in `_json`. One with [`Manifest::binary`](crate::Manifest::binary) uses those that end in `_msgpack`, or
+/// its own encoding:
 ///
 /// ```
 /// use rookery_sdk::Payload;
@@ -33,7 +33,7 @@ use serde::de::DeserializeOwned;
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Payload(Vec<u8>);
 
-/// The payload is not what was asked for. Nothing was changed; the reason is fit to be told to who sent it.
+/// A payload could not be decoded as the requested type. The message is safe to send back to the client.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("bad payload: {0}")]
 pub struct BadPayload(String);
@@ -55,7 +55,7 @@ impl Payload {
         Self(to_msgpack(value))
     }
 
-    /// Reads JSON. Nothing at all (what `match.join` without `ctx` passes) reads as `null`.
+    /// Decodes JSON. An empty payload, as from `match.join` without `ctx`, decodes as `null`.
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, BadPayload> {
         let text: &[u8] = if self.0.is_empty() { b"null" } else { &self.0 };
         serde_json::from_slice(text).map_err(|error| BadPayload(error.to_string()))

@@ -1,9 +1,9 @@
-//! How a state that serde can write travels from one version of a module to the next. Not the snapshot of a running match:
-//! that is the host's work.
+//! Serializes a match's state with serde, for saves and upgrades. Snapshots of a running match's memory are taken by
+//! the host, not here.
 //!
-//! It is JSON unless the author says otherwise: an author can read a saved match, a newer version may add fields, and in a module
-//! that speaks JSON the code for it is there already (the duel is 117 KB with it and was 217 KB with MessagePack). A module that
-//! speaks MessagePack says `serde_state!(msgpack)` for the same reason. Both write field names, so both may grow.
+//! The default is JSON: an author can read a saved match, and a JSON module already contains the code for it
+//! (MessagePack would add about 100 KB). A MessagePack module uses `serde_state!(msgpack)` for the same reason. Both
+//! formats write field names, so a newer version may add fields.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -18,7 +18,7 @@ pub fn write<T: Serialize>(state: &T) -> Vec<u8> {
     serde_json::to_vec(state).expect("the state cannot be written as JSON")
 }
 
-/// Returns the state that [`write()`] wrote, or refuses with what does not fit.
+/// Decodes a state that [`write()`] wrote, or refuses with the decoding error.
 pub fn read<T: DeserializeOwned>(saved: &[u8]) -> Result<T, Refusal> {
     serde_json::from_slice(saved).map_err(|error| Refusal::new(format!("the saved state does not fit: {error}")))
 }
@@ -31,7 +31,7 @@ pub fn write_msgpack<T: Serialize>(state: &T) -> Vec<u8> {
     rmp_serde::to_vec_named(state).expect("the state cannot be written as MessagePack")
 }
 
-/// Returns the state that [`write_msgpack`] wrote, or refuses with what does not fit.
+/// Decodes a state that [`write_msgpack`] wrote, or refuses with the decoding error.
 pub fn read_msgpack<T: DeserializeOwned>(saved: &[u8]) -> Result<T, Refusal> {
     rmp_serde::from_slice(saved).map_err(|error| Refusal::new(format!("the saved state does not fit: {error}")))
 }

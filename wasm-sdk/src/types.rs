@@ -1,5 +1,5 @@
-//! What the node tells match logic, as plain data: who plays, why, and what became of requests. The words are those of
-//! `match.wit`; records that may grow there are non-exhaustive here.
+//! The data that the node passes to match logic: players, signals and results of requests. Names follow `match.wit`;
+//! records that may grow there are non-exhaustive here.
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ impl fmt::Display for Seat {
     }
 }
 
-/// Who hears an output. A [`Seat`] converts into the output for that seat alone.
+/// The recipients of a message. A [`Seat`] converts into that seat alone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum To {
     /// Players and spectators.
@@ -47,15 +47,15 @@ impl From<Vec<Seat>> for To {
     }
 }
 
-/// What a seat is for.
+/// The role of a seat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
-    /// Plays.
+    /// A player.
     Player,
-    /// Watches.
+    /// A spectator.
     Spectator,
-    /// Is played by the match itself.
+    /// A bot that the match logic controls.
     Bot,
 }
 
@@ -75,28 +75,28 @@ pub enum LeaveReason {
     Ended,
 }
 
-/// Who sits on a seat.
+/// The occupant of a seat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Player {
-    /// The place in this match.
+    /// The player's seat in this match.
     pub seat: Seat,
-    /// Who it is, the same in every match.
+    /// The player's id, which is the same in every match.
     pub id: String,
-    /// The name to show.
+    /// The display name.
     pub name: String,
-    /// What the seat is for.
+    /// The seat's role.
     pub role: Role,
     /// The team that the matchmaker chose.
     pub team: Option<u32>,
-    /// What newer nodes say.
+    /// Additional properties, which newer nodes may extend.
     pub extra: Vec<(String, String)>,
 }
 
 impl Player {
-    /// Returns the id of the match that transferred the player here, or this match's own when they come back from a transfer that
-    /// was refused; none when the player's client asked to join. What comes with the player is that match's word then, and the
-    /// client's otherwise, who may pass anything.
+    /// Returns the id of the match that transferred the player here, or this match's own id after a refused transfer.
+    /// Returns `None` when the client joined by itself: the `data` of `join` then comes from the client and must not be
+    /// trusted.
     pub fn transferred_from(&self) -> Option<&str> {
         let mut extra = self.extra.iter();
         extra.find(|(name, _)| name == FROM).map(|(_, from)| from.as_str())
@@ -110,7 +110,7 @@ pub(crate) const FROM: &str = "from";
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Invitee {
-    /// Who it is.
+    /// The player's id.
     pub player_id: String,
     /// The team that the matchmaker chose.
     pub team: u32,
@@ -128,15 +128,15 @@ pub struct Setup {
     pub match_id: String,
     /// The registered name, for zones and other named matches.
     pub name: Option<String>,
-    /// What the creator passed; empty when nothing was.
+    /// The creator's parameters; empty if there were none.
     pub params: Payload,
-    /// Whom the matchmaker invited.
+    /// The players for whom the matchmaker reserved seats.
     pub invited: Vec<Invitee>,
-    /// What newer nodes say.
+    /// Additional properties, which newer nodes may extend.
     pub extra: Vec<(String, String)>,
 }
 
-/// A logical state on its way into [`Match::load`](crate::Match::load).
+/// A saved state, as passed to [`Match::load`](crate::Match::load).
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Saved {
@@ -146,7 +146,7 @@ pub struct Saved {
     pub state: Vec<u8>,
 }
 
-/// Why something is refused, in words for whoever asked.
+/// The reason for rejecting a start, a join or a load. It is sent to the requester.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal(String);
 
@@ -197,7 +197,7 @@ pub struct Entry {
     pub version: String,
 }
 
-/// Why a request came to nothing. New reasons may come: [`Other`](Failure::Other).
+/// Why a request failed. Reasons of newer nodes arrive as [`Other`](Failure::Other).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Failure {
     /// The value has another version.
@@ -214,7 +214,7 @@ pub enum Failure {
     Taken,
     /// Too many requests of this match are under way.
     Busy,
-    /// The store cannot be reached now.
+    /// The database cannot be reached. A write may still have been applied.
     Unavailable,
     /// A reason that this version of the SDK does not know.
     Other(String),
@@ -236,28 +236,28 @@ impl From<&str> for Failure {
     }
 }
 
-/// A notice from the node, as it came.
+/// A raw notification from the node. [`Signal::read`] decodes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signal {
-    /// What it is about.
+    /// The kind of notification, such as `seat.away`.
     pub topic: String,
     /// JSON text, whatever the module's codec.
     pub data: String,
 }
 
-/// What a [`Signal`] says.
+/// A decoded [`Signal`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notice {
-    /// The connection of this seat's player dropped; the grace period runs.
+    /// The seat's player disconnected, and the grace period has begun.
     Away(Seat),
-    /// The player came back in time.
+    /// The seat's player reconnected within the grace period.
     Back(Seat),
-    /// An operator sent this JSON value.
+    /// A JSON value from an operator. Reserved: no route or command sends it yet.
     Operator(serde_json::Value),
-    /// The match goes on after a [`load`](crate::Match::load).
+    /// The match continues after a [`load`](crate::Match::load).
     Resumed {
-        /// Why it had to be loaded.
+        /// Why the match was loaded: `restored`, `moved` or `upgrade`.
         reason: String,
     },
     /// Shared read-only data changed.
@@ -267,19 +267,19 @@ pub enum Notice {
         /// Its key.
         key: String,
     },
-    /// An invited player has not come, and their seat is free for others.
+    /// An invited player did not join, and their seat is free for others.
     Absent {
         /// The player's id, as in [`Setup::invited`].
         player_id: String,
-        /// `timed_out`, `left` (they took their ticket back) or `kicked`.
+        /// `timed_out`, `left` (the player cancelled the ticket) or `kicked`.
         reason: String,
     },
-    /// A topic that this version of the SDK does not know, or whose data it cannot read: to be ignored.
+    /// An unknown topic, or data that this version of the SDK cannot decode. Ignore it.
     Unknown,
 }
 
 impl Signal {
-    /// Reads the signal. It is not read before it is asked for: most match logic hears none.
+    /// Decodes the signal. Decoding is on demand, because most match logic ignores signals.
     pub fn read(&self) -> Notice {
         #[derive(Deserialize)]
         struct Data {
