@@ -1,4 +1,4 @@
-//! Who the player is, and the calls over HTTP that make and renew an account's tokens.
+//! Accounts, and the HTTP calls that issue and refresh their tokens.
 
 use std::fmt;
 use std::sync::{Arc, LazyLock};
@@ -14,14 +14,16 @@ use crate::error::{Code, Error};
 
 const ANSWER: Duration = Duration::from_secs(8);
 
-/// A player's account. Keep it to play as the same player another time; whoever has it is the player.
+/// A player's credentials. Store them to sign in as the same player later, and treat them as a secret.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Account {
-    /// The player's id; empty for a token of the application's own, until the session is open.
+    /// The player's id. With an external token it is empty until the session is open.
     pub player: String,
+    /// The short-lived token that opens a session.
     pub access_token: String,
+    /// The token that obtains a new access token; `None` with an external token.
     pub refresh_token: Option<String>,
-    /// The name of a guest. When a guest's account is gone, a new guest takes its place.
+    /// The name of a guest. If the guest's account no longer exists, the client creates a new guest of this name.
     pub guest: Option<String>,
 }
 
@@ -34,7 +36,7 @@ impl fmt::Debug for Account {
     }
 }
 
-/// Gives an access token whenever the server does not take the last one any more.
+/// Supplies a new access token whenever the server rejects the previous one.
 pub type TokenSource = Arc<dyn Fn() -> BoxFuture<'static, Result<String, Error>> + Send + Sync>;
 
 #[derive(Clone)]

@@ -1,4 +1,4 @@
-//! Between the application and the client's task: what the one asks of the other, and what it sees of it.
+//! The commands that the application sends to the client's task, and the status that it reads back.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::mailbox::Mailbox;
 use crate::matches::Match;
 use crate::payload::Payload;
 
-/// The most commands that wait for the client's task. Whoever gives more waits.
+/// The capacity of the command queue. Senders wait while it is full.
 pub(crate) const COMMANDS_MAX: usize = 256;
 
 /// What the application has of the task.
@@ -74,17 +74,18 @@ pub(crate) enum Answer {
     Match(Match),
 }
 
-/// How the client is connected, and as whom.
+/// The state of the connection, and the signed-in account.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Status {
+    /// Whether the client is connected.
     pub link: LinkState,
     /// Why the client is offline.
     pub why: Option<Error>,
-    /// With the newest tokens.
+    /// The account, with its newest tokens.
     pub account: Account,
-    /// The name of the node that the session was opened on last.
+    /// The name of the node on which the session was last opened.
     pub node: String,
-    /// The URL of the node that the client is connected to, or tries.
+    /// The URL of the node that the client is connected or connecting to.
     pub url: String,
 }
 

@@ -211,7 +211,7 @@ impl Driver {
             SocketEvent::Closed { code, reason } => Input::Closed { socket, code, reason },
             SocketEvent::Frame(frame) => match Message::read(self.encoding, &frame) {
                 Ok(message) => Input::Heard(socket, message),
-                // Whoever says such things is no server of this protocol.
+                // A peer that sends such frames does not speak this protocol.
                 Err(error) => Input::Closed {
                     socket,
                     code: BROKEN,
@@ -314,7 +314,7 @@ impl Driver {
         }
     }
 
-    // Whoever asked may have given up, and then the reply goes nowhere.
+    // The caller may have dropped its future; the reply is then discarded.
 
     fn answer(&mut self, call: CallId, answer: Answer) {
         match self.calls.remove(&call) {

@@ -1,4 +1,4 @@
-//! Why something was not done: the server's codes, and the few that only a client can say.
+//! Errors: the server's codes, and those that the client raises itself.
 
 use std::fmt;
 
@@ -7,22 +7,22 @@ use serde_json::{Map, Value};
 
 use crate::machine::Message;
 
-/// What went wrong, for programs.
+/// The machine-readable kind of an [`Error`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Code {
-    /// The server refused. The protocol's page says what each code means.
+    /// The server refused the request. `docs/protocol.md` explains each code.
     Server(ErrorCode),
-    /// The connection ended before the answer, so it may have happened or not.
+    /// The connection ended before the answer. The request may or may not have been applied.
     ConnectionLost,
-    /// The server did not answer, so it may have happened or not.
+    /// The server did not answer in time. The request may or may not have been applied.
     Timeout,
     /// Nobody is signed in, or the session is closed.
     Offline,
-    /// Too many inputs wait for the match.
+    /// Too many inputs are waiting for the match's acknowledgement.
     BacklogFull,
     /// No node answered an account call.
     Network,
-    /// A newer server has codes that this version does not know.
+    /// A code of a newer server that this version does not know.
     Unknown(String),
 }
 
@@ -57,14 +57,15 @@ impl From<ErrorCode> for Code {
     }
 }
 
-/// Something was not done.
+/// A request failed.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[error("{message} ({code})")]
 pub struct Error {
+    /// The kind of error.
     pub code: Code,
-    /// A sentence for people.
+    /// A human-readable description.
     pub message: String,
-    /// More for programs; which keys there are depends on the code.
+    /// Machine-readable details. The keys depend on the code.
     pub details: Map<String, Value>,
 }
 
@@ -94,12 +95,12 @@ impl Error {
         }
     }
 
-    /// Returns after how many milliseconds it may be tried again, if the server said so.
+    /// Returns how many milliseconds to wait before a retry, if the server specified it.
     pub fn retry_ms(&self) -> Option<u64> {
         self.details.get("retry_ms").and_then(Value::as_u64)
     }
 
-    /// Returns whether it may have happened all the same, because only the answer was lost.
+    /// Returns whether the request may have been applied although no answer arrived.
     pub fn is_outcome_unknown(&self) -> bool {
         matches!(self.code, Code::ConnectionLost | Code::Timeout)
     }

@@ -1,4 +1,5 @@
-//! The client for Rust: one session that outlives its connection, and matches that do not notice when it breaks.
+//! The Rookery client for Rust. It reconnects by itself and resumes its session, so matches continue without lost or
+//! repeated messages.
 //!
 //! ```no_run
 //! use rookery_client::{Event, Rookery};
@@ -19,7 +20,9 @@
 //! # }
 //! ```
 //!
-//! The rules are in [`machine`], which is pure. The rest of the crate carries out what it decides, on tokio.
+//! The session's logic is the pure state machine in [`machine`]. The rest of the crate drives it on tokio.
+
+#![warn(missing_docs)]
 
 mod account;
 mod command;
@@ -48,5 +51,5 @@ pub use tap::{Tap, Tapped};
 #[doc = include_str!("../../../docs/clients.md")]
 struct Manual;
 
-/// The most pushes that belong to no match and wait for the application. Then the oldest are dropped.
+/// How many pushes are buffered for [`Rookery::next_push`]. Beyond that the oldest are dropped.
 pub const PUSHES_MAX: usize = 1024;

@@ -1,8 +1,8 @@
-//! The player's session over all of its connections, as a pure machine: it has no clock, sockets, timers or chance of its own, and knows
-//! nothing of tokio. [`Session::step`] takes the time and what happened, and returns what is to be done, in order;
+//! The player's session across all of its connections, as a pure state machine without a clock, sockets, timers,
+//! randomness or tokio. [`Session::step`] takes the time and an input, and returns the effects to perform, in order.
 //! [`Session::next_wake`] says when [`Input::Wake`] is due if nothing else happens first.
 //!
-//! The crate's own client drives it with real sockets, and tests drive it with whatever they like.
+//! The crate's client drives the machine with real sockets, and tests with a simulated network.
 
 mod calls;
 mod event;
@@ -21,7 +21,7 @@ pub use message::{BadMessage, Message, json_of, tree_of};
 pub use places::{BadUrl, Places};
 pub use session::{Opened, Session};
 
-/// Milliseconds on a clock of the caller's that never goes back.
+/// Milliseconds on a monotonic clock of the caller's.
 pub type Time = u64;
 
 /// The earlier of two times, of which either may never come.

@@ -1,4 +1,4 @@
-//! A match as the application sees it. It stays the same when the connection, the node or the match itself changes.
+//! The application's handle to a match. It stays valid across reconnects, take-overs and transfers.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -18,7 +18,7 @@ use crate::payload::Payload;
 /// things stand: the application then hears a [`MatchEvent::Reset`].
 const EVENTS_MAX: usize = 4096;
 
-/// A match that the player sits in. Clones are the same match; when the last one is dropped the seat is given up.
+/// A match in which the player has a seat. Clones share the seat; dropping the last one leaves the match.
 #[derive(Debug, Clone)]
 pub struct Match {
     table: Arc<Table>,
@@ -62,12 +62,14 @@ impl Match {
         Self { table }
     }
 
-    /// Waits for the next event; none after [`MatchEvent::Over`]. When several wait, each event goes to one of them.
+    /// Waits for the next event; returns `None` after [`MatchEvent::Over`]. With several callers, each event goes to
+    /// one of them.
     pub async fn next(&self) -> Option<MatchEvent> {
         self.table.events.next().await
     }
 
-    /// Sends an input, and waits until the match has applied it, which it does once and in order, however often the connection breaks.
+    /// Sends an input and waits until the match has applied it. Inputs are applied once and in order, across
+    /// reconnects.
     ///
     /// # Errors
     /// The match failed on the input or is over. With [`Code::ConnectionLost`](crate::Code::ConnectionLost) the seat was lost, and the
@@ -76,7 +78,8 @@ impl Match {
         self.submit(data).await?.await
     }
 
-    /// Hands an input over and returns at once. What it returns waits until the match has applied the input, and may be dropped.
+    /// Queues an input without waiting for the match. The returned future resolves when the input is applied, and may
+    /// be dropped.
     ///
     /// # Errors
     /// The session is closed.
@@ -88,27 +91,29 @@ impl Match {
         Ok(Applied(applied))
     }
 
-    /// Sends a value that makes older ones of the same name pointless, such as where a player steers. Without a connection only the newest
-    /// is kept. It may be applied twice.
+    /// Sends an input that supersedes earlier ones of the same name, such as a steering direction. While disconnected,
+    /// only the newest is kept. It may be applied twice.
     pub async fn latest(&self, name: impl Into<String>, data: impl Into<Payload>) {
         let (seat, name, data) = (self.table.seat, name.into(), data.into());
         // Without a session there is no match that would take it.
         let _ = self.table.commands.send(Command::Latest { seat, name, data }).await;
     }
 
-    /// Gives the seat up.
+    /// Leaves the match.
     ///
     /// # Errors
-    /// The server refuses, and the player still sits in the match.
+    /// The server refuses; the player keeps the seat.
     pub async fn leave(&self) -> Result<(), Error> {
         let seat = self.table.seat;
         ask(&self.table.commands, |reply| Command::Leave { seat, reply }).await
     }
 
+    /// Returns the match's id. It changes when the player is transferred.
     pub fn id(&self) -> String {
         self.table.view().joined.target.clone()
     }
 
+    /// Returns the name of the match's module.
     pub fn module(&self) -> String {
         self.table.view().joined.module.clone()
     }
@@ -118,31 +123,32 @@ impl Match {
         self.table.view().joined.seat
     }
 
-    /// Returns what payloads are: JSON, or bytes.
+    /// Returns the codec of the match's payloads: JSON, or bytes.
     pub fn codec(&self) -> PayloadCodec {
         self.table.view().joined.codec
     }
 
-    /// Returns how often the match logic is called by the clock, a second.
+    /// Returns the match's tick rate, in calls a second.
     pub fn tick_hz(&self) -> u64 {
         self.table.view().joined.tick_hz
     }
 
-    /// Returns who sits in the match now, by seat.
+    /// Returns the current players, by seat.
     pub fn players(&self) -> BTreeMap<u64, PlayerInfo> {
         self.table.view().players.clone()
     }
 
-    /// Returns a published value as it is now. Events that tell of it may still wait to be read.
+    /// Returns the current published value of a key. It may be newer than the events read so far.
     pub fn value(&self, key: &str) -> Option<Payload> {
         self.table.view().values.get(key).cloned()
     }
 
-    /// Returns all published values as they are now.
+    /// Returns all current published values.
     pub fn values(&self) -> BTreeMap<String, Payload> {
         self.table.view().values.clone()
     }
 
+    /// Returns whether the match is over for this client.
     pub fn is_over(&self) -> bool {
         self.table.view().is_over
     }

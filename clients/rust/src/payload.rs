@@ -1,4 +1,4 @@
-//! What belongs to a module's match logic: JSON for modules of codec `json`, bytes for those of codec `binary`.
+//! Payloads of match logic: JSON for modules of codec `json`, bytes for those of codec `binary`.
 
 use bytes::Bytes;
 use rookery_protocol::client::Tree;
@@ -8,22 +8,25 @@ use serde_json::Value;
 
 use crate::machine::{json_of, tree_of};
 
+/// Data that is sent to or received from match logic.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Payload {
+    /// The payload of a module of codec `json`.
     Json(Value),
+    /// The payload of a module of codec `binary`.
     Binary(Bytes),
 }
 
 impl Payload {
-    /// Makes JSON of a value.
+    /// Serializes a value as a JSON payload.
     ///
     /// # Errors
-    /// JSON has no such value, for example a map whose keys are no text.
+    /// The value cannot be represented in JSON, for example a map whose keys are not strings.
     pub fn of(value: &impl Serialize) -> Result<Self, serde_json::Error> {
         serde_json::to_value(value).map(Self::Json)
     }
 
-    /// Returns the JSON; it is null for bytes.
+    /// Returns the JSON value, or null for a binary payload.
     pub fn json(&self) -> &Value {
         match self {
             Self::Json(value) => value,
@@ -31,7 +34,7 @@ impl Payload {
         }
     }
 
-    /// Returns the bytes; there are none of JSON.
+    /// Returns the bytes, or an empty slice for a JSON payload.
     pub fn bytes(&self) -> &[u8] {
         match self {
             Self::Json(_) => &[],
@@ -39,10 +42,10 @@ impl Payload {
         }
     }
 
-    /// Reads the JSON as a type of your own.
+    /// Deserializes the JSON into a type of your own.
     ///
     /// # Errors
-    /// It is another one.
+    /// The payload does not fit the type.
     pub fn read<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
         T::deserialize(self.json())
     }

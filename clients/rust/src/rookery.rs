@@ -1,4 +1,4 @@
-//! The client as the application has it: signs the player in, keeps one session, and gives matches.
+//! The public client: signs the player in, keeps one session open, and joins matches.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::matches::Match;
 use crate::payload::Payload;
 use crate::tap::Tap;
 
-/// Where to connect. The next call says who plays.
+/// A builder for a client. Finish it with one of the sign-in methods.
 #[derive(Debug, Clone)]
 pub struct Connect {
     url: String,
@@ -25,30 +25,30 @@ pub struct Connect {
 }
 
 impl Connect {
-    /// Lets a tool hear every frame, for [`Rookery::speak`].
+    /// Installs a [`Tap`] that observes every frame, for use with [`Rookery::speak`].
     #[must_use]
     pub fn tap(mut self, tap: Tap) -> Self {
         self.tap = Some(tap);
         self
     }
 
-    /// Sets how frames are written. The default is JSON; MessagePack is smaller for modules of codec `binary`.
+    /// Sets the encoding of frames. The default is JSON; MessagePack is smaller for modules of codec `binary`.
     #[must_use]
     pub fn encoding(mut self, encoding: Encoding) -> Self {
         self.encoding = encoding;
         self
     }
 
-    /// Plays as a new guest.
+    /// Signs in as a new guest.
     ///
     /// # Errors
-    /// The URL is none, the name is refused, or no node answers.
+    /// The URL is invalid, the name is refused, or no node answers.
     pub async fn guest(self, name: &str) -> Result<Rookery, Error> {
         let account = account::guest(self.places()?.all(), name.to_owned()).await?;
         self.account(account)
     }
 
-    /// Makes an account with a name and a password.
+    /// Registers an account with a name and a password, and signs in.
     ///
     /// # Errors
     /// As for [`Connect::guest`], or the name is taken.
@@ -57,7 +57,7 @@ impl Connect {
         self.account(account)
     }
 
-    /// Plays with an account that has a password.
+    /// Signs in with a name and a password.
     ///
     /// # Errors
     /// As for [`Connect::guest`], or the name or password is wrong.
@@ -66,27 +66,27 @@ impl Connect {
         self.account(account)
     }
 
-    /// Plays with an account of before: [`Status::account`] has it.
+    /// Signs in with an account that was saved from [`Status::account`].
     ///
     /// # Errors
-    /// The URL is none. Whether the account is still valid shows in the [`Status`].
+    /// The URL is invalid. An account that is no longer valid shows later, in the [`Status`].
     pub fn account(self, account: Account) -> Result<Rookery, Error> {
         self.start(account, Tokens::Account)
     }
 
-    /// Plays with an access token of your own. When the server does not take it any more, the client goes offline.
+    /// Signs in with an external access token. When the server rejects it, the client goes offline.
     ///
     /// # Errors
-    /// The URL is none.
+    /// The URL is invalid.
     pub fn token(self, token: impl Into<String>) -> Result<Rookery, Error> {
         self.start(with_token(token.into()), Tokens::Account)
     }
 
-    /// Plays with access tokens of your own: `source` is asked for the first one, and again when the server does not take the last one
-    /// any more.
+    /// Signs in with external access tokens. `source` is called for the first one, and again whenever the server
+    /// rejects the current one.
     ///
     /// # Errors
-    /// The URL is none, or the source gives no token.
+    /// The URL is invalid, or the source fails.
     pub async fn tokens(self, source: TokenSource) -> Result<Rookery, Error> {
         let first = source().await?;
         self.start(with_token(first), Tokens::Source(source))
@@ -118,15 +118,15 @@ fn with_token(access_token: String) -> Account {
     }
 }
 
-/// A player's session, which outlives its connections. What is asked while there is none waits for the next. Clones are the same session;
-/// it ends when the last of them and of its matches is dropped.
+/// A player's session, which survives reconnects. Requests made while disconnected wait for the next connection. Clones
+/// share the session; it ends when the last clone and the last of its matches are dropped.
 #[derive(Debug, Clone)]
 pub struct Rookery {
     handle: Handle,
 }
 
 impl Rookery {
-    /// Takes the URL of any node, or of a load balancer in front of them.
+    /// Starts building a client for the URL of any node, or of a load balancer.
     pub fn connect(url: impl Into<String>) -> Connect {
         Connect {
             url: url.into(),
@@ -135,7 +135,8 @@ impl Rookery {
         }
     }
 
-    /// Joins the fullest match of a module that has room, or creates one. `ctx` is what its logic hears of the player; `()` is nothing.
+    /// Joins the module's fullest match that has room, or creates one. `ctx` is passed to the match logic's `join`; use
+    /// `()` for nothing.
     ///
     /// # Errors
     /// The server refuses.
@@ -153,7 +154,7 @@ impl Rookery {
         self.seat(message, ctx.into()).await
     }
 
-    /// Enters a world where the player left it.
+    /// Enters a world: the zone in which the player still has a seat, or else the world's entry.
     ///
     /// # Errors
     /// The server refuses.
@@ -162,11 +163,11 @@ impl Rookery {
         self.seat(message, ctx.into()).await
     }
 
-    /// Sends any request that is answered by `match.joined`, for fields that [`Rookery::quick`] and its like do not have:
-    /// `game.join_by("match.join", json!({"match": id, "role": "spectator"}))`.
+    /// Sends any request that is answered by `match.joined`, for fields that [`Rookery::quick`] and the other join
+    /// methods lack: `game.join_by("match.join", json!({"match": id, "role": "spectator"}))`.
     ///
     /// # Errors
-    /// The server refuses, or the answer is no match.
+    /// The server refuses, or the answer is not `match.joined`.
     pub async fn join_by(&self, kind: &str, fields: Value) -> Result<Match, Error> {
         self.seat(request(kind, fields), ().into()).await
     }
@@ -185,8 +186,8 @@ impl Rookery {
         }
     }
 
-    /// Sends any other request of the protocol and returns its answer. A request that gives a seat gives it up again: use
-    /// [`Rookery::join_by`].
+    /// Sends any other request of the protocol and returns its answer. A seat that results from it is left again at
+    /// once: use [`Rookery::join_by`] to join.
     ///
     /// # Errors
     /// The server refuses.
@@ -217,40 +218,42 @@ impl Rookery {
         ask(&self.handle.commands, |reply| Command::Ask { message, reply }).await
     }
 
-    /// Waits for the next of what the server says that belongs to no match: chat, parties, presence, `queue.matched` and others; none when
-    /// the runtime ends. [`PUSHES_MAX`](crate::PUSHES_MAX) of them wait for the application, then the oldest are dropped.
+    /// Waits for the next push that belongs to no match: chat, parties, presence, `queue.matched` and others. Returns
+    /// `None` when the runtime ends. Up to [`PUSHES_MAX`](crate::PUSHES_MAX) are buffered; beyond that the oldest are
+    /// dropped.
     pub async fn next_push(&self) -> Option<Value> {
         self.handle.pushes.next().await.map(Value::from)
     }
 
-    /// Returns how the client is connected now.
+    /// Returns the current status.
     pub fn status(&self) -> Status {
         self.handle.status.borrow().clone()
     }
 
-    /// Returns how the client is connected, to be watched.
+    /// Returns a receiver that is notified of changes of the status.
     pub fn watch(&self) -> watch::Receiver<Status> {
         self.handle.status.clone()
     }
 
-    /// Comes back after [`LinkState::Offline`](crate::LinkState::Offline), for example when another client took the session over.
+    /// Reconnects after [`LinkState::Offline`](crate::LinkState::Offline), for example when another client took the
+    /// session over.
     pub async fn reconnect(&self) {
         self.feed(Input::Start).await;
     }
 
-    /// Says that the network may have changed. How things are is then found out at once.
+    /// Tells the client that the network may have changed, so that it checks its connection at once.
     pub async fn hint(&self) {
         self.feed(Input::Hint).await;
     }
 
-    /// Ends the session. Seats are given up at once. Returns when the server has heard it, or a second has passed.
+    /// Ends the session and frees its seats at once. Returns when the server has confirmed it, or after a second.
     pub async fn close(&self) {
         // The task ends only when the runtime does, and then the session is closed in any case.
         let _ = ask(&self.handle.commands, Command::Close).await;
     }
 
-    /// Sends a request as a tool words it, and waits until it is answered. With an `id` from 0 up it goes out with that one; without an `id`
-    /// nothing is awaited. What the server says is for the [`Tap`]. Seats that come of it last as long as the session.
+    /// Sends a raw request and waits until it is answered, for tools. An `id` from 0 up is sent unchanged; without an
+    /// `id` no answer is awaited. Answers go to the [`Tap`]. Seats that result from it last as long as the session.
     ///
     /// # Errors
     /// The message has no `type`, or the answer is an error or does not come.
@@ -275,12 +278,13 @@ impl Rookery {
         self.command(Command::Break(Breakage::Cut)).await;
     }
 
-    /// For tests: leaves the current connection open without reading it any more, and opens the next. The server finds out by itself.
+    /// For tests: stops reading the current connection without closing it, and opens a new one. The server has to
+    /// detect the dead connection itself.
     pub async fn leave_half_open(&self) {
         self.command(Command::Break(Breakage::HalfOpen)).await;
     }
 
-    /// For tests: says which node the next connection is opened to.
+    /// For tests: sets the node for the next connection.
     pub async fn prefer(&self, url: impl Into<String>) {
         let url = url.into();
         self.feed(Input::Prefer { url }).await;
@@ -296,7 +300,7 @@ impl Rookery {
     }
 }
 
-/// Makes a source of access tokens of an async function.
+/// Makes a [`TokenSource`] from an async function.
 pub fn token_source<F, T>(source: F) -> TokenSource
 where
     F: Fn() -> T + Send + Sync + 'static,

@@ -14,8 +14,8 @@ export interface Account {
 }
 
 /**
- * `tab`: each window is a player of its own, who stays the same when the page is loaded again. `browser`: all windows are the same
- * player. `memory`: the account lasts as long as the page.
+ * Where the account is stored. `tab`: each window is a separate player, and survives a reload. `browser`: all windows are the same player.
+ * `memory`: the account lasts as long as the page.
  */
 export type Keep = "memory" | "tab" | "browser";
 

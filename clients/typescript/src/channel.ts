@@ -6,19 +6,19 @@ import type { Answers, ChatLine } from "./protocol.js";
 import type { Requester } from "./requester.js";
 
 export interface ChannelEvents {
-  /** A line, this player's own too: each once, in order. */
+  /** A chat message, including this player's own. Each arrives once and in order. */
   message: (line: ChatLine) => void;
-  /** Players came or left. `channel.members` is up to date. */
+  /** Players joined or left. `channel.members` is already updated. */
   members: (joined: string[], left: string[]) => void;
-  /** More lines were missed than the server sends: `history` has them. */
+  /** More messages were missed than the server resends. `history` has them. */
   missed: () => void;
-  /** The session is not in the channel any more. */
+  /** The session has left the channel. */
   left: () => void;
 }
 
 export class Channel extends Events<ChannelEvents> {
   readonly name: string;
-  /** The players in the channel, as far as the server tells. */
+  /** The players in the channel, as far as the server reports them. */
   readonly members = new Set<string>();
   #held: Message[] | null = [];
 
@@ -37,12 +37,12 @@ export class Channel extends Events<ChannelEvents> {
     });
   }
 
-  /** Writes a line, and returns its number. */
+  /** Sends a chat message, and returns its number. */
   async say(text: string, signal?: AbortSignal): Promise<number> {
     return (await this.server.request("channel.send", { channel: this.name, text }, signal)).message;
   }
 
-  /** Reads old lines: the newest `limit` of those below `before`. */
+  /** Reads the history: the newest `limit` messages below the number `before`. */
   async history(which: { before?: number; limit?: number } = {}, signal?: AbortSignal): Promise<ChatLine[]> {
     return (await this.server.request("channel.history", { channel: this.name, ...which }, signal)).messages;
   }

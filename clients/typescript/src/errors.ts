@@ -2,11 +2,11 @@
 
 import type { Code, Reason } from "./refusal.js";
 
-/** Something was not done. `code` is the server's, or one of the client's own. */
+/** A request failed. `code` is the server's, or one of the client's own. */
 export class RookeryError extends Error {
   override name = "RookeryError";
   readonly code: Code;
-  /** More for programs; what is in it depends on the code. */
+  /** Machine-readable details. The keys depend on the code. */
   readonly details: Record<string, unknown>;
 
   constructor({ code, message, details }: Reason) {
@@ -15,13 +15,13 @@ export class RookeryError extends Error {
     this.details = details ?? {};
   }
 
-  /** After how many milliseconds it may be tried again, if the server said so. */
+  /** How many milliseconds to wait before a retry, if the server specified it. */
   get retryMs(): number | undefined {
     return this.details.retry_ms as number | undefined;
   }
 }
 
-/** The answer was lost, so it may have happened or not. */
+/** No answer arrived, so the request may or may not have been applied. */
 export class UnknownOutcome extends RookeryError {
   override name = "UnknownOutcome";
 }

@@ -6,7 +6,7 @@ type Handlers = Record<string, (...args: any[]) => void>;
 export class Events<E extends { [name in keyof E]: Handlers[string] }> {
   readonly #handlers = new Map<keyof E, Set<Handlers[string]>>();
 
-  /** Calls `handler` at every `name`. Returns a function that ends it. */
+  /** Subscribes `handler` to the event `name`. Returns a function that unsubscribes it. */
   on<N extends keyof E>(name: N, handler: E[N]): () => void {
     const handlers = this.#handlers.get(name) ?? new Set();
     this.#handlers.set(name, handlers.add(handler));

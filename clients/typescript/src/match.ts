@@ -6,7 +6,7 @@ import { type Codec, copyPayload } from "./frames.js";
 import type { PlayerInfo, Pushes } from "./protocol.js";
 import type { Joined, MatchEvent, Over } from "./seat.js";
 
-/** What a module's payloads are. Give your own to have them checked: `game.quick<{ input: Move; data: Event }>("duel")`. */
+/** The types of a module's payloads. Pass your own to have them checked: `game.quick<{ input: Move; data: Event }>("duel")`. */
 export interface MatchTypes {
   input?: unknown;
   data?: unknown;
@@ -15,15 +15,15 @@ export interface MatchTypes {
 }
 
 export interface MatchEvents<T extends MatchTypes> {
-  /** The match says something: each message once, in order. `at` is the match's clock in milliseconds, and `seq` the message's number. */
+  /** A message from the match logic; each arrives once and in order. `at` is the match's clock in milliseconds, `seq` its number. */
   data: (data: T["data"], at: number, seq: number) => void;
-  /** Players came, left, lost their connection or are back. `match.players` is up to date. */
+  /** Players joined, left, disconnected or reconnected. `match.players` is already updated. */
   players: (change: Pushes["match.players"]) => void;
-  /** The match stands still for a moment, or goes on again: then `why` is null. */
+  /** The match is paused for the reason `why`, or has resumed (`null`). */
   waiting: (why: string | null) => void;
-  /** Something was missed for good: forget what you know of the match. Its published values and a full view follow. */
+  /** Missed outputs are no longer available: discard all local state of the match. Its published values and a full view follow. */
   reset: () => void;
-  /** The player is in another match now, which this object is from here on. */
+  /** The player was transferred to another match, which this object now represents. */
   moved: () => void;
   /** The match is over for this client. `result` is its outcome when it has ended. */
   over: (why: Over, result: T["result"]) => void;
@@ -37,17 +37,17 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   /** This player's seat. */
   seat = 0;
   tickHz = 0;
-  /** What payloads are: JSON values, or bytes for `binary`. */
+  /** The codec of payloads: JSON values, or bytes for `binary`. */
   codec: Codec = "json";
   isOver = false;
-  /** Who sits in the match, by seat. It is a new map after every change. */
+  /** The players in the match, by seat. Every change creates a new map. */
   players: ReadonlyMap<number, PlayerInfo> = new Map();
   /** What the match publishes. */
   readonly state = new MatchState<StateOf<T>>();
   // The application gets to attach its handlers before it hears anything.
   #held: MatchEvent[] | null = [];
 
-  /** Use `game.join` and its like. */
+  /** Use `game.join`, `game.quick`, `game.queue` or `game.enter`. */
   constructor(
     private readonly driver: Driver,
     private readonly key: number,
@@ -62,7 +62,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     });
   }
 
-  /** Sends an input. Resolves when the match has applied it, which it does once and in order, however often the connection breaks. */
+  /** Sends an input, and resolves when the match has applied it. Inputs are applied once and in order, across reconnects. */
   send(data: T["input"]): Promise<void> {
     const copy = copyPayload(data);
     return this.driver.ask(
@@ -72,14 +72,14 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   }
 
   /**
-   * Sends a value that makes older ones of the same name pointless, such as where a player steers. It overtakes nothing and waits for
-   * nothing; without a connection only the newest is kept. It may be applied twice.
+   * Sends an input that supersedes earlier ones of the same name, such as a steering direction. It does not overtake other inputs, and does
+   * not wait for them. While disconnected, only the newest is kept. It may be applied twice.
    */
   latest(name: string, data: T["input"]): void {
     this.driver.feed({ type: "latest", seat: this.key, name, data: copyPayload(data) });
   }
 
-  /** Gives the seat up. */
+  /** Leaves the match. */
   async leave(): Promise<void> {
     this.isOver = true;
     try {
@@ -144,7 +144,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
 }
 
 export interface StateEvents<S extends object> {
-  /** A value is new, or `undefined` when it was removed. `at` is the match's clock then, in milliseconds, if the match said so itself. */
+  /** A value changed; `undefined` means removed. `at` is the match's clock in milliseconds, unless the client inferred the change. */
   change: (key: string & keyof S, value: S[keyof S] | undefined, at?: number) => void;
 }
 

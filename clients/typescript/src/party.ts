@@ -21,7 +21,7 @@ export class Party {
     return this.server.request("party.leave", {});
   }
 
-  /** Takes a player out of the party, which only its leader may do. */
+  /** Removes a player from the party. Only its leader may. */
   kick(player: string): Promise<PartyState> {
     return this.server.request("party.kick", { player });
   }

@@ -6,17 +6,17 @@ import type { Requester } from "./requester.js";
 export class Presence {
   constructor(private readonly server: Requester) {}
 
-  /** Says how this player is; without a text, nothing in particular. */
+  /** Sets this player's status. Without a text it clears the status. */
   async set(status?: string): Promise<void> {
     await this.server.request("presence.set", status === undefined ? {} : { status });
   }
 
-  /** Returns how these players are. `game.on("presence", …)` hears every change from now on. */
+  /** Returns the presence of these players, and subscribes to it: `game.on("presence", …)` gets every later change. */
   async watch(players: string[], signal?: AbortSignal): Promise<PlayerPresence[]> {
     return (await this.server.request("presence.watch", { players }, signal)).players;
   }
 
-  /** Ends watches: of these players, or of all. */
+  /** Unsubscribes from these players, or from all. */
   async unwatch(players?: string[]): Promise<void> {
     await this.server.request("presence.unwatch", players ? { players } : {});
   }

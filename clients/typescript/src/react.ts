@@ -20,7 +20,7 @@ export function useValue<T extends MatchTypes, K extends string & keyof StateOf<
   return useSyncExternalStore(subscribe, now, now);
 }
 
-/** Who sits in the match, by seat. */
+/** The players in the match, by seat. */
 export function usePlayers<T extends MatchTypes>(match: Match<T>): ReadonlyMap<number, PlayerInfo> {
   const subscribe = useCallback(
     (changed: () => void) => {

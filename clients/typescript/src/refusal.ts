@@ -3,9 +3,10 @@
 import type { ErrorCode } from "./protocol.js";
 
 /**
- * `connection_lost`: the connection ended before the answer, so it may have happened or not. `timeout`: the server did not answer.
- * `offline`: nobody is signed in, or the session is closed. `backlog_full`: too many inputs wait for the match. `aborted`: the
- * application's own signal. `queue.expired`: nobody fitted in time. `network`: no node answered an account call.
+ * The error codes that the client raises itself. `connection_lost`: the connection ended before the answer, so the request may or may not
+ * have been applied. `timeout`: the server did not answer. `offline`: nobody is signed in, or the session is closed. `backlog_full`: too
+ * many inputs are unacknowledged. `aborted`: the application's signal aborted the call. `queue.expired`: no match was found in time.
+ * `network`: no node answered an account call.
  */
 export type ClientCode = "connection_lost" | "timeout" | "offline" | "backlog_full" | "aborted" | "queue.expired" | "network";
 

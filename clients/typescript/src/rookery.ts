@@ -19,25 +19,25 @@ import { PlayerStorage } from "./storage.js";
 import { type Matched, Tickets } from "./tickets.js";
 
 export interface Options {
-  /** How frames are written. `msgpack` is smaller for modules of codec `binary`. Default: `json`. */
+  /** The encoding of frames. `msgpack` is smaller for modules of codec `binary`. Default: `json`. */
   encoding?: Encoding;
   /** Where the account is kept. Default: `memory`. */
   keep?: Keep;
-  /** For environments without a WebSocket of their own, such as Node before 22: that of the package `ws`. */
+  /** A WebSocket class for environments without one, such as that of the package `ws` for Node before 22. */
   WebSocket?: SocketClass;
   fetch?: typeof globalThis.fetch;
 }
 
 export interface GameEvents {
-  /** `retrying`: the connection is lost, and the client looks for another. `offline`: it does not, for the reason `why`. */
+  /** The connection's state changed. `retrying`: the client is reconnecting. `offline`: it has stopped, for the reason `why`. */
   link: (state: LinkState, why?: RookeryError) => void;
-  /** A match was formed for this player, and nobody waits for it with `queue`: join it. */
+  /** A match was formed for this player without a pending `queue` call, for example because the party's leader queued: join it. */
   matched: (matched: Matched) => void;
   party: (party: PartyState) => void;
   presence: (player: PlayerPresence) => void;
-  /** A line of a channel that was not joined with `channel`: somebody writes to this player alone. */
+  /** A direct message from another player, in a channel that was not joined with `channel`. */
   message: (line: ChatLine & { channel: string }) => void;
-  /** The server refuses something that no promise waits for. */
+  /** The server reported an error that belongs to no pending promise. */
   error: (error: RookeryError) => void;
 }
 
@@ -66,7 +66,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
     if (globalThis.document?.visibilityState !== "hidden") this.#driver?.feed({ type: "hint" });
   };
 
-  /** `url` is any node's, or a load balancer's in front of them. */
+  /** Creates a client for the URL of any node, or of a load balancer. */
   constructor(url: string, options: Options = {}) {
     super();
     this.#options = options;
@@ -79,7 +79,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return this.#driver?.session.opened?.player ?? this.#account?.player ?? "";
   }
 
-  /** The name that the player gave, of the account that was kept too. */
+  /** The player's name, also when the account was restored from storage. */
   get name(): string | undefined {
     return this.#account?.name;
   }
@@ -89,21 +89,21 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return this.#driver?.session.opened?.node ?? "";
   }
 
-  /** The URL of the node that the client is connected to, or tries. */
+  /** The URL of the node that the client is connected or connecting to. */
   get url(): string {
     return this.#places.current;
   }
 
   // Signing in. Each of these begins a new session, and what is asked before it is open waits for it.
 
-  /** Plays as a guest: the one that was kept, or a new one. The same `device`, which nobody else may know, gets the same guest. */
+  /** Signs in as the stored guest, or as a new one. The same `device`, which must be kept secret, always gets the same guest. */
   async guest(name?: string, { device, signal }: { device?: string; signal?: AbortSignal } = {}): Promise<void> {
     const who = { ...(name === undefined ? {} : { name }), ...(device === undefined ? {} : { device }) };
     if (this.#accounts.kept?.guest && (await this.resume())) return;
     this.#signIn(await this.#accounts.guest(who, signal));
   }
 
-  /** Plays as whoever was kept. Returns false when there is nobody, or when another window plays as them. */
+  /** Signs in with the stored account. Returns false if there is none, or if another window is using it. */
   async resume(): Promise<boolean> {
     const { kept } = this.#accounts;
     if (!kept || !(await this.#accounts.claim(kept))) return false;
@@ -111,12 +111,12 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return true;
   }
 
-  /** Makes an account with a name and a password. */
+  /** Registers an account with a name and a password, and signs in. */
   async register(name: string, password: string, signal?: AbortSignal): Promise<void> {
     this.#signIn(await this.#accounts.named("register", name, password, signal));
   }
 
-  /** Gives the guest who plays a name and a password. They stay the same player, and keep everything. */
+  /** Gives the current guest a name and a password. The player keeps their id and all their data. */
   async claim(name: string, password: string, signal?: AbortSignal): Promise<void> {
     if (!this.#account?.refresh_token) throw errorOf(reason("offline", "sign in first"));
     // Without `guest` the account is renewed or refused, but never replaced by a new guest.
@@ -133,7 +133,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
     this.#signIn(await this.#accounts.named("login", name, password, signal));
   }
 
-  /** Plays with an access token of your own. `token` is called again when the server does not take the last one any more. */
+  /** Signs in with an external access token. `token` is called again whenever the server rejects the current one. */
   async token(token: () => string | Promise<string>): Promise<void> {
     const access_token = await token();
     this.#signIn({ player: "", access_token });
@@ -149,7 +149,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
     if (account) await this.#accounts.revoke(account);
   }
 
-  /** Comes back after `offline`: to play here again when another window took the session over, for example. */
+  /** Reconnects after `offline`, for example when another window took the session over. */
   connect(): void {
     if (!this.#driver) throw errorOf(reason("offline", "sign in first"));
     this.#listen(true);
@@ -171,7 +171,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
 
   // Matches.
 
-  /** Joins the fullest match of a module that has room, or creates one. `ctx` is what its logic hears of the player. */
+  /** Joins the module's fullest match that has room, or creates one. `ctx` is passed to the match logic's `join`. */
   quick<T extends MatchTypes>(
     module: string,
     ctx?: unknown,
@@ -189,7 +189,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return this.#join<T>({ type: "match.join", match, ctx, ...options }, signal);
   }
 
-  /** Enters a world where the player left it, or in a zone of your choice. */
+  /** Enters a world: the given zone, the zone in which the player still has a seat, or else the world's entry. */
   enter<T extends MatchTypes>(
     world: string,
     ctx?: unknown,
@@ -198,7 +198,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return this.#join<T>({ type: "world.enter", world, ctx, ...options }, signal);
   }
 
-  /** Waits in a queue until a match is formed, and joins it. The signal gives the place in the queue up. */
+  /** Waits in a queue until a match is formed, and joins it. Aborting the signal cancels the ticket. */
   async queue<T extends MatchTypes>(
     queue: string,
     properties: Record<string, unknown> = {},
@@ -223,7 +223,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return (await this.request("match.create", { module, ...options }, signal)).match;
   }
 
-  /** Lists matches that anybody may find. */
+  /** Lists public matches. */
   matches(which: Requests["match.list"] = {}, signal?: AbortSignal): Promise<Answers["match.listed"]> {
     return this.request("match.list", which, signal);
   }
@@ -232,13 +232,13 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return (await this.request("world.list", {}, signal)).worlds;
   }
 
-  /** Joins a channel of chat, such as `room:lobby`. With `since`, lines above that number come first. */
+  /** Joins a chat channel, such as `room:lobby`. With `since`, stored messages above that number are delivered first. */
   channel(channel: string, { since, signal }: { since?: number; signal?: AbortSignal } = {}): Promise<Channel> {
     const message = { type: "channel.join", channel, ...(since === undefined ? {} : { since }) };
     return this.#ask(message, (answer) => this.#channel(answer as Message & Answers["channel.joined"]), signal);
   }
 
-  /** Measures how long a message to the node and back takes, in milliseconds. */
+  /** Measures the round-trip time to the node, in milliseconds. */
   async ping(signal?: AbortSignal): Promise<number> {
     const sentAt = performance.now();
     await this.request("session.ping", {}, signal);

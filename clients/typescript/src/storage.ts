@@ -31,7 +31,9 @@ export class PlayerStorage {
     }
   }
 
-  /** Writes a value, and returns its version. With `version` only if the value still has that one; `""` if there is none yet. */
+  /**
+   * Writes a value, and returns its new version. With `version` it writes only if the value still has that one; `""` means no value yet.
+   */
   async put(collection: string, key: string, value: unknown, version?: string, signal?: AbortSignal): Promise<string> {
     const fields = { collection, key, value, ...(version === undefined ? {} : { version }) };
     return (await this.server.request("storage.put", fields, signal)).version;

@@ -16,7 +16,7 @@ export class Tickets {
   #waiting = new Map<string, Waiting>();
   #early = new Map<string, Message>();
 
-  /** `unasked` hears of matches that nobody here waits for: the party's leader queued, or the page was loaded again. */
+  /** `unasked` is called for matches that no call waits for: the party's leader queued, or the page was reloaded. */
   constructor(private readonly unasked: (matched: Matched) => void) {}
 
   /** Resolves when a match is formed for the ticket; rejects with `queue.expired`. */
@@ -36,7 +36,7 @@ export class Tickets {
     if (waiting && push.type === "queue.matched") waiting.resolve(push as Message & Matched);
     else if (waiting && push.type === "queue.expired") waiting.reject(errorOf(reason("queue.expired", "nobody fitted in time")));
     else if (!waiting && push.type !== "queue.state") {
-      // Whoever asked for the ticket hears of it in this turn of the event loop, and waits for it in the next.
+      // The caller receives the ticket in this turn of the event loop, and waits for it in the next.
       this.#early.set(push.ticket, push);
       setTimeout(() => {
         if (this.#early.delete(push.ticket) && push.type === "queue.matched") this.unasked(push as Message & Matched);

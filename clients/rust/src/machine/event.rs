@@ -1,4 +1,4 @@
-//! What goes into the session's machine and what comes out of it.
+//! The inputs and effects of the session's state machine.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -8,26 +8,28 @@ use super::message::{Message, read_codec, whole};
 use crate::error::Error;
 use crate::payload::Payload;
 
-/// A number that the caller gives to what it asks for. It must not be used twice.
+/// Identifies a call of the application. The caller chooses it, and must not reuse it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(pub u64);
 
-/// A match that the session sits in. It stays the same when the seat or the match changes.
+/// Identifies a joined match. It stays the same when the player is transferred or gets a new seat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SeatId(pub u64);
 
-/// A socket. What is heard of older ones than the current one does nothing.
+/// Identifies a socket. Events of sockets older than the current one are ignored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct SocketId(pub u64);
 
+/// An event that [`Session::step`](super::Session::step) handles.
 #[derive(Debug, Clone)]
 pub enum Input {
-    /// The application wants a session.
+    /// Opens the session.
     Start,
-    /// The application does not want it any more.
+    /// Closes the session.
     Stop,
-    /// The network may have changed: how things are is found out at once.
+    /// The network may have changed: checks the connection at once.
     Hint,
+    /// The time of [`Session::next_wake`](super::Session::next_wake) has come.
     Wake,
     /// A new access token, or none when no node could be asked for it.
     Token(Option<String>),
@@ -35,122 +37,172 @@ pub enum Input {
     SignedOut(Error),
     /// The next attempt is made at this node.
     Prefer {
+        /// The node's URL.
         url: String,
     },
+    /// The socket has opened.
     Connected(SocketId),
+    /// A message arrived on the socket.
     Heard(SocketId, Message),
+    /// The socket closed, or failed to open.
     Closed {
+        /// The socket's id.
         socket: SocketId,
+        /// The WebSocket close code.
         code: u16,
+        /// The reason in the close frame, if any.
         reason: String,
     },
-    /// A request and its answer. One that has a number already, from 0 up, keeps it.
+    /// Sends a request and reports its answer. A message that already has an id from 0 up keeps it.
     Request {
+        /// The application's call.
         call: CallId,
+        /// The message to send.
         message: Message,
     },
-    /// A message that nothing answers. It is lost when there is no connection.
+    /// Sends a message that has no answer. It is dropped when there is no connection.
     Tell(Message),
-    /// Nobody waits for the answer any more. A seat that comes of it is given up.
+    /// Cancels a call. A seat that results from it is left again.
     Cancel(CallId),
-    /// An input, which is applied once and in order.
+    /// Sends an input, which is applied once and in order.
     Send {
+        /// The joined match.
         seat: SeatId,
+        /// The application's call.
         call: CallId,
+        /// The payload.
         data: Payload,
     },
-    /// An input that makes older ones of the same name pointless.
+    /// Sends an input that supersedes earlier ones of the same name.
     Latest {
+        /// The joined match.
         seat: SeatId,
+        /// The name under which a newer input replaces this one.
         name: String,
+        /// The payload.
         data: Payload,
     },
-    /// The application does not keep up, and what it had not read is dropped: the match is asked for how things stand, and a reset told.
+    /// The application fell behind and its unread events were dropped: fetches the match's current state and reports a
+    /// reset.
     Overflow(SeatId),
+    /// Leaves a match.
     Leave {
+        /// The joined match.
         seat: SeatId,
+        /// The application's call.
         call: CallId,
     },
 }
 
+/// An action that the driver of a [`Session`](super::Session) must perform.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {
-    /// Opens a socket to `url`, in the place of the one before.
+    /// Opens a socket, replacing the previous one.
     Connect {
+        /// The socket's id.
         socket: SocketId,
+        /// The node's URL.
         url: String,
     },
+    /// Sends a message on a socket.
     Say {
+        /// The socket's id.
         socket: SocketId,
+        /// The message to send.
         message: Message,
     },
-    /// Closes the current socket, after what was said on it.
+    /// Closes the current socket, after its pending messages are sent.
     Close,
     /// Gets a new access token: [`Input::Token`] or [`Input::SignedOut`] follows.
     Renew,
+    /// A request was answered.
     Answered {
+        /// The application's call.
         call: CallId,
+        /// The server's answer.
         answer: Message,
     },
-    /// The request gave a seat. The same one again, if the session sat in the match already.
+    /// A request resulted in a seat. If the session was already in the match, `seat` is the existing one.
     Joined {
+        /// The application's call.
         call: CallId,
+        /// The joined match.
         seat: SeatId,
+        /// The seat, and the match's players.
         joined: Joined,
     },
-    /// The input is applied, or the seat is given up.
+    /// The input was applied, or the match was left.
     Done(CallId),
+    /// A call failed.
     Refused {
+        /// The application's call.
         call: CallId,
+        /// Why the call failed.
         error: Error,
     },
+    /// The state of the connection changed.
     Link {
+        /// The new state.
         state: LinkState,
+        /// The error that caused the change, if any.
         why: Option<Error>,
     },
+    /// An event for the application's handle to a match.
     Match {
+        /// The joined match.
         seat: SeatId,
+        /// The event.
         event: MatchEvent,
     },
-    /// What the server says that belongs to no match.
+    /// A push that belongs to no match.
     Push(Message),
 }
 
+/// The state of the client's connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LinkState {
     /// The session is open.
     Online,
-    /// There is no connection, and the client looks for one.
+    /// The connection is lost, and the client is reconnecting.
     Retrying,
-    /// The session does not try to come back by itself.
+    /// The client is disconnected and does not reconnect by itself.
     Offline,
 }
 
+/// An event of a joined match.
 #[derive(Debug, Clone, PartialEq)]
 pub enum MatchEvent {
-    /// The session sat down in the match again. Who sits there may have changed.
+    /// The session rejoined the match. The players may have changed.
     Seated(Joined),
-    /// What the match says: each message once, in order. `at` is the match's clock in milliseconds.
+    /// A message from the match logic. Each arrives once and in order.
     Data {
+        /// The payload.
         data: Payload,
+        /// The message's sequence number.
         seq: u64,
+        /// The match's clock when the message was sent, in milliseconds.
         at: u64,
     },
-    /// A published value is new, or none when it was removed.
+    /// A published value changed or was removed.
     Value {
+        /// The value's key.
         key: String,
+        /// The new value; `None` when it was removed.
         value: Option<Payload>,
-        /// The match's clock, if the match said so itself.
+        /// The match's clock in milliseconds; `None` when the client inferred the change.
         at: Option<u64>,
     },
+    /// Players joined, left, disconnected or reconnected.
     Players(PlayersChange),
-    /// The match stands still, or goes on again (none).
+    /// The match is paused for this reason, or has resumed (`None`).
     Waiting(Option<String>),
-    /// Something was missed for good: what is known of the match is void. Its published values and a full view follow.
+    /// Missed outputs are no longer available: discard all local state of the match. Its published values and a full
+    /// view follow.
     Reset {
+        /// The current players, if the node sent them.
         players: Option<Vec<PlayerInfo>>,
     },
-    /// The player is in another match now.
+    /// The player was transferred to another match.
     Moved(Joined),
     /// The match is over for this client.
     Over(Over),
@@ -163,24 +215,26 @@ pub enum Over {
     Ended(Payload),
     /// The match logic failed.
     Failed(String),
-    /// The match was lost with its node, or is not to be found any more.
+    /// The match was lost with its node, or can no longer be found.
     Lost,
-    /// The match logic or an operator threw the player out.
+    /// The match logic or an operator kicked the player, for this reason.
     Kicked(String),
     /// Another session of the player has the seat.
     Replaced,
-    /// The match did not take the player back.
+    /// The match refused the player's attempt to rejoin.
     Refused(Error),
-    /// The application gave the seat up.
+    /// The application left the match.
     Left,
 }
 
-/// Where a player sits, as `match.joined` says it.
+/// The player's seat in a match, from `match.joined`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Joined {
     /// The match's id.
     pub target: String,
+    /// The name of the match's module.
     pub module: String,
+    /// The player's seat.
     pub seat: u64,
     /// Outputs above this number follow.
     pub seq: u64,
@@ -188,8 +242,11 @@ pub struct Joined {
     pub n: u64,
     /// The match's clock, in milliseconds.
     pub at: u64,
+    /// The players in the match.
     pub players: Vec<PlayerInfo>,
+    /// The codec of the match's payloads.
     pub codec: PayloadCodec,
+    /// The tick rate, in calls a second; 0 for a match that does not tick.
     pub tick_hz: u64,
 }
 
@@ -210,12 +267,14 @@ impl Joined {
     }
 }
 
-/// Who sits where.
+/// A player and their seat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlayerInfo {
+    /// The player's seat.
     pub seat: u64,
     /// The player's id, or `bot:<seat>`.
     pub player: String,
+    /// The display name.
     pub name: String,
     /// `player`, `spectator` or `bot`.
     pub role: String,
@@ -234,13 +293,16 @@ impl PlayerInfo {
     }
 }
 
-/// Players came, left, lost their connection or are back.
+/// Players joined, left, disconnected or reconnected.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PlayersChange {
+    /// The players who joined.
     pub joined: Vec<PlayerInfo>,
     /// Seats that were given up, with the reason.
     pub left: Vec<(u64, String)>,
+    /// Seats whose players disconnected. They are kept for the grace period.
     pub away: Vec<u64>,
+    /// Seats whose players reconnected.
     pub back: Vec<u64>,
 }
 

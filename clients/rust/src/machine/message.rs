@@ -19,21 +19,27 @@ const PAYLOADS: [&str; 4] = ["data", "ctx", "params", "value"];
 /// One message: its type, the number that an answer shares with its request, and its other fields.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Message {
+    /// The message's `type`.
     pub kind: String,
+    /// The number that pairs a request with its answer. Pushes have none.
     pub id: Option<i64>,
+    /// All other fields.
     pub fields: BTreeMap<String, Tree>,
 }
 
-/// This is no message.
+/// A frame or value is not a valid message.
 #[derive(Debug, thiserror::Error)]
 pub enum BadMessage {
+    /// The frame is not valid JSON or MessagePack.
     #[error("the frame cannot be read")]
     Frame(#[from] TreeError),
+    /// The value is not an object with a `type`.
     #[error("the message is not an object with a `type`")]
     Shape,
 }
 
 impl Message {
+    /// Creates a message of this type, without an id or fields.
     pub fn new(kind: impl Into<String>) -> Self {
         Self {
             kind: kind.into(),
@@ -76,17 +82,20 @@ impl Message {
         self.clone().write(Encoding::Json).len()
     }
 
+    /// Sets a field.
     #[must_use]
     pub fn with(mut self, field: &str, value: Tree) -> Self {
         self.fields.insert(field.into(), value);
         self
     }
 
+    /// Sets a field to a string.
     #[must_use]
     pub fn with_text(self, field: &str, text: impl Into<String>) -> Self {
         self.with(field, Tree::Text(text.into()))
     }
 
+    /// Sets a field to an integer.
     #[must_use]
     pub fn with_number(self, field: &str, number: u64) -> Self {
         self.with(field, int(number))
@@ -107,6 +116,7 @@ impl Message {
         self.get(field).and_then(whole)
     }
 
+    /// Returns whether a field is present and `true`.
     pub fn is_true(&self, field: &str) -> bool {
         matches!(self.get(field), Some(Tree::Bool(true)))
     }

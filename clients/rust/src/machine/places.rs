@@ -9,6 +9,7 @@ use url::{Host, Url};
 #[error("`{0}` is not the URL of a server, such as http://127.0.0.1:7700")]
 pub struct BadUrl(String);
 
+/// The client URLs of the known nodes, in the order in which they are tried.
 #[derive(Debug, Clone)]
 pub struct Places {
     /// What the application gave. It stays in the list for good: it may be a load balancer's.
@@ -32,11 +33,12 @@ impl Places {
         })
     }
 
+    /// Returns the URL of the node in use.
     pub fn current(&self) -> &str {
         &self.order[self.at]
     }
 
-    /// Every node that is known, the current one first.
+    /// Returns every known node, the current one first.
     pub fn all(&self) -> Vec<String> {
         unique(self.order[self.at..].iter().chain(&self.order).cloned())
     }
@@ -45,8 +47,8 @@ impl Places {
         self.all().len()
     }
 
-    /// The cluster's nodes are these now. The current one stays the current one. `chance`, from 0 to 1, decides which comes next: the
-    /// players of a node that dies are to spread over the others.
+    /// Replaces the list of nodes, and keeps the current one. `chance`, from 0 to 1, picks the next node, so that the
+    /// clients of a node that dies spread over the others.
     pub fn learn(&mut self, nodes: &[String], chance: f64) {
         let (here, first) = (self.current().to_owned(), origin(&self.first));
         let mut others = self.reachable(nodes);
@@ -102,7 +104,7 @@ impl Places {
     fn reachable(&self, nodes: &[String]) -> Vec<String> {
         let reach = |node: &String| {
             let mut url = parse(node)?;
-            // Who came over TLS does not go on without it.
+            // A client that connected over TLS never downgrades to plaintext.
             if self.first.scheme() == "https" && url.scheme() != "https" {
                 return None;
             }

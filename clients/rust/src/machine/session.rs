@@ -1,4 +1,4 @@
-//! The session: which connection it is on, what it sits in, and who hears what the server says.
+//! The session's state machine: its connection, its seats, and the routing of the server's messages.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -21,14 +21,14 @@ use crate::error::{Code, Error};
 // A token that is refused so soon after it was made will be refused again.
 const RENEWED_MS: Time = 60_000;
 
-/// What the server said when the session was opened last.
+/// The server's answer to the latest `session.open`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Opened {
     /// The player's id.
     pub player: String,
     /// The name of the node that the client is connected to.
     pub node: String,
-    /// Whether the session before goes on.
+    /// Whether the previous session was resumed.
     pub resumed: bool,
     resume_token: String,
 }
@@ -48,7 +48,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// `seed` decides what is left to chance: the length of pauses, and which node is next.
+    /// Creates a session. `seed` determines the jitter of retries and the order in which nodes are tried.
     pub fn new(places: Places, seed: u32) -> Self {
         Self {
             wire: Wire::new(Link::new(places, seed)),
@@ -63,7 +63,7 @@ impl Session {
         }
     }
 
-    /// Takes one input, and returns what is to be done, in order.
+    /// Handles one input, and returns the effects to perform, in order.
     pub fn step(&mut self, now: Time, input: Input) -> Vec<Effect> {
         self.wire.now = now;
         self.take(input);
@@ -78,7 +78,7 @@ impl Session {
         earlier(link, earlier(seats, self.calls.next_wake()))
     }
 
-    /// Returns what the server said when the session was opened last; none before, and after [`Input::Stop`].
+    /// Returns the answer to the latest `session.open`; `None` before the first, and after [`Input::Stop`].
     pub fn opened(&self) -> Option<&Opened> {
         self.opened.as_ref()
     }
