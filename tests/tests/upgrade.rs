@@ -1,5 +1,7 @@
 //! Released means released: what the released version wrote, said and took is read, said and taken by this one, and nodes of both are
 //! one cluster. `scripts/test upgrade` builds that version and says where it is; without it these tests say so and ask nothing.
+//!
+//! Earlier releases are not built. What they stored is kept in `tests/kept/format-<n>`, and the tests of those files need no other binary.
 
 mod upgrade {
     mod both;
@@ -8,7 +10,9 @@ mod upgrade {
     mod configuration;
     mod conversation;
     mod databases;
+    mod directory;
     mod frames;
+    mod kept;
     mod metrics;
     mod recordings;
     mod released;

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use rookery_tests::harness::{Client, Encoding, NodeProcess, PATIENCE, Trouble};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -16,8 +17,9 @@ const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(50);
 const PUSHES_MAX: usize = 1_000;
 
 /// A line of the script, and what was heard.
+#[derive(Serialize, Deserialize)]
 pub(super) struct Said {
-    pub(super) line: &'static str,
+    pub(super) line: String,
     pub(super) heard: Value,
 }
 
@@ -52,30 +54,37 @@ pub(super) fn lines(script: &'static str) -> impl Iterator<Item = Line> {
 /// What speakers know of a cluster: scripts that are played one after the other go on from it.
 #[derive(Default)]
 pub(super) struct Conversation {
-    /// What each was told last, by its field.
-    told: BTreeMap<(&'static str, String), Value>,
+    /// What each was told last, by `who.key`.
+    pub(super) told: BTreeMap<String, Value>,
+    /// Whose components `@name` means.
+    released: Option<Released>,
 }
 
 impl Conversation {
+    /// One in which the components of the released version can be published.
+    pub(super) fn with(released: &Released) -> Self {
+        Self {
+            told: BTreeMap::new(),
+            released: Some(released.clone()),
+        }
+    }
+
     /// Says all lines to a node, one after the other, over sockets of its own.
-    pub(super) async fn play(
-        &mut self,
-        script: &'static str,
-        node: &NodeProcess,
-        encoding: Encoding,
-        released: &Released,
-    ) -> Vec<Said> {
+    pub(super) async fn play(&mut self, script: &'static str, node: &NodeProcess, encoding: Encoding) -> Vec<Said> {
         let mut speakers = Speakers {
             node,
             encoding,
-            released,
+            released: self.released.as_ref(),
             clients: BTreeMap::new(),
             told: &mut self.told,
         };
         let mut all = Vec::new();
         for line in lines(script) {
             let heard = speakers.say_until(&line).await;
-            all.push(Said { line: line.text, heard });
+            all.push(Said {
+                line: line.text.into(),
+                heard,
+            });
         }
         all
     }
@@ -84,9 +93,9 @@ impl Conversation {
 struct Speakers<'a> {
     node: &'a NodeProcess,
     encoding: Encoding,
-    released: &'a Released,
+    released: Option<&'a Released>,
     clients: BTreeMap<&'static str, Client>,
-    told: &'a mut BTreeMap<(&'static str, String), Value>,
+    told: &'a mut BTreeMap<String, Value>,
 }
 
 impl Speakers<'_> {
@@ -131,7 +140,7 @@ impl Speakers<'_> {
             }
         };
         for (key, value) in heard.as_object().into_iter().flatten() {
-            self.told.insert((line.who, key.clone()), value.clone());
+            self.told.insert(format!("{}.{key}", line.who), value.clone());
         }
         heard
     }
@@ -168,7 +177,7 @@ impl Speakers<'_> {
     async fn call(&self, line: &Line, rest: &str) -> Value {
         let (path, body) = rest.split_once(' ').unwrap_or((rest, ""));
         let body = match body.strip_prefix('@') {
-            Some(component) => self.released.component(component),
+            Some(component) => self.released.expect("a version to take it from").component(component),
             None => body.into(),
         };
         let address = match line.who {
@@ -195,11 +204,8 @@ impl Speakers<'_> {
             let (who, rest) = piece.split_once('.').expect("`$` is followed by `who.key`");
             let key_len = rest.find(|letter: char| !is_of_name(letter)).unwrap_or(rest.len());
             let (key, rest) = rest.split_at(key_len);
-            let told = self
-                .told
-                .iter()
-                .find(|((whose, field), _)| *whose == who && field == key);
-            let (_, value) = told.unwrap_or_else(|| panic!("{who} was told no {key}, for {text}"));
+            let told = self.told.get(&format!("{who}.{key}"));
+            let value = told.unwrap_or_else(|| panic!("{who} was told no {key}, for {text}"));
             match value {
                 Value::String(text) => filled.push_str(text),
                 other => filled.push_str(&other.to_string()),

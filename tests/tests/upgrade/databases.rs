@@ -1,18 +1,32 @@
 //! A database that the released version filled is all there for this one, and still for the released one after that: a new version that
-//! disappoints can be taken back.
+//! disappoints can be taken back. The databases that are kept of earlier releases are all there too.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rookery_tests::harness::{Account, Client, Encoding, NodeSpec, TestCluster, eventually, rookery_binary};
-use serde_json::{Value, json};
+use rookery_tests::harness::{Builder, Encoding, NodeSpec, TestCluster, rookery_binary};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::comparison::Comparison;
 use super::conversation::{Conversation, Said};
-use super::released::{Released, printed, run};
+use super::kept::{Kept, now_ms, renewed};
+use super::released::Released;
 
 const FILLED: &str = include_str!("filled.txt");
 const SEEN: &str = include_str!("seen.txt");
 const PLAYED_ON: &str = include_str!("played_on.txt");
+
+/// How the node is configured that fills a database. It has its own secret: that of kept tokens must not change with the harness.
+const SETTINGS: [(&str, &str); 7] = [
+    ("cluster.secret", "the secret of a cluster whose database is kept"),
+    ("cluster.profile", "lan"),
+    ("queues.duel.module", "duel"),
+    ("queues.duel.match_on", "mode"),
+    ("queues.duel.expires", "1h"),
+    ("worlds.town.zones.square", "counter"),
+    ("worlds.town.zones.mill", "counter"),
+];
 
 /// What may be another each time that somebody looks: sessions and their tokens, what goes on by itself, and words for people.
 const OF_THE_MOMENT: &[&str] = &[
@@ -41,11 +55,28 @@ const OF_THE_MOMENT: &[&str] = &[
 
 const GONE_WITHIN: Duration = Duration::from_secs(40);
 
-/// Ends the only node and starts it again as this version or as the released one.
-async fn restart(cluster: &mut TestCluster, program: &std::path::Path) {
+/// What is kept beside the dump of a database.
+#[derive(Serialize, Deserialize)]
+struct Beside {
+    /// When the node had stopped.
+    kept_at_ms: u64,
+    node: String,
+    settings: BTreeMap<String, String>,
+    /// The tokens and ids that the scripts name.
+    told: BTreeMap<String, Value>,
+    /// What the release answered to `seen.txt` before it stopped.
+    seen: Vec<Said>,
+}
+
+async fn stop(cluster: &mut TestCluster) {
     cluster.node_mut(0).terminate();
     let ended = cluster.node_mut(0).exited(GONE_WITHIN).await;
     assert_eq!(ended.code(), Some(0));
+}
+
+/// Ends the only node and starts it again as this version or as the released one.
+async fn restart(cluster: &mut TestCluster, program: &std::path::Path) {
+    stop(cluster).await;
     cluster.node_mut(0).next_life().program(program);
     cluster.restart(0).await;
 }
@@ -57,6 +88,7 @@ fn count(seen: &[Said]) -> u64 {
 }
 
 fn assert_all_is_there(whose: &str, then: &[Said], now: &[Said]) {
+    assert_eq!(then.len(), now.len(), "{whose}: another script");
     let mut comparison = Comparison::of_the_same(OF_THE_MOMENT);
     for (then, now) in then.iter().zip(now) {
         comparison.compare(&format!("{whose}: {}", then.line), &timeless(then), &timeless(now));
@@ -91,40 +123,92 @@ fn timeless(said: &Said) -> Value {
     heard
 }
 
-async fn check(builder: rookery_tests::harness::Builder, released: Released) {
-    let then = released.program();
-    let builder = builder
-        .program_on(0, &then)
-        .set("queues.duel.module", "duel")
-        .set("queues.duel.match_on", "mode")
-        .set("queues.duel.expires", "1h")
-        .set("worlds.town.zones.square", "counter")
-        .set("worlds.town.zones.mill", "counter");
-    let mut cluster = builder.start().await;
-    let mut conversation = Conversation::default();
-    let mut play = async |script: &'static str, cluster: &TestCluster| {
-        conversation
-            .play(script, cluster.node(0), Encoding::Json, &released)
-            .await
-    };
-    let filled = play(FILLED, &cluster).await;
-    for said in &filled {
+fn assert_nothing_is_refused(all: &[Said]) {
+    for said in all {
         assert_ne!(said.heard["type"], "error", "{}: {}", said.line, said.heard);
     }
-    let left = play(SEEN, &cluster).await;
+}
+
+/// Has a node of the released version fill its database. Returns what it shows of that, too.
+async fn fill(builder: Builder, released: &Released) -> (TestCluster, Conversation, Vec<Said>) {
+    let builder = SETTINGS
+        .iter()
+        .fold(builder, |builder, (key, value)| builder.set(key, value));
+    let cluster = builder.program_on(0, &released.program()).start().await;
+    let mut conversation = Conversation::with(released);
+    assert_nothing_is_refused(&conversation.play(FILLED, cluster.node(0), Encoding::Json).await);
+    let left = conversation.play(SEEN, cluster.node(0), Encoding::Json).await;
+    (cluster, conversation, left)
+}
+
+async fn check(builder: Builder, released: Released) {
+    let (mut cluster, mut conversation, left) = fill(builder, &released).await;
+    let mut play =
+        async |script, cluster: &TestCluster| conversation.play(script, cluster.node(0), Encoding::Json).await;
 
     restart(&mut cluster, rookery_binary()).await;
     let seen = play(SEEN, &cluster).await;
     assert_all_is_there("this version", &left, &seen);
 
-    restart(&mut cluster, &then).await;
+    restart(&mut cluster, &released.program()).await;
     let seen_by_then = play(SEEN, &cluster).await;
     assert_all_is_there("the released version after this one", &seen, &seen_by_then);
 
     restart(&mut cluster, rookery_binary()).await;
-    for said in play(PLAYED_ON, &cluster).await {
-        assert_ne!(said.heard["type"], "error", "{}: {}", said.line, said.heard);
+    assert_nothing_is_refused(&play(PLAYED_ON, &cluster).await);
+}
+
+/// Has the released version fill a database, and writes it into this folder with the scripts that fit it.
+async fn keep(builder: Builder, released: &Released, kept: &Kept, folder: &str) {
+    let (mut cluster, Conversation { mut told, .. }, seen) = fill(builder, released).await;
+    stop(&mut cluster).await;
+    told.retain(|key, _| {
+        [SEEN, PLAYED_ON]
+            .iter()
+            .any(|script| script.contains(&format!("${key}")))
+    });
+    let beside = Beside {
+        kept_at_ms: now_ms(),
+        node: cluster.node(0).name().into(),
+        settings: SETTINGS.map(|(key, value)| (key.into(), value.into())).into(),
+        told,
+        seen,
+    };
+    kept.write_json(&format!("{folder}/beside.json"), &beside);
+    kept.write_database(&format!("{folder}/database.sql"), cluster.store_url())
+        .await;
+    for (name, script) in [("filled.txt", FILLED), ("seen.txt", SEEN), ("played_on.txt", PLAYED_ON)] {
+        kept.write(name, script);
     }
+}
+
+/// Starts this version on the kept database of this folder. `empty` is of a cluster without nodes: it gives the database.
+async fn check_kept(empty: Builder, kept: &Kept, folder: &str) {
+    let beside: Beside = kept.json(&format!("{folder}/beside.json"));
+    let place = empty.start().await;
+    kept.load_database(&format!("{folder}/database.sql"), place.store_url(), beside.kept_at_ms)
+        .await;
+    let mut spec = NodeSpec::new(&beside.node, place.dir());
+    for (key, value) in &beside.settings {
+        spec.set(key, value);
+    }
+    let mut node = spec.set("store.url", place.store_url()).spawn();
+    node.ready().await;
+
+    let secret = beside.settings["cluster.secret"].as_bytes();
+    let mut conversation = Conversation::default();
+    conversation.told = beside.told;
+    for (key, told) in &mut conversation.told {
+        if let Some(purpose) = ["access", "resume"]
+            .iter()
+            .find(|purpose| key.ends_with(&format!(".{purpose}_token")))
+        {
+            *told = renewed(told.as_str().expect("a token"), purpose, secret, beside.kept_at_ms).into();
+        }
+    }
+    let mut play = async |script| conversation.play(kept.text(script).leak(), &node, Encoding::Json).await;
+    assert_all_is_there(&kept.path(folder), &beside.seen, &play("seen.txt").await);
+    assert_nothing_is_refused(&play("played_on.txt").await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -144,40 +228,38 @@ async fn a_postgresql_database_of_the_released_version_is_all_there_and_can_go_b
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_any_configuration_finds_what_the_released_version_left_in_its_directory() {
-    let Some(released) = Released::find() else { return };
-    let dir = tempfile::tempdir().expect("a directory");
-    let mut spec = NodeSpec::new("rook", dir.path());
-    let mut node = spec.program(&released.program()).spawn();
-    node.ready().await;
-    node.ops().publish(&released.component("hostile")).await;
-    let account = Account::guest(node.client_address()).await;
-    let ana = Client::open(node.client_address(), Encoding::Json, &account).await;
-    let failed = ana.create("hostile").await;
-    ana.join(&failed).await.unwrap();
-    ana.send_unnumbered(&failed, json!({"do": "trap", "in": "tick"})).await;
-    ana.push_of("match.failed").await;
-    eventually("the record is written", async || {
-        node.ops().match_view(&failed).await["status"] == "failed"
-    })
-    .await;
-    node.terminate();
-    node.exited(GONE_WITHIN).await;
+async fn every_kept_sqlite_database_is_all_there() {
+    for kept in Kept::all() {
+        check_kept(TestCluster::builder(0), &kept, "sqlite").await;
+    }
+}
 
-    node.next_life().program(rookery_binary());
-    let mut node = node.restart();
-    node.ready().await;
-    // The key that signs tokens, and the recordings of matches that failed.
-    let again = Client::open(node.client_address(), Encoding::Json, &account).await;
-    assert_eq!(again.player(), account.player);
-    let file = dir.path().join("failed.recording");
-    let file = file.to_str().expect("a plain path");
-    let ops = format!("http://{}", node.ops_address());
-    printed(
-        rookery_binary(),
-        &["match", "export", &failed, "--out", file, "--ops", &ops],
-    )
-    .await;
-    let replayed = run(rookery_binary(), &["match", "replay", file], &[]).await;
-    assert!(replayed.status.success(), "{replayed:?}");
+#[tokio::test(flavor = "multi_thread")]
+async fn every_kept_postgresql_database_is_all_there() {
+    let Some(empty) = TestCluster::builder(0).postgres() else {
+        return;
+    };
+    for kept in Kept::all() {
+        check_kept(empty.clone(), &kept, "postgres").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sqlite_database_of_the_released_version_can_be_kept() {
+    let Some(released) = Released::find() else { return };
+    let kept = Kept::to_write();
+    keep(TestCluster::builder(1), &released, &kept, "sqlite").await;
+    check_kept(TestCluster::builder(0), &kept, "sqlite").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_postgresql_database_of_the_released_version_can_be_kept() {
+    if let Some(released) = Released::find()
+        && let Some(builder) = TestCluster::builder(1).postgres()
+        && let Some(empty) = TestCluster::builder(0).postgres()
+    {
+        let kept = Kept::to_write();
+        keep(builder, &released, &kept, "postgres").await;
+        check_kept(empty, &kept, "postgres").await;
+    }
 }

@@ -46,7 +46,7 @@ async fn what_clients_and_operators_of_the_released_version_say_is_answered_as_i
         let said = async |is_released: bool| {
             let dir = dirs[usize::from(is_released)].path();
             let node = node("rook", &released, is_released, dir).await;
-            Conversation::default().play(SCRIPT, &node, encoding, &released).await
+            Conversation::with(&released).play(SCRIPT, &node, encoding).await
         };
         let (then, now) = tokio::join!(said(true), said(false));
         let mut comparison = Comparison::of_two();

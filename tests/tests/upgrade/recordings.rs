@@ -1,9 +1,10 @@
-//! What the released version recorded is played to the same state by this one, and says the same on the way.
+//! What the released version or an earlier one recorded is played to the same state by this one, and says the same on the way.
 
 use rookery_tests::harness::{Client, Encoding, NodeProcess, TestCluster, rookery_binary, until};
 use serde_json::{Value, json};
 
 use super::comparison::Comparison;
+use super::kept::Kept;
 use super::released::{Released, printed};
 
 /// Modules, the inputs that are sent to them before each export, and a word that shows that something was recorded.
@@ -36,6 +37,7 @@ async fn recorded(released: &Released, node: &NodeProcess, target: &str, file: &
 async fn what_the_released_version_recorded_is_replayed_to_the_same_state() {
     let Some(released) = Released::find() else { return };
     let dir = tempfile::tempdir().expect("a directory");
+    let kept = Kept::to_write();
     let cluster = TestCluster::builder(1).program_on(0, &released.program()).start().await;
     let node = cluster.node(0);
     let players = [node.guest(Encoding::Json).await, node.guest(Encoding::Json).await];
@@ -52,12 +54,36 @@ async fn what_the_released_version_recorded_is_replayed_to_the_same_state() {
             recorded(&released, node, &target, file).await
         })
         .await;
-        let now = printed(rookery_binary(), &["match", "replay", file, "--effects", "--diff"]).await;
-        assert_same(module, &then, &now);
+        kept.write(
+            &format!("recordings/{module}.recording"),
+            std::fs::read(file).expect("it was exported"),
+        );
+        kept.write(&format!("recordings/{module}.txt"), then);
         for player in &players {
             // The duel is over with the first who goes.
             let _ = player.ask("match.leave", json!({"match": target})).await;
         }
+    }
+    drop(cluster);
+    replay_all(&kept).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_kept_recording_is_replayed_to_the_same_state() {
+    for kept in Kept::all() {
+        replay_all(&kept).await;
+    }
+}
+
+/// Replays each recording with this version, and compares that with what the release printed.
+async fn replay_all(kept: &Kept) {
+    let files = kept.files("recordings");
+    let modules: Vec<&str> = files.iter().filter_map(|file| file.strip_suffix(".txt")).collect();
+    assert_eq!(2 * modules.len(), files.len(), "each recording has its text: {files:?}");
+    for module in modules {
+        let file = kept.path(&format!("recordings/{module}.recording"));
+        let now = printed(rookery_binary(), &["match", "replay", &file, "--effects", "--diff"]).await;
+        assert_same(&file, &kept.text(&format!("recordings/{module}.txt")), &now);
     }
 }
 
