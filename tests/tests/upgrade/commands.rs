@@ -163,14 +163,18 @@ async fn every_command_and_option_of_the_released_version_is_understood() {
 }
 
 /// What operators' scripts ask, in order. `FILE` is a component, `OUT` a file to be written, `PLAYER` who sits in the match `hall`.
-const ORDERS: [&str; 16] = [
+const ORDERS: [&str; 22] = [
     "module check FILE",
     "module publish FILE",
     "module list",
     "status",
+    "status --verbose",
+    "health",
+    "health --alive",
     "match list --module echo --limit 5",
     "match show hall",
     "match upgrade hall",
+    "match move hall",
     "match export hall --out OUT",
     "match kick hall PLAYER --reason loud",
     "match end hall",
@@ -180,6 +184,8 @@ const ORDERS: [&str; 16] = [
     "content get items duel",
     "content delete items duel",
     "join nowhere",
+    "module remove echo@0000",
+    "node forget nobody",
 ];
 
 #[tokio::test(flavor = "multi_thread")]

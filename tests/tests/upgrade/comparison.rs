@@ -46,9 +46,8 @@ const OF_TWO: &[&str] = &[
     "health",
     "usage",
     "message",
+    // Of a node, which is another in each release; and of stored values.
     "version",
-    // The released version resumed no session, and its manual says that later ones may.
-    "resumed",
 ];
 
 #[derive(Debug)]

@@ -28,7 +28,7 @@ pub(super) struct Line {
     pub(super) text: &'static str,
     pub(super) who: &'static str,
     pub(super) what: &'static str,
-    rest: &'static str,
+    pub(super) rest: &'static str,
     until: Option<&'static str>,
 }
 
@@ -121,7 +121,7 @@ impl Speakers<'_> {
     async fn say(&mut self, line: &Line) -> Value {
         let rest = self.fill_in(line.rest);
         let heard = match line.what {
-            "GET" | "POST" | "PUT" | "DELETE" => self.call(line, &rest).await,
+            "GET" | "POST" | "POST+TOKEN" | "PUT" | "DELETE" => self.call(line, &rest).await,
             "<" => self.hear(line, &rest).await,
             "session.open" => {
                 let client = Client::try_open_with(self.node.client_address(), self.encoding, fields(&rest)).await;
@@ -184,7 +184,11 @@ impl Speakers<'_> {
             "ops" => self.node.ops_address(),
             _ => self.node.client_address(),
         };
-        let (status, answer) = http(line.what, address, path, body).await;
+        let (method, token) = match line.what.strip_suffix("+TOKEN") {
+            Some(method) => (method, Some(self.fill_in(&format!("${}.access_token", line.who)))),
+            None => (line.what, None),
+        };
+        let (status, answer) = http(method, address, path, token, body).await;
         match answer {
             // The fields beside the status, so that they can be named.
             Value::Object(mut fields) => {
@@ -230,8 +234,17 @@ fn refusal(line: &Line, trouble: Trouble) -> Value {
 }
 
 /// One call, and its answer as JSON, as text, or only as bytes.
-pub(super) async fn http(method: &str, address: SocketAddr, path: &str, body: Vec<u8>) -> (u16, Value) {
-    let request = ureq::http::Request::builder().method(method);
+pub(super) async fn http(
+    method: &str,
+    address: SocketAddr,
+    path: &str,
+    token: Option<String>,
+    body: Vec<u8>,
+) -> (u16, Value) {
+    let mut request = ureq::http::Request::builder().method(method);
+    if let Some(token) = token {
+        request = request.header("authorization", format!("Bearer {token}"));
+    }
     let request = request.uri(format!("http://{address}{path}")).body(body);
     let request = request.unwrap_or_else(|error| panic!("{method} {path}: {error}"));
     let called = tokio::task::spawn_blocking(move || {

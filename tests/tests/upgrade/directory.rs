@@ -54,7 +54,7 @@ async fn leave(released: &Released, dir: &Path) -> Beside {
     ana.push_of("match.failed").await;
     let path = format!("/v1/matches/{failed}/recording");
     eventually("the record and the recording are written", async || {
-        let (status, _) = http("GET", node.ops_address(), &path, Vec::new()).await;
+        let (status, _) = http("GET", node.ops_address(), &path, None, Vec::new()).await;
         status == 200 && node.ops().match_view(&failed).await["status"] == "failed"
     })
     .await;

@@ -8,7 +8,7 @@ use rookery_tests::harness::{Account, Frame, NodeProcess, NodeSpec, Socket};
 use serde_json::{Value, json};
 
 use super::comparison::Comparison;
-use super::conversation::Conversation;
+use super::conversation::{Conversation, lines};
 use super::released::Released;
 
 const SCRIPT: &str = include_str!("conversation.txt");
@@ -135,4 +135,48 @@ async fn ask(socket: &mut Socket, id: i64, mut frame: BTreeMap<String, Tree>) ->
             return heard;
         }
     }
+}
+
+/// Says what to add to the conversation after a release.
+#[test]
+fn the_conversation_has_every_request_and_route_of_the_released_version() {
+    let Some(released) = Released::find() else { return };
+    let golden = released.source("protocol/tests/golden/requests.msgpack.txt");
+    let requests = golden
+        .lines()
+        .map(|line| frame(line)["type"].as_text().expect("a type").to_owned());
+    let mut missing: Vec<String> = requests
+        .filter(|kind| !lines(SCRIPT).any(|line| line.what == kind))
+        .collect();
+
+    // Both pages have a table whose rows begin with a route. That of accounts names no method: all are posts.
+    let pages = ["docs/protocol.md", "docs/operator-api.md"].map(|page| released.source(page));
+    let cells = pages
+        .iter()
+        .flat_map(|page| page.lines())
+        .filter_map(|row| row.strip_prefix("| `")?.split('`').next());
+    let routes: Vec<(&str, &str)> = cells
+        .map(|cell| cell.split_once(' ').unwrap_or(("POST", cell)))
+        .filter(|(_, path)| path.starts_with('/'))
+        .collect();
+    assert!(
+        routes.len() > 25,
+        "the tables of routes were not understood: {routes:?}"
+    );
+    for (method, path) in routes {
+        let is_called = lines(SCRIPT).any(|line| line.what.starts_with(method) && is_of_route(line.rest, path));
+        // metrics.rs compares `/metrics`.
+        if !is_called && path != "/metrics" {
+            missing.push(format!("{method} {path}"));
+        }
+    }
+    assert!(missing.is_empty(), "add these to conversation.txt: {missing:?}");
+}
+
+/// Whether a call has the path of a route such as `/v1/matches/{id}/end`.
+fn is_of_route(call: &str, route: &str) -> bool {
+    let path = call.split([' ', '?']).next().unwrap_or_default();
+    let mut parts = path.split('/').zip(route.split('/'));
+    path.split('/').count() == route.split('/').count()
+        && parts.all(|(part, name)| part == name || name.starts_with('{'))
 }
