@@ -8,7 +8,7 @@ use super::kept::Kept;
 use super::released::{Released, printed};
 
 /// Modules, the inputs that are sent to them before each export, and a word that shows that something was recorded.
-fn played() -> [(&'static str, Value); 6] {
+fn played() -> [(&'static str, Value); 7] {
     [
         ("echo", json!({"all": "hello"})),
         ("duel", json!({"move": "guard"})),
@@ -20,6 +20,7 @@ fn played() -> [(&'static str, Value); 6] {
             json!({"take": 1, "say": ["room:hall", "hello"], "keep": "coin", "value": 7}),
         ),
         ("village", json!("say good morning")),
+        ("tally", json!({"add": 3})),
     ]
 }
 

@@ -8,6 +8,9 @@ use std::sync::Once;
 /// The directory that `scripts/test upgrade` made: `rookery`, and `source` with the repository as it was released.
 const VARIABLE: &str = "ROOKERY_RELEASED";
 
+/// The script behind the component `tally`.
+const TALLY: &str = include_str!("tally.ts");
+
 #[derive(Debug, Clone)]
 pub(super) struct Released {
     dir: PathBuf,
@@ -33,29 +36,51 @@ impl Released {
         self.dir.join("rookery")
     }
 
-    /// A file of the repository as it was released.
+    /// A file of the repository as it was released. Paths are those of 8de8104: check them when another commit is released.
     pub(super) fn source(&self, path: &str) -> String {
         let path = self.dir.join("source").join(path);
         std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
     }
 
-    /// A component as it was published then: an example's, or a guest's of the tests.
+    /// A component as it was published then: an example's, a guest's of the tests, or `tally`, which that version builds.
     pub(super) fn component(&self, name: &str) -> Vec<u8> {
+        if name == "tally" {
+            return self.build(TALLY);
+        }
         let folders = ["examples", "tests/guests"].map(|folder| self.dir.join("source").join(folder));
         let files = folders.map(|folder| folder.join(name).join(format!("{name}.wasm")));
         let found = files.iter().find_map(|file| std::fs::read(file).ok());
         found.unwrap_or_else(|| panic!("the released version has no component {name}"))
     }
+
+    /// The component that the released version makes of a script, with its engine.
+    fn build(&self, script: &str) -> Vec<u8> {
+        let dir = tempfile::tempdir().expect("a directory");
+        std::fs::write(dir.path().join("match.ts"), script).expect("there is room");
+        let mut command = command(&self.program());
+        command
+            .args(["build", "match.ts", "--out", "match.wasm"])
+            .current_dir(dir.path());
+        let output = tokio::task::block_in_place(|| command.output()).expect("the program starts");
+        assert!(output.status.success(), "{output:?}");
+        std::fs::read(dir.path().join("match.wasm")).expect("it was built")
+    }
 }
 
-/// Runs a command of either version to its end, with none of the operator's own variables.
-pub(super) async fn run(program: &Path, arguments: &[&str], variables: &[(String, String)]) -> Output {
+/// A command of either version, with none of the operator's own variables.
+fn command(program: &Path) -> Command {
     let mut command = Command::new(program);
     for (key, _) in std::env::vars_os() {
         if key.to_str().is_some_and(|key| key.starts_with("ROOKERY_")) {
             command.env_remove(key);
         }
     }
+    command
+}
+
+/// Runs a command of either version to its end.
+pub(super) async fn run(program: &Path, arguments: &[&str], variables: &[(String, String)]) -> Output {
+    let mut command = command(program);
     command.args(arguments).envs(variables.iter().cloned());
     let ran = tokio::task::spawn_blocking(move || command.output().expect("the program starts"));
     ran.await.expect("the command does not panic")

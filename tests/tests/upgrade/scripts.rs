@@ -1,4 +1,5 @@
-//! A script is an ordinary component, so the released version runs it too, and keeps it in the same way.
+//! A script is an ordinary component, so the released version runs it too, and keeps it in the same way. Projects that the released
+//! version wrote are tested and built by this one. The other files use `tally.ts` as the released version builds it.
 
 use rookery_tests::harness::{Encoding, TestCluster, rookery_binary};
 use serde_json::json;
@@ -28,4 +29,32 @@ async fn the_released_version_plays_a_script_and_this_one_replays_that() {
     .await;
     // It fails unless it comes to the recorded state.
     printed(rookery_binary(), &["match", "replay", &file, "--diff"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_project_of_the_released_version_passes_its_tests_and_is_built() {
+    let Some(released) = Released::find() else { return };
+    let dir = tempfile::tempdir().expect("a directory");
+    for template in ["realtime", "turn-based", "zone"] {
+        let path = dir.path().join(template);
+        let project = path.to_str().expect("a plain path");
+        printed(
+            &released.program(),
+            &["new", project, "--lang", "ts", "--template", template],
+        )
+        .await;
+        printed(rookery_binary(), &["test", project]).await;
+        printed(
+            rookery_binary(),
+            &["build", project, "--server", "https://play.example"],
+        )
+        .await;
+        for file in [&format!("{template}.wasm"), "dist/index.html"] {
+            assert!(path.join(file).is_file(), "{template}: no {file}");
+        }
+    }
+    // The other names of the languages, which `--help` does not show.
+    for language in ["typescript", "rs"] {
+        printed(rookery_binary(), &["new", "--lang", language, "--help"]).await;
+    }
 }
