@@ -7,13 +7,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use rookery_tests::harness::{
-    Account, Client, Encoding, Refused, TestCluster, Trouble, eventually, rookery_binary, until,
+    Account, Builder, Client, Encoding, Refused, TestCluster, Trouble, eventually, rookery_binary, until,
 };
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::comparison::Comparison;
-use super::released::Released;
+use super::released::{Released, printed};
 
 /// The node of the released version, and that of this one.
 const THEN: usize = 0;
@@ -21,9 +21,9 @@ const NOW: usize = 1;
 
 const GONE_WITHIN: Duration = Duration::from_secs(40);
 
-/// All nodes but one are of this version.
-async fn both(released: &Released, nodes: usize) -> TestCluster {
-    let builder = TestCluster::builder(nodes)
+/// Starts a cluster in which all nodes but one are of this version.
+async fn both(released: &Released, builder: Builder) -> TestCluster {
+    let builder = builder
         .program_on(THEN, &released.program())
         .set("queues.duel.module", "duel")
         .set("worlds.town.zones.mill", "counter")
@@ -45,27 +45,54 @@ async fn place(cluster: &TestCluster, player: &Client, module: &str, index: usiz
     .await
 }
 
+/// Which nodes keep copies of matches.
+#[derive(Clone, Copy)]
+enum Backups {
+    /// Both: a match moves as a copy, and the node that it left becomes its backup.
+    OnBoth,
+    /// Not the released one: a match moves by its saved state, and has no backup.
+    OnOne,
+    /// Not the released one, but a third node, which is of this version.
+    OnOneAndAThird,
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_match_moves_to_the_other_version_and_back_and_its_players_miss_nothing() {
-    move_between_versions(false).await;
+    move_between_versions("ledger", Backups::OnBoth).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_match_gives_up_its_backup_on_the_released_version_and_has_one_again_on_this_one() {
-    move_between_versions(true).await;
+async fn a_script_moves_to_the_other_version_and_back_and_its_players_miss_nothing() {
+    move_between_versions("tally", Backups::OnBoth).await;
 }
 
-async fn move_between_versions(with_backup: bool) {
+#[tokio::test(flavor = "multi_thread")]
+async fn a_match_moves_by_its_saved_state_to_and_from_a_released_node_without_backups() {
+    move_between_versions("ledger", Backups::OnOne).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_match_gives_up_its_backup_on_a_released_node_without_backups_and_has_one_again_on_this_version() {
+    move_between_versions("ledger", Backups::OnOneAndAThird).await;
+}
+
+async fn move_between_versions(module: &str, backups: Backups) {
     const ROUNDS: u64 = 8;
     const INPUTS: u64 = 25;
     let Some(released) = Released::find() else { return };
-    let cluster = both(&released, 2 + usize::from(with_backup)).await;
+    let builder = match backups {
+        Backups::OnBoth => TestCluster::builder(2),
+        Backups::OnOne => TestCluster::builder(2).set_on(THEN, "node.without", "backups"),
+        Backups::OnOneAndAThird => TestCluster::builder(3).set_on(THEN, "node.without", "backups"),
+    };
+    let cluster = both(&released, builder).await;
+    cluster.ops(THEN).publish(&released.component(module)).await;
     for first in [THEN, NOW] {
         let players = [
             cluster.node(THEN).guest(Encoding::Json).await,
             cluster.node(NOW).guest(Encoding::MsgPack).await,
         ];
-        let game_match = place(&cluster, &players[first], "ledger", first).await;
+        let game_match = place(&cluster, &players[first], module, first).await;
         let mut seats = Vec::new();
         for player in &players {
             seats.push(player.join(&game_match).await.unwrap()["seat"].clone());
@@ -91,8 +118,13 @@ async fn move_between_versions(with_backup: bool) {
             };
             let (moved, ()) = tokio::join!(moving, playing);
             assert_eq!(moved["owner"], to, "round {round}");
-            let backup = (with_backup && to == cluster.node(NOW).name()).then(|| cluster.node(2).name());
-            eventually("only a node of this version is its backup", async || {
+            let backup = match backups {
+                Backups::OnBoth => Some(1 - cluster.index_of(to)),
+                Backups::OnOne => None,
+                Backups::OnOneAndAThird => (cluster.index_of(to) == NOW).then_some(2),
+            };
+            let backup = backup.map(|index| cluster.node(index).name());
+            eventually("its backup is the node that can be one, if there is any", async || {
                 cluster.ops(NOW).match_view(&game_match).await["backup"].as_str() == backup
             })
             .await;
@@ -135,7 +167,7 @@ async fn move_between_versions(with_backup: bool) {
 #[tokio::test(flavor = "multi_thread")]
 async fn players_on_nodes_of_both_versions_talk_travel_and_are_matched() {
     let Some(released) = Released::find() else { return };
-    let cluster = both(&released, 2).await;
+    let cluster = both(&released, TestCluster::builder(2)).await;
     for (here, there) in [(THEN, NOW), (NOW, THEN)] {
         let ana = cluster.node(here).guest(Encoding::Json).await;
         let ben = cluster.node(there).guest(Encoding::MsgPack).await;
@@ -223,6 +255,137 @@ async fn players_on_nodes_of_both_versions_talk_travel_and_are_matched() {
         let mut comparison = Comparison::of_the_same(&["usage"]);
         comparison.compare("the match", &then, &cluster.ops(NOW).match_view(&mill).await);
         comparison.assert_nothing_is_lost();
+    }
+}
+
+/// Moves a match, and waits until its new owner has given a whole copy to the node that it left.
+async fn move_and_back_up(cluster: &TestCluster, game_match: &str, to: usize) {
+    let (path, body) = (
+        format!("/v1/matches/{game_match}/move"),
+        json!({"to": cluster.node(to).name()}),
+    );
+    eventually("the match moves", async || {
+        cluster.ops(to).post(&path, body.clone()).await.0 == 200
+    })
+    .await;
+    eventually("the other version is its backup", async || {
+        let ops = cluster.ops(to);
+        ops.match_view(game_match).await["backup"] == cluster.node(1 - to).name()
+            && ops.metric("rookery_matches_without_backup").await == Some(0.0)
+    })
+    .await;
+}
+
+/// The next output of a match, with no reset before it.
+async fn next_output(player: &Client) -> Value {
+    let fits = |push: &Value| push["type"] == "match.data" || push["type"] == "match.reset";
+    let push = player.push_where("an output", fits).await;
+    assert_eq!(push["type"], "match.data", "{push}");
+    push
+}
+
+/// Both versions take copies in format 2, which differs from format 1 in the recent outputs of a snapshot. Those from before the move
+/// reach the last owner only in two snapshots, one written by each version.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replicated_match_continues_on_its_backup_of_the_other_version_with_its_recent_outputs() {
+    const INPUTS: u64 = 20;
+    let Some(released) = Released::find() else { return };
+    for (dies, stays) in [(THEN, NOW), (NOW, THEN)] {
+        // The third node confirms the death.
+        let builder = TestCluster::builder(3).program_on(THEN, &released.program());
+        let mut cluster = builder.set_on(2, "node.without", "backups").start().await;
+        cluster.ops(THEN).publish(&released.component("mirror")).await;
+        let address = cluster.node(stays).client_address();
+        let account = Account::guest(address).await;
+        let ana = Client::open(address, Encoding::Json, &account).await;
+        let game_match = place(&cluster, &ana, "mirror", stays).await;
+        let joined = ana.join(&game_match).await.unwrap();
+
+        let mut heard = Vec::new();
+        for n in 1..=3 * INPUTS {
+            if n == INPUTS + 1 {
+                move_and_back_up(&cluster, &game_match, dies).await;
+            } else if n == 2 * INPUTS + 1 {
+                cluster.node_mut(dies).kill();
+            }
+            // `mirror` answers with the number of inputs before this one.
+            ana.send(&game_match, n, json!("count")).await;
+            let output = next_output(&ana).await;
+            assert_eq!(output["data"], n - 1, "an input was lost or applied twice");
+            heard.push(output);
+        }
+        let view = cluster.ops(stays).match_view(&game_match).await;
+        assert_eq!(view["owner"], cluster.node(stays).name());
+
+        drop(ana);
+        let late = Client::open(address, Encoding::Json, &account).await;
+        let since = json!({"match": game_match, "since": joined["seq"]});
+        late.ask("match.join", since).await.unwrap();
+        for output in heard {
+            let mut comparison = Comparison::of_the_same(&[]);
+            comparison.compare("a recent output", &output, &next_output(&late).await);
+            comparison.assert_nothing_is_lost();
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_player_on_the_other_version_is_told_who_is_there_when_a_match_goes_on_from_its_save() {
+    const SAVES: &str = r#"rookery_match_saves_total{outcome="written"}"#;
+    let Some(released) = Released::find() else { return };
+    let builder = TestCluster::builder(2).program_on(THEN, &released.program());
+    let mut cluster = builder.without_backups().start().await;
+    cluster.ops(THEN).publish(&released.component("ledger")).await;
+    for (owner, gateway) in [(THEN, NOW), (NOW, THEN)] {
+        let ana = cluster.node(gateway).guest(Encoding::Json).await;
+        let game_match = place(&cluster, &ana, "ledger", owner).await;
+        ana.join(&game_match).await.unwrap();
+        let input = json!({"match": game_match, "n": 1, "data": {"add": 5}});
+        ana.ask("match.send", input).await.unwrap();
+        // The first save from now on may have been taken before the input.
+        let saves = async || cluster.ops(owner).metric(SAVES).await.expect("saves are counted");
+        let before = saves().await;
+        eventually("the input is saved", async || saves().await > before + 1.0).await;
+        cluster.restart(owner).await;
+        let reset = ana.push_of("match.reset").await;
+        assert_eq!(reset["n"], 1, "{reset}");
+        assert_eq!(reset["players"][0]["player"], ana.player(), "{reset}");
+        ana.send(&game_match, 2, json!({"add": 2})).await;
+        ana.push_where("the next step", |push| push["data"]["sum"] == 7).await;
+        // Its saves must not count for the next match.
+        ana.send(&game_match, 3, json!({"finish": true})).await;
+        ana.push_of("match.ended").await;
+        cluster.settled().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn status_gives_the_version_of_each_node_whichever_version_asks_and_answers() {
+    let Some(released) = Released::find() else { return };
+    let then = released.program();
+    let cluster = TestCluster::builder(2).program_on(THEN, &then).start().await;
+    let programs = [(THEN, then.as_path()), (NOW, rookery_binary())];
+    let mut versions = Vec::new();
+    for (index, program) in programs {
+        let said = printed(program, &["--version"]).await;
+        let version = said.trim().strip_prefix("rookery ").expect("its name comes first");
+        versions.push((cluster.node(index).name(), version.to_owned()));
+    }
+    for (_, program) in programs {
+        for asked in cluster.nodes() {
+            let ops = format!("http://{}", asked.ops_address());
+            let table = printed(program, &["status", "--ops", &ops]).await;
+            let status = printed(program, &["status", "--ops", &ops, "--json"]).await;
+            let status: Value = serde_json::from_str(&status).expect("it is JSON");
+            for (name, version) in &versions {
+                let mut nodes = status["nodes"].as_array().expect("a list of nodes").iter();
+                let node = nodes.find(|node| node["name"] == *name).expect("both are listed");
+                assert_eq!(node["version"], *version, "{name} as {} shows it", asked.name());
+                let mut rows = table.lines().map(|row| row.split_whitespace().collect::<Vec<_>>());
+                let is_shown = rows.any(|row| row.first() == Some(name) && row.contains(&version.as_str()));
+                assert!(is_shown, "{name} is of {version}:\n{table}");
+            }
+        }
     }
 }
 
