@@ -18,10 +18,11 @@
 //! Where to begin to read: [`matches::machine`] (`Match::apply` is one event from its arrival to its outputs), then
 //! [`matches::event`], [`matches::part`] and [`wasm::host`], which has the functions that match logic can call.
 
-pub mod component;
 pub mod examples;
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod matches;
 pub mod prefetch;
 pub mod wasm;
+
+pub use rookery_component as component;

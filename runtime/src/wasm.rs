@@ -22,8 +22,6 @@ mod sections;
 mod shared_code;
 mod spares;
 #[cfg(test)]
-pub(crate) mod testing;
-#[cfg(test)]
 mod tests;
 pub mod ticker;
 pub mod trap;

@@ -1,4 +1,4 @@
-// The view of `rookery dev`: two players, bots, nodes and the log. It asks node/src/tools/dev/view.rs for the state.
+// The view of `rookery dev`: two players, bots, nodes and the log. It asks node/tools/src/dev/view.rs for the state.
 
 import { copyOf, find, type Page, Player } from "./player.ts";
 

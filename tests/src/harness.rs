@@ -12,6 +12,7 @@ mod ops;
 mod postgres;
 mod process;
 mod socket;
+mod tokens;
 
 pub use binary::rookery_binary;
 pub use client::{Account, Client, Refused, Trouble};
@@ -23,3 +24,4 @@ pub use rookery_mesh_tests::faults::{self, Namespaces, Network, Relays, Weather}
 pub use rookery_mesh_tests::{PATIENCE, eventually, free_ports, until, until_within};
 pub use rookery_protocol::client::Encoding;
 pub use socket::{Closing, Frame, Socket};
+pub use tokens::Tokens;

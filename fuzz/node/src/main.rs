@@ -1,10 +1,10 @@
 //! Fuzz targets of the decoders in the server itself. They are few and broad, since each takes its time in CI, and a binary of
-//! their own, since this one takes longer to build. The targets are in `node/src/tools/fuzzing.rs`, behind that crate's walls.
+//! their own, since this one takes longer to build. The targets are in `node/fuzzing`.
 
 use std::process::ExitCode;
 use std::time::Duration;
 
-use rookery::tools::fuzzing;
+use rookery_fuzzing as fuzzing;
 use rookery_fuzz::target::{DECODED_WITHIN, Memory};
 use rookery_fuzz::{Shape, Target};
 

@@ -1,6 +1,7 @@
 //! What the sandbox refuses before a match begins, the cache of compiled code, and the findings of a check.
 
-use super::testing::{Guest, component_of};
+use rookery_test_guest::{Guest, component_of};
+
 use super::*;
 use crate::matches::event::TrapKind;
 

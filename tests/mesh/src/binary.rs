@@ -18,6 +18,10 @@ pub fn workspace_binary(package: &str, binary: &str) -> PathBuf {
     };
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.args(["build", "--quiet", "-p", package, "--bin", binary, "--profile", profile]);
+    if profile == "dev" {
+        // With the features of the test's own build, or half of the dependencies would be compiled again.
+        cargo.args(["-p", "rookery-features"]);
+    }
     // What cargo tells a test of its package would reach the build scripts of this build, and `ring`, which looks at it, would be
     // built anew each time, and everything that stands on it.
     for (key, _) in std::env::vars_os() {

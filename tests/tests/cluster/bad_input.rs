@@ -1,8 +1,8 @@
 //! Whatever a client sends, it gets the code of the contract, its connection goes on where the contract says so, and nobody
 //! else feels it.
 
-use rookery::players::auth::{Identity, ResumeToken, TokenKeys, Tokens};
-use rookery_protocol::{PlayerId, SessionId};
+use rookery_protocol::PlayerId;
+use rookery_tests::harness::Tokens;
 use rookery_tests::harness::{Account, Closing, Encoding, Ops, Socket, TestCluster, hostile};
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
@@ -417,24 +417,13 @@ async fn before_session_open_nothing_is_served_and_only_a_good_token_opens() {
     let node = cluster.node(0);
     let account = Account::guest(node.client_address()).await;
     let player: PlayerId = account.player.parse().unwrap();
-    let identity = Identity {
-        player,
-        name: "ana".into(),
-        family: None,
-    };
-    let ours = Tokens::new(&TokenKeys::of_cluster(SECRET.as_bytes(), None));
-    let theirs = Tokens::new(&TokenKeys::of_cluster(b"a secret of another cluster altogether", None));
+    let ours = Tokens::of_cluster(SECRET.as_bytes());
+    let theirs = Tokens::of_cluster(b"a secret of another cluster altogether");
     let now_s = std::time::SystemTime::now()
         .duration_since(std::time::UNIX_EPOCH)
         .unwrap()
         .as_secs();
-    let resume = ResumeToken {
-        session: SessionId::from_u128(1),
-        identity: identity.clone(),
-        attachment: 1,
-        node: None,
-    };
-    let good = ours.access(&identity, now_s);
+    let good = ours.access(player, now_s);
     let [head, claims, signature] = good.split('.').collect::<Vec<_>>()[..] else {
         panic!("a token has three parts")
     };
@@ -442,26 +431,20 @@ async fn before_session_open_nothing_is_served_and_only_a_good_token_opens() {
         &base64::prelude::BASE64_URL_SAFE_NO_PAD,
         br#"{"alg":"none","typ":"JWT"}"#,
     );
-    let other_player = theirs.access(
-        &Identity {
-            player: PlayerId::from_u128(5),
-            ..identity.clone()
-        },
-        now_s,
-    );
+    let other_player = theirs.access(PlayerId::from_u128(5), now_s);
     let tokens = [
         ("empty", String::new()),
         ("nonsense", "nonsense".into()),
         ("three parts of nonsense", "a.b.c".into()),
-        ("expired", ours.access(&identity, now_s - 2 * 3_600)),
-        ("forged", theirs.access(&identity, now_s)),
+        ("expired", ours.access(player, now_s - 2 * 3_600)),
+        ("forged", theirs.access(player, now_s)),
         (
             "another's claims under our signature",
             format!("{head}.{}.{signature}", other_player.split('.').nth(1).unwrap()),
         ),
         ("unsigned", format!("{unsigned}.{claims}.")),
         ("without its signature", format!("{head}.{claims}")),
-        ("a resume token", ours.resume(&resume, now_s)),
+        ("a resume token", ours.resume(player, now_s)),
         ("a refresh token", account.refresh_token.clone()),
         ("very long", "x".repeat(50_000)),
     ];

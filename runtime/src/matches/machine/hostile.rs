@@ -10,13 +10,13 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
+use rookery_test_guest::Guest;
 use serde_json::json;
 
 use super::super::event::{Event, Outcome, Topic, TrapKind};
 use super::GivenUp;
 use super::stage::{Stage, module, occupant};
 use crate::wasm::Module;
-use crate::wasm::testing::Guest;
 use cases::{Case, EXPORTS};
 
 /// Exceeds the time limit.

@@ -6,6 +6,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use rookery_protocol::client::{LeaveReason, Role};
 use rookery_protocol::{Digest, PlayerId};
+use rookery_test_guest::Guest;
 
 use super::super::effect::Effect;
 use super::super::event::{Entry, Event, Topic};
@@ -13,7 +14,6 @@ use super::super::part::{Admission, HostPart};
 use super::stage::{attachment, engine, module, occupant, start_record};
 use super::*;
 use crate::wasm::Module;
-use crate::wasm::testing::Guest;
 
 /// A component's name, its bytes, and messages that its clients may send.
 type Component = (&'static str, &'static [u8], &'static [&'static [u8]]);

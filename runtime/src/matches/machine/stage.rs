@@ -5,12 +5,12 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 use rookery_protocol::client::{LeaveReason, Role};
 use rookery_protocol::{MatchId, NodeName, PlayerId, Seat, SessionId};
+use rookery_test_guest::Guest;
 
 use super::super::event::{Attachment, Event, Occupant, Outcome, Record, Topic};
 use super::super::output::{Audience, Body};
 use super::super::part::{Admission, StartRecord};
 use super::{Applied, Match};
-use crate::wasm::testing::Guest;
 use crate::wasm::{Engine, EngineConfig, Failure, Module};
 
 /// One engine for all tests, which run in parallel as matches do.

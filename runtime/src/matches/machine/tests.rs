@@ -2,8 +2,10 @@
 
 use bytes::Bytes;
 use proptest::prelude::*;
+use rookery_protocol::PlayerId;
 use rookery_protocol::Seat;
 use rookery_protocol::client::{LeaveReason, Role};
+use rookery_test_guest::{Guest, SCRATCH};
 
 use super::super::effect::Effect;
 use super::super::event::{EndReason, Entry, Event, Outcome, Topic};
@@ -12,8 +14,6 @@ use super::super::part::{Admission, HostPart, Invitee};
 use super::stage::{Stage, module, occupant, start_record};
 use super::{Applied, Ending, IncludeRing, Match};
 use crate::wasm::host::LogLevel;
-use crate::wasm::testing::{Guest, SCRATCH};
-use rookery_protocol::PlayerId;
 
 /// Sends each message back to its sender.
 fn echo() -> Guest {

@@ -1,9 +1,9 @@
 //! What can be captured, what cannot and what its author is told, and that a component with an accessor is valid.
 
+use rookery_test_guest::Guest;
 use wasmparser::Validator;
 
 use super::*;
-use crate::wasm::testing::Guest;
 use crate::wasm::{Engine, EngineConfig};
 
 fn appended(component: &[u8]) -> Result<Layout, NotCapturable> {

@@ -1,9 +1,9 @@
 use rookery_protocol::MatchId;
+use rookery_test_guest::Guest;
 
 use super::*;
 use crate::matches::part::{HostPart, StartRecord};
 use crate::wasm::instance::Instance;
-use crate::wasm::testing::Guest;
 use crate::wasm::{Engine, EngineConfig, Module};
 
 /// Overwrites the module's texts and a page of zeros, and changes a global.

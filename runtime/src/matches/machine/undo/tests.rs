@@ -5,6 +5,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use rookery_protocol::client::Role;
 use rookery_protocol::{MatchId, PlayerId};
+use rookery_test_guest::Guest;
 
 use crate::matches::event::{Event, Outcome, Stamp, TransferredPlayer, TrapKind};
 use crate::matches::journal::{Journal, Recorded, Records};
@@ -13,7 +14,6 @@ use crate::matches::machine::tests::{event_of, happenings, puppet};
 use crate::matches::machine::{Applied, Diverged, Divergence, GivenUp, Match};
 use crate::matches::part::StartRecord;
 use crate::wasm::Module;
-use crate::wasm::testing::Guest;
 
 /// Counts its messages in its own memory, sends the count, and traps after counting if the message asks for it.
 fn counter() -> Guest {

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;
+use rookery_test_guest::Guest;
 
 use crate::matches::event::{Event, Outcome};
 use crate::matches::machine::stage::{Stage, module};
 use crate::matches::machine::{Applied, IncludeRing, NotUpgraded, Saved};
-use crate::wasm::testing::Guest;
 
 fn first() -> Guest {
     Guest::new("shop")

@@ -1,0 +1,135 @@
+//! The driver of a drain: announces in gossip that this node is draining, watches what is still on it, and carries out
+//! what [`Drain`] decides until the node may stop.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::member::LocalMember;
+use rookery_gateway::outbox::Close;
+use rookery_gossip::MemberState;
+use rookery_hosting::matches::Matches;
+use rookery_owner::Executor;
+use rookery_owner::executor::Listing;
+use rookery_protocol::client::ServerMessage;
+use rookery_protocol::peer::MoveCause;
+use rookery_protocol::{MatchId, SessionId};
+use rookery_runtime::matches::event::EndReason;
+use rookery_session::Session;
+use rookery_session::hub::Hub;
+use rookery_session::listener::Listener;
+use tokio::task::JoinSet;
+
+use super::{Drain, Effect, Facts};
+
+/// How often the node checks what is left.
+const CHECK_EVERY: Duration = Duration::from_millis(200);
+
+/// The same while matches move. Most moves take less than that.
+const CHECK_MOVES_EVERY: Duration = Duration::from_millis(20);
+
+/// How often a move is tried. The node that was chosen may have begun to drain, too.
+const MOVE_TRIES: usize = 3;
+
+/// Waits for the order to drain, and carries it out.
+pub async fn run(context: Arc<NodeContext>, member: Arc<LocalMember>, hub: Arc<Hub>) {
+    let Some(within) = member.draining().ordered().await else {
+        return;
+    };
+    tracing::info!(within_ms = within.as_millis() as u64, "draining");
+    // From here on no match is placed on this node, and cluster-wide duties pass to other nodes, as only ready nodes have them.
+    context.cluster().set_state(MemberState::Draining);
+    let mut drain = Drain::new(context.now_ms() + within.as_millis() as u64);
+    let mut effects = Vec::new();
+    let mut moving = JoinSet::new();
+    loop {
+        while moving.try_join_next().is_some() {}
+        let sessions: HashMap<SessionId, Arc<Session>> = hub
+            .sessions()
+            .all()
+            .into_iter()
+            .map(|session| (session.id(), session))
+            .collect();
+        let nodes = member.other_urls();
+        let (matches, movable) = matches_here(hub.matches().executor(), !nodes.is_empty());
+        let mut facts = Facts {
+            sessions: sessions.keys().copied().collect(),
+            matches,
+            movable,
+            moving: moving.len(),
+            backed_up: hub.matches().replicator().backed_up(),
+            has_others: !nodes.is_empty(),
+        };
+        facts.sessions.sort_unstable();
+        drain.step(context.now_ms(), &facts, &mut effects);
+        for effect in effects.drain(..) {
+            match effect {
+                Effect::Notify { session, within_ms } => {
+                    let (reason, nodes) = ("draining".into(), nodes.clone());
+                    if let Some(session) = sessions.get(&session) {
+                        session.send(
+                            None,
+                            &ServerMessage::SessionGoingAway {
+                                reason,
+                                within_ms,
+                                nodes,
+                            },
+                        );
+                    }
+                }
+                Effect::Close { session } => {
+                    if let Some(session) = sessions.get(&session) {
+                        session.outbox().close(Close::GOING_AWAY);
+                    }
+                }
+                Effect::Move { match_id } => {
+                    moving.spawn(move_away(Arc::clone(hub.matches()), match_id));
+                }
+                Effect::End { match_id } => {
+                    tracing::warn!(target = %match_id, "a match did not end before the node's deadline");
+                    hub.matches().executor().end(match_id, EndReason::Draining).await;
+                }
+                Effect::Stop => {
+                    tracing::info!(
+                        sessions = facts.sessions.len(),
+                        matches = hub.matches().executor().owned(),
+                        "drained: the node stops"
+                    );
+                    member.draining().finish();
+                    return;
+                }
+            }
+        }
+        tokio::time::sleep(if moving.is_empty() {
+            CHECK_EVERY
+        } else {
+            CHECK_MOVES_EVERY
+        })
+        .await;
+    }
+}
+
+async fn move_away(matches: Arc<Matches>, match_id: MatchId) {
+    for tries in 1..=MOVE_TRIES {
+        if matches.executor().epoch_of(match_id).is_none() {
+            return;
+        }
+        match matches.move_match(match_id, None, MoveCause::Drain).await {
+            Ok(_) => return,
+            Err(refusal) if tries == MOVE_TRIES => {
+                tracing::warn!(target = %match_id, %refusal, "a match stays until the node stops")
+            }
+            Err(_) => tokio::time::sleep(CHECK_MOVES_EVERY).await,
+        }
+    }
+}
+
+/// The matches that would end with this node, and those that can be moved.
+fn matches_here(executor: &Executor, has_others: bool) -> (Vec<MatchId>, Vec<MatchId>) {
+    let survives = |listing: &Listing| listing.is_saved || has_others && listing.backup.is_some();
+    (
+        executor.ids(None, usize::MAX, |listing| !survives(listing)),
+        executor.ids(None, usize::MAX, |listing| listing.is_saved || listing.is_capturable),
+    )
+}

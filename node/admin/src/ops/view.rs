@@ -1,0 +1,475 @@
+//! The requests and responses of the operators' HTTP interface. The node writes them and the commands read them.
+
+use rookery_protocol::client::PayloadCodec;
+use rookery_protocol::peer::{MatchFailure, MatchUsage};
+use rookery_protocol::{Digest, MatchId, PlayerId};
+use serde::{Deserialize, Serialize};
+
+pub use rookery_services::matchmaker::view::{QueueView, QueuesView};
+pub use rookery_services::worlds::view::{WorldView, WorldsView, ZoneView};
+
+/// `GET /v1/cluster`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct ClusterView {
+    pub cluster: String,
+    /// The name of the leading node. None while there is none.
+    pub leader: Option<String>,
+    /// The sessions on all nodes that answered.
+    #[serde(default)]
+    pub sessions: u64,
+    /// The number of online players, each counted once however many sessions they have. It may lag behind by some seconds.
+    #[serde(default)]
+    pub players: u64,
+    pub nodes: Vec<NodeView>,
+    /// The state of the answering node, which shows how far its view can be trusted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub local: Option<LocalView>,
+    /// The seeds and DNS names of the answering node.
+    #[serde(default)]
+    pub sources: Vec<SourceView>,
+    /// The peers that the answering node refused within the last ten minutes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub refused: Vec<RefusedView>,
+}
+
+/// A refused peer.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RefusedView {
+    pub address: String,
+    /// Why it was refused. If the secrets differ, this contains the fingerprints of both.
+    pub why: String,
+    /// How often it tried, and how long ago the last attempt was.
+    pub times: u64,
+    pub last_ms: u64,
+}
+
+/// A node, as the answering node sees it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct NodeView {
+    pub name: String,
+    pub generation: u64,
+    /// `joining`, `ready`, `draining`, `leaving`, `suspect` or `dead`.
+    pub state: String,
+    pub version: String,
+    /// The address for players.
+    pub client: String,
+    /// The address for nodes.
+    pub peer: String,
+    pub sessions: u64,
+    /// Players with a session on the node.
+    #[serde(default)]
+    pub players: u64,
+    pub matches: u64,
+    /// How many of them should have a backup and have none; left out if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub without_backup: Option<u64>,
+    /// None for the answering node itself, and before the first measurement.
+    pub rtt_ms: Option<f64>,
+    /// How far the node's wall clock is ahead of the answering node's; negative if it is behind. None as for `rtt_ms`,
+    /// and for a node of an earlier version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_ahead_ms: Option<i64>,
+    /// Why the node is not ready.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub why: Option<String>,
+    /// Whether the node itself reported its sessions and matches. If it did not, they are 0 here and unknown. A node of
+    /// an earlier version does not make that distinction.
+    #[serde(default = "answered_by_default")]
+    pub answered: bool,
+    /// The latest version of the mesh's protocol that it understands.
+    #[serde(default)]
+    pub wire: u32,
+    /// How long the node has been in this state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since_ms: Option<u64>,
+    /// How long ago there was a sign of life, directly or through other nodes. None for the answering node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub heard_ms: Option<u64>,
+    /// Whether the answering node can reach it directly. False for a node that only others can reach, and for dead ones.
+    #[serde(default)]
+    pub reachable: bool,
+    /// How many keys the node has in gossip.
+    #[serde(default)]
+    pub keys: u64,
+    /// Set while the node is suspected to be down.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suspicion: Option<SuspicionView>,
+}
+
+fn answered_by_default() -> bool {
+    true
+}
+
+/// What has been done to find out whether a suspected node is alive.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SuspicionView {
+    /// How long the node has been suspected.
+    pub since_ms: u64,
+    /// Probes by the answering node.
+    pub probes: u32,
+    /// How many nodes were asked to probe it in this round, and how many of them reported that it does not answer.
+    pub helpers: u32,
+    pub nacks: u32,
+}
+
+/// The state of the answering node.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LocalView {
+    pub name: String,
+    /// Lifeguard's local health: 0 is healthy, 8 is the worst.
+    pub health: u32,
+    /// The node does not trust its own view: it declares no other node dead and takes over no matches.
+    pub isolated: bool,
+    /// How many facts and groups the node has in gossip, from which number on it warns, and how many are allowed.
+    pub keys: u64,
+    pub keys_soft: u64,
+    pub keys_hard: u64,
+    /// The number of keys of all nodes together.
+    pub cluster_keys: u64,
+}
+
+/// The state of a seed or a DNS name.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceView {
+    /// The source as configured.
+    pub source: String,
+    /// `seed` or `dns`.
+    pub kind: String,
+    pub addresses: Vec<AddressView>,
+    /// Why the last look-up failed, or why no address answers. Null if there is no problem.
+    pub last_error: Option<String>,
+    /// Failed look-ups and connection attempts since the start.
+    pub failures: u64,
+}
+
+/// The state of one address of a source.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AddressView {
+    pub address: String,
+    /// Whether the address is the answering node's own.
+    pub is_ourselves: bool,
+    /// Which node answered there last, and how long ago; 0 while it is connected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answered_by: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answered_ms: Option<u64>,
+    /// Why the last connection attempt failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_error: Option<String>,
+    /// The number of failed connection attempts in a row.
+    pub failures: u32,
+}
+
+/// A match, live or ended.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct MatchView {
+    #[serde(rename = "match")]
+    pub id: MatchId,
+    pub module: String,
+    pub digest: Digest,
+    pub name: Option<String>,
+    pub owner: String,
+    pub backup: Option<String>,
+    pub epoch: u64,
+    /// `starting`, `running`, `ended`, `failed` or `lost`.
+    pub status: String,
+    /// The number of seated players.
+    pub players: u32,
+    /// `memory`, `replicated` or `stored`.
+    pub durability: String,
+    /// In hexadecimal. None if the match's owner could not be asked.
+    pub state_hash: Option<String>,
+    /// The result of an ended match, as the module wrote it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<serde_json::Value>,
+    /// Why the match failed or was lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// The latest calls of the match logic that were aborted, oldest first. The owner keeps them as long as it has the match.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failures: Vec<MatchFailure>,
+    /// How much of its budgets the match uses. None if the match's owner could not be asked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub usage: Option<MatchUsage>,
+    /// Why the match is paused, if it is: `store` if the database has not answered the owner for the length of a lease.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits: Option<String>,
+    /// The record of an ended match.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub record: Option<RecordView>,
+    /// The last state of an ended match, if it was saved: zones and matches of durability `stored`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub saved: Option<SavedView>,
+}
+
+/// The last saved state of a match.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct SavedView {
+    /// Unix milliseconds.
+    pub saved_at: u64,
+    /// The last event that the state includes, and its incarnation.
+    pub event: u64,
+    pub incarnation: u64,
+    /// The version of the module that saved it.
+    pub saved_by: String,
+    pub bytes: u64,
+    /// The module's state: JSON, or base64 if it is not JSON. None if it is larger than 256 KiB.
+    pub state: Option<serde_json::Value>,
+}
+
+/// The record of an ended match, which is kept for `matches.records_for`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct RecordView {
+    #[serde(rename = "match")]
+    pub id: MatchId,
+    pub module: String,
+    pub digest: Digest,
+    pub name: Option<String>,
+    /// `ended`, `failed` or `lost`.
+    pub status: String,
+    /// The result of the match, as the module wrote it: JSON, or base64 if it is not JSON.
+    pub outcome: Option<serde_json::Value>,
+    /// Why the match failed or was lost.
+    pub reason: Option<String>,
+    /// The players, at most 256.
+    pub players: Vec<PlayerId>,
+    /// The node that owned the match at the end.
+    pub owner: String,
+    pub epoch: u64,
+    pub incarnation: u64,
+    pub durability: String,
+    /// Unix milliseconds.
+    pub created_at: u64,
+    /// None if the match was never started.
+    pub started_at: Option<u64>,
+    pub ended_at: u64,
+}
+
+/// `GET /v1/records`, the newest first.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct RecordPage {
+    pub records: Vec<RecordView>,
+    /// The cursor of the next page. None on the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
+}
+
+/// Which records to return.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct RecordRequest {
+    pub player: Option<String>,
+    pub module: Option<String>,
+    pub cursor: Option<String>,
+    pub limit: Option<u32>,
+}
+
+/// `GET /v1/matches`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct MatchPage {
+    pub matches: Vec<MatchView>,
+    /// The cursor of the next page. None on the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
+}
+
+/// Which part of a list to return.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct PageRequest {
+    pub cursor: Option<String>,
+    pub limit: Option<u32>,
+    pub module: Option<String>,
+}
+
+/// `GET /v1/modules`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct ModulesView {
+    pub modules: Vec<ModuleView>,
+}
+
+/// One version of a module.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ModuleView {
+    pub name: String,
+    pub version: String,
+    pub digest: Digest,
+    /// Whether this is the newest version of the name, which is used if no digest is given.
+    pub newest: bool,
+    pub codec: PayloadCodec,
+    pub durability: String,
+    pub tick_hz: u32,
+    pub max_players: u32,
+    /// Unix milliseconds.
+    pub published_at: u64,
+    /// The length of the component.
+    #[serde(default)]
+    pub bytes: u64,
+    /// The key that signed the module: one that this node trusts or, if no keys are configured, the one that was named
+    /// when the module was stored.
+    #[serde(default)]
+    pub signed_by: Option<String>,
+    /// How many signatures are stored with the module, whether or not they were checked.
+    #[serde(default)]
+    pub signatures: u64,
+    /// Why this node starts no new matches of the module, if it does not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refused: Option<String>,
+    /// The number of live matches in the cluster.
+    #[serde(default)]
+    pub matches: u64,
+    /// The nodes that have the module compiled in memory, among those that answered.
+    #[serde(default)]
+    pub compiled: Vec<String>,
+}
+
+/// The response to `PUT /v1/modules`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Published {
+    pub name: String,
+    pub version: String,
+    pub digest: Digest,
+    /// What its matches get in place of the durability that it asks for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+}
+
+/// `POST /v1/matches/{id}/kick`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KickRequest {
+    pub player: String,
+    #[serde(default)]
+    pub reason: String,
+}
+
+/// `POST /v1/matches/{id}/move`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MoveRequest {
+    /// The node that should own the match. If none is named, another node than now is chosen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+}
+
+/// The response to a [`MoveRequest`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Moved {
+    #[serde(rename = "match")]
+    pub id: MatchId,
+    /// The node that owns the match now.
+    pub owner: String,
+}
+
+/// `POST /v1/matches/{id}/upgrade`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpgradeRequest {
+    /// The digest of the version to run. By default it is the newest version of the module.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+}
+
+/// The response to an [`UpgradeRequest`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Upgraded {
+    #[serde(rename = "match")]
+    pub id: MatchId,
+    pub module: String,
+    /// The version that the match runs now, and the digest that it ran before. They are the same if nothing had to be done.
+    pub version: String,
+    pub digest: Digest,
+    pub from: Digest,
+}
+
+/// `POST /v1/cluster/join`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JoinPeerRequest {
+    /// `host:port` of the peer listener to join through.
+    pub peer: String,
+}
+
+/// `POST /v1/nodes/{name}/drain`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrainRequest {
+    /// By default this is `drain.deadline` of the node that gets the request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deadline_ms: Option<u64>,
+}
+
+/// The response to `POST /v1/nodes/{name}/drain`: which life of which node leaves, and how much time it has.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrainOrdered {
+    pub node: String,
+    pub generation: u64,
+    pub deadline_ms: u64,
+    /// The answering node. If it is the one that leaves, the caller knows that it is gone when it no longer answers.
+    #[serde(default)]
+    pub told_by: String,
+}
+
+/// `GET /v1/content`: the copy of the answering node.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ContentSummary {
+    /// Two nodes with the same version have the same content.
+    pub version: u64,
+    pub values: u64,
+    /// The size that counts against `content.total`.
+    pub bytes: u64,
+    pub collections: Vec<ContentCollection>,
+}
+
+/// One collection.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ContentCollection {
+    pub collection: String,
+    pub values: u64,
+    pub bytes: u64,
+}
+
+/// `GET /v1/content/{collection}`: its values without their bytes, ordered by key.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ContentPage {
+    pub collection: String,
+    pub values: Vec<ContentEntry>,
+    /// The cursor of the next page. None on the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
+}
+
+/// One value without its bytes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ContentEntry {
+    pub key: String,
+    pub version: u64,
+    pub content_type: String,
+    pub bytes: u64,
+    /// Unix milliseconds.
+    pub updated_at: u64,
+}
+
+/// Which part of a collection to return.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct ContentPageRequest {
+    /// Only keys that begin with this text.
+    pub prefix: Option<String>,
+    pub cursor: Option<String>,
+    pub limit: Option<u32>,
+}
+
+/// `GET /v1/content/{collection}/{key}`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ContentItem {
+    pub collection: String,
+    pub key: String,
+    pub version: u64,
+    pub content_type: String,
+    /// How `value` is encoded: `json`, `text`, or `base64` for bytes that are neither.
+    pub encoding: String,
+    pub value: serde_json::Value,
+    /// Unix milliseconds.
+    pub updated_at: u64,
+}
+
+/// The response to a write or deletion.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ContentWritten {
+    pub collection: String,
+    pub key: String,
+    pub version: u64,
+}

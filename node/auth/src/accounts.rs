@@ -1,0 +1,559 @@
+//! Opens accounts, signs players in, and checks their tokens.
+//!
+//! Only account calls wait for the store. [`Accounts::authenticate`] waits at most once for each player of an external
+//! issuer, and never for a token of this cluster.
+
+mod claim;
+
+use std::collections::HashMap;
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::Arc;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use governor::clock::{Clock, DefaultClock};
+use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
+use parking_lot::Mutex;
+use prometheus::IntCounter;
+use rookery_protocol::PlayerId;
+use rookery_store::{
+    Account, AccountOutcome, CredentialKind, NewAccount, NewCredential, NewFamily, OnExisting, Player, Rotation,
+    ShownToken, Store, StoreError,
+};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::error::{AuthError, KeyError, TokenError};
+use super::external::{ExternalOptions, Subject};
+use super::issuer::{Issuer, RefreshIntervals};
+use super::key::TokenKeys;
+use super::name;
+use super::password::Passwords;
+use super::revoked::Revoked;
+use super::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, REVOKED_FOR, RefreshToken, ResumeToken, Tokens, hash};
+
+const PASSWORD_LEN: std::ops::RangeInclusive<usize> = 8..=128;
+const DEVICE_LEN_MAX: usize = 128;
+
+/// How often the revocations of other nodes are read.
+const READ_REVOCATIONS_EVERY: Duration = Duration::from_secs(2);
+
+/// A revocation has the time of its statement, but is visible only after its commit. So each read starts this much
+/// earlier than the last one ended. A transaction lasts three seconds at most.
+const REVOCATIONS_OVERLAP_MS: u64 = 10_000;
+
+const SWEEP_EVERY: Duration = Duration::from_secs(600);
+
+/// A client that lost the answer to a refresh may repeat it within this time. Later the old token is taken for stolen.
+const REFRESH_REPEAT_WITHIN: Duration = Duration::from_secs(30);
+
+/// The most players of an external issuer that are kept in memory. Beyond it all are dropped and read from the store
+/// again.
+const KNOWN_SUBJECTS_MAX: usize = 100_000;
+
+/// The most addresses whose rate is tracked. Beyond it those without recent calls are dropped.
+const KNOWN_ADDRESSES_MAX: usize = 100_000;
+
+/// Who may have an account (`auth.registration`).
+#[derive(Debug, Clone)]
+pub enum Policy {
+    Open,
+    /// Players who have an account sign in. No new accounts are opened.
+    Closed,
+    /// Only tokens of an external issuer are accepted.
+    External {
+        issuer: ExternalOptions,
+        /// Counts the failed attempts to read its keys.
+        failures: IntCounter,
+    },
+}
+
+/// The settings of accounts.
+pub struct AuthOptions {
+    pub keys: TokenKeys,
+    pub policy: Policy,
+    /// The rate of account calls for each address (`limits.accounts`).
+    pub quota: Quota,
+    /// Counts the calls that were refused for it.
+    pub rate_limited: IntCounter,
+}
+
+/// The tokens of a player who has signed in.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct IssuedTokens {
+    pub player: Player,
+    pub access_token: String,
+    pub refresh_token: String,
+    pub expires_in: Duration,
+}
+
+/// The accounts of this cluster.
+pub struct Accounts {
+    store: Store,
+    tokens: Tokens,
+    revoked: Revoked,
+    passwords: Passwords,
+    policy: OpenPolicy,
+    limiter: DefaultKeyedRateLimiter<IpAddr>,
+    rate_limited: IntCounter,
+    clock: DefaultClock,
+}
+
+enum OpenPolicy {
+    Open,
+    Closed,
+    External {
+        issuer: Arc<Issuer>,
+        known: Mutex<HashMap<String, Player>>,
+    },
+}
+
+/// Why the node cannot start to serve accounts.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    #[error(transparent)]
+    Key(#[from] KeyError),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Hashing(#[from] AuthError),
+}
+
+impl Accounts {
+    /// Prepares the keys and reads the revocations.
+    pub async fn open(store: Store, options: AuthOptions) -> Result<Arc<Self>, OpenError> {
+        let policy = match options.policy {
+            Policy::Open => OpenPolicy::Open,
+            Policy::Closed => OpenPolicy::Closed,
+            Policy::External { issuer, failures } => OpenPolicy::External {
+                issuer: Issuer::open(issuer, RefreshIntervals::default(), failures).await?,
+                known: Mutex::default(),
+            },
+        };
+        let accounts = Self {
+            store,
+            tokens: Tokens::new(&options.keys),
+            revoked: Revoked::new(REVOKED_FOR),
+            passwords: Passwords::new(),
+            policy,
+            limiter: RateLimiter::keyed(options.quota),
+            rate_limited: options.rate_limited,
+            clock: DefaultClock::default(),
+        };
+        accounts.read_revocations(0).await?;
+        Ok(Arc::new(accounts))
+    }
+
+    /// Keeps the revocations and the keys of an external issuer up to date, until `shutdown`.
+    pub async fn run(self: Arc<Self>, shutdown: CancellationToken) {
+        match &self.policy {
+            OpenPolicy::Open | OpenPolicy::Closed => self.keep_revocations(shutdown).await,
+            OpenPolicy::External { issuer, .. } => {
+                tokio::join!(
+                    self.keep_revocations(shutdown.clone()),
+                    Arc::clone(issuer).run(shutdown)
+                );
+            }
+        }
+    }
+
+    async fn keep_revocations(&self, shutdown: CancellationToken) {
+        let mut since_ms = 0;
+        let mut swept_at = Instant::now();
+        loop {
+            tokio::select! {
+                () = shutdown.cancelled() => return,
+                () = tokio::time::sleep(READ_REVOCATIONS_EVERY) => {}
+            }
+            match self.read_revocations(since_ms).await {
+                Ok(as_of_ms) => since_ms = as_of_ms.saturating_sub(REVOCATIONS_OVERLAP_MS),
+                // The store logs its outages itself. The next read starts where the last successful one ended.
+                Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "revocations not read"),
+            }
+            if swept_at.elapsed() > SWEEP_EVERY {
+                swept_at = Instant::now();
+                self.revoked.forget_old(swept_at);
+                self.limiter.retain_recent();
+                let keep_ms = u64::try_from(REVOKED_FOR.as_millis()).expect("a day is short");
+                if let Err(error) = self.store.sweep_tokens(keep_ms).await {
+                    tracing::debug!(error = &error as &dyn std::error::Error, "tokens not swept");
+                }
+            }
+        }
+    }
+
+    async fn read_revocations(&self, since_ms: u64) -> Result<u64, StoreError> {
+        let revocations = self.store.revocations_since(since_ms).await?;
+        self.revoked.add(revocations.families, Instant::now());
+        Ok(revocations.as_of_ms)
+    }
+
+    /// Checks an access token, of this cluster or of the external issuer if there is one. Returns its player.
+    pub async fn authenticate(&self, token: &str) -> Result<Identity, AuthError> {
+        match &self.policy {
+            OpenPolicy::Open | OpenPolicy::Closed => Ok(self.verify(token)?),
+            OpenPolicy::External { issuer, known } => {
+                let subject = issuer.check(token).await?;
+                let player = self.player_of(subject, known).await?;
+                Ok(Identity {
+                    player: player.id,
+                    name: player.name,
+                    family: None,
+                })
+            }
+        }
+    }
+
+    /// Checks an access token of this cluster. Never waits.
+    pub fn verify(&self, token: &str) -> Result<Identity, TokenError> {
+        self.unless_revoked(self.tokens.check_access(token, unix_s())?)
+    }
+
+    /// Makes a resume token.
+    pub fn resume_token(&self, token: &ResumeToken) -> String {
+        self.tokens.resume(token, unix_s())
+    }
+
+    /// Checks a resume token and returns its content. Never waits.
+    pub fn verify_resume(&self, token: &str) -> Result<ResumeToken, TokenError> {
+        let token = self.tokens.check_resume(token, unix_s())?;
+        self.unless_revoked(token.identity.clone())?;
+        Ok(token)
+    }
+
+    /// Whether this sign-in was revoked. Its tokens open no sessions, and its open ones are closed.
+    pub fn is_revoked(&self, identity: &Identity) -> bool {
+        identity
+            .family
+            .as_deref()
+            .is_some_and(|family| self.is_family_revoked(family))
+    }
+
+    /// As [`Accounts::is_revoked`], by the sign-in's family of tokens.
+    pub fn is_family_revoked(&self, family: &str) -> bool {
+        self.revoked.contains(family)
+    }
+
+    /// Changes whenever this node hears of another revoked sign-in.
+    pub fn revocations(&self) -> watch::Receiver<u64> {
+        self.revoked.count()
+    }
+
+    fn unless_revoked(&self, identity: Identity) -> Result<Identity, TokenError> {
+        if self.is_revoked(&identity) {
+            return Err(TokenError::Revoked);
+        }
+        Ok(identity)
+    }
+
+    /// Counts a call from this address, or refuses it with the time after which the next one is accepted.
+    pub(super) fn admit(&self, address: IpAddr) -> Result<(), AuthError> {
+        let address = rate_limit_key(address);
+        self.limiter.check_key(&address).map_err(|not_until| {
+            self.rate_limited.inc();
+            AuthError::RateLimited {
+                retry: not_until.wait_time_from(self.clock.now()),
+            }
+        })?;
+        if self.limiter.len() > KNOWN_ADDRESSES_MAX {
+            self.limiter.retain_recent();
+        }
+        Ok(())
+    }
+
+    /// Signs a guest in. The same device is the same player.
+    pub async fn guest(&self, device: Option<&str>, name: Option<&str>) -> Result<IssuedTokens, AuthError> {
+        let name = name.map(checked_name).transpose()?;
+        if device.is_some_and(|device| device.is_empty() || device.chars().count() > DEVICE_LEN_MAX) {
+            return Err(AuthError::BadRequest(format!(
+                "device must have 1 to {DEVICE_LEN_MAX} characters"
+            )));
+        }
+        let device = device.map(|device| hash(b"device", device.as_bytes()));
+        match &self.policy {
+            OpenPolicy::Open => {}
+            OpenPolicy::External { .. } => return Err(EXTERNAL),
+            OpenPolicy::Closed => {
+                let known = match &device {
+                    Some(device) => self.store.find_credential(CredentialKind::Device, device).await?,
+                    None => None,
+                };
+                let known = known.ok_or(CLOSED)?;
+                return self.sign_in(known.player).await;
+            }
+        }
+        let player = new_player()?;
+        let credential = device.map(|key| NewCredential {
+            kind: CredentialKind::Device,
+            key,
+            secret: None,
+        });
+        let rename = name.is_some();
+        let name = name.unwrap_or_else(|| guest_name(player));
+        let request = Opening {
+            player,
+            name,
+            rename,
+            credential,
+            on_existing: OnExisting::Adopt,
+        };
+        self.open_account(request).await
+    }
+
+    /// Opens an account with a unique name and a password.
+    pub async fn register(&self, name: &str, password: &str) -> Result<IssuedTokens, AuthError> {
+        match &self.policy {
+            OpenPolicy::Open => {}
+            OpenPolicy::Closed => return Err(CLOSED),
+            OpenPolicy::External { .. } => return Err(EXTERNAL),
+        }
+        let keys = name::keys(name);
+        let name = checked_name(name)?;
+        check_password(password)?;
+        // Checked first, because hashing is expensive.
+        for key in &keys {
+            let holder = self.store.find_credential(CredentialKind::Password, key).await?;
+            if holder.is_some() {
+                return Err(AuthError::NameTaken);
+            }
+        }
+        let secret = self.passwords.hash(password.to_owned()).await?;
+        let credential = NewCredential {
+            kind: CredentialKind::Password,
+            key: name::key(&name),
+            secret: Some(secret),
+        };
+        let request = Opening {
+            player: new_player()?,
+            name,
+            rename: false,
+            credential: Some(credential),
+            on_existing: OnExisting::Refuse,
+        };
+        self.open_account(request).await
+    }
+
+    /// Signs a player in by name and password.
+    pub async fn login(&self, name: &str, password: &str) -> Result<IssuedTokens, AuthError> {
+        if let OpenPolicy::External { .. } = &self.policy {
+            return Err(EXTERNAL);
+        }
+        // Earlier versions accepted names that this one refuses. Their players can still sign in.
+        if name.trim().is_empty() || name.trim().contains(char::is_control) {
+            checked_name(name)?;
+        }
+        check_password(password)?;
+        let mut accounts = Vec::new();
+        for key in name::keys(name) {
+            accounts.extend(self.store.find_credential(CredentialKind::Password, &key).await?);
+        }
+        if accounts.is_empty() {
+            // Takes as long as for an existing account, so that the time does not reveal which names exist.
+            self.verify_password(password, None).await?;
+        }
+        for account in accounts {
+            if self.verify_password(password, account.secret).await? {
+                return self.sign_in(account.player).await;
+            }
+        }
+        Err(AuthError::WrongCredentials)
+    }
+
+    async fn verify_password(&self, password: &str, secret: Option<String>) -> Result<bool, AuthError> {
+        for form in name::passwords(password) {
+            if self.passwords.verify(form, secret.clone()).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Replaces a refresh token by its successor. If it was replaced before, somebody else has a copy, and the whole
+    /// sign-in is revoked.
+    pub async fn refresh(&self, refresh_token: &str) -> Result<IssuedTokens, AuthError> {
+        let presented = RefreshToken::parse(refresh_token)?;
+        let hash = presented.hash();
+        let successor = self.tokens.successor(&presented);
+        let other = self.tokens.other_successor(&presented);
+        let other_hash = other.as_ref().map(RefreshToken::hash);
+        let asked = ShownToken {
+            family: &presented.family,
+            hash: &hash,
+            other_successor: other_hash.as_deref(),
+            repeat_within_ms: u64::try_from(REFRESH_REPEAT_WITHIN.as_millis()).expect("half a minute is short"),
+        };
+        match self.store.rotate(&asked, &new_family(&successor)).await? {
+            Rotation::Done(player) => Ok(self.issue_tokens(player, &successor)),
+            Rotation::DoneByOther(player) => {
+                Ok(self.issue_tokens(player, &other.expect("it is what the store was asked about")))
+            }
+            Rotation::Unknown => Err(TokenError::Expired.into()),
+            Rotation::Reused => {
+                tracing::info!("a refresh token was shown twice, its sign-in is revoked");
+                self.revoked.add([presented.family], Instant::now());
+                Err(TokenError::Revoked.into())
+            }
+        }
+    }
+
+    /// Revokes a sign-in: its refresh token at once, its access tokens on all nodes within seconds.
+    pub async fn logout(&self, refresh_token: &str) -> Result<(), AuthError> {
+        let presented = RefreshToken::parse(refresh_token)?;
+        self.end_family(&presented.family).await
+    }
+
+    /// Revokes the sign-in to which an access token belongs.
+    pub async fn logout_access(&self, access_token: &str) -> Result<(), AuthError> {
+        match self.verify(access_token)?.family {
+            Some(family) => self.end_family(&family).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn end_family(&self, family: &str) -> Result<(), AuthError> {
+        self.store.revoke_family(family).await?;
+        self.revoked.add([family.to_owned()], Instant::now());
+        Ok(())
+    }
+
+    async fn open_account(&self, opening: Opening) -> Result<IssuedTokens, AuthError> {
+        let token = RefreshToken::first().map_err(|_| AuthError::Hashing)?;
+        let outcome = self
+            .store
+            .open_account(opening.into_account(Some(new_family(&token))))
+            .await?;
+        match outcome {
+            AccountOutcome::Opened(account) => Ok(self.issue_tokens(account.player, &token)),
+            AccountOutcome::Taken => Err(AuthError::NameTaken),
+        }
+    }
+
+    async fn sign_in(&self, player: Player) -> Result<IssuedTokens, AuthError> {
+        let token = RefreshToken::first().map_err(|_| AuthError::Hashing)?;
+        self.store.start_family(player.id, &new_family(&token)).await?;
+        Ok(self.issue_tokens(player, &token))
+    }
+
+    fn issue_tokens(&self, player: Player, refresh: &RefreshToken) -> IssuedTokens {
+        let identity = Identity {
+            player: player.id,
+            name: player.name.clone(),
+            family: Some(refresh.family.clone()),
+        };
+        IssuedTokens {
+            access_token: self.tokens.access(&identity, unix_s()),
+            refresh_token: refresh.to_text(),
+            expires_in: ACCESS_LIFETIME,
+            player,
+        }
+    }
+
+    /// The player of an external issuer's subject. The account is opened when the subject is seen for the first time.
+    async fn player_of(&self, subject: Subject, known: &Mutex<HashMap<String, Player>>) -> Result<Player, AuthError> {
+        let key = format!("{} {}", subject.issuer, subject.subject);
+        if let Some(player) = known.lock().get(&key) {
+            return Ok(player.clone());
+        }
+        let player = new_player()?;
+        // The external issuer has rules of its own for names. A name that does not fit ours is left out, and the player
+        // is not refused.
+        let name = subject.name.as_deref().and_then(|name| checked_name(name).ok());
+        let opening = Opening {
+            player,
+            rename: name.is_some(),
+            name: name.unwrap_or_else(|| guest_name(player)),
+            credential: Some(NewCredential {
+                kind: CredentialKind::External,
+                key: key.clone(),
+                secret: None,
+            }),
+            on_existing: OnExisting::Adopt,
+        };
+        match self.store.open_account(opening.into_account(None)).await? {
+            AccountOutcome::Opened(Account { player, .. }) => {
+                let mut known = known.lock();
+                if known.len() >= KNOWN_SUBJECTS_MAX {
+                    known.clear();
+                }
+                known.insert(key, player.clone());
+                Ok(player)
+            }
+            AccountOutcome::Taken => Err(AuthError::NameTaken),
+        }
+    }
+}
+
+const CLOSED: AuthError = AuthError::Forbidden("this server takes no new players");
+const EXTERNAL: AuthError = AuthError::Forbidden("this server's players sign in elsewhere");
+
+/// An account to open, without its tokens.
+struct Opening {
+    player: PlayerId,
+    name: String,
+    rename: bool,
+    credential: Option<NewCredential>,
+    on_existing: OnExisting,
+}
+
+impl Opening {
+    fn into_account(self, family: Option<NewFamily>) -> NewAccount {
+        NewAccount {
+            player: self.player,
+            name: self.name,
+            rename: self.rename,
+            credential: self.credential,
+            on_existing: self.on_existing,
+            family,
+        }
+    }
+}
+
+fn new_family(token: &RefreshToken) -> NewFamily {
+    NewFamily {
+        family: token.family.clone(),
+        hash: token.hash(),
+        expires_in_ms: u64::try_from(REFRESH_LIFETIME.as_millis()).expect("a month is short"),
+    }
+}
+
+fn new_player() -> Result<PlayerId, AuthError> {
+    let random = super::key::random::<16>().map_err(|_| AuthError::Hashing)?;
+    Ok(PlayerId::from_parts(unix_s() * 1000, u128::from_le_bytes(random)))
+}
+
+/// Uses the last digits of the id, which are random. The first ones are a time.
+fn guest_name(player: PlayerId) -> String {
+    let id = player.to_string();
+    format!("guest-{}", &id[id.len() - 6..])
+}
+
+fn unix_s() -> u64 {
+    SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .map_or(0, |since| since.as_secs())
+}
+
+fn checked_name(name: &str) -> Result<String, AuthError> {
+    name::display(name).map_err(AuthError::BadRequest)
+}
+
+pub(super) fn check_password(password: &str) -> Result<(), AuthError> {
+    let (min, max) = (PASSWORD_LEN.start(), PASSWORD_LEN.end());
+    if PASSWORD_LEN.contains(&password.chars().count()) {
+        Ok(())
+    } else {
+        Err(AuthError::BadRequest(format!(
+            "password must have {min} to {max} characters"
+        )))
+    }
+}
+
+/// The address whose rate a call counts for. An IPv6 subscriber has a whole /64.
+fn rate_limit_key(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V4(address) => address.into(),
+        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
+    }
+}
+
+#[cfg(test)]
+mod tests;

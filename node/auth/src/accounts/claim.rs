@@ -1,0 +1,46 @@
+//! A guest becomes a player with a name and a password, and keeps everything.
+
+use rookery_store::{AccountClaim, CredentialKind, NewCredential, Player};
+
+use super::super::error::{AuthError, TokenError};
+use super::super::name;
+use super::{Accounts, EXTERNAL, IssuedTokens, OpenPolicy, check_password, checked_name};
+
+const HAS_PASSWORD: AuthError = AuthError::Forbidden("the account has a name and a password already");
+
+impl Accounts {
+    /// Gives the guest with this access token a unique name and a password. A client that lost the answer may repeat it.
+    pub async fn claim(&self, access_token: &str, name: &str, password: &str) -> Result<IssuedTokens, AuthError> {
+        if let OpenPolicy::External { .. } = &self.policy {
+            return Err(EXTERNAL);
+        }
+        let id = self.verify(access_token)?.player;
+        let keys = name::keys(name);
+        let name = checked_name(name)?;
+        check_password(password)?;
+        // Checked first, because hashing is expensive.
+        for key in &keys {
+            let Some(holder) = self.store.find_credential(CredentialKind::Password, key).await? else {
+                continue;
+            };
+            if holder.player.id != id {
+                return Err(AuthError::NameTaken);
+            }
+            return match self.verify_password(password, holder.secret).await? {
+                true => self.sign_in(holder.player).await,
+                false => Err(HAS_PASSWORD),
+            };
+        }
+        let credential = NewCredential {
+            kind: CredentialKind::Password,
+            key: name::key(&name),
+            secret: Some(self.passwords.hash(password.to_owned()).await?),
+        };
+        match self.store.claim_account(id, &name, &credential).await? {
+            AccountClaim::Done => self.sign_in(Player { id, name }).await,
+            AccountClaim::NameTaken => Err(AuthError::NameTaken),
+            AccountClaim::HasPassword => Err(HAS_PASSWORD),
+            AccountClaim::UnknownPlayer => Err(TokenError::Expired.into()),
+        }
+    }
+}

@@ -1,0 +1,282 @@
+//! Tokens of an external issuer (`auth.registration = "external"`). They are checked with its public keys, from PEM or
+//! a JWKS.
+//!
+//! Pure: `external/source.rs` reads the keys, and `issuer.rs` decides when. The key determines which algorithms are
+//! accepted, never the token.
+
+pub(super) mod source;
+
+use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, PublicKeyUse};
+use jsonwebtoken::{Algorithm, DecodingKey, Validation};
+use rookery_config::{KeySource, text};
+use rustls_pki_types::SubjectPublicKeyInfoDer;
+use rustls_pki_types::pem::PemObject;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::error::TokenError;
+use super::token::TOKEN_LEN_MAX;
+
+const RSA: &[Algorithm] = &[
+    Algorithm::RS256,
+    Algorithm::RS384,
+    Algorithm::RS512,
+    Algorithm::PS256,
+    Algorithm::PS384,
+    Algorithm::PS512,
+];
+
+/// How far the issuer's clock may differ from ours. Without it new tokens would not be valid yet on a node whose clock
+/// is behind.
+const LEEWAY_S: u64 = 60;
+
+/// Longer subjects are refused, because they become part of a key in the store.
+const SUBJECT_LEN_MAX: usize = 255;
+
+/// Which tokens are accepted, and the keys to check them.
+#[derive(Debug, Clone)]
+pub struct ExternalOptions {
+    /// `auth.key`: PEM public keys (RSA, P-256, P-384, Ed25519) or a JWKS.
+    pub key: KeySource,
+    /// `auth.issuer`: the required `iss`.
+    pub issuer: String,
+    /// `auth.audience`: what `aud` must contain. Without it `aud` is not checked.
+    pub audience: Option<String>,
+}
+
+/// What a token of an external issuer says about a player.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Subject {
+    pub(super) issuer: String,
+    pub(super) subject: String,
+    pub(super) name: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Claims {
+    sub: String,
+    name: Option<String>,
+    preferred_username: Option<String>,
+}
+
+struct Key {
+    id: Option<String>,
+    key: DecodingKey,
+    validation: Validation,
+}
+
+/// The keys of an external issuer.
+pub(super) struct KeySet {
+    issuer: String,
+    keys: Vec<Key>,
+}
+
+/// Why a token is not accepted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum CheckError {
+    /// No key here has signed it. The issuer may have new ones.
+    UnknownKey,
+    Invalid(TokenError),
+}
+
+impl KeySet {
+    /// Reads the keys that an issuer publishes.
+    ///
+    /// # Errors
+    /// It has no key that can be used.
+    pub(super) fn read(published: &[u8], options: &ExternalOptions) -> Result<Self, String> {
+        let json = text::decode(published.to_vec()).ok();
+        let json = json.and_then(|text| serde_json::from_str::<Value>(&text).ok());
+        let found = match json {
+            Some(set) => from_set(set)?,
+            None => from_pem(&text::pem(published))?,
+        };
+        let keys = found.into_iter().map(|(id, key, algorithms)| {
+            let mut validation = Validation::new(algorithms[0]);
+            validation.algorithms = algorithms.to_vec();
+            validation.leeway = LEEWAY_S;
+            validation.validate_nbf = true;
+            validation.set_issuer(&[&options.issuer]);
+            // Claims that are checked must also be present.
+            match &options.audience {
+                Some(audience) => {
+                    validation.set_required_spec_claims(&["exp", "iss", "sub", "aud"]);
+                    validation.set_audience(&[audience]);
+                }
+                None => {
+                    validation.set_required_spec_claims(&["exp", "iss", "sub"]);
+                    validation.validate_aud = false;
+                }
+            }
+            Key { id, key, validation }
+        });
+        Ok(Self {
+            issuer: options.issuer.clone(),
+            keys: keys.collect(),
+        })
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Checks a token and returns whom it stands for.
+    pub(super) fn check(&self, token: &str) -> Result<Subject, CheckError> {
+        if token.len() > TOKEN_LEN_MAX {
+            return Err(CheckError::Invalid(TokenError::Malformed));
+        }
+        let header = jsonwebtoken::decode_header(token).map_err(|_| CheckError::Invalid(TokenError::Malformed))?;
+        // If the token names no known key, the keys without an id are tried. If it names none at all, every key is.
+        let is_named = |key: &&Key| header.kid.is_some() && key.id == header.kid;
+        let has_named = self.keys.iter().any(|key| is_named(&key));
+        let is_candidate = |key: &&Key| match has_named {
+            true => is_named(key),
+            false => header.kid.is_none() || key.id.is_none(),
+        };
+        for key in self.keys.iter().filter(is_candidate) {
+            if let Some(checked) = self.check_by(key, token) {
+                return checked.map_err(CheckError::Invalid);
+            }
+        }
+        match has_named {
+            true => Err(CheckError::Invalid(TokenError::Forged)),
+            false => Err(CheckError::UnknownKey),
+        }
+    }
+
+    /// Checks a token with one key. None if the key has not signed it.
+    fn check_by(&self, key: &Key, token: &str) -> Option<Result<Subject, TokenError>> {
+        use jsonwebtoken::errors::ErrorKind;
+        let claims = match jsonwebtoken::decode::<Claims>(token, &key.key, &key.validation) {
+            Ok(token) => token.claims,
+            Err(error) => {
+                return match error.kind() {
+                    ErrorKind::InvalidSignature | ErrorKind::InvalidAlgorithm => None,
+                    ErrorKind::ExpiredSignature => Some(Err(TokenError::Expired)),
+                    ErrorKind::InvalidIssuer | ErrorKind::InvalidAudience => Some(Err(TokenError::Forged)),
+                    _ => Some(Err(TokenError::Malformed)),
+                };
+            }
+        };
+        let Claims {
+            sub,
+            name,
+            preferred_username,
+        } = claims;
+        // PostgreSQL cannot store U+0000 in a text.
+        if sub.is_empty() || sub.len() > SUBJECT_LEN_MAX || sub.contains('\0') {
+            return Some(Err(TokenError::Malformed));
+        }
+        Some(Ok(Subject {
+            issuer: self.issuer.clone(),
+            subject: sub,
+            name: name.or(preferred_username),
+        }))
+    }
+}
+
+type ParsedKey = (Option<String>, DecodingKey, &'static [Algorithm]);
+
+/// The keys of a JWKS, or of a single JWK, that can check signatures. Other kinds are skipped.
+fn from_set(set: Value) -> Result<Vec<ParsedKey>, String> {
+    let keys = match set {
+        Value::Object(mut set) => match set.remove("keys") {
+            Some(Value::Array(keys)) => keys,
+            Some(_) | None => vec![Value::Object(set)],
+        },
+        _ => Vec::new(),
+    };
+    let found: Vec<_> = keys.into_iter().filter_map(from_jwk).collect();
+    if found.is_empty() {
+        return Err("the key set holds no public key of RSA, P-256, P-384 or Ed25519".into());
+    }
+    Ok(found)
+}
+
+fn from_jwk(mut jwk: Value) -> Option<ParsedKey> {
+    // The key type determines the algorithms. These fields are removed, because the library rejects a key if they have
+    // values that it does not know.
+    let fields = jwk.as_object_mut()?;
+    fields.remove("alg");
+    fields.remove("key_ops");
+    let jwk: Jwk = serde_json::from_value(jwk).ok()?;
+    if jwk.common.public_key_use == Some(PublicKeyUse::Encryption) {
+        return None;
+    }
+    let algorithms: &[Algorithm] = match &jwk.algorithm {
+        AlgorithmParameters::RSA(_) => RSA,
+        AlgorithmParameters::EllipticCurve(curve) => match curve.curve {
+            EllipticCurve::P256 => &[Algorithm::ES256],
+            EllipticCurve::P384 => &[Algorithm::ES384],
+            EllipticCurve::P521 | EllipticCurve::Ed25519 => return None,
+        },
+        AlgorithmParameters::OctetKeyPair(_) => &[Algorithm::EdDSA],
+        // With a shared secret everyone who can read the file could make tokens.
+        AlgorithmParameters::OctetKey(_) => return None,
+    };
+    let key = DecodingKey::from_jwk(&jwk).ok()?;
+    Some((jwk.common.key_id, key, algorithms))
+}
+
+/// All public keys of a PEM file. There are two while one replaces the other.
+fn from_pem(text: &[u8]) -> Result<Vec<ParsedKey>, String> {
+    const WANTED: &str = "must be a JWKS or a PEM file with `BEGIN PUBLIC KEY`";
+    let blocks = SubjectPublicKeyInfoDer::pem_slice_iter(text).collect::<Result<Vec<_>, _>>();
+    let blocks = blocks.map_err(|_| WANTED.to_owned())?;
+    if blocks.is_empty() {
+        return Err(WANTED.into());
+    }
+    let keys = blocks.iter().map(|info| from_key_info(info));
+    keys.map(|key| key.map(|(key, algorithms)| (None, key, algorithms)))
+        .collect()
+}
+
+fn from_key_info(info: &[u8]) -> Result<(DecodingKey, &'static [Algorithm]), String> {
+    let (algorithm, key) = split_key_info(info).ok_or("the public key is damaged")?;
+    let holds = |oid: &[u8]| algorithm.windows(oid.len()).any(|window| window == oid);
+    // rsaEncryption, prime256v1, secp384r1, Ed25519.
+    if holds(&[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01]) {
+        Ok((DecodingKey::from_rsa_der(key), RSA))
+    } else if holds(&[0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07]) {
+        Ok((DecodingKey::from_ec_der(key), &[Algorithm::ES256]))
+    } else if holds(&[0x2b, 0x81, 0x04, 0x00, 0x22]) {
+        Ok((DecodingKey::from_ec_der(key), &[Algorithm::ES384]))
+    } else if holds(&[0x2b, 0x65, 0x70]) {
+        Ok((DecodingKey::from_ed_der(key), &[Algorithm::EdDSA]))
+    } else {
+        Err("the public key is not of RSA, P-256, P-384 or Ed25519".into())
+    }
+}
+
+/// The two parts of `SEQUENCE { SEQUENCE { algorithm }, BIT STRING { key } }`. The key types above need nothing else of
+/// DER.
+fn split_key_info(info: &[u8]) -> Option<(&[u8], &[u8])> {
+    const SEQUENCE: u8 = 0x30;
+    const BIT_STRING: u8 = 0x03;
+    let (body, _) = element(info, SEQUENCE)?;
+    let (algorithm, rest) = element(body, SEQUENCE)?;
+    let (bits, _) = element(rest, BIT_STRING)?;
+    // The first byte is the number of unused bits, which is 0 for keys.
+    let (0, key) = (*bits.first()?, &bits[1..]) else {
+        return None;
+    };
+    Some((algorithm, key))
+}
+
+/// The content of the first element, which must have this tag, and what follows it.
+fn element(der: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
+    let (&[found, len], rest) = der.split_first_chunk::<2>()?;
+    if found != tag {
+        return None;
+    }
+    let (len, rest) = match len {
+        0..=0x7f => (usize::from(len), rest),
+        0x81 => (usize::from(*rest.first()?), rest.get(1..)?),
+        0x82 => (usize::from(u16::from_be_bytes(*rest.first_chunk()?)), rest.get(2..)?),
+        _ => return None,
+    };
+    rest.split_at_checked(len)
+}
+
+#[cfg(test)]
+pub(super) mod tests;

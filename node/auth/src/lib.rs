@@ -1,0 +1,27 @@
+//! Accounts and tokens: who a player is, and how every node can check that without the database.
+//!
+//! [`Accounts`] opens accounts and issues tokens; `http` has its calls for clients. [`Tokens`] makes and checks tokens,
+//! and is pure. Revocations are read from the store every two seconds and kept in memory. So a revocation reaches all
+//! nodes within seconds, and a node without its database still checks every token.
+//!
+//! Sessions are not here, and neither is what a player may do in a match.
+
+mod accounts;
+mod error;
+mod external;
+#[doc(hidden)]
+pub mod fuzzing;
+mod http;
+mod issuer;
+mod key;
+mod name;
+mod password;
+mod revoked;
+mod token;
+
+pub use self::accounts::{Accounts, AuthOptions, IssuedTokens, OpenError, Policy};
+pub use self::error::{AuthError, KeyError, TokenError};
+pub use self::external::ExternalOptions;
+pub use self::http::routes;
+pub use self::key::TokenKeys;
+pub use self::token::{ACCESS_LIFETIME, Identity, ResumeToken, Tokens};

@@ -1,0 +1,8 @@
+//! Facilities that every part of a node uses: metrics, logs, traces, the clock of leases and back-off. It knows no match, player or
+//! database.
+
+pub mod backoff;
+pub mod clock;
+pub mod log;
+pub mod metrics;
+pub mod traces;

@@ -1,0 +1,80 @@
+//! `rookery build` on the command line. The building itself is in `build`, which is shared with the tool that builds
+//! this repository's own modules. Here the result is also checked, as by `rookery module check`.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::Context;
+use rookery_tools::script::site::{MAIN, Site};
+use rookery_tools::script::{self, Script};
+
+use super::new::BadArgument;
+
+/// Make the component of a Rust crate or a script, and check it. A project's web page goes to dist/.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  rookery build examples/duel --out duel.wasm")]
+pub(super) struct Build {
+    /// The directory of the crate or project, or the script.
+    #[arg(value_name = "DIR", default_value = ".")]
+    dir: PathBuf,
+    /// Where the component goes; <DIR>/<name>.wasm when it is not said.
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// The node or load balancer that a project's page connects to; the page's own origin when it is not said.
+    #[arg(long, value_name = "URL", value_parser = server_url)]
+    server: Option<String>,
+}
+
+impl Build {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        match Script::at(&self.dir) {
+            Some(script) => self.build_script(&script),
+            None if self.server.is_some() => Err(BadArgument::OnlyFor("--server", "a project in TypeScript").into()),
+            None => self.build_crate(),
+        }
+    }
+
+    fn build_script(self, script: &Script) -> anyhow::Result<ExitCode> {
+        let engine = script::engine()?;
+        let component = script.component(&engine, &mut script.sources())?;
+        let report = engine.check(&component);
+        super::say(&report);
+        let manifest = report.manifest.as_ref().filter(|_| report.is_ok());
+        let name = &manifest
+            .context("it would be refused or fail its first player: see the errors above")?
+            .name;
+        let out = self.out.unwrap_or_else(|| script.root.join(format!("{name}.wasm")));
+        script::write(&out, &component)?;
+        super::say(format!("{} ({} KiB)", out.display(), component.len().div_ceil(1024)));
+        if Site::exists(script) {
+            let server = self
+                .server
+                .map_or_else(|| "location.origin".into(), |url| serde_json::json!(url).to_string());
+            let dist = script.root.join("dist");
+            Site::build(script, &mut script.sources(), &[MAIN], name, &server)?.write(&dist)?;
+            super::say(format!("{} has the page, which connects to {server}", dist.display()));
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+
+    fn build_crate(self) -> anyhow::Result<ExitCode> {
+        let built = rookery_component::build::build(&self.dir, self.out.as_deref())?;
+        let path = built.component.display();
+        super::say(format!("{path} ({} KiB)", built.size_bytes.div_ceil(1024)));
+        let component = std::fs::read(&built.component).with_context(|| format!("cannot read {path}"))?;
+        let report = script::engine()?.check(&component);
+        super::say(&report);
+        if !report.is_ok() {
+            anyhow::bail!("{path} was built, but it would be refused or fail its first player: see the errors above");
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+fn server_url(given: &str) -> Result<String, &'static str> {
+    let url = url::Url::parse(given)
+        .ok()
+        .filter(|url| matches!(url.scheme(), "http" | "https" | "ws" | "wss"));
+    url.map(|url| url.origin().ascii_serialization())
+        .ok_or("write it as https://play.example.net")
+}

@@ -1,0 +1,102 @@
+//! `rookery dev` on the command line. `rookery_tools::dev` runs it.
+
+use std::io::IsTerminal;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::Context;
+use clap::Args;
+use rookery_base::log;
+use rookery_config::{Config, Sources};
+use rookery_tools::demo::NODES_MAX;
+use rookery_tools::dev;
+use rookery_tools::script::Script;
+
+use super::LogOptions;
+use super::config::FileOption;
+use super::new::BadArgument;
+
+/// The default log level for authors: warnings but those about crowds, and everything that match logic logs.
+const LEVEL: &str = "warn,module=debug,rookery::node::open_files=error";
+
+/// Play a game while you write it: as several players, and with each change put under the running matches.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  rookery dev match.ts --nodes 3\n  rookery dev chess.wasm --watch")]
+pub(super) struct Dev {
+    /// A script, a project with match.ts, or a component as `rookery build` makes it.
+    #[arg(default_value = ".")]
+    module: PathBuf,
+    /// Put each new version of a component under the running matches. A script is always watched.
+    #[arg(long)]
+    watch: bool,
+    /// For a script: how many nodes run it. The ports of each are 10 above those of the one before.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=i64::from(NODES_MAX)))]
+    nodes: u16,
+    /// For a script: open no browser. None is opened without a terminal.
+    #[arg(long)]
+    no_open: bool,
+    /// Where players connect; peers' port is this + 1, operators' this + 2 and a project's page this + 3. 0 takes any that are free.
+    #[arg(long, default_value_t = 7700, value_parser = clap::value_parser!(u16).range(..=64_000))]
+    port: u16,
+    /// More configuration, such as a world.
+    #[command(flatten)]
+    file: FileOption,
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+impl Dev {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        match Script::at(&self.module) {
+            Some(script) => block_on(dev::project::run(dev::project::Options {
+                script,
+                nodes: self.nodes,
+                port: self.port,
+                config: self.file.config,
+                log_level: self.log.level_or(LEVEL),
+                opens_browser: !self.no_open && std::io::stdout().is_terminal(),
+            })),
+            None if self.module.is_dir() => Err(BadArgument::NoProject(self.module.display().to_string()).into()),
+            None if self.nodes > 1 => Err(BadArgument::OnlyFor("--nodes", "a script").into()),
+            None => self.run_component(),
+        }
+    }
+
+    fn run_component(self) -> anyhow::Result<ExitCode> {
+        let directory = tempfile::Builder::new()
+            .prefix("rookery-dev-")
+            .tempdir()
+            .context("no temporary directory")?;
+        let address = |offset: u16| match self.port {
+            0 => "127.0.0.1:0".to_owned(),
+            port => format!("127.0.0.1:{}", port + offset),
+        };
+        let config = Config::load(Sources {
+            flags: vec![
+                ("node.name", "dev".into()),
+                ("node.data_dir", directory.path().display().to_string()),
+                ("node.playground", "true".into()),
+                // Every build is published here, so there must be room for many versions.
+                ("limits.module_versions", "100000".into()),
+                ("listen.client", address(0)),
+                ("listen.peer", address(1)),
+                ("listen.ops", address(2)),
+            ],
+            ..Sources::of_process(self.file.config)
+        })?;
+        log::init(self.log.log_format, &self.log.level_or(LEVEL), None)?;
+        let options = dev::Options {
+            module: self.module,
+            watch: self.watch,
+            config,
+        };
+        block_on(dev::run(options))
+    }
+}
+
+fn block_on<T>(run: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let ended = runtime.block_on(run);
+    runtime.shutdown_timeout(super::node::BLOCKED_TASKS_TIMEOUT);
+    ended
+}

@@ -1,0 +1,174 @@
+//! The commands of the `rookery` binary. Each command is a file; this one parses the command line and maps errors to exit codes.
+//!
+//! A command prints its result on stdout. Errors go to stderr and say what to do. The exit code is 0 for success, 64
+//! for wrong usage or configuration, and 1 for all other errors.
+
+mod building;
+mod call;
+mod config;
+mod content;
+mod demo;
+mod dev;
+mod drain;
+mod health;
+mod load;
+mod matches;
+mod mesh;
+mod module;
+mod new;
+mod node;
+mod records;
+mod replay;
+mod secret;
+mod table;
+mod test;
+
+#[cfg(test)]
+mod tests;
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use rookery_base::log::{LevelError, LogFormat};
+pub use rookery_component::build;
+use rookery_config::Faults;
+use rookery_tools::console::say;
+use rookery_tools::operator;
+
+/// `EX_USAGE` of sysexits.h: the command line or the configuration is wrong.
+pub const EXIT_USAGE: u8 = 64;
+
+/// A multiplayer game server: one process, or a cluster of equal ones.
+#[derive(Debug, Parser)]
+#[command(name = "rookery", version, after_help = "Example:\n  rookery demo")]
+pub struct Cli {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    Demo(demo::Demo),
+    Dev(dev::Dev),
+    Node(node::Node),
+    Secret(secret::Secret),
+    Config(config::Config),
+    Status(mesh::Status),
+    Drain(drain::Drain),
+    Health(health::Health),
+    Join(mesh::Join),
+    Module(module::Module),
+    Match(matches::Match),
+    Records(records::Records),
+    Content(content::Content),
+    New(new::New),
+    Build(building::Build),
+    Sdk(new::Sdk),
+    Test(test::Test),
+    Call(call::Call),
+    Load(load::Load),
+}
+
+impl Command {
+    fn run(self) -> anyhow::Result<ExitCode> {
+        match self {
+            Self::Demo(command) => command.run(),
+            Self::Dev(command) => command.run(),
+            Self::Node(command) => command.run(),
+            Self::Secret(command) => command.run(),
+            Self::Config(command) => command.run(),
+            Self::Status(command) => command.run(),
+            Self::Drain(command) => command.run(),
+            Self::Health(command) => command.run(),
+            Self::Join(command) => command.run(),
+            Self::Module(command) => command.run(),
+            Self::Match(command) => command.run(),
+            Self::Records(command) => command.run(),
+            Self::Content(command) => command.run(),
+            Self::New(command) => command.run(),
+            Self::Build(command) => command.run(),
+            Self::Sdk(command) => command.run(),
+            Self::Test(command) => command.run(),
+            Self::Call(command) => command.run(),
+            Self::Load(command) => command.run(),
+        }
+    }
+}
+
+/// Options of commands that run nodes.
+#[derive(Debug, Clone, clap::Args)]
+struct LogOptions {
+    /// How log lines are written, on stderr.
+    #[arg(long, value_enum, default_value_t)]
+    log_format: LogFormat,
+    /// What is logged: a level, or levels by target such as `warn,rookery=debug`. The variable ROOKERY_LOG says it too.
+    #[arg(long, value_name = "LEVEL")]
+    log_level: Option<String>,
+}
+
+impl LogOptions {
+    /// The level of the flag, else of the variable, else `default`.
+    fn level_or(&self, default: &str) -> String {
+        let variable = || std::env::var("ROOKERY_LOG").ok().filter(|level| !level.is_empty());
+        self.log_level
+            .clone()
+            .or_else(variable)
+            .unwrap_or_else(|| default.into())
+    }
+}
+
+/// Runs the command line of this process.
+pub fn main() -> ExitCode {
+    run(std::env::args_os())
+}
+
+fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let parsed = Cli::command()
+        .try_get_matches_from(arguments)
+        .and_then(|matches| Cli::from_arg_matches(&matches));
+    let cli = match parsed {
+        Ok(cli) => cli,
+        Err(error) => {
+            // clap returns help and version as errors that go to stdout. A closed pipe is no reason to fail.
+            let _ = error.print();
+            return if error.use_stderr() {
+                ExitCode::from(EXIT_USAGE)
+            } else {
+                ExitCode::SUCCESS
+            };
+        }
+    };
+    match cli.command.run() {
+        Ok(code) => code,
+        Err(error) => {
+            report(&error);
+            ExitCode::from(exit_code(&error))
+        }
+    }
+}
+
+fn report(error: &anyhow::Error) {
+    match error.downcast_ref::<Faults>() {
+        Some(faults) => {
+            let warnings = faults.warnings().iter();
+            warnings.for_each(|warning| eprintln!("rookery: configuration: warning: {warning}"));
+            faults
+                .iter()
+                .for_each(|fault| eprintln!("rookery: configuration: {fault}"));
+        }
+        None => eprintln!("rookery: {error:#}"),
+    }
+}
+
+fn exit_code(error: &anyhow::Error) -> u8 {
+    let is_usage = error.is::<Faults>()
+        || error.is::<LevelError>()
+        || error.is::<operator::BadUrl>()
+        || error.is::<new::BadArgument>()
+        || error.is::<call::BadStep>()
+        || error.is::<call::BadUrl>()
+        || error.is::<rookery_load::BadUrl>()
+        || error.is::<rookery_server::NameTaken>();
+    if is_usage { EXIT_USAGE } else { 1 }
+}

@@ -1,0 +1,279 @@
+//! `rookery new` and `rookery sdk`: write a crate of match logic that builds and passes its own tests, and the SDK that it depends on.
+//! The contents are in `new/template.rs` and `new/sdk.rs`, and for TypeScript in `new/project.rs`;
+//! this file decides where they go and what is refused.
+//!
+//! The SDK is not on a registry yet. Its sources are embedded in this binary and copied into the crate, so that the
+//! crate builds on any machine and in any directory, with the interface of exactly this version. A path into a clone
+//! would only work on one machine, and a git dependency needs a network and a working server.
+
+mod project;
+mod sdk;
+mod template;
+
+#[cfg(test)]
+mod tests;
+
+use std::path::{Component, Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context, bail};
+use clap::ValueEnum;
+use rookery_tools::script::{self, Script, types, write};
+
+use super::say;
+use sdk::Dependency;
+
+/// Write a new game that passes its own tests: a crate of match logic, or a project in TypeScript with its web page.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Example:\n  rookery new chess --template turn-based\n  rookery new racers --lang ts\n\nThe same match in C, \
+                        AssemblyScript, JavaScript and Python is in examples/languages\nof the repository, each a directory to copy."
+)]
+pub(super) struct New {
+    /// The directory to make; its last part is the name of the crate and of the module: a-z, 0-9, '-', '_'.
+    #[arg(value_name = "NAME")]
+    path: PathBuf,
+    /// What kind of match it begins as; without it turn-based in Rust, and realtime in TypeScript.
+    #[arg(long, value_enum)]
+    template: Option<Template>,
+    /// The language of the match logic.
+    #[arg(long, value_enum, default_value_t, ignore_case = true)]
+    lang: Language,
+    /// The SDK to depend on instead of the one in this binary: the directory of its sources, or a version on the registry.
+    #[arg(long, value_name = "PATH|VERSION")]
+    sdk: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
+pub(super) enum Template {
+    /// Players take turns.
+    #[default]
+    TurnBased,
+    /// Many move at once, 20 ticks a second.
+    Realtime,
+    /// A place of a world that players walk through.
+    Zone,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
+enum Language {
+    #[default]
+    #[value(alias = "rs")]
+    Rust,
+    #[value(alias = "typescript")]
+    Ts,
+}
+
+/// Replace the SDK's sources in a crate with those of this binary, or write the types beside a script.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  rookery sdk chess")]
+pub(super) struct Sdk {
+    /// The directory of the crate or project, or the script.
+    #[arg(value_name = "DIR", default_value = ".")]
+    dir: PathBuf,
+}
+
+/// An argument that cannot be used.
+#[derive(Debug, thiserror::Error, PartialEq, Eq)]
+pub(super) enum BadArgument {
+    #[error("{0:?} cannot be a name: 1 to 64 of a-z, 0-9, '-', '_', the first one a letter")]
+    Characters(String),
+    #[error("{0:?} cannot be a name: it is a word of the language or a crate that match logic uses; try {0}-game")]
+    Taken(String),
+    #[error(
+        "there is no SDK in {0}: --sdk takes the directory that has the Cargo.toml of rookery-sdk, or a version such as 0.1"
+    )]
+    NoSdk(String),
+    #[error("{0} has no match.ts: name a script or a component, or begin with `rookery new NAME --lang ts`")]
+    NoProject(String),
+    #[error("{0} is for {1} only")]
+    OnlyFor(&'static str, &'static str),
+}
+
+impl New {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        match self.lang {
+            Language::Rust => self.write_crate(),
+            Language::Ts if self.sdk.is_some() => Err(BadArgument::OnlyFor("--sdk", "Rust").into()),
+            Language::Ts => self.write_project(),
+        }
+    }
+
+    fn write_project(self) -> anyhow::Result<ExitCode> {
+        let name = match name_of(&self.path) {
+            Ok(name) | Err(BadArgument::Taken(name)) => name,
+            Err(error) => return Err(error.into()),
+        };
+        check_empty(&self.path)?;
+        project::create(&self.path, &name, self.template.unwrap_or(Template::Realtime))?;
+        say(format!(
+            "{0} is a game in TypeScript. Next:\n  cd {0}",
+            self.path.display()
+        ));
+        say("  rookery dev     plays it in a browser, as two players");
+        say("  rookery test    plays whole matches without a server");
+        Ok(ExitCode::SUCCESS)
+    }
+
+    fn write_crate(self) -> anyhow::Result<ExitCode> {
+        let (name, template) = (name_of(&self.path)?, self.template.unwrap_or_default());
+        let dependency = match &self.sdk {
+            Some(asked) => Dependency::parse(asked, &self.path)?,
+            None => Dependency::Own,
+        };
+        create(&self.path, &name, template, &dependency)?;
+        let kind = template.to_possible_value().expect("no variant is hidden");
+        say(format!("{} is a {} match. Next:", self.path.display(), kind.get_name()));
+        say(format!("  cd {}", self.path.display()));
+        say("  cargo test       plays it natively");
+        say(format!("  rookery build    makes {name}.wasm"));
+        say(format!("  rookery dev {name}.wasm --watch    plays it in a browser"));
+        say("With --lang ts it is a game in TypeScript with its web page, which needs no compiler.");
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+impl Sdk {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        if let Some(script) = Script::at(&self.dir) {
+            // A script that is not finished needs its types most. `rookery dev` fills in the name.
+            let module =
+                script::read_module(&self.dir).and_then(|component| Ok(script::engine()?.compile(&component)?));
+            let name = module.map(|module| module.manifest().name.clone()).unwrap_or_default();
+            types::write_for(&script, &name, types::LOCAL_SERVER)?;
+            say(format!(
+                "{} has the types; tsconfig.json must extend the one there",
+                script.root.join(types::DIR).display()
+            ));
+            return Ok(ExitCode::SUCCESS);
+        }
+        if !self.dir.join("Cargo.toml").is_file() {
+            bail!(
+                "{} has no Cargo.toml: name the directory of a match-logic crate",
+                self.dir.display()
+            );
+        }
+        let sdk = self.dir.join(sdk::DIR);
+        // Files that this version no longer has must not remain.
+        match std::fs::remove_dir_all(&sdk) {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                return Err(error).with_context(|| format!("cannot replace {}", sdk.display()));
+            }
+            Ok(()) | Err(_) => {}
+        }
+        for (path, text) in sdk::files() {
+            write(&sdk.join(path), &text)?;
+        }
+        say(format!(
+            "{} is that of rookery {}",
+            sdk.display(),
+            env!("CARGO_PKG_VERSION")
+        ));
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+fn check_empty(dir: &Path) -> anyhow::Result<()> {
+    if std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
+        bail!("{} is there already and not empty; nothing was written", dir.display());
+    }
+    Ok(())
+}
+
+/// Writes the crate. Refuses a directory that is not empty.
+fn create(dir: &Path, name: &str, template: Template, dependency: &Dependency) -> anyhow::Result<()> {
+    check_empty(dir)?;
+    for (path, text) in template::files(template, name, dependency) {
+        write(&dir.join(path), &text)?;
+    }
+    if *dependency == Dependency::Own {
+        for (path, text) in sdk::files() {
+            write(&dir.join(sdk::DIR).join(path), &text)?;
+        }
+    }
+    Ok(())
+}
+
+/// The last part of the path, if it is a valid name for both a module and a crate.
+fn name_of(path: &Path) -> Result<String, BadArgument> {
+    let last = match path.components().next_back() {
+        Some(Component::Normal(last)) => last.to_string_lossy().into_owned(),
+        _ => return Err(BadArgument::Characters(path.display().to_string())),
+    };
+    let allowed = |c: char| matches!(c, 'a'..='z' | '0'..='9' | '-' | '_');
+    if last.len() > 64 || !last.starts_with(|c: char| c.is_ascii_lowercase()) || !last.chars().all(allowed) {
+        return Err(BadArgument::Characters(last));
+    }
+    match NOT_NAMES.contains(&last.as_str()) {
+        true => Err(BadArgument::Taken(last)),
+        false => Ok(last),
+    }
+}
+
+/// Cargo accepts no keyword as the name of a library, and a crate cannot depend on another one with its own name.
+const NOT_NAMES: &[&str] = &[
+    "abstract",
+    "alloc",
+    "as",
+    "async",
+    "await",
+    "become",
+    "box",
+    "break",
+    "const",
+    "continue",
+    "core",
+    "crate",
+    "do",
+    "dyn",
+    "else",
+    "enum",
+    "extern",
+    "false",
+    "final",
+    "fn",
+    "for",
+    "gen",
+    "if",
+    "impl",
+    "in",
+    "let",
+    "loop",
+    "macro",
+    "match",
+    "mod",
+    "move",
+    "mut",
+    "override",
+    "priv",
+    "proc-macro",
+    "proc_macro",
+    "pub",
+    "ref",
+    "return",
+    "rmp-serde",
+    "rookery-sdk",
+    "rookery_sdk",
+    "self",
+    "serde",
+    "serde_json",
+    "static",
+    "std",
+    "struct",
+    "super",
+    "test",
+    "thiserror",
+    "trait",
+    "true",
+    "try",
+    "type",
+    "typeof",
+    "unsafe",
+    "unsized",
+    "use",
+    "virtual",
+    "where",
+    "while",
+    "wit-bindgen",
+    "yield",
+];

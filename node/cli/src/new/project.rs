@@ -1,0 +1,75 @@
+//! The projects of `rookery new --lang ts`: the games in `script/templates`, each with the common files there.
+
+use std::path::Path;
+
+use rookery_tools::script::types::{self, LOCAL_SERVER};
+use rookery_tools::script::{Script, write};
+use serde_json::json;
+
+use super::Template;
+
+/// The module's name in the templates.
+const NAME: &str = "template-game";
+
+const IGNORED: &str = "/.rookery\n/dist\n/node_modules\n/rookery-data\n/*.wasm\n";
+
+type Files = &'static [(&'static str, &'static str)];
+
+macro_rules! files {
+    ($dir:literal, $($path:literal),*) => {
+        &[$(($path, include_str!(concat!("../../../../script/templates/", $dir, "/", $path)))),*]
+    };
+}
+
+macro_rules! game {
+    ($dir:literal, $($path:literal),*) => {
+        files!($dir, "match.ts", "match.test.ts", "shared/types.ts", "client/index.html", "client/main.ts", "client/bot.ts", $($path),*)
+    };
+}
+
+const COMMON: Files = files!("common", "README.md", "client/page.ts", "client/style.css");
+
+/// The files, and what the README says of the game.
+fn game(template: Template) -> (Files, &'static str) {
+    match template {
+        Template::TurnBased => (
+            game!("turn-based", "shared/board.ts"),
+            "Dots and boxes for two to four players, with a clock for each turn.",
+        ),
+        Template::Realtime => (
+            game!(
+                "realtime",
+                "shared/driving.ts",
+                "client/prediction.ts",
+                "client/draw.ts"
+            ),
+            "A race for up to eight. Your own car answers at once at any latency: `client/prediction.ts` shows how.",
+        ),
+        Template::Zone => (
+            game!("zone", "shared/world.ts", "world.toml"),
+            "A hunt for gems in a world of three zones. Nodes need `--config world.toml` for it, which `rookery dev` finds by itself.",
+        ),
+    }
+}
+
+pub(super) fn create(dir: &Path, name: &str, template: Template) -> anyhow::Result<()> {
+    let (files, about) = game(template);
+    for (path, text) in files.iter().chain(COMMON) {
+        write(
+            &dir.join(path),
+            text.replace("\nGAME\n", &format!("\n{about}\n")).replace(NAME, name),
+        )?;
+    }
+    let scripts = json!({"dev": "rookery dev", "test": "rookery test", "build": "rookery build"});
+    let package = json!({"name": name, "private": true, "type": "module", "scripts": scripts});
+    write(&dir.join("package.json"), format!("{package:#}\n"))?;
+    write(&dir.join(".gitignore"), IGNORED)?;
+    types::write_for(
+        &Script {
+            root: dir.into(),
+            file: "match.ts".into(),
+        },
+        name,
+        LOCAL_SERVER,
+    )
+}

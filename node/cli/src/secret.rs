@@ -1,0 +1,18 @@
+//! `rookery secret`.
+
+use std::process::ExitCode;
+
+use rookery_tools::secret::fresh;
+
+/// Print a new cluster secret.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  rookery secret > cluster.secret
+  ROOKERY_CLUSTER__SECRET_FILE=cluster.secret rookery node")]
+pub(super) struct Secret {}
+
+impl Secret {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        super::say(fresh());
+        Ok(ExitCode::SUCCESS)
+    }
+}

@@ -1,0 +1,21 @@
+//! `rookery test` on the command line.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use rookery_tools::script;
+
+/// Run the tests of match logic in TypeScript or JavaScript, in the engine that nodes use. Needs no node.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  rookery test match.test.ts")]
+pub(super) struct Test {
+    /// A file, or a directory with files *.test.ts.
+    #[arg(default_value = ".")]
+    path: PathBuf,
+}
+
+impl Test {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        script::test(&self.path, |line| super::say(line)).map(|()| ExitCode::SUCCESS)
+    }
+}

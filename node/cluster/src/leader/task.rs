@@ -1,0 +1,198 @@
+//! The driver of the election: sends its requests to the store, and lets the rest of the node know whether this node
+//! leads.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rookery_protocol::NodeName;
+use tokio::sync::Notify;
+use rookery_base::clock::boot_ms;
+use rookery_store::{LeaseRow, StoreError};
+
+use super::{Candidacy, Effect, Input, LeaseState, TTL_MS, Term};
+use crate::context::NodeContext;
+use crate::member::LocalMember;
+
+/// The name of the lease in the store.
+const LEASE: &str = "leader";
+
+/// The most that a candidate waits after another node's lease has ended.
+const JITTER_MS_MAX: u64 = 500;
+
+/// How often this node checks whether it is eligible.
+const CHECK_ELIGIBLE_EVERY: Duration = Duration::from_millis(250);
+
+/// How often the leader deletes records of matches that ended more than `matches.records_for` ago (more often if that
+/// is short, but never without a pause), and how many at once.
+const SWEEP_EVERY: Duration = Duration::from_secs(60);
+const SWEEP_SOONEST: Duration = Duration::from_secs(1);
+const SWEPT_AT_ONCE: u32 = 10_000;
+
+/// Whether this node leads, and who does. Shared by everything that runs on the leader only.
+pub struct Leader {
+    context: Arc<NodeContext>,
+    member: Arc<LocalMember>,
+    candidacy: Mutex<Candidacy>,
+    wake: Notify,
+}
+
+impl Leader {
+    pub fn start(context: &Arc<NodeContext>, member: &Arc<LocalMember>) -> Arc<Self> {
+        let jitter_ms = rand::random::<u64>() % JITTER_MS_MAX;
+        let leader = Arc::new(Self {
+            context: Arc::clone(context),
+            member: Arc::clone(member),
+            candidacy: Mutex::new(Candidacy::new(context.local().clone(), jitter_ms)),
+            wake: Notify::new(),
+        });
+        context.spawn(Arc::clone(&leader).run());
+        context.spawn(Arc::clone(&leader).sweep());
+        leader
+    }
+
+    /// The term in which this node leads at this moment. Check it before each duty, not once before several.
+    pub fn term(&self) -> Option<Term> {
+        self.candidacy().term(boot_ms())
+    }
+
+    /// The current leader, as far as this node knows.
+    pub fn name(&self) -> Option<NodeName> {
+        self.candidacy().leader(boot_ms()).cloned()
+    }
+
+    /// Releases the leadership, if this node has it, and never acquires it again, because the node drains or stops.
+    /// Returns once another node can lead, or once the store fails to answer (then the lease expires by itself).
+    pub async fn resign(&self) {
+        let mut effects = Vec::new();
+        self.candidacy().step(boot_ms(), Input::Resign, &mut effects);
+        for effect in effects {
+            if let Effect::Release { epoch } = effect {
+                self.release(epoch).await;
+            }
+        }
+    }
+
+    fn candidacy(&self) -> parking_lot::MutexGuard<'_, Candidacy> {
+        self.candidacy.lock()
+    }
+
+    async fn run(self: Arc<Self>) {
+        loop {
+            let eligible = self.is_eligible();
+            let mut effects = Vec::new();
+            let wake_ms = {
+                let mut candidacy = self.candidacy();
+                candidacy.step(boot_ms(), Input::Eligible(eligible), &mut effects);
+                candidacy.step(boot_ms(), Input::Wake, &mut effects);
+                candidacy.next_wake_ms()
+            };
+            for effect in effects {
+                self.perform(effect);
+            }
+            let wait = Duration::from_millis(wake_ms.saturating_sub(boot_ms())).min(CHECK_ELIGIBLE_EVERY);
+            tokio::select! {
+                () = self.wake.notified() => {}
+                () = tokio::time::sleep(wait) => {}
+            }
+        }
+    }
+
+    /// Sends each request in a task of its own, so that a slow answer does not keep this node from noticing that its
+    /// lease is over.
+    fn perform(self: &Arc<Self>, effect: Effect) {
+        let leader = Arc::clone(self);
+        self.context.spawn(async move {
+            let store = leader.context.store();
+            let (asked_ms, answer) = match effect {
+                Effect::Acquire { asked_ms } => {
+                    let row = store.acquire_lease(LEASE, leader.context.local(), TTL_MS).await;
+                    (asked_ms, row.map(lease))
+                }
+                Effect::Look { asked_ms } => {
+                    let row = store.read_lease(LEASE).await;
+                    (asked_ms, row.map(|row| row.map_or_else(free_lease, lease)))
+                }
+                Effect::Release { epoch } => return leader.release(epoch).await,
+            };
+            leader.answered(asked_ms, answer);
+        });
+    }
+
+    fn answered(self: &Arc<Self>, asked_ms: u64, answer: Result<LeaseState, StoreError>) {
+        let lease = match answer {
+            Ok(lease) => Some(lease),
+            Err(error) => {
+                let error = &error as &dyn std::error::Error;
+                tracing::debug!(error, "the store did not say who leads");
+                None
+            }
+        };
+        let mut effects = Vec::new();
+        let (before, after) = {
+            let mut candidacy = self.candidacy();
+            let now_ms = boot_ms();
+            let before = candidacy.term(now_ms);
+            candidacy.step(now_ms, Input::Answered { asked_ms, lease }, &mut effects);
+            (before, candidacy.term(now_ms))
+        };
+        match (before, after) {
+            (None, Some(term)) => tracing::info!(epoch = term.epoch, "this node leads"),
+            (Some(term), None) => tracing::info!(epoch = term.epoch, "this node leads no more"),
+            (Some(_), Some(_)) | (None, None) => {}
+        }
+        for effect in effects {
+            self.perform(effect);
+        }
+        self.wake.notify_one();
+    }
+
+    async fn release(&self, epoch: u64) {
+        match self
+            .context
+            .store()
+            .release_lease(LEASE, self.context.local(), epoch)
+            .await
+        {
+            Ok(_) => tracing::info!(epoch, "this node gave the leadership up"),
+            Err(error) => {
+                let error = &error as &dyn std::error::Error;
+                tracing::debug!(error, "the leadership was not given up: it runs out by itself");
+            }
+        }
+    }
+
+    fn is_eligible(&self) -> bool {
+        self.member.is_ready()
+    }
+
+    /// Deletes records of matches that ended long enough ago. If two nodes do it at once they only share the work.
+    async fn sweep(self: Arc<Self>) {
+        let records_for = self.context.config().matches.records_for;
+        let records_for_ms = records_for.as_millis() as u64;
+        loop {
+            tokio::time::sleep(records_for.clamp(SWEEP_SOONEST, SWEEP_EVERY)).await;
+            if self.term().is_none() {
+                continue;
+            }
+            match self.context.store().sweep_matches(records_for_ms, SWEPT_AT_ONCE).await {
+                Ok(0) => {}
+                Ok(swept) => tracing::debug!(swept, "records of old matches were forgotten"),
+                Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "old records were not swept"),
+            }
+        }
+    }
+}
+
+fn lease(row: LeaseRow) -> LeaseState {
+    let LeaseRow { holder, epoch, left_ms } = row;
+    LeaseState { holder, epoch, left_ms }
+}
+
+fn free_lease() -> LeaseState {
+    LeaseState {
+        holder: None,
+        epoch: 0,
+        left_ms: 0,
+    }
+}

@@ -1,0 +1,14 @@
+//! What the nodes of a cluster know of each other: who is a member and who leads, where matches, names and players are, and where a new match
+//! goes. [`context::NodeContext`] has the facilities that the parts above are built on.
+
+pub mod channels;
+pub mod clocks;
+pub mod context;
+pub mod directory;
+pub mod draining;
+pub mod leader;
+pub mod member;
+pub mod peers;
+pub mod placement;
+mod readiness;
+pub mod retry;

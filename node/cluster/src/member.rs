@@ -1,0 +1,135 @@
+//! This node as a member of its cluster: whether it has joined and is ready, which other nodes are alive, and under
+//! which URLs clients reach them.
+//!
+//! All answers come from the mesh's current view of the members. Nothing here sends a request to another node;
+//! [`Peers`](super::peers::Peers) does that.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use rookery_gossip::{Member, MemberState, NodeId, Peer};
+use rookery_protocol::{NodeLife, NodeName};
+
+use super::draining::Draining;
+use crate::context::NodeContext;
+
+/// This node as a member of its cluster.
+pub struct LocalMember {
+    pub(super) context: Arc<NodeContext>,
+    joined: AtomicBool,
+    draining: Draining,
+}
+
+impl LocalMember {
+    pub fn new(context: Arc<NodeContext>) -> Self {
+        Self {
+            context,
+            joined: AtomicBool::new(false),
+            draining: Draining::default(),
+        }
+    }
+
+    /// Marks this node as joined: another node answered, or none did within the time that the start allows.
+    pub fn set_joined(&self) {
+        self.joined.store(true, Ordering::Release);
+    }
+
+    pub fn is_joined(&self) -> bool {
+        self.joined.load(Ordering::Acquire)
+    }
+
+    /// Whether this node is ordered to leave the cluster, and by when.
+    pub fn draining(&self) -> &Draining {
+        &self.draining
+    }
+
+    /// The URLs of all nodes that accept clients, this node's first.
+    pub fn urls(&self) -> Vec<String> {
+        let members = self.context.cluster().members().borrow().clone();
+        let local = self.context.local();
+        let url = |member: &Member| member.facts.get("ep").cloned();
+        let here = node_id(&local.name).and_then(|node| members.get(&node).and_then(url));
+        let others = members
+            .ready()
+            .filter(|member| member.peer.node.as_str() != local.name.as_str());
+        here.into_iter().chain(others.filter_map(url)).collect()
+    }
+
+    /// The URLs of the other nodes that accept clients.
+    pub fn other_urls(&self) -> Vec<String> {
+        let mut urls = self.urls();
+        urls.drain(..urls.len().min(1));
+        urls
+    }
+
+    /// Whether this node is a ready member of its cluster: only then may it be given matches and cluster-wide duties.
+    pub fn is_ready(&self) -> bool {
+        let own = self.find(&self.context.local().name);
+        self.is_joined() && own.is_some_and(|member| member.state == MemberState::Ready)
+    }
+
+    /// Whether a node of this name is a member that is reachable, or may be (it is only suspected to be down).
+    pub fn is_alive(&self, name: &NodeName) -> bool {
+        *name == self.context.local().name || self.find(name).is_some_and(|member| may_answer(member.state))
+    }
+
+    /// Whether this life of a node is a member that may own matches, in this node's view.
+    pub fn is_member(&self, life: &NodeLife) -> bool {
+        let local = self.context.local();
+        if life.name == local.name {
+            return life == local;
+        }
+        self.find(&life.name)
+            .is_some_and(|member| may_answer(member.state) && member.peer.generation == life.generation)
+    }
+
+    /// Whether this life of a node is known to be over: the node left, or a later life of it exists.
+    pub fn is_gone(&self, life: &NodeLife) -> bool {
+        let local = self.context.local();
+        if life.name == local.name {
+            return life.generation < local.generation;
+        }
+        self.find(&life.name).is_some_and(|member| {
+            member.peer.generation > life.generation || (member.peer.generation == life.generation && member.departed)
+        })
+    }
+
+    /// Whether this life of a node is still gone once this node trusts its own view. A node that is cut off sees all
+    /// others as dead. It waits here until it reaches them again, which takes some seconds at most.
+    pub async fn stays_gone(&self, life: &NodeLife) -> bool {
+        let mut isolation = self.context.cluster().isolation();
+        if !*isolation.borrow() {
+            return true;
+        }
+        // The channel closes only when the mesh stops, and this node with it.
+        let trusted = isolation.wait_for(|isolated| !isolated).await.is_ok();
+        trusted && !self.is_member(life)
+    }
+
+    /// The member of this name, in whichever life it is.
+    pub fn find(&self, name: &NodeName) -> Option<Member> {
+        let members = self.context.cluster().members().borrow().clone();
+        members.get(&node_id(name)?).cloned()
+    }
+}
+
+/// Whether a member in this state may answer requests: it is alive, or only suspected to be down.
+fn may_answer(state: MemberState) -> bool {
+    match state {
+        MemberState::Joining | MemberState::Ready | MemberState::Draining | MemberState::Suspect => true,
+        MemberState::Leaving | MemberState::Dead => false,
+    }
+}
+
+/// The id under which the mesh knows a node.
+pub fn node_id(name: &NodeName) -> Option<NodeId> {
+    name.as_str().parse().ok()
+}
+
+/// Which node, and which life of it, a peer of the mesh is. None if its name is not a valid [`NodeName`].
+pub fn life_of(peer: &Peer) -> Option<NodeLife> {
+    Some(NodeLife {
+        name: peer.node.as_str().parse().ok()?,
+        generation: peer.generation,
+    })
+}

@@ -1,0 +1,105 @@
+//! Sends requests to other nodes: to one, to all, or to this node itself in the same way.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_base::traces::TARGET;
+use rookery_gossip::{BoxFuture, MemberState};
+use rookery_protocol::NodeName;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::{self, PeerAnswer, PeerRequest};
+use tracing::Instrument;
+
+use super::member::node_id;
+use crate::context::NodeContext;
+
+/// The usual timeout of a request to another node.
+pub const ASK_WITHIN: Duration = Duration::from_secs(3);
+
+/// Answers requests of other nodes. What answers them is on the floors above and is built later; until then every
+/// request is refused with `not_ready`.
+pub trait AnswerPeers: Send + Sync + 'static {
+    fn answer(&self, request: PeerRequest) -> BoxFuture<'static, PeerAnswer>;
+}
+
+/// Sends requests to nodes of the cluster. Cheap to clone.
+#[derive(Clone)]
+pub struct Peers {
+    context: Arc<NodeContext>,
+    here: Arc<dyn AnswerPeers>,
+}
+
+impl Peers {
+    /// `here` answers requests that this node sends to itself.
+    pub fn new(context: Arc<NodeContext>, here: Arc<dyn AnswerPeers>) -> Self {
+        Self { context, here }
+    }
+
+    /// Sends a request to a node, which may be this one.
+    ///
+    /// # Errors
+    /// `unavailable` if no answer comes in time.
+    pub async fn ask(&self, node: &NodeName, request: &PeerRequest, within: Duration) -> Result<PeerAnswer, Refusal> {
+        if *node == self.context.local().name {
+            return Ok(self.ask_here(request.clone()).await);
+        }
+        self.ask_other(node, request, within).await
+    }
+
+    /// Answers a request as if another node had sent it.
+    pub async fn ask_here(&self, request: PeerRequest) -> PeerAnswer {
+        self.here.answer(request).await
+    }
+
+    /// Sends a request to another node.
+    ///
+    /// # Errors
+    /// `unavailable` if no answer comes in time.
+    pub async fn ask_other(
+        &self,
+        node: &NodeName,
+        request: &PeerRequest,
+        within: Duration,
+    ) -> Result<PeerAnswer, Refusal> {
+        let none = |problem: &str| Refusal::new(ErrorCode::Unavailable, format!("node {node} {problem}"));
+        let id = node_id(node).ok_or_else(|| none("is not a member"))?;
+        let span = tracing::info_span!(target: TARGET, "ask", node = node.as_str());
+        let asking = self.context.cluster().request(&id, peer::encode(request), within);
+        let answer = asking.instrument(span).await;
+        let answer = answer.map_err(|_| none("does not answer"))?;
+        peer::decode(&answer).map_err(|_| none("answers in a way that this version does not know"))
+    }
+
+    /// Sends a request to all other reachable nodes in parallel and returns the answers that came within
+    /// [`ASK_WITHIN`].
+    pub async fn ask_all(&self, request: &PeerRequest) -> Vec<(NodeName, PeerAnswer)> {
+        self.ask_all_within(request, ASK_WITHIN).await
+    }
+
+    /// Like [`Peers::ask_all`], with a timeout of its own. Nodes that have not answered by then are missing from the
+    /// result.
+    pub async fn ask_all_within(&self, request: &PeerRequest, within: Duration) -> Vec<(NodeName, PeerAnswer)> {
+        let members = self.context.cluster().members().borrow().clone();
+        let mut asking = tokio::task::JoinSet::new();
+        for member in members.iter() {
+            let reachable = match member.state {
+                MemberState::Ready | MemberState::Draining | MemberState::Joining => true,
+                MemberState::Leaving | MemberState::Suspect | MemberState::Dead => false,
+            };
+            let Ok(name) = member.peer.node.as_str().parse::<NodeName>() else {
+                continue;
+            };
+            if reachable && name != self.context.local().name {
+                let (peers, request) = (self.clone(), request.clone());
+                asking.spawn(async move { (name.clone(), peers.ask_other(&name, &request, within).await) });
+            }
+        }
+        let mut answers = Vec::new();
+        while let Some(asked) = asking.join_next().await {
+            if let Ok((name, Ok(answer))) = asked {
+                answers.push((name, answer));
+            }
+        }
+        answers
+    }
+}

@@ -1,0 +1,205 @@
+//! Configuration: a file, then the environment, then flags, read into [`Config`]. All faults are reported at once.
+//!
+//! It holds what an operator wants, not the state of the running node: no socket is bound and no directory created here. No key is
+//! silently ignored: an unknown one is an error, and one without an effect in this build gives a warning.
+
+mod faults;
+mod key_source;
+mod raw;
+mod reachable;
+mod reference;
+mod rules;
+mod secrets;
+mod sections;
+mod setting;
+pub mod signature;
+mod tables;
+pub mod text;
+mod units;
+mod urls;
+mod variables;
+
+#[cfg(test)]
+mod tests;
+
+use std::ffi::OsString;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use rookery_protocol::NodeName;
+
+pub use faults::{Fault, Faults, Problem, Source};
+pub use key_source::KeySource;
+pub use rules::{CONTENT_BYTES_MAX, MODULE_BYTES_MAX, SECRET_BYTES_MIN};
+pub use sections::{
+    AdvertiseSection, AuthSection, ClusterSection, Config, DrainSection, LimitsSection, ListenSection, MatchesSection,
+    ModulesSection, NodeSection, OpsSection, Profile, QueuesSection, Registration, Service, StoreSection,
+    TelemetrySection, TlsSection, WorldsSection,
+};
+pub use setting::KeyDoc;
+pub use tables::{Create, Module, Queue, Skill, World, Zone};
+pub use units::{Rate, Secret, Size, parse_duration, print_duration};
+pub use urls::mask;
+
+use raw::Raw;
+use reachable::reachable;
+use setting::Setting;
+
+/// The sources of a configuration. Later ones override earlier ones.
+#[derive(Debug, Clone, Default)]
+pub struct Sources {
+    pub file: Option<PathBuf>,
+    pub environment: Vec<(OsString, OsString)>,
+    /// The keys that are set by flags, with their text.
+    pub flags: Vec<(&'static str, String)>,
+}
+
+impl Sources {
+    /// This process's environment and the given file.
+    pub fn of_process(file: Option<PathBuf>) -> Self {
+        Self {
+            file,
+            environment: std::env::vars_os().collect(),
+            flags: Vec::new(),
+        }
+    }
+}
+
+impl Config {
+    /// Reads all sources and checks the result.
+    pub fn load(sources: Sources) -> Result<Self, Faults> {
+        Self::load_with_warnings(sources).map(|(config, _)| config)
+    }
+
+    /// Like [`Config::load`], but also returns warnings: settings with which a node can start, but which are probably mistakes.
+    pub fn load_with_warnings(sources: Sources) -> Result<(Self, Vec<Fault>), Faults> {
+        let mut faults = Faults::default();
+        let mut raw = match &sources.file {
+            Some(path) => Raw::from_file(path, &mut faults),
+            None => Raw::empty(),
+        };
+        raw.overlay_environment(sources.environment, &mut faults);
+        for (key, text) in sources.flags {
+            raw.set(key, Source::Flag, text);
+        }
+        let mut config = Self::read(raw, "", &mut faults).unwrap_or_default();
+        rules::normalize(&mut config);
+        rules::read_secret_files(&mut config, &mut faults);
+        rules::check(&config, &mut faults);
+        if faults.is_empty() {
+            Ok((config, faults.warnings().to_vec()))
+        } else {
+            Err(faults)
+        }
+    }
+
+    /// Parses the text of a configuration file without checking rules. Files that it names are not read.
+    pub(crate) fn of_text(text: &str) -> Result<Self, Faults> {
+        let mut faults = Faults::default();
+        let raw = Raw::from_text(text, &Source::File(None), &mut faults);
+        let config = Self::read(raw, "", &mut faults).unwrap_or_default();
+        if faults.is_empty() { Ok(config) } else { Err(faults) }
+    }
+
+    /// The effective configuration as TOML, including values that are derived from other keys. Secrets are masked.
+    pub fn to_toml(&self) -> String {
+        let mut config = self.clone();
+        config.node.name = Some(self.node_name());
+        config.store.url = Some(mask(&self.store_url()));
+        config.telemetry.otlp = self.telemetry.otlp.as_deref().map(mask);
+        if let Some(Ok(source)) = self.issuer_keys() {
+            config.auth.key = Some(source.to_string().into());
+        }
+        let table = match config.show() {
+            Some(toml::Value::Table(table)) => table,
+            Some(_) | None => toml::Table::new(),
+        };
+        toml::to_string_pretty(&table).expect("tables of strings, numbers and lists are TOML")
+    }
+
+    /// Every key with its default and documentation.
+    pub fn reference() -> Vec<KeyDoc> {
+        let mut keys = Vec::new();
+        Self::default().list("", "", &mut keys);
+        keys
+    }
+
+    /// `node.name`, or the host name.
+    pub fn node_name(&self) -> NodeName {
+        let configured = self.node.name.clone().or_else(host_name);
+        configured.unwrap_or_else(|| "node".parse().expect("four letters are a node name"))
+    }
+
+    /// The files of `cluster.ca`, `cluster.cert` and `cluster.key`, if all are set.
+    pub fn certificate_files(&self) -> Option<rookery_gossip::CertificateFiles> {
+        let cluster = &self.cluster;
+        match (&cluster.ca, &cluster.cert, &cluster.key) {
+            (Some(ca), Some(cert), Some(key)) => Some(rookery_gossip::CertificateFiles {
+                ca: ca.clone(),
+                cert: cert.clone(),
+                key: key.clone(),
+            }),
+            _ => None,
+        }
+    }
+
+    /// The source that `auth.key` names, or why it is invalid.
+    pub fn issuer_keys(&self) -> Option<Result<KeySource, String>> {
+        let named = self.auth.key.as_ref()?;
+        Some(named.display().to_string().parse())
+    }
+
+    /// `store.url`, or the SQLite file in the data directory.
+    pub fn store_url(&self) -> String {
+        let default = || format!("sqlite://{}", self.node.data_dir.join("rookery.db").display());
+        self.store.url.clone().unwrap_or_else(default)
+    }
+
+    /// The address of the peer listener that other nodes are told, given the address that it is bound to.
+    pub fn advertised_peer(&self, bound: SocketAddr) -> String {
+        self.advertise
+            .peer
+            .clone()
+            .unwrap_or_else(|| reachable(bound).to_string())
+    }
+
+    /// The address of the client listener that players and other nodes are told, given the address that it is bound to:
+    /// `host:port`, or the URL in `advertise.client`.
+    pub fn advertised_client(&self, bound: SocketAddr) -> String {
+        self.advertise
+            .client
+            .clone()
+            .unwrap_or_else(|| reachable(bound).to_string())
+    }
+
+    /// [`Config::advertised_client`] as a URL for pages and clients: `http://host:port` or `https://host:port`.
+    pub fn client_url(&self, bound: SocketAddr) -> String {
+        let advertised = self.advertised_client(bound);
+        if let Some((scheme, rest)) = advertised.split_once("://") {
+            let scheme = match scheme {
+                "ws" => "http",
+                "wss" => "https",
+                other => other,
+            };
+            return format!("{scheme}://{}", rest.trim_end_matches('/'));
+        }
+        let scheme = if self.tls.cert.is_some() { "https" } else { "http" };
+        format!("{scheme}://{advertised}")
+    }
+}
+
+/// The paths of all keys.
+fn known_keys() -> Vec<String> {
+    Config::reference().into_iter().map(|key| key.path).collect()
+}
+
+/// The host's name, if it is a valid node name.
+fn host_name() -> Option<NodeName> {
+    let from_kernel = std::fs::read_to_string("/proc/sys/kernel/hostname");
+    let name = from_kernel.or_else(|_| {
+        // /proc exists only on Linux; every Unix has the command.
+        let output = std::process::Command::new("hostname").output()?;
+        Ok::<_, std::io::Error>(String::from_utf8_lossy(&output.stdout).into_owned())
+    });
+    name.ok()?.trim().parse().ok()
+}

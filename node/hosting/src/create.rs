@@ -1,0 +1,307 @@
+//! Creating a match: writing its row, and choosing its node.
+//!
+//! The row is written first, with everything that the match starts from: the module's digest, parameters, seed, limits,
+//! owner and epoch 1, in status `starting`. Unique indexes on names and on the keys of `match.quick` decide which of
+//! several callers creates a match. Then the owner is asked to start it (`PeerRequest::Start`). That request is only a
+//! hint: each node also looks for rows of its own that wait to be started (`start`). If the owner does not answer, this
+//! node makes itself the owner by a compare-and-swap, and starts the match. The most common kind of match takes a
+//! shorter way (`at_once`).
+
+mod at_once;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use rookery_cluster::placement::{self, Candidate};
+use rookery_config::Create;
+use rookery_owner::capacity::FULL;
+use rookery_protocol::client::Payload;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::{PeerAnswer, PeerRequest};
+use rookery_protocol::{MatchId, NodeLife, NodeName, PlayerId};
+use rookery_runtime::matches::part::Invitee;
+use rookery_store::{Cas, Configuration, CreateMatchError, MatchKind, MatchRow, MatchStatus, NewMatch as NewRow, Swap};
+
+use super::matches::Matches;
+use super::start_record;
+use crate::modules::{Published, unavailable};
+
+/// How long another node may take to start a match. On first use this includes compiling the module.
+const START_WITHIN: Duration = Duration::from_secs(20);
+
+/// The match that a player wants to create.
+#[derive(Debug)]
+pub struct CreateRequest {
+    pub module: String,
+    pub params: Payload,
+    pub private: bool,
+    pub name: Option<String>,
+    pub quick_key: Option<String>,
+}
+
+impl Matches {
+    /// Creates a match for a player, on the less loaded of two random ready nodes.
+    ///
+    /// # Errors
+    /// `module.not_found`, `forbidden`, `bad_message`, `name.taken`, `match.too_many`, `match.refused`,
+    /// `module.invalid`, `unavailable`. If the store did not answer, the match may exist all the same. It ends by
+    /// itself if nobody joins.
+    pub async fn create(self: &Arc<Self>, player: PlayerId, request: CreateRequest) -> Result<MatchId, Refusal> {
+        let published = self.modules().resolve(&request.module).await?;
+        let rules = self.context.config().modules.by_name.get(&published.manifest.name);
+        if rules.is_some_and(|rules| rules.create == Create::Server) {
+            return Err(Refusal::new(
+                ErrorCode::Forbidden,
+                "only the server creates matches of this module",
+            ));
+        }
+        if let Some(name) = &request.name
+            && !is_match_name(name)
+        {
+            let message = "a name is 1 to 64 of a-z, 0-9, '-' and '_'";
+            return Err(Refusal::new(ErrorCode::BadMessage, message));
+        }
+        let params = request
+            .params
+            .into_bytes(published.manifest.codec)
+            .map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("params: {error}")))?;
+        self.check_room()?;
+        let row = self.new_row(&published, params, Some(player));
+        let row = NewRow {
+            private: request.private,
+            name: request.name,
+            quick_key: request.quick_key,
+            ..row
+        };
+        self.create_row(published, row).await
+    }
+
+    fn new_row(&self, published: &Published, params: Bytes, creator: Option<PlayerId>) -> NewRow {
+        NewRow {
+            id: MatchId::from_parts(self.context.unix_ms(), rand::random()),
+            kind: MatchKind::Match,
+            name: None,
+            module: published.manifest.name.clone(),
+            digest: published.row.digest,
+            durability: start_record::stored_durability(published.manifest.durability),
+            params,
+            seed: rand::random(),
+            limits: start_record::limits_text(self.context.config()),
+            invited: "[]".into(),
+            creator,
+            private: false,
+            owner: self.place(),
+            backup: None,
+            quick_key: None,
+            creator_alive_max: Some(self.context.config().limits.created_per_player),
+            is_running: false,
+        }
+    }
+
+    /// The row of a match that the matchmaker has formed.
+    pub fn formed_row(&self, published: &Published, invited: &[Invitee]) -> NewRow {
+        NewRow {
+            invited: serde_json::to_string(invited).expect("names and numbers"),
+            creator_alive_max: None,
+            ..self.new_row(published, Bytes::new(), None)
+        }
+    }
+
+    async fn create_row(self: &Arc<Self>, published: Published, row: NewRow) -> Result<MatchId, Refusal> {
+        if self.may_run_at_once(&row) {
+            return self.create_running(row).await;
+        }
+        let created = self.context.store().create_match(row.clone()).await;
+        let created = created.map_err(not_created)?;
+        self.begin_new(published, row, created.epoch, created.created_at_ms)
+            .await
+    }
+
+    /// Creates a zone's match under its name, on the node that the leader has chosen. The match has no creator. If
+    /// several callers do this at once, one succeeds.
+    ///
+    /// # Errors
+    /// `module.not_found`, `bad_message` (parameters that the module does not take), `name.taken`, `match.refused`,
+    /// `module.invalid`, `unavailable`.
+    pub async fn create_zone(
+        self: &Arc<Self>,
+        name: String,
+        module: &str,
+        params: Payload,
+        on: NodeLife,
+    ) -> Result<MatchId, Refusal> {
+        let published = self.modules().resolve(module).await?;
+        let params = params
+            .into_bytes(published.manifest.codec)
+            .map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("params: {error}")))?;
+        let row = self.new_row(&published, params, None);
+        let row = NewRow {
+            kind: MatchKind::Zone,
+            name: Some(name),
+            owner: on,
+            creator_alive_max: None,
+            ..row
+        };
+        self.create_row(published, row).await
+    }
+
+    /// Has a match started whose row was just written: by its owner, or by this node if the owner does not answer.
+    ///
+    /// # Errors
+    /// `match.refused`, `module.invalid`, `unavailable`: the row says `failed`, or the match is still to be started.
+    pub async fn begin_new(
+        self: &Arc<Self>,
+        published: Published,
+        row: NewRow,
+        epoch: u64,
+        created_at_ms: u64,
+    ) -> Result<MatchId, Refusal> {
+        let (match_id, owner) = (row.id, row.owner.clone());
+        if owner == *self.context.local() {
+            let row = start_record::row_of(row, epoch, created_at_ms);
+            self.start(row, Some(published)).await?;
+            return Ok(match_id);
+        }
+        let answer = self
+            .peers
+            .ask(&owner.name, &PeerRequest::Start { target: match_id }, START_WITHIN)
+            .await;
+        match answer {
+            Ok(PeerAnswer::Done) => Ok(match_id),
+            Ok(PeerAnswer::Refused(refusal)) => Err(refusal),
+            // The owner is dead or does not answer: this node takes the match over, unless it has started after all.
+            Ok(_) | Err(_) => Box::pin(self.start_elsewhere(match_id, &owner)).await,
+        }
+    }
+
+    /// The chosen owner did not answer: starts the match here, if the row still allows it.
+    async fn start_elsewhere(self: &Arc<Self>, match_id: MatchId, chosen: &NodeLife) -> Result<MatchId, Refusal> {
+        let read = self
+            .context
+            .store()
+            .read_match(match_id)
+            .await
+            .map_err(|error| unavailable(&error))?;
+        let Some(row) = read else {
+            return Err(Refusal::new(ErrorCode::Unavailable, "the match was not started"));
+        };
+        match row.status {
+            MatchStatus::Running => return Ok(match_id),
+            MatchStatus::Ended | MatchStatus::Failed | MatchStatus::Lost => {
+                return Err(Refusal::new(ErrorCode::MatchClosed, "the match is over"));
+            }
+            MatchStatus::Starting => {}
+        }
+        if row.configuration.owner != *chosen {
+            return Ok(match_id);
+        }
+        let from = row.configuration.clone();
+        let to = Configuration {
+            epoch: from.epoch + 1,
+            owner: self.context.local().clone(),
+            backup: None,
+        };
+        let swap = Swap {
+            id: match_id,
+            from,
+            to: to.clone(),
+            new_incarnation: false,
+        };
+        match self
+            .context
+            .store()
+            .swap_owner(&swap)
+            .await
+            .map_err(|error| unavailable(&error))?
+        {
+            Cas::Done => {
+                self.start(
+                    MatchRow {
+                        configuration: to,
+                        ..row
+                    },
+                    None,
+                )
+                .await?;
+                Ok(match_id)
+            }
+            Cas::Superseded(_) => Ok(match_id),
+        }
+    }
+
+    /// Whether any node takes a new match.
+    ///
+    /// # Errors
+    /// `unavailable`, with what to do about it.
+    pub fn check_room(&self) -> Result<(), Refusal> {
+        let candidates = self.candidates();
+        if candidates.is_empty() || candidates.iter().any(|candidate| candidate.has_room) {
+            return Ok(());
+        }
+        let message =
+            "every node has as many matches as it takes: add nodes, or raise vm.max_map_count or limits.matches";
+        Err(Refusal::new(ErrorCode::Unavailable, message))
+    }
+
+    /// The less loaded of two random ready nodes; this node if it knows no other.
+    fn place(&self) -> NodeLife {
+        let candidates = self.candidates();
+        let chosen = placement::choose(&candidates, (rand::random(), rand::random()));
+        chosen.map_or_else(|| self.context.local().clone(), |candidate| candidate.node.clone())
+    }
+
+    /// The same, without this node among the candidates.
+    pub fn place_beside(&self, node: &NodeName) -> Option<NodeName> {
+        let mut candidates = self.candidates();
+        candidates.retain(|candidate| candidate.node.name != *node);
+        let chosen = placement::choose(&candidates, (rand::random(), rand::random()));
+        chosen.map(|candidate| candidate.node.name.clone())
+    }
+
+    fn candidates(&self) -> Vec<Candidate> {
+        let members = self.context.cluster().members().borrow().clone();
+        let candidates = members.ready().filter_map(|member| {
+            let name: NodeName = member.peer.node.as_str().parse().ok()?;
+            let (load, has_room) = if name == self.context.local().name {
+                let owned = self.executor().owned();
+                (owned, self.capacity().has_room(owned))
+            } else {
+                let load = member.facts.get("load").and_then(|load| load.parse().ok());
+                (load.unwrap_or(0), !member.facts.contains_key(FULL))
+            };
+            Some(Candidate {
+                node: NodeLife {
+                    name,
+                    generation: member.peer.generation,
+                },
+                load,
+                has_room,
+            })
+        });
+        candidates.collect()
+    }
+}
+
+fn not_created(error: CreateMatchError) -> Refusal {
+    match error {
+        CreateMatchError::NameTaken { existing } => {
+            Refusal::new(ErrorCode::NameTaken, "a live match has this name").with("match", existing.to_string())
+        }
+        CreateMatchError::QuickTaken { existing } => {
+            Refusal::new(ErrorCode::NameTaken, "the match exists").with("quick", existing.to_string())
+        }
+        CreateMatchError::TooMany { alive } => Refusal::new(
+            ErrorCode::MatchTooMany,
+            "the player has created as many live matches as allowed",
+        )
+        .with("alive", alive),
+        CreateMatchError::Store(error) => unavailable(&error),
+    }
+}
+
+/// Whether a client may give a match this name. Names with `/` belong to worlds.
+fn is_match_name(name: &str) -> bool {
+    let allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
+    (1..=64).contains(&name.len()) && name.chars().all(allowed)
+}

@@ -1,0 +1,103 @@
+//! Creating a match with one write instead of two: its row says `running` from the beginning.
+//!
+//! That is for a match that begins on this node, would end with it, and that nobody can find before its creator knows its id. No node
+//! looks for such a row to start it. Invariant: if the match does not start, its row ends. This needs a store that keeps the order of
+//! writes, or the row could appear after its end was written.
+
+use std::sync::Arc;
+
+use rookery_cluster::retry;
+use rookery_protocol::MatchId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_store::{CreateMatchError, Durability, MatchKind, NewMatch, StoreError};
+
+use super::not_created;
+use crate::matches::Matches;
+use crate::start::not_started;
+use crate::start_record;
+
+/// The epoch of a new row.
+const EPOCH: u64 = 1;
+
+impl Matches {
+    pub(super) fn may_run_at_once(&self, row: &NewMatch) -> bool {
+        row.owner == *self.context.local()
+            && (row.kind, row.durability) == (MatchKind::Match, Durability::Memory)
+            && row.name.is_none()
+            && row.quick_key.is_none()
+            && self.context.store().keeps_order()
+            // While the store is away each attempt would leave a task behind.
+            && self.unconfirmed.lock().is_empty()
+    }
+
+    pub(super) async fn create_running(self: &Arc<Self>, mut row: NewMatch) -> Result<MatchId, Refusal> {
+        row.is_running = true;
+        let match_id = row.id;
+        let mut attempt = Attempt {
+            matches: self,
+            match_id,
+            state: State::Open,
+        };
+        let created = match self.context.store().create_match(row.clone()).await {
+            Ok(created) => created,
+            Err(error) => {
+                let may_be_written =
+                    matches!(&error, CreateMatchError::Store(error) if !matches!(error, StoreError::Busy));
+                if !may_be_written {
+                    attempt.state = State::Settled;
+                }
+                return Err(not_created(error));
+            }
+        };
+        let row = start_record::row_of(row, created.epoch, created.created_at_ms);
+        if let Err(refusal) = self.create_room(&row).await {
+            // The creator may read the record next.
+            attempt.state = match self.mark_failed(match_id, EPOCH, &refusal).await {
+                true => State::Settled,
+                false => State::Refused(refusal.clone()),
+            };
+            return Err(refusal);
+        }
+        self.executor().release(match_id);
+        attempt.state = State::Settled;
+        // The creator joins next, and would have to look for the match in the store.
+        self.executor().listed(match_id).await;
+        Ok(match_id)
+    }
+}
+
+/// Ends the row when it is dropped unsettled, also if the creator's task is cancelled.
+struct Attempt<'a> {
+    matches: &'a Arc<Matches>,
+    match_id: MatchId,
+    state: State,
+}
+
+enum State {
+    Open,
+    /// The match did not start, and its row may not say so.
+    Refused(Refusal),
+    /// The match runs, or it has no live row.
+    Settled,
+}
+
+impl Drop for Attempt<'_> {
+    fn drop(&mut self) {
+        let refusal = match std::mem::replace(&mut self.state, State::Settled) {
+            State::Open => Refusal::new(ErrorCode::Unavailable, "the match was not started"),
+            State::Refused(refusal) => refusal,
+            State::Settled => return,
+        };
+        let (matches, match_id) = (Arc::clone(self.matches), self.match_id);
+        matches.executor().drop_match(match_id, EPOCH);
+        matches.unconfirmed.lock().insert((match_id, EPOCH));
+        self.matches.context.spawn(async move {
+            let (store, finish) = (matches.context.store(), not_started(match_id, EPOCH, &refusal));
+            if let Err(error) = retry::until_answered(|| store.finish_match(finish.clone()), |_| {}).await {
+                let error = &error as &dyn std::error::Error;
+                tracing::error!(target = %match_id, error, "a match that did not start cannot be marked so");
+            }
+            matches.unconfirmed.lock().remove(&(match_id, EPOCH));
+        });
+    }
+}

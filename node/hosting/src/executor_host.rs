@@ -1,0 +1,317 @@
+//! The callbacks of the executor threads: they send frames to gateways at once, and queue for tasks everything that may
+//! wait for the database.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_base::metrics::PauseReason;
+use rookery_cluster::channels::DOWN;
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::directory::{ClusterDirectory, Tenure};
+use rookery_cluster::member::node_id;
+use rookery_cluster::retry;
+use rookery_owner::executor::{Callbacks, EffectOf};
+use rookery_owner::lanes::Lanes;
+use rookery_owner::log_limit::one_line;
+use rookery_owner::primary::PrimaryIo;
+use rookery_owner::room::MatchEnd;
+use rookery_owner::saver::Saver;
+use rookery_protocol::peer::{self, Down, MailMessage, MailWord, MatchFailure, Receipt};
+use rookery_protocol::{MatchId, NodeLife, PlayerId};
+use rookery_runtime::matches::effect::Effect;
+use rookery_runtime::matches::event::TrapKind;
+use rookery_runtime::matches::machine::{Failure, LogLevel};
+use rookery_runtime::matches::recording::MatchCapture;
+use rookery_store::{Cas, FinalStatus, Finish, Save, StoreError};
+use tokio::sync::mpsc;
+
+use super::mail::MailRouter;
+use super::recordings::{self, Recordings};
+use super::records::Records;
+use super::replication::Replicator;
+
+/// Effects of all matches that wait to be performed. Beyond this, a match is answered `busy`.
+const EFFECTS_MAX: usize = 16_384;
+
+/// Ends of matches that wait for the database. There is at most one for each match that is live here at the same time,
+/// so the queue never fills up.
+const ENDS_MAX: usize = 1 << 20;
+
+/// Ends written at the same time. The store groups them.
+const ENDS_AT_ONCE: usize = 256;
+
+/// Chat lines of all matches that wait to be written. Beyond this, a match is answered `busy`.
+const LINES_MAX: usize = 4_096;
+
+/// Recordings of failed matches that wait to be written. If many matches fail at once, the first recordings are enough.
+const KEPT_MAX: usize = 16;
+
+/// The end of a match, to be written into its row.
+#[derive(Debug)]
+struct End {
+    match_id: MatchId,
+    epoch: u64,
+    match_end: MatchEnd,
+}
+
+/// The parts of the node that the callbacks use.
+pub struct ExecutorHostParts {
+    pub context: Arc<NodeContext>,
+    pub lanes: Arc<Lanes>,
+    pub directory: Arc<ClusterDirectory>,
+    pub mail: Arc<MailRouter>,
+    pub records: Arc<Records>,
+    pub recordings: Arc<Recordings>,
+    pub saver: Saver,
+    pub replicator: Arc<Replicator>,
+}
+
+/// The node as the executor threads see it.
+pub struct ExecutorHost {
+    parts: ExecutorHostParts,
+    effects: mpsc::Sender<EffectOf>,
+    lines: mpsc::Sender<EffectOf>,
+    ends: mpsc::Sender<End>,
+    kept: mpsc::Sender<(MatchId, MatchCapture)>,
+}
+
+/// The requests of matches to the services, in order.
+pub struct Requests {
+    pub effects: mpsc::Receiver<EffectOf>,
+    /// Chat lines.
+    pub lines: mpsc::Receiver<EffectOf>,
+}
+
+impl ExecutorHost {
+    /// Starts the tasks that empty the queues. They end with the node.
+    pub fn start(parts: ExecutorHostParts) -> (Arc<Self>, Requests) {
+        let (effects, performed) = mpsc::channel(EFFECTS_MAX);
+        let (lines, said) = mpsc::channel(LINES_MAX);
+        let (ends, ending) = mpsc::channel(ENDS_MAX);
+        let (kept, keeping) = mpsc::channel(KEPT_MAX);
+        let context = &parts.context;
+        context.spawn(write_ends(Arc::clone(context), Arc::clone(&parts.records), ending));
+        context.spawn(keep(Arc::clone(context), Arc::clone(&parts.recordings), keeping));
+        let host = Self {
+            parts,
+            effects,
+            lines,
+            ends,
+            kept,
+        };
+        let requests = Requests {
+            effects: performed,
+            lines: said,
+        };
+        (Arc::new(host), requests)
+    }
+}
+
+impl Callbacks for ExecutorHost {
+    fn down(&self, lane: usize, to: &NodeLife, message: Down) -> bool {
+        let context = &self.parts.context;
+        if to == context.local() {
+            return self.parts.lanes.push(lane, message);
+        }
+        let Some(node) = node_id(&to.name) else { return true };
+        match context.cluster().send(&node, DOWN, peer::encode(&message)) {
+            Ok(()) => true,
+            Err(rookery_gossip::SendError::Full) => false,
+            // The node is gone: its streams end with that news. Or the frame is too large to be sent, and nobody can be
+            // told.
+            Err(error) => {
+                tracing::debug!(node = %to.name, %error, "a frame went nowhere");
+                true
+            }
+        }
+    }
+
+    fn flushed(&self, lane: usize) {
+        self.parts.lanes.flush(lane);
+    }
+
+    fn replication(&self) -> &dyn PrimaryIo {
+        &*self.parts.replicator
+    }
+
+    fn lag_changed(&self, by_events: i64) {
+        self.parts.context.metrics().replication_lag_events.add(by_events);
+    }
+
+    fn waited_for_backup(&self, pause: Duration) {
+        self.parts.context.metrics().match_paused(PauseReason::Backup, pause);
+    }
+
+    fn perform(&self, wanted: EffectOf) -> bool {
+        if let Effect::Say { .. } = wanted.effect {
+            return self.lines.try_send(wanted).is_ok();
+        }
+        self.effects.try_send(wanted).is_ok()
+    }
+
+    fn find_match(&self, sender: MatchId, name: String) {
+        self.parts.mail.find(sender, name);
+    }
+
+    fn send_mail(&self, message: MailMessage) -> bool {
+        self.parts.mail.send_mail(message)
+    }
+
+    fn mail_not_here(&self, to: &NodeLife, message: &MailMessage) {
+        let word = MailWord::NotHere {
+            target: message.to,
+            sender: message.from,
+            number: message.number,
+        };
+        self.parts.mail.notify(to, word);
+    }
+
+    fn send_receipt(&self, to: &NodeLife, receipt: Receipt) {
+        self.parts.mail.notify(to, MailWord::Receipt(receipt));
+    }
+
+    fn save(&self, save: Save) -> bool {
+        self.parts.saver.save(save)
+    }
+
+    fn player_seated(&self, match_id: MatchId, player: PlayerId) {
+        self.parts.records.seated(match_id, player);
+    }
+
+    fn match_over(&self, match_id: MatchId, epoch: u64, match_end: MatchEnd) {
+        if self
+            .ends
+            .try_send(End {
+                match_id,
+                epoch,
+                match_end,
+            })
+            .is_err()
+        {
+            tracing::error!(target = %match_id, "the end of a match cannot be written: too many wait");
+        }
+    }
+
+    fn log(&self, match_id: MatchId, module: &str, level: LogLevel, line: String) {
+        match level {
+            LogLevel::Debug => tracing::debug!(target: "module", target = %match_id, module, "{}", one_line(&line)),
+            LogLevel::Info => tracing::info!(target: "module", target = %match_id, module, "{}", one_line(&line)),
+            LogLevel::Warn => tracing::warn!(target: "module", target = %match_id, module, "{}", one_line(&line)),
+            LogLevel::Error => tracing::error!(target: "module", target = %match_id, module, "{}", one_line(&line)),
+        }
+    }
+
+    fn match_here(&self, match_id: MatchId, tenure: Tenure, name: Option<&str>) {
+        self.parts
+            .directory
+            .match_here(match_id, tenure, name.map(str::to_owned));
+    }
+
+    fn match_gone(&self, match_id: MatchId) {
+        self.parts.directory.match_gone(match_id);
+    }
+
+    fn keep_recording(&self, match_id: MatchId, taken: MatchCapture) {
+        if self.kept.try_send((match_id, taken)).is_err() {
+            tracing::warn!(target = %match_id, "the recording of a failed match is not kept: too many wait");
+        }
+    }
+
+    fn not_created(&self, match_id: MatchId, module: &str, failure: &Failure) {
+        self.parts.context.metrics().module(module).trapped(failure.kind);
+        self.parts.context.metrics().matches_failed.inc();
+        tracing::warn!(target = %match_id, module, kind = failure.kind.as_str(), said = failure.message, "a match was not created");
+    }
+
+    fn call_failed(&self, match_id: MatchId, module: &str, failure: &MatchFailure) {
+        if let Some(kind) = TrapKind::ALL.into_iter().find(|kind| kind.as_str() == failure.kind) {
+            self.parts.context.metrics().module(module).trapped(kind);
+        }
+        if !failure.undone {
+            self.parts.context.metrics().matches_failed.inc();
+        }
+        let MatchFailure {
+            event,
+            call,
+            input,
+            kind,
+            message,
+            digest,
+            why_over,
+            ..
+        } = failure;
+        let (backtrace, why) = (failure.backtrace.join(" < "), why_over.as_deref());
+        let what = if failure.undone {
+            "match logic was cut off; the call is undone and the match goes on"
+        } else {
+            "a match failed"
+        };
+        tracing::warn!(target = %match_id, module, %digest, event, call, input, kind, said = message, backtrace, why, "{what}");
+    }
+}
+
+/// Writes recordings of failed matches, one after the other: they may be large, and nobody waits for them.
+async fn keep(
+    context: Arc<NodeContext>,
+    recordings: Arc<Recordings>,
+    mut keeping: mpsc::Receiver<(MatchId, MatchCapture)>,
+) {
+    while let Some((match_id, taken)) = keeping.recv().await {
+        recordings::keep(context.store(), &recordings, match_id, taken).await;
+    }
+}
+
+/// Writes the ends of matches into their rows, as soon as the database accepts them.
+async fn write_ends(context: Arc<NodeContext>, records: Arc<Records>, mut ending: mpsc::Receiver<End>) {
+    let mut writing = tokio::task::JoinSet::new();
+    loop {
+        tokio::select! {
+            Some(end) = ending.recv(), if writing.len() < ENDS_AT_ONCE => {
+                let (context, records) = (Arc::clone(&context), Arc::clone(&records));
+                writing.spawn(async move { write_end(&context, &records, end).await });
+            }
+            Some(_) = writing.join_next() => {}
+            else => return,
+        }
+    }
+}
+
+async fn write_end(context: &NodeContext, records: &Records, end: End) {
+    let End {
+        match_id,
+        epoch,
+        match_end,
+    } = end;
+    let (status, outcome, reason) = match match_end {
+        MatchEnd::Ended { outcome } => (FinalStatus::Ended, Some(outcome), None),
+        MatchEnd::Failed { reason } => (FinalStatus::Failed, None, Some(reason)),
+    };
+    let finish = Finish {
+        id: match_id,
+        epoch,
+        status,
+        outcome,
+        reason,
+    };
+    let waits = |error: &StoreError| {
+        let error = error as &dyn std::error::Error;
+        tracing::debug!(target = %match_id, error, "the end of a match waits for the store");
+    };
+    if let Err(error) = retry::until_answered(|| records.write_players_of(match_id), waits).await {
+        // The record lacks these players, but the match is over all the same.
+        let error = &error as &dyn std::error::Error;
+        tracing::error!(target = %match_id, error, "who played a match cannot be written");
+    }
+    match retry::until_answered(|| context.store().finish_match(finish.clone()), waits).await {
+        Ok(Cas::Done) => {}
+        Ok(Cas::Superseded(_)) => {
+            // Another node owns the match, or has marked it as lost: the row is right, and this node is wrong.
+            context.metrics().ownership_conflicts.inc();
+            tracing::warn!(target = %match_id, epoch, "the end of a match came too late");
+        }
+        Err(error) => {
+            let error = &error as &dyn std::error::Error;
+            tracing::error!(target = %match_id, error, "the end of a match cannot be written");
+        }
+    }
+}

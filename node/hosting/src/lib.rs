@@ -1,0 +1,25 @@
+//! Hosts this node's matches: creates them, runs them on threads of their own, saves and replicates them, moves them between nodes, and takes over those of
+//! dead nodes. `owner` runs a match and decides who receives its output; the other files decide on which node that happens.
+//!
+//! It knows no sessions: they call it.
+
+pub mod create;
+pub mod executor_host;
+pub mod list;
+pub mod locate;
+mod lost;
+pub mod mail;
+pub mod matches;
+pub mod modules;
+pub mod moving;
+mod promotion;
+pub mod recordings;
+pub mod records;
+pub mod replication;
+pub mod searches;
+mod start;
+pub mod start_record;
+pub mod takeover;
+pub mod upgrading;
+
+pub use rookery_owner as owner;

@@ -1,0 +1,125 @@
+//! Matches that were lost with their node, and matches that this node does not own any more.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_protocol::{MatchId, NodeLife, NodeName};
+use rookery_store::{Configuration, MatchStatus, StoreError};
+
+use super::matches::Matches;
+
+/// After this node was suspended, how long other nodes may still be writing their verdict that it is dead: the last
+/// step of the failure detector, and a grouped write.
+const VERDICT_WITHIN: Duration = Duration::from_secs(5);
+
+/// Matches checked before the listings are read again.
+const CHECKED_AT_ONCE: usize = 256;
+
+/// Rows that get a new owner in one statement.
+const REASSIGNED_AT_ONCE: u32 = 256;
+
+impl Matches {
+    /// Marks the matches of an earlier life of this node as lost.
+    ///
+    /// # Errors
+    /// The store's.
+    pub async fn lose_earlier_life(self: &Arc<Self>) -> Result<(), StoreError> {
+        let NodeLife { name, generation } = self.context.local();
+        self.lose_matches_of(name, generation - 1).await
+    }
+
+    /// Marks the running matches of a dead node as lost, and takes over those that it had not started.
+    ///
+    /// # Errors
+    /// The store's.
+    pub async fn lose_matches_of(self: &Arc<Self>, node: &NodeName, generation: u64) -> Result<(), StoreError> {
+        let store = self.context.store();
+        let lost = store.lose_matches_of(node, generation).await?;
+        if !lost.is_empty() {
+            self.context.metrics().matches_lost.inc_by(lost.len() as u64);
+            tracing::warn!(%node, generation, matches = lost.len(), "matches were lost with their node");
+        }
+        loop {
+            let local = self.context.local();
+            let begun = store
+                .reassign_starting(node, generation, local, REASSIGNED_AT_ONCE)
+                .await?;
+            let more = begun.len() == REASSIGNED_AT_ONCE as usize;
+            for row in begun {
+                let matches = Arc::clone(self);
+                self.context.spawn(async move { matches.start_and_log(row).await });
+            }
+            if !more {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Drops the matches that are not ours any more according to the store: this node was suspended, and the others
+    /// took it for dead. There are two passes, since the verdict of the others may still be on its way into the store.
+    pub async fn drop_lost(self: Arc<Self>) {
+        for wait in [Duration::ZERO, VERDICT_WITHIN] {
+            tokio::time::sleep(wait).await;
+            let mut after = None;
+            loop {
+                let ids = self.executor.ids(after, CHECKED_AT_ONCE, |_| true);
+                let Some(last) = ids.last().copied() else { break };
+                for match_id in ids {
+                    if let Err(error) = self.drop_if_lost(match_id).await {
+                        tracing::warn!(
+                            error = &error as &dyn std::error::Error,
+                            "the store is away: matches were not checked"
+                        );
+                        return;
+                    }
+                }
+                after = Some(last);
+            }
+        }
+    }
+
+    /// Another node has announced that it owns the match under this epoch.
+    pub fn owned_elsewhere(&self, match_id: MatchId, epoch: u64) {
+        if self.executor.epoch_of(match_id).is_some_and(|ours| ours < epoch) {
+            self.executor.drop_match(match_id, epoch - 1);
+        }
+    }
+
+    /// The store refused a state of this match: another node may own it.
+    pub fn check_ownership(self: &Arc<Self>, match_id: MatchId) {
+        let matches = Arc::clone(self);
+        self.context.spawn(async move {
+            if let Err(error) = matches.drop_if_lost(match_id).await {
+                let error = &error as &dyn std::error::Error;
+                tracing::debug!(target = %match_id, error, "whose the match is could not be read");
+            }
+        });
+    }
+
+    /// Drops a match if it is not ours according to the store, and has its players told.
+    async fn drop_if_lost(&self, match_id: MatchId) -> Result<(), StoreError> {
+        let Some(epoch) = self.executor.epoch_of(match_id) else {
+            return Ok(());
+        };
+        // Read after the epoch. The row may have a later one because the match has got another backup.
+        let row = self.context.store().read_match(match_id).await?;
+        if row.as_ref().is_some_and(|row| row.status == MatchStatus::Lost) {
+            self.executor.keep_recording(match_id);
+        }
+        let is_ours = row.is_some_and(|row| {
+            let Configuration {
+                epoch: stored, owner, ..
+            } = &row.configuration;
+            row.status.is_live() && *stored >= epoch && owner == self.context.local()
+        });
+        if !is_ours {
+            tracing::warn!(target = %match_id, epoch, "a match is no longer ours, and is dropped");
+            self.context.metrics().ownership_conflicts.inc();
+            self.executor.drop_match(match_id, epoch);
+            if self.lost.try_send(match_id).is_err() {
+                tracing::error!(target = %match_id, "too many matches were lost at once: players of this one are not told");
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,249 @@
+//! Routes mail between matches, and looks up the nodes of their targets.
+//!
+//! The router decides nothing and keeps only a cache. The rules are in `owner::room::mail`, and a message or receipt
+//! that is lost here is resent by the match that waits for it. Mail between matches of this node takes the same way,
+//! but without the mesh.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
+use rookery_cluster::channels::MAIL;
+use rookery_cluster::member::node_id;
+use rookery_cluster::retry;
+use rookery_config::Service;
+use rookery_gossip::SendError;
+use rookery_owner::room::Absence;
+use rookery_protocol::peer::{self, MailMessage, MailWord};
+use rookery_protocol::{MatchId, NodeLife};
+use rookery_store::MatchStatus;
+
+use crate::locate::{Located, Owner};
+use crate::matches::Matches;
+use crate::searches::Searches;
+
+/// Matches whose owner is cached. When there are more, all are dropped and looked up again.
+const ROUTES_MAX: usize = 65_536;
+
+/// Matches that are looked up at the same time. A message whose target is not looked up is resent a second later.
+const SEARCHES_MAX: usize = 1_024;
+
+/// Routes mail between matches, and players who are transferred.
+pub struct MailRouter {
+    matches: Arc<Matches>,
+    /// The last known owners of matches.
+    routes: Mutex<HashMap<MatchId, Owner>>,
+    /// Look-ups in progress, and which matches wait for them.
+    searches: Mutex<Searches>,
+    /// Matches call from executor threads, which do not belong to the async runtime.
+    runtime: tokio::runtime::Handle,
+}
+
+impl MailRouter {
+    pub fn new(matches: &Arc<Matches>) -> Arc<Self> {
+        Arc::new(Self {
+            matches: Arc::clone(matches),
+            routes: Mutex::default(),
+            searches: Mutex::new(Searches::new(SEARCHES_MAX)),
+            runtime: tokio::runtime::Handle::current(),
+        })
+    }
+
+    fn routes(&self) -> MutexGuard<'_, HashMap<MatchId, Owner>> {
+        self.routes.lock()
+    }
+
+    fn searches(&self) -> MutexGuard<'_, Searches> {
+        self.searches.lock()
+    }
+
+    fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+        let _entered = self.runtime.enter();
+        self.matches.context.spawn(work);
+    }
+
+    fn is_served(&self) -> bool {
+        self.matches.context.check_service(Service::Mail).is_ok()
+    }
+
+    /// Finds the match with this name, for a match that writes to it. The store is asked until it answers.
+    pub fn find(&self, sender: MatchId, name: String) {
+        let matches = Arc::clone(&self.matches);
+        if !self.is_served() {
+            return matches.executor.found(sender, name, Err(Absence::NoPost));
+        }
+        self.spawn(async move {
+            let row = retry::until_answered(
+                || matches.context.store().get_match(&name),
+                |error| {
+                    let error = error as &dyn std::error::Error;
+                    tracing::debug!(%sender, error, "mail waits for the store");
+                },
+            );
+            let found = match row.await {
+                Ok(Some(row)) => Ok(row.id),
+                Ok(None) => Err(Absence::Gone),
+                Err(error) => {
+                    let error = &error as &dyn std::error::Error;
+                    tracing::warn!(%sender, error, "the match that mail goes to cannot be read");
+                    Err(Absence::Gone)
+                }
+            };
+            if found.is_err() {
+                matches.context.metrics().mail_undeliverable.inc();
+            }
+            matches.executor.found(sender, name, found);
+        });
+    }
+
+    /// Sends a message if the owner of its target is known, and looks the owner up if not. Returns whether it was sent.
+    pub fn send_mail(self: &Arc<Self>, message: MailMessage) -> bool {
+        let (from, to) = (message.from, message.to);
+        if !self.is_served() {
+            self.matches.executor.target_gone(from, to, Absence::NoPost);
+            return false;
+        }
+        let node = match self.matches.executor.epoch_of(to) {
+            Some(_) => Some(self.matches.context.local().clone()),
+            None => self.routes().get(&to).map(|owner| owner.node.clone()),
+        };
+        let Some(node) = node else {
+            self.search(from, to, None);
+            return false;
+        };
+        match self.send(&node, MailWord::Letter(Box::new(message))) {
+            Ok(()) => {
+                self.matches.context.metrics().letters.inc();
+                true
+            }
+            Err(SendError::UnknownNode { .. }) => {
+                let stale = self.routes().remove(&to);
+                self.search(from, to, stale);
+                false
+            }
+            Err(_) => false,
+        }
+    }
+
+    /// Sends a receipt or a notice to a node, which may be this one. If it is lost, the match that waits for it resends
+    /// its mail.
+    pub fn notify(self: &Arc<Self>, to: &NodeLife, word: MailWord) {
+        let _ = self.send(to, word);
+    }
+
+    fn send(self: &Arc<Self>, to: &NodeLife, word: MailWord) -> Result<(), SendError> {
+        if to == self.matches.context.local() {
+            self.receive(to, word);
+            return Ok(());
+        }
+        match node_id(&to.name) {
+            Some(node) => self.matches.context.cluster().send(&node, MAIL, peer::encode(&word)),
+            // No member can have an invalid name.
+            None => Ok(()),
+        }
+    }
+
+    /// Takes a message of another node; false if it cannot be decoded.
+    pub fn message(self: &Arc<Self>, from: &NodeLife, bytes: &Bytes) -> bool {
+        match peer::decode::<MailWord>(bytes) {
+            Ok(word) => {
+                self.receive(from, word);
+                true
+            }
+            Err(_) => false,
+        }
+    }
+
+    fn receive(self: &Arc<Self>, from: &NodeLife, word: MailWord) {
+        match word {
+            // If the inbox is full the message is dropped: its sender resends it.
+            MailWord::Letter(message) => drop(self.matches.executor.mail(from.clone(), *message)),
+            MailWord::Receipt(receipt) => drop(self.matches.executor.receipt(from.clone(), receipt)),
+            MailWord::NotHere {
+                target: match_id,
+                sender,
+                number,
+            } => {
+                self.matches.executor.mail_not_received(sender, number);
+                let mut routes = self.routes();
+                if routes.get(&match_id).is_some_and(|owner| owner.node == *from) {
+                    let stale = routes.remove(&match_id);
+                    drop(routes);
+                    self.search(sender, match_id, stale);
+                }
+            }
+        }
+    }
+
+    /// A connection broke, or a full queue has room again: all matches resend the mail without a receipt.
+    pub fn again(&self) {
+        self.matches.executor.resend_all_mail();
+    }
+
+    /// This life of a node is over: its matches are elsewhere, or lost.
+    pub fn node_gone(&self, node: &NodeLife) {
+        self.routes()
+            .retain(|_, owner| owner.node.name != node.name || owner.node.generation > node.generation);
+    }
+
+    /// The owner of a match has announced itself. If mail was looking for the match, the next message goes there.
+    pub fn is_here(&self, match_id: MatchId, owner: Owner) {
+        if self.searches().is_here(match_id) {
+            self.route(match_id, owner);
+        }
+    }
+
+    fn route(&self, match_id: MatchId, owner: Owner) {
+        let mut routes = self.routes();
+        if routes.len() >= ROUTES_MAX {
+            routes.clear();
+        }
+        routes.insert(match_id, owner);
+    }
+
+    /// Looks up a match that another one writes to. Many senders share one look-up, and the pause before the next one
+    /// grows while the match is not where it was found. `stale` is the owner that turned out not to have the match.
+    fn search(self: &Arc<Self>, sender: MatchId, to: MatchId, stale: Option<Owner>) {
+        let now_ms = self.matches.context.now_ms();
+        let due_in_ms = self.searches().seek(now_ms, sender, to, rand::random());
+        if let Some(wait_ms) = due_in_ms {
+            let router = Arc::clone(self);
+            self.spawn(async move {
+                tokio::time::sleep(Duration::from_millis(wait_ms)).await;
+                router.look_up(to, stale.map(|owner| owner.epoch)).await;
+            });
+        }
+    }
+
+    async fn look_up(&self, to: MatchId, stale: Option<u64>) {
+        let found = self.matches.locate(to, stale).await;
+        let senders = self.searches().ended(self.matches.context.now_ms(), to);
+        let gone = match found {
+            Ok(Located::Known(owner)) => {
+                self.route(to, owner);
+                false
+            }
+            Ok(Located::Stored(row)) if row.status == MatchStatus::Running => {
+                self.route(to, Owner::of(&row));
+                false
+            }
+            // The match is about to run: the message is resent in a second.
+            Ok(Located::Stored(row)) if row.status.is_live() => return,
+            Ok(Located::Stored(_) | Located::Nowhere) => true,
+            Err(error) => {
+                tracing::debug!(%to, error = &error as &dyn std::error::Error, "mail waits for the store");
+                return;
+            }
+        };
+        for sender in senders {
+            if gone {
+                self.matches.context.metrics().mail_undeliverable.inc();
+                self.matches.executor.target_gone(sender, to, Absence::Gone);
+            } else {
+                self.matches.executor.resend_mail(sender);
+            }
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! The matches of this node: everything that is needed to run them, and to find those of other nodes.
+//!
+//! The operations on matches are methods of [`Matches`] in the files beside this one: `create`, `start`, `locate`,
+//! `list`, `lost`. When the events of a match are applied is decided in `owner`. Sessions are not known here: they
+//! learn about matches through their links.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rookery_cluster::channels::DOWN;
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::directory::ClusterDirectory;
+use rookery_cluster::member::{LocalMember, node_id};
+use rookery_cluster::peers::Peers;
+use rookery_gossip::MemberState;
+use rookery_owner::Executor;
+use rookery_owner::capacity::Capacity;
+use rookery_owner::fence::Fence;
+use rookery_owner::lanes::Lanes;
+use rookery_owner::saver::Saver;
+use rookery_protocol::peer::{self, Down};
+use rookery_protocol::{MatchId, NodeName};
+use tokio::sync::mpsc;
+
+use super::modules::Modules;
+use super::moving::incoming::Incoming;
+use super::replication::Replicator;
+
+/// Matches that this node has lost to others and whose players were not told yet. To tell the players the match is
+/// looked up, so the bound is that of the look-ups.
+const LOST_MAX: usize = 65_536;
+
+/// The parts of [`Matches`].
+pub struct MatchesParts {
+    pub context: Arc<NodeContext>,
+    pub member: Arc<LocalMember>,
+    pub peers: Peers,
+    pub directory: Arc<ClusterDirectory>,
+    pub executor: Executor,
+    pub modules: Modules,
+    pub saver: Saver,
+    pub replicator: Arc<Replicator>,
+    pub lanes: Arc<Lanes>,
+    pub fence: Fence,
+}
+
+/// The matches of this node, and access to those of other nodes.
+pub struct Matches {
+    pub(super) context: Arc<NodeContext>,
+    pub(super) member: Arc<LocalMember>,
+    pub(super) peers: Peers,
+    pub(super) directory: Arc<ClusterDirectory>,
+    pub(super) executor: Executor,
+    pub(super) modules: Modules,
+    pub(super) saver: Saver,
+    pub(super) replicator: Arc<Replicator>,
+    /// Matches that are being moved to this node.
+    pub(super) incoming: Incoming,
+    lanes: Arc<Lanes>,
+    /// Until when this node may send for the matches under its lease.
+    pub(super) fence: Fence,
+    capacity: Capacity,
+    /// Matches, with their epochs, of which it is not known yet whether their rows say `running`.
+    pub(super) unconfirmed: Mutex<HashSet<(MatchId, u64)>>,
+    pub(super) lost: mpsc::Sender<MatchId>,
+}
+
+impl Matches {
+    /// Also returns a queue of matches that turned out to belong to other nodes: the caller must tell the players who
+    /// are in them through this node.
+    pub fn new(parts: MatchesParts) -> (Arc<Self>, mpsc::Receiver<MatchId>) {
+        let MatchesParts {
+            context,
+            member,
+            peers,
+            directory,
+            executor,
+            modules,
+            saver,
+            replicator,
+            lanes,
+            fence,
+        } = parts;
+        let (lost, told) = mpsc::channel(LOST_MAX);
+        let matches = Self {
+            capacity: Capacity::new(context.config().limits.matches),
+            context,
+            member,
+            peers,
+            directory,
+            executor,
+            modules,
+            saver,
+            replicator,
+            incoming: Incoming::default(),
+            lanes,
+            fence,
+            unconfirmed: Mutex::default(),
+            lost,
+        };
+        (Arc::new(matches), told)
+    }
+
+    /// The threads that run the matches.
+    pub fn executor(&self) -> &Executor {
+        &self.executor
+    }
+
+    pub fn modules(&self) -> &Modules {
+        &self.modules
+    }
+
+    /// The copies of matches, here and elsewhere.
+    pub fn replicator(&self) -> &Arc<Replicator> {
+        &self.replicator
+    }
+
+    /// How many matches of this node should have a backup, and have none.
+    pub fn without_backup(&self) -> usize {
+        self.executor.count(|listing| listing.lacks_backup)
+    }
+
+    /// How many matches this node takes.
+    pub fn capacity(&self) -> &Capacity {
+        &self.capacity
+    }
+
+    /// Tells every gateway that the match is on this node now. A gateway that misses this looks the match up when the
+    /// previous owner is gone, or answers that it does not have the match.
+    pub(super) fn announce(&self, match_id: MatchId, epoch: u64, incarnation: u64) {
+        let message = Down::Here {
+            target: match_id,
+            epoch,
+            incarnation,
+        };
+        let bytes = peer::encode(&message);
+        let members = self.context.cluster().members().borrow().clone();
+        for member in members.iter() {
+            let listens = match member.state {
+                MemberState::Ready | MemberState::Draining | MemberState::Joining | MemberState::Suspect => true,
+                MemberState::Leaving | MemberState::Dead => false,
+            };
+            let name = member.peer.node.as_str().parse::<NodeName>().ok();
+            let Some(name) = name.filter(|name| listens && *name != self.context.local().name) else {
+                continue;
+            };
+            if let Some(node) = node_id(&name)
+                && let Err(error) = self.context.cluster().send(&node, DOWN, bytes.clone())
+            {
+                tracing::debug!(target = %match_id, %name, %error, "the match's new owner was not announced");
+            }
+        }
+        self.lanes.announce(message);
+    }
+}

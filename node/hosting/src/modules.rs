@@ -1,0 +1,507 @@
+//! Published modules on this node: which digest a name refers to, and the compiled components. A component is fetched
+//! from the store and compiled once: ahead of its use (`precompile`, `task`), or by its first use.
+//!
+//! Which version a match runs is not decided here: a match is pinned to its digest. The newest digest of a name is
+//! cached for [`HEAD_TTL`], and dropped at once when any node announces a publication.
+//!
+//! Invariant: a compiled component has the digest that was asked for, and, where keys are configured, a signature by
+//! one of them. Both are checked here, on the bytes that were read, whatever the store says of them.
+
+pub mod precompile;
+pub mod task;
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
+use rookery_base::metrics::{Metrics, ModuleFault, ModuleWork, Publishing};
+use rookery_config::signature::{KeyId, Keys, NotASignature, Signature, Untrusted};
+use rookery_protocol::Digest;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_runtime::wasm::module::digest_of;
+use rookery_runtime::wasm::{Engine, Manifest, Module, ModuleError};
+use rookery_store::{ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, Store, StoreError};
+use tokio::sync::{Notify, OnceCell};
+
+/// How long the newest digest of a name is cached, in case an announcement is lost.
+const HEAD_TTL: Duration = Duration::from_secs(2);
+
+/// How long a component that was refused is not fetched again. A match that waits for its module's signature asks every
+/// second.
+const REFUSED_TTL: Duration = Duration::from_secs(5);
+
+/// Names in the cache, and refusals. Beyond this, the cache is emptied.
+const HEADS_MAX: usize = 4_096;
+
+/// Compiled components in memory. Beyond this, all are dropped that are not being compiled.
+const COMPILED_MAX: usize = 256;
+
+/// The message of every refusal of a component; the details have the reason.
+const UNUSABLE: &str = "the component cannot be used";
+
+/// A published module, as the creator of a match needs it.
+#[derive(Debug, Clone)]
+pub struct Published {
+    pub row: ModuleRow,
+    pub manifest: Manifest,
+}
+
+/// What an operator publishes.
+#[derive(Debug, Clone)]
+pub struct Publication {
+    pub component: Bytes,
+    /// In base64, as in the request.
+    pub signature: Option<String>,
+}
+
+/// What a module is loaded for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Purpose {
+    NewMatch,
+    /// A match that began when its module was allowed to run. It continues with what this node compiled then, signed or
+    /// not.
+    RunningMatch,
+}
+
+/// The operator's settings for modules.
+#[derive(Debug, Clone)]
+pub struct Rules {
+    pub keys: Keys,
+    pub bytes_max: u64,
+    pub limits: ModuleLimits,
+    /// The total size of components that are compiled ahead of their use.
+    pub ahead_bytes_max: u64,
+}
+
+type Cell = Arc<OnceCell<Module>>;
+
+/// Why a component may not run for this purpose, and since when that is known.
+type Refused = HashMap<(Digest, Purpose), (ModuleFault, Refusal, Instant)>;
+
+/// The node's modules. Cheap to clone.
+#[derive(Clone)]
+pub struct Modules {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    engine: Engine,
+    store: Store,
+    rules: Rules,
+    metrics: Arc<Metrics>,
+    compiled: Mutex<HashMap<Digest, Cell>>,
+    heads: Mutex<HashMap<String, (Published, Instant)>>,
+    refused: Mutex<Refused>,
+    /// Notified when a module was published or removed.
+    announced: Notify,
+}
+
+/// Why a component did not become a module.
+enum Unusable {
+    Refused(Refusal),
+    /// The bytes match the digest, but no configured key has signed it.
+    Untrusted {
+        component: Bytes,
+        why: Untrusted,
+    },
+    /// The stored data is inconsistent: it was tampered with, or corrupted.
+    Damaged(&'static str),
+}
+
+impl From<Refusal> for Unusable {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl Modules {
+    pub fn new(engine: Engine, store: Store, rules: Rules, metrics: Arc<Metrics>) -> Self {
+        let inner = Inner {
+            engine,
+            store,
+            rules,
+            metrics,
+            compiled: Mutex::default(),
+            heads: Mutex::default(),
+            refused: Mutex::default(),
+            announced: Notify::new(),
+        };
+        Self { inner: Arc::new(inner) }
+    }
+
+    /// The module that `name` or `name@digest` refers to now.
+    ///
+    /// # Errors
+    /// `module.not_found`, `module.unsigned` (no new match of it may start), or `unavailable` if the store is away and
+    /// the name is not cached.
+    pub async fn resolve(&self, reference: &str) -> Result<Published, Refusal> {
+        if let Some((published, since)) = self.heads().get(reference)
+            && since.elapsed() < HEAD_TTL
+        {
+            return Ok(published.clone());
+        }
+        let found = self
+            .inner
+            .store
+            .find_module(reference)
+            .await
+            .map_err(|error| unavailable(&error))?;
+        let Some(row) = found else {
+            let message = format!("no module {reference} is published");
+            return Err(Refusal::new(ErrorCode::ModuleNotFound, message));
+        };
+        if let Err(untrusted) = self.trust(&row) {
+            self.inner.metrics.module_fault(ModuleFault::Unsigned);
+            return Err(untrusted.into());
+        }
+        let manifest = serde_json::from_str(&row.manifest).map_err(|error| {
+            tracing::error!(module = reference, %error, "a stored manifest cannot be read");
+            Refusal::new(
+                ErrorCode::ModuleInvalid,
+                "the module's manifest cannot be read by this version",
+            )
+        })?;
+        let published = Published { row, manifest };
+        let mut heads = self.heads();
+        if heads.len() >= HEADS_MAX {
+            heads.clear();
+        }
+        heads.insert(reference.to_owned(), (published.clone(), Instant::now()));
+        Ok(published)
+    }
+
+    /// The compiled component. It is fetched and compiled once, however many callers ask.
+    ///
+    /// # Errors
+    /// `module.not_found`, `module.invalid` (it does not compile here, or the store has other bytes),
+    /// `module.unsigned`, or `unavailable`.
+    pub async fn load(&self, digest: Digest, purpose: Purpose) -> Result<Module, Refusal> {
+        let loaded = self.load_for(digest, purpose, ModuleWork::Use).await;
+        loaded.map_err(|(_, refusal)| refusal)
+    }
+
+    /// The same, for a use or ahead of one. The error also says what kind of fault it was.
+    async fn load_for(
+        &self,
+        digest: Digest,
+        purpose: Purpose,
+        work: ModuleWork,
+    ) -> Result<Module, (ModuleFault, Refusal)> {
+        let cell = {
+            let mut compiled = self.compiled();
+            if compiled.len() >= COMPILED_MAX {
+                // Matches have handles of their own. A module that is needed again comes from the cache on disk.
+                compiled.retain(|_, cell| !cell.initialized());
+            }
+            Arc::clone(compiled.entry(digest).or_default())
+        };
+        if let Some(module) = cell.get() {
+            return Ok(module.clone());
+        }
+        if let Some((fault, refusal, since)) = self.refused().get(&(digest, purpose))
+            && since.elapsed() < REFUSED_TTL
+        {
+            return Err((*fault, refusal.clone()));
+        }
+        let asked = Instant::now();
+        let took = || self.inner.metrics.module_compiled(work, asked.elapsed());
+        let (fault, refusal) = match cell.get_or_try_init(|| self.fetch(digest)).await {
+            Ok(module) => {
+                took();
+                return Ok(module.clone());
+            }
+            Err(Unusable::Untrusted { component, why }) => {
+                if purpose == Purpose::RunningMatch && self.inner.engine.has_compiled(digest) {
+                    tracing::warn!(%digest, why = %why, "a match goes on with a module that new ones may not begin with");
+                    let compiled = self.compile(component).await;
+                    took();
+                    return compiled.map_err(|refusal| (ModuleFault::Invalid, refusal));
+                }
+                tracing::warn!(%digest, why = %why, "a module may not run");
+                (ModuleFault::Unsigned, why.into())
+            }
+            Err(Unusable::Damaged(why)) => {
+                tracing::error!(%digest, why, "a stored module is not what it should be");
+                let message = "the stored module cannot be used";
+                let refusal = Refusal::new(ErrorCode::ModuleInvalid, message).with("reason", why);
+                (ModuleFault::Damaged, refusal)
+            }
+            Err(Unusable::Refused(refusal)) if refusal.code == ErrorCode::ModuleInvalid => {
+                (ModuleFault::Invalid, refusal)
+            }
+            Err(Unusable::Refused(refusal)) => (ModuleFault::Unavailable, refusal),
+        };
+        self.inner.metrics.module_fault(fault);
+        if fault != ModuleFault::Unavailable {
+            let mut refused = self.refused();
+            if refused.len() >= HEADS_MAX {
+                refused.clear();
+            }
+            refused.insert((digest, purpose), (fault, refusal.clone(), Instant::now()));
+        }
+        Err((fault, refusal))
+    }
+
+    /// Reads a component from the store, verifies it and compiles it.
+    async fn fetch(&self, digest: Digest) -> Result<Module, Unusable> {
+        let stored = self.inner.store.get_module(&digest).await;
+        let Some(stored) = stored.map_err(|error| unavailable(&error))? else {
+            let message = format!("no module with digest {digest} is published");
+            return Err(Refusal::new(ErrorCode::ModuleNotFound, message).into());
+        };
+        let component = stored.component;
+        if hash(component.clone()).await? != digest {
+            return Err(Unusable::Damaged("the stored bytes are not those of their digest"));
+        }
+        if let Err(why) = self.trust(&stored.module) {
+            return Err(Unusable::Untrusted { component, why });
+        }
+        let module = self.compile(component).await?;
+        if module.manifest().name != stored.module.name {
+            return Err(Unusable::Damaged(
+                "the component is stored under a name that is not its own",
+            ));
+        }
+        Ok(module)
+    }
+
+    /// Whether new matches of a stored module may start here. Returns the key that has signed it; none if no keys are
+    /// configured.
+    ///
+    /// # Errors
+    /// Why not.
+    pub fn trust(&self, row: &ModuleRow) -> Result<Option<KeyId>, Untrusted> {
+        let signatures: Vec<Signature> = row
+            .signatures
+            .iter()
+            .filter_map(|signature| signature.text.parse().ok())
+            .collect();
+        self.inner.rules.keys.check(&row.digest, &signatures)
+    }
+
+    async fn compile(&self, component: Bytes) -> Result<Module, Refusal> {
+        let engine = self.inner.engine.clone();
+        blocking(move || engine.compile(&component))
+            .await?
+            .map_err(|error| match &error {
+                // The same component may compile in a moment, or on another node.
+                ModuleError::NoRoom(_) => Refusal::new(ErrorCode::Unavailable, error.to_string()),
+                _ => Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", error.to_string()),
+            })
+    }
+
+    /// Checks, compiles and stores a component. From then on every node can create matches of it.
+    ///
+    /// # Errors
+    /// `too_large`, `module.unsigned`, `module.invalid` with the reason, `module.too_many`, or `unavailable`. Nothing
+    /// was stored, unless the store did not answer. Publishing the same bytes again is no error.
+    pub async fn publish(&self, publication: Publication) -> Result<Module, Refusal> {
+        let published = self.take_in(publication).await;
+        let outcome = match &published {
+            Ok(_) => Publishing::Taken,
+            Err(refusal) => match refusal.code {
+                ErrorCode::TooLarge => Publishing::TooLarge,
+                ErrorCode::ModuleUnsigned => Publishing::Unsigned,
+                ErrorCode::ModuleInvalid => Publishing::Invalid,
+                ErrorCode::ModuleTooMany => Publishing::TooMany,
+                _ => Publishing::Failed,
+            },
+        };
+        self.inner.metrics.publishing(outcome);
+        published
+    }
+
+    async fn take_in(&self, publication: Publication) -> Result<Module, Refusal> {
+        let Publication { component, signature } = publication;
+        let Rules {
+            keys,
+            bytes_max,
+            limits,
+            ..
+        } = &self.inner.rules;
+        if component.len() as u64 > *bytes_max {
+            let message = format!(
+                "the component has {} bytes, and the most is {bytes_max} (limits.module): build it for release and \
+                 without debug information, or raise the limit on every node",
+                component.len()
+            );
+            return Err(Refusal::new(ErrorCode::TooLarge, message).with("limit", *bytes_max));
+        }
+        let signature = self.read_signature(signature)?;
+        let digest = hash(component.clone()).await?;
+        // The signature is checked before anything else is done with the bytes: an untrusted component is not even
+        // compiled.
+        let key = keys.check(&digest, &signature).map_err(|untrusted| {
+            tracing::warn!(%digest, why = %untrusted, "a publication was refused");
+            Refusal::from(untrusted)
+        })?;
+        let asked = Instant::now();
+        let module = self.compile(component.clone()).await?;
+        self.inner
+            .metrics
+            .module_compiled(ModuleWork::Publication, asked.elapsed());
+        if let Some(reason) = module.lacks_images() {
+            return Err(Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", reason.remedy()));
+        }
+        let manifest = module.manifest();
+        let new = NewModule {
+            digest,
+            name: manifest.name.clone(),
+            version: manifest.version.clone(),
+            manifest: serde_json::to_string(manifest).expect("a manifest is plain values"),
+            component,
+            signature: signature.map(|signature| NewSignature {
+                text: signature.to_string(),
+                key_id: key.map(|key| key.to_string()),
+            }),
+        };
+        let put = self.inner.store.put_module(&new, *limits).await;
+        let too_many = |what: &str, key: &str, limit: u32| {
+            let message = format!(
+                "there are {limit} {what} already, the most (limits.{key}): remove one that no match uses with \
+                 `rookery module remove NAME@DIGEST`, or raise the limit"
+            );
+            Err(Refusal::new(ErrorCode::ModuleTooMany, message).with("limit", limit))
+        };
+        match put.map_err(|error| unavailable(&error))? {
+            ModulePut::New | ModulePut::Again => {}
+            ModulePut::TooManyNames => return too_many("modules", "modules", limits.names_max),
+            ModulePut::TooManyVersions => {
+                let what = format!("versions of {}", manifest.name);
+                return too_many(&what, "module_versions", limits.versions_max);
+            }
+        }
+        self.compiled()
+            .entry(digest)
+            .or_insert_with(|| Arc::new(OnceCell::new_with(Some(module.clone()))));
+        self.forget(&manifest.name);
+        Ok(module)
+    }
+
+    fn read_signature(&self, text: Option<String>) -> Result<Option<Signature>, Refusal> {
+        let Some(text) = text else { return Ok(None) };
+        match text.parse() {
+            Ok(signature) => Ok(Some(signature)),
+            Err(NotASignature) if self.inner.rules.keys.are_set() => Err(Untrusted::Malformed.into()),
+            Err(NotASignature) => Err(Refusal::new(ErrorCode::BadMessage, NotASignature.to_string())),
+        }
+    }
+
+    /// Removes a version of a module, `name@digest`, that no live match uses. Returns its name.
+    ///
+    /// # Errors
+    /// `bad_message` (the version is missing), `module.not_found`, `module.in_use`, `unavailable`.
+    pub async fn remove(&self, reference: &str) -> Result<String, Refusal> {
+        let parts = reference.split_once('@');
+        let Some((name, digest)) = parts.and_then(|(name, digest)| Some((name, digest.parse::<Digest>().ok()?))) else {
+            let message = "say which version: name@digest, as `rookery module list` prints them";
+            return Err(Refusal::new(ErrorCode::BadMessage, message));
+        };
+        let removed = self.inner.store.remove_module(name, &digest).await;
+        match removed.map_err(|error| unavailable(&error))? {
+            ModuleRemoval::Removed => {}
+            ModuleRemoval::NotFound => {
+                let message = format!("no module {reference} is published");
+                return Err(Refusal::new(ErrorCode::ModuleNotFound, message));
+            }
+            ModuleRemoval::Used { matches } => {
+                let message = "live matches use it: end them (`rookery match list`), or wait until they are over";
+                return Err(Refusal::new(ErrorCode::ModuleInUse, message).with("matches", matches));
+            }
+            ModuleRemoval::Newest => {
+                let message = format!(
+                    "it is what {name} means while other versions are there: publish one of them again first, or remove \
+                     them before it"
+                );
+                return Err(Refusal::new(ErrorCode::ModuleInUse, message));
+            }
+        }
+        self.compiled().remove(&digest);
+        self.forget(name);
+        Ok(name.to_owned())
+    }
+
+    /// All published modules.
+    ///
+    /// # Errors
+    /// `unavailable`.
+    pub async fn list(&self) -> Result<Vec<ModuleRow>, Refusal> {
+        self.inner
+            .store
+            .list_modules()
+            .await
+            .map_err(|error| unavailable(&error))
+    }
+
+    /// A module of this name was published or removed, on any node: its cache entries are dropped.
+    pub fn forget(&self, name: &str) {
+        // Entries for `name@digest` too: a signature may have been added, or the version removed.
+        self.heads()
+            .retain(|reference, (published, _)| reference != name && published.row.name != name);
+        self.refused().clear();
+        self.inner.announced.notify_one();
+    }
+
+    /// The components that are compiled and in memory.
+    pub fn compiled_digests(&self) -> Vec<Digest> {
+        let compiled = self.compiled();
+        let ready = compiled.iter().filter(|(_, cell)| cell.initialized());
+        ready.map(|(digest, _)| *digest).collect()
+    }
+
+    fn is_compiled(&self, digest: &Digest) -> bool {
+        self.compiled().get(digest).is_some_and(|cell| cell.initialized())
+    }
+
+    /// Drops compiled modules that are neither kept ready nor used by a match here. If one is needed again it comes
+    /// from the cache on disk.
+    fn evict(&self, is_kept: impl Fn(&Digest) -> bool) {
+        self.compiled().retain(|digest, cell| match cell.get() {
+            Some(module) => is_kept(digest) || module.is_shared(),
+            // A cell without a module is being compiled while others hold it. Otherwise compiling has failed.
+            None => Arc::strong_count(cell) > 1,
+        });
+    }
+
+    fn heads(&self) -> MutexGuard<'_, HashMap<String, (Published, Instant)>> {
+        self.inner.heads.lock()
+    }
+
+    fn compiled(&self) -> MutexGuard<'_, HashMap<Digest, Cell>> {
+        self.inner.compiled.lock()
+    }
+
+    fn refused(&self) -> MutexGuard<'_, Refused> {
+        self.inner.refused.lock()
+    }
+}
+
+/// Runs work that would block a thread of the async runtime.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|_| Refusal::new(ErrorCode::Internal, "working on the component was cut short"))
+}
+
+async fn hash(component: Bytes) -> Result<Digest, Refusal> {
+    blocking(move || digest_of(&component)).await
+}
+
+/// The error that a client gets when the store fails: `unavailable`, or `internal` if a retry would fail too.
+pub fn unavailable(error: &StoreError) -> Refusal {
+    if error.is_lasting() {
+        tracing::error!(
+            error = error as &dyn std::error::Error,
+            "the store refused, and will again"
+        );
+        return Refusal::new(ErrorCode::Internal, "the store cannot do this; the node's log says why");
+    }
+    if !error.is_unavailable() {
+        tracing::warn!(error = error as &dyn std::error::Error, "the store refused");
+    }
+    Refusal::new(ErrorCode::Unavailable, "the store does not answer")
+}

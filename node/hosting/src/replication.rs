@@ -1,0 +1,370 @@
+//! Copies of matches on other nodes: backups, and the copy by which a match moves while it plays. The protocol and its proof are in the
+//! crate `rookery_ownership`. This is its driver.
+//!
+//! An owner's machine lives with its room (`owner::primary`), and reaches others through [`Replicator`]. The machines of this node's copies
+//! are in `copies`. `rows` asks the database for both, `transfer` carries large messages, and `hosting::promotion` makes a match of a copy.
+//!
+//! A match is created without a backup, and gets its first one as it gets every later one: snapshot, acknowledgement, swap. A node of a
+//! version that states no format of ours in gossip gets no copies. Matches move to and from it by their saved state (`moving`).
+
+mod ahead;
+mod copies;
+mod probe;
+mod rows;
+mod transfer;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rand::seq::IteratorRandom;
+use rookery_gossip::{Member, MemberState, Peer};
+use rookery_ownership::message::{Answer, Batch, Body, ToBackup, ToOwner};
+use rookery_ownership::row::Swap;
+use rookery_protocol::peer::replication::{FORMAT, FORMAT_PACKED, Piece, Replication, ReplicationBody};
+use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
+
+pub use self::copies::Promotion;
+use rookery_base::clock::boot_ms;
+use rookery_cluster::channels::REPLICATION;
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::member::{LocalMember, life_of, node_id};
+use rookery_config::Service;
+use rookery_owner::Executor;
+use rookery_owner::capacity::FULL;
+use rookery_owner::fence::Fence;
+use rookery_owner::primary::{BackupChoice, OwnerInput, PrimaryIo};
+use rookery_owner::room::CapturedRoom;
+
+use self::copies::{Copies, CopyEffect};
+use self::rows::{Asker, RowQueue, ownership_of};
+use self::transfer::{Reassembly, Transfers};
+use super::modules::{Modules, Purpose};
+
+/// The fact in gossip with the formats in which a node takes copies, separated by commas.
+const FORMATS: &str = "copy";
+
+/// A message above this size goes in pieces, where it does not hold up the acknowledgements of other matches.
+const SMALL_BYTES_MAX: usize = 2 << 20;
+
+/// How often the machines of copies are woken.
+const WAKE_EVERY: Duration = Duration::from_millis(100);
+
+/// An owner that has sent no events for this long is probed, once. Under load gossip takes seconds longer to miss it.
+const QUIET_MS: u64 = 100;
+
+/// How often copies are compared with the rows: nobody tells a backup that it is none any more.
+const COMPARE_EVERY: Duration = Duration::from_secs(1);
+
+/// What a [`Replicator`] uses.
+pub struct ReplicatorParts {
+    pub context: Arc<NodeContext>,
+    pub member: Arc<LocalMember>,
+    pub executor: Executor,
+    pub modules: Modules,
+    pub fence: Fence,
+}
+
+/// This node as a backup, and the way of its owners to theirs.
+pub struct Replicator {
+    parts: ReplicatorParts,
+    copies: Mutex<Copies>,
+    rows: RowQueue,
+    transfers: Transfers,
+    arriving: Mutex<Reassembly>,
+}
+
+impl Replicator {
+    pub fn new(parts: ReplicatorParts) -> Arc<Self> {
+        Arc::new(Self {
+            copies: Mutex::new(Copies::new(parts.context.local().clone())),
+            rows: RowQueue::default(),
+            transfers: Transfers::new(Arc::clone(&parts.context)),
+            arriving: Mutex::default(),
+            parts,
+        })
+    }
+
+    /// Starts its tasks, and offers this node as a backup. `promote` gets the matches that this node has come to own, the busiest first.
+    pub fn start(self: &Arc<Self>, promote: impl Fn(Vec<Promotion>) + Send + Sync + 'static) {
+        if !self.is_on() {
+            return;
+        }
+        let context = &self.parts.context;
+        context.spawn(Arc::clone(self).ask_rows(promote));
+        context.spawn(Arc::clone(self).watch_members());
+        context.spawn(Arc::clone(self).compare_copies());
+        if let Err(error) = context
+            .cluster()
+            .set_fact(FORMATS, &format!("{FORMAT},{FORMAT_PACKED}"))
+        {
+            tracing::error!(%error, "this node cannot offer itself as a backup");
+        }
+    }
+
+    /// Whether this node takes part in replication.
+    pub fn is_on(&self) -> bool {
+        self.parts.context.check_service(Service::Backups).is_ok()
+    }
+
+    /// Whether matches of this node can be copied to that one.
+    pub fn can_copy_to(&self, node: &NodeName) -> bool {
+        self.is_on() && self.parts.member.find(node).is_some_and(|member| takes_copies(&member))
+    }
+
+    /// How many matches rely on this node as their backup, as of a second ago.
+    pub fn backed_up(&self) -> usize {
+        self.copies.lock().named()
+    }
+
+    /// Handles a message of an owner or a backup. Returns whether it could be decoded.
+    pub fn message(self: &Arc<Self>, from: NodeLife, bytes: &[u8]) -> bool {
+        let Ok(Replication { match_id, epoch, body }) = peer::decode(bytes) else {
+            return false;
+        };
+        let answered = |answer| {
+            let (from, answer) = (from.clone(), ToOwner { epoch, answer });
+            self.parts
+                .executor
+                .ownership(match_id, OwnerInput::Answer { from, answer });
+        };
+        let told = |body, cause| {
+            if self.is_on() {
+                let message = ToBackup { epoch, body };
+                self.with_copies(|copies| copies.receive(match_id, from.clone(), message, cause));
+            }
+        };
+        match body {
+            ReplicationBody::Snapshot { at, snapshot: image } => told(Body::Image { at, image }, None),
+            ReplicationBody::Append {
+                after,
+                up_to,
+                changes: records,
+            } => told(Body::Append(Batch { after, up_to, records }), None),
+            ReplicationBody::Yield { last, cause } => told(Body::Yield { last }, Some(cause)),
+            ReplicationBody::Has { up_to, snapshot: image } => answered(Answer::Has { up_to, image }),
+            ReplicationBody::Lacks { after } => answered(Answer::Lacks { after }),
+            ReplicationBody::Refused => answered(Answer::Refused),
+        }
+        true
+    }
+
+    /// Handles a piece of a large message. Returns whether it could be decoded.
+    pub fn piece(self: &Arc<Self>, from: NodeLife, bytes: &[u8]) -> bool {
+        let Ok(piece) = peer::decode::<Piece>(bytes) else {
+            return false;
+        };
+        let whole = self.arriving.lock().take(&from, &piece);
+        whole.is_none_or(|whole| self.message(from, &whole))
+    }
+
+    /// What was sent to this node may not have arrived.
+    pub fn link_lost(&self, node: NodeLife) {
+        self.parts.executor.ownership_of_all(OwnerInput::Reconnected(node));
+    }
+
+    /// This life of a node is over: its matches are taken over, and it is replaced as a backup.
+    pub fn node_gone(self: &Arc<Self>, life: NodeLife) {
+        self.arriving.lock().forget(&life);
+        let replicator = Arc::clone(self);
+        self.parts.context.spawn(async move {
+            if replicator.parts.member.stays_gone(&life).await {
+                replicator.with_copies(|copies| copies.wake(|owner| *owner == life));
+                replicator.parts.executor.ownership_of_all(OwnerInput::Gone(life));
+            }
+        });
+    }
+
+    /// Steps copies, and performs what comes of it.
+    fn with_copies<T>(self: &Arc<Self>, step: impl FnOnce(&mut Copies) -> T) -> T {
+        let mut copies = self.copies.lock();
+        copies.set_time(boot_ms(), self.parts.fence.holds(), self.parts.fence.is_sealed());
+        let result = step(&mut copies);
+        for (match_id, effect) in copies.effects() {
+            match effect {
+                CopyEffect::Answer(to, ToOwner { epoch, answer }) => {
+                    let body = match answer {
+                        Answer::Has { up_to, image: snapshot } => ReplicationBody::Has { up_to, snapshot },
+                        Answer::Lacks { after } => ReplicationBody::Lacks { after },
+                        Answer::Refused => ReplicationBody::Refused,
+                    };
+                    self.send_small(&to, peer::encode(&Replication { match_id, epoch, body }));
+                }
+                CopyEffect::AskRow(swap) => self.rows.ask(match_id, Asker::Backup, swap),
+                CopyEffect::Count { module, by } => self.parts.context.metrics().module(&module).backed_up.add(by),
+                CopyEffect::Compile(digest) => self.compile(match_id, digest),
+            }
+        }
+        result
+    }
+
+    fn compile(self: &Arc<Self>, match_id: MatchId, digest: Digest) {
+        let replicator = Arc::clone(self);
+        self.parts.context.spawn(async move {
+            let loaded = replicator.parts.modules.load(digest, Purpose::RunningMatch).await;
+            if let Err(refusal) = &loaded {
+                tracing::warn!(target = %match_id, %refusal, "this node cannot be the backup of a match");
+            }
+            replicator.with_copies(|copies| copies.compiled(match_id, loaded.ok()));
+        });
+    }
+
+    fn send_small(&self, to: &NodeLife, bytes: bytes::Bytes) {
+        if let Some(node) = node_id(&to.name)
+            && let Err(error) = self.parts.context.cluster().send(&node, REPLICATION, bytes)
+        {
+            tracing::trace!(node = %to.name, %error, "not sent; the owner sends again");
+        }
+    }
+
+    /// Swaps and reads rows for owners and backups, until the node stops.
+    async fn ask_rows(self: Arc<Self>, promote: impl Fn(Vec<Promotion>)) {
+        loop {
+            let (asked_ms, answers) = self.rows.next(self.parts.context.store()).await;
+            let mut promotions = Vec::new();
+            for (match_id, asker, row) in answers {
+                match asker {
+                    Asker::Owner => self
+                        .parts
+                        .executor
+                        .ownership(match_id, OwnerInput::Row(row.as_ref().map(ownership_of))),
+                    Asker::Backup => promotions.extend(self.with_copies(|copies| copies.row(match_id, asked_ms, row))),
+                }
+            }
+            if !promotions.is_empty() {
+                promotions.sort_by_key(|promotion| std::cmp::Reverse(promotion.activity));
+                promote(promotions);
+            }
+        }
+    }
+
+    /// Wakes the copies, checks owners that have fallen quiet, and has a backup replaced that drains, until the node stops.
+    async fn watch_members(self: Arc<Self>) {
+        let ReplicatorParts { context, executor, .. } = &self.parts;
+        let (mut draining, mut checked_to_ms) = (BTreeSet::new(), boot_ms());
+        loop {
+            tokio::time::sleep(WAKE_EVERY).await;
+            let members = context.cluster().members().borrow().clone();
+            let lives = |wanted: fn(&Member) -> bool| -> BTreeSet<NodeLife> {
+                members
+                    .iter()
+                    .filter(|member| wanted(member))
+                    .filter_map(|member| life_of(&member.peer))
+                    .collect()
+            };
+            let (gone, is_trusted) = (lives(|member| member.departed), !context.cluster().is_isolated());
+            self.with_copies(|copies| copies.wake(|owner| is_trusted && gone.contains(owner)));
+            let quiet = checked_to_ms..boot_ms().saturating_sub(QUIET_MS);
+            checked_to_ms = quiet.end;
+            for (owner, heard_ms) in self.copies.lock().last_heard() {
+                if quiet.contains(&heard_ms)
+                    && let Some(member) = self.parts.member.find(&owner.name)
+                {
+                    context.spawn(Arc::clone(&self).check_owner(owner.clone(), member.peer));
+                }
+            }
+            let before = std::mem::replace(&mut draining, lives(|member| member.state == MemberState::Draining));
+            for life in draining.difference(&before) {
+                // It goes on acknowledging until the row names the next backup, so nobody waits.
+                executor.ownership_of_all(OwnerInput::Gone(life.clone()));
+            }
+        }
+    }
+
+    async fn check_owner(self: Arc<Self>, owner: NodeLife, peer: Peer) {
+        if probe::check(&self.parts.context, &peer).await {
+            ahead::replay(self.with_copies(|copies| copies.expect_take_over(&owner))).await;
+        }
+    }
+
+    async fn compare_copies(self: Arc<Self>) {
+        let context = &self.parts.context;
+        loop {
+            tokio::time::sleep(COMPARE_EVERY).await;
+            if !self.copies.lock().is_empty()
+                && let Ok(named) = context.store().backed_up_by(context.local()).await
+            {
+                self.with_copies(|copies| copies.compare(&named));
+            }
+        }
+    }
+}
+
+impl PrimaryIo for Replicator {
+    fn send(&self, to: &NodeLife, message: Replication) {
+        let bytes = peer::encode(&message);
+        if bytes.len() > SMALL_BYTES_MAX {
+            return self.transfers.send(to, bytes.len(), move || bytes);
+        }
+        self.parts
+            .context
+            .metrics()
+            .replication_bytes
+            .inc_by(bytes.len() as u64);
+        self.send_small(to, bytes);
+    }
+
+    fn send_snapshot(&self, to: &NodeLife, match_id: MatchId, epoch: u64, at: u64, room: CapturedRoom) {
+        let member = self.parts.member.find(&to.name);
+        let format = member
+            .and_then(|member| common_format(member.facts.get(FORMATS)?))
+            .unwrap_or(FORMAT);
+        self.transfers.send(to, room.bytes(), move || {
+            let snapshot = Box::new(room.encode(format));
+            let body = ReplicationBody::Snapshot { at, snapshot };
+            peer::encode(&Replication { match_id, epoch, body })
+        });
+    }
+
+    fn ask_row(&self, match_id: MatchId, swap: Option<Swap<NodeLife>>) {
+        // A node that stops leaves its matches to the backups that they have.
+        if !self.parts.fence.is_sealed() {
+            self.rows.ask(match_id, Asker::Owner, swap);
+        }
+    }
+
+    fn find_backup(&self, except: Option<&NodeLife>) -> BackupChoice {
+        let context = &self.parts.context;
+        let members = context.cluster().members().borrow().clone();
+        let others = |state: MemberState| {
+            let fit = members.iter().filter(move |member| {
+                member.state == state && takes_copies(member) && !member.facts.contains_key(FULL)
+            });
+            fit.filter_map(|member| life_of(&member.peer))
+                .filter(|life| life.name != context.local().name && Some(life) != except)
+        };
+        // By chance and not by the match's id, so that a node that fails as a backup is not chosen every time.
+        match others(MemberState::Ready).choose(&mut rand::rng()) {
+            Some(node) => BackupChoice::Node(node),
+            None if except.is_some()
+                && (context.cluster().is_isolated() || others(MemberState::Suspect).next().is_some()) =>
+            {
+                BackupChoice::Unknown
+            }
+            None => BackupChoice::Nobody,
+        }
+    }
+}
+
+fn takes_copies(member: &Member) -> bool {
+    member
+        .facts
+        .get(FORMATS)
+        .is_some_and(|stated| common_format(stated).is_some())
+}
+
+/// The newest of a node's formats that this one writes.
+fn common_format(stated: &str) -> Option<u32> {
+    let formats = stated.split(',').filter_map(|format| format.parse().ok());
+    formats.filter(|format| matches!(*format, FORMAT | FORMAT_PACKED)).max()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_node_gets_the_newest_format_that_both_know() {
+        let chosen = ["1", "1,2", "2,3", "3", ""].map(super::common_format);
+        assert_eq!(chosen, [Some(1), Some(2), Some(2), None, None]);
+    }
+}

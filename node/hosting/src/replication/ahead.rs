@@ -1,0 +1,73 @@
+//! Rebuilding copies while the verdict on their owner is still out. Its matches stand still for that half second, and to replay hundreds of
+//! them takes as long again.
+//!
+//! Nothing follows from such a replay unless the match is taken over. Invariant: it is of exactly what the copy holds, since any further
+//! message for the copy drops it (`copies`).
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
+use rookery_owner::room::Rebuilt;
+use rookery_protocol::peer::replication::{Changes, Snapshot};
+use rookery_runtime::wasm::Module;
+
+/// Copies that are replayed at the same time. Few, because the probes for the verdict need the processors too.
+const AT_ONCE: usize = 2;
+
+/// The replay of one copy. It is locked while it runs.
+pub struct ReplayAhead(Mutex<State>);
+
+enum State {
+    Due {
+        snapshot: Box<Snapshot>,
+        since: Vec<Changes>,
+        module: Module,
+    },
+    Done(Box<Rebuilt>),
+    /// It was taken, or has failed. The take-over tries again with all versions of the module, and reports why.
+    Gone,
+}
+
+impl ReplayAhead {
+    pub(super) fn of(snapshot: Box<Snapshot>, since: Vec<Changes>, module: Module) -> Arc<Self> {
+        Arc::new(Self(Mutex::new(State::Due {
+            snapshot,
+            since,
+            module,
+        })))
+    }
+
+    /// Returns the match if its replay has begun, and blocks until that ends. Otherwise it will not begin.
+    pub fn take(&self) -> Option<Box<Rebuilt>> {
+        match std::mem::replace(&mut *self.0.lock(), State::Gone) {
+            State::Done(rebuilt) => Some(rebuilt),
+            State::Due { .. } | State::Gone => None,
+        }
+    }
+
+    fn run(&self) {
+        let mut state = self.0.lock();
+        if let State::Due {
+            snapshot,
+            since,
+            module,
+        } = &*state
+        {
+            let modules = BTreeMap::from([(module.digest(), module.clone())]);
+            let rebuilt = Rebuilt::new(snapshot, since, &modules);
+            *state = rebuilt.map_or(State::Gone, |rebuilt| State::Done(Box::new(rebuilt)));
+        }
+    }
+}
+
+/// Runs those replays that are still wanted, in their order.
+pub(super) async fn replay(replays: Vec<Weak<ReplayAhead>>) {
+    let run = |replay: Weak<ReplayAhead>| async move {
+        let running = tokio::task::spawn_blocking(move || replay.upgrade().map(|replay| replay.run()));
+        // After a panic the take-over replays the copy itself.
+        let _ = running.await;
+    };
+    stream::iter(replays).for_each_concurrent(AT_ONCE, run).await;
+}

@@ -1,0 +1,315 @@
+//! The copies that this node keeps of other nodes' matches, each with its machine (`rookery_ownership::backup`). A copy is bytes: nothing
+//! is decoded or executed while its owner lives.
+//!
+//! Pure. A copy goes when it becomes a match. What its previous owner still sends then finds a new machine, which reads the row and refuses.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use rookery_owner::fence::Holds;
+use rookery_ownership::backup::{Backup, Effect, Input, Promoted};
+use rookery_ownership::message::{Body, ToBackup, ToOwner};
+use rookery_ownership::row::Swap;
+use rookery_protocol::peer::MoveCause;
+use rookery_protocol::peer::replication::{Changes, Snapshot};
+use rookery_protocol::{Digest, MatchId, NodeLife};
+use rookery_runtime::wasm::Module;
+use rookery_store::MatchRow;
+
+use super::ahead::ReplayAhead;
+use super::rows::ownership_of;
+
+/// The most copies: four times as many as a process has address space for matches. An owner that gets no answer chooses another node.
+const COPIES_MAX: usize = 1 << 17;
+
+/// The most copies of one owner that are replayed before the verdict on it.
+const AHEAD_MAX: usize = 1_024;
+
+/// How long such a replay is kept. Without a verdict by then the owner lives.
+const AHEAD_FOR_MS: u64 = 10_000;
+
+type BackupInput = Input<NodeLife, Changes, Box<Snapshot>>;
+
+/// What the driver must do for a copy.
+#[derive(Debug)]
+pub(super) enum CopyEffect {
+    Answer(NodeLife, ToOwner),
+    /// Read the row, after this swap, for [`Copies::row`].
+    AskRow(Option<Swap<NodeLife>>),
+    /// Compile the module, for [`Copies::compiled`].
+    Compile(Digest),
+    /// There is one copy more of this module's matches, or one less.
+    Count {
+        module: String,
+        by: i64,
+    },
+}
+
+/// A copy whose row has come to name this node as the owner.
+pub struct Promotion {
+    pub row: MatchRow,
+    /// When the row was asked for. Times are those of [`boot_ms`](rookery_base::clock::boot_ms).
+    pub asked_ms: u64,
+    pub copy: Promoted<NodeLife, Changes, Box<Snapshot>>,
+    pub module: Option<Module>,
+    /// Why the previous owner handed the match over; none if it died.
+    pub cause: Option<MoveCause>,
+    /// When the match's time was 0.
+    pub origin_ms: i64,
+    /// When the previous owner was last heard of.
+    pub heard_ms: u64,
+    /// Events of the last seconds.
+    pub activity: u64,
+    pub ahead: Option<Arc<ReplayAhead>>,
+}
+
+struct KeptCopy {
+    machine: Backup<NodeLife, Changes, Box<Snapshot>>,
+    /// The version of the module that was last asked to be compiled.
+    digest: Option<Digest>,
+    /// Kept, so that it stays compiled.
+    module: Option<Module>,
+    is_leased: bool,
+    /// The row was not found to name another backup.
+    is_named: bool,
+    cause: Option<MoveCause>,
+    origin_ms: i64,
+    heard_ms: u64,
+    activity: u64,
+    /// With the time at which it is dropped.
+    ahead: Option<(Arc<ReplayAhead>, u64)>,
+}
+
+/// All copies of a node.
+pub(super) struct Copies {
+    me: NodeLife,
+    by_id: BTreeMap<MatchId, KeptCopy>,
+    now_ms: u64,
+    lease: Holds,
+    is_stopping: bool,
+    /// The buffer for the effects of one machine.
+    stepped: Vec<Effect<NodeLife, Changes, Box<Snapshot>>>,
+    effects: Vec<(MatchId, CopyEffect)>,
+}
+
+impl Copies {
+    pub(super) fn new(me: NodeLife) -> Self {
+        Self {
+            me,
+            by_id: BTreeMap::new(),
+            now_ms: 0,
+            lease: Holds::ForNone,
+            is_stopping: false,
+            stepped: Vec::new(),
+            effects: Vec::new(),
+        }
+    }
+
+    /// Sets the circumstances of the next steps. A node that stops takes nothing over.
+    pub(super) fn set_time(&mut self, now_ms: u64, lease: Holds, is_stopping: bool) {
+        (self.now_ms, self.lease, self.is_stopping) = (now_ms, lease, is_stopping);
+    }
+
+    /// Takes what the last steps came to.
+    pub(super) fn effects(&mut self) -> impl Iterator<Item = (MatchId, CopyEffect)> {
+        self.effects.drain(..)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_id.is_empty()
+    }
+
+    /// How many copies a row may name.
+    pub(super) fn named(&self) -> usize {
+        self.by_id.values().filter(|copy| copy.is_named).count()
+    }
+
+    /// When each owner last sent events.
+    pub(super) fn last_heard(&self) -> BTreeMap<&NodeLife, u64> {
+        let mut heard = BTreeMap::new();
+        for copy in self.by_id.values() {
+            let last_ms = heard.entry(copy.machine.owner()).or_default();
+            *last_ms = copy.heard_ms.max(*last_ms);
+        }
+        heard
+    }
+
+    /// Takes a message of an owner. `cause` comes with the request to take over.
+    pub(super) fn receive(
+        &mut self,
+        match_id: MatchId,
+        from: NodeLife,
+        message: ToBackup<Changes, Box<Snapshot>>,
+        cause: Option<MoveCause>,
+    ) {
+        if self.by_id.len() >= COPIES_MAX && !self.by_id.contains_key(&match_id) {
+            return;
+        }
+        let copy = self.by_id.entry(match_id).or_insert_with(|| KeptCopy {
+            machine: Backup::new(self.now_ms, self.me.clone(), from.clone(), message.epoch),
+            digest: None,
+            module: None,
+            is_leased: true,
+            is_named: true,
+            cause: None,
+            origin_ms: 0,
+            heard_ms: 0,
+            activity: 0,
+            ahead: None,
+        });
+        copy.ahead = None;
+        let changes = match &message.body {
+            Body::Image { image, .. } => Some((&image.since, 0)),
+            Body::Append(batch) => Some((&batch.records, batch.up_to.saturating_sub(batch.after))),
+            Body::Yield { .. } => None,
+        };
+        if message.epoch >= copy.machine.epoch() {
+            copy.cause = cause.or(copy.cause.filter(|_| message.epoch == copy.machine.epoch()));
+            if let Some((changes, events)) = changes {
+                copy.origin_ms = (self.now_ms as i64).saturating_sub_unsigned(changes.now_ms);
+                (copy.heard_ms, copy.activity) = (self.now_ms, copy.activity.saturating_add(events));
+                if let Some(room) = &changes.room
+                    && copy.digest.replace(room.digest) != Some(room.digest)
+                {
+                    self.effects.push((match_id, CopyEffect::Compile(room.digest)));
+                }
+            }
+        }
+        self.step(match_id, Input::Message { from, message });
+    }
+
+    /// A copy's module was compiled, or could not be. Then the next snapshot has it tried again.
+    pub(super) fn compiled(&mut self, match_id: MatchId, module: Option<Module>) {
+        let Some(copy) = self.by_id.get_mut(&match_id) else {
+            return;
+        };
+        let Some(module) = module else {
+            copy.digest = None;
+            return;
+        };
+        let counted = count(&module, 1);
+        if copy.module.replace(module).is_none() {
+            self.effects.push((match_id, counted));
+            self.step(match_id, Input::Ready);
+        }
+    }
+
+    /// Takes the row of a copy's match, which was asked for at this time.
+    pub(super) fn row(&mut self, match_id: MatchId, asked_ms: u64, row: Option<MatchRow>) -> Option<Promotion> {
+        self.by_id.get_mut(&match_id)?.is_leased = row.as_ref().is_none_or(MatchRow::is_leased);
+        let input = Input::Row {
+            asked_ms,
+            row: row.as_ref().map(ownership_of),
+        };
+        let copy = self.step(match_id, input)?;
+        let KeptCopy {
+            module,
+            cause,
+            origin_ms,
+            heard_ms,
+            activity,
+            ahead,
+            ..
+        } = self.remove(match_id)?;
+        Some(Promotion {
+            row: row?,
+            asked_ms,
+            copy,
+            module,
+            cause,
+            origin_ms,
+            heard_ms,
+            activity,
+            ahead: ahead.map(|(replay, _)| replay),
+        })
+    }
+
+    /// This owner has most likely crashed. Returns the replays of its matches to run, the busiest first.
+    pub(super) fn expect_take_over(&mut self, owner: &NodeLife) -> Vec<Weak<ReplayAhead>> {
+        let mut copies: Vec<&mut KeptCopy> = self.by_id.values_mut().collect();
+        copies.retain(|copy| copy.machine.owner() == owner && copy.is_named);
+        copies.sort_by_key(|copy| std::cmp::Reverse(copy.activity));
+        let until_ms = self.now_ms + AHEAD_FOR_MS;
+        let begin = |copy: &mut KeptCopy| {
+            let (snapshot, since) = copy.machine.contents().filter(|_| copy.ahead.is_none())?;
+            let replay = ReplayAhead::of(snapshot.clone(), since.cloned().collect(), copy.module.clone()?);
+            Some(Arc::downgrade(&copy.ahead.insert((replay, until_ms)).0))
+        };
+        copies.into_iter().take(AHEAD_MAX).filter_map(begin).collect()
+    }
+
+    /// Does what is due, and requests the matches of owners that are gone, the busiest first.
+    pub(super) fn wake(&mut self, is_gone: impl Fn(&NodeLife) -> bool) {
+        let mut due = Vec::new();
+        for (match_id, KeptCopy { machine, activity, .. }) in &self.by_id {
+            if is_gone(machine.owner()) {
+                due.push((*activity, *match_id, Input::Gone(machine.owner().clone())));
+            } else if machine.next_wake_ms().is_some_and(|wake_ms| self.now_ms >= wake_ms) {
+                due.push((*activity, *match_id, Input::Wake));
+            }
+        }
+        due.sort_by_key(|(activity, ..)| std::cmp::Reverse(*activity));
+        for (_, match_id, input) in due {
+            self.step(match_id, input);
+        }
+    }
+
+    /// Takes the matches whose rows name this node as the backup, with their epochs. The rows of all other copies are read.
+    pub(super) fn compare(&mut self, named: &BTreeMap<MatchId, u64>) {
+        for (match_id, copy) in &mut self.by_id {
+            copy.activity /= 2;
+            copy.ahead.take_if(|(_, until_ms)| self.now_ms >= *until_ms);
+            copy.is_named = named.get(match_id) == Some(&copy.machine.epoch());
+            if !copy.is_named {
+                self.effects.push((*match_id, CopyEffect::AskRow(None)));
+            }
+        }
+    }
+
+    /// Returns the match if this node owns it now. Only a row can say so.
+    fn step(&mut self, match_id: MatchId, input: BackupInput) -> Option<Promoted<NodeLife, Changes, Box<Snapshot>>> {
+        let copy = self.by_id.get_mut(&match_id)?;
+        let lease = if copy.is_leased || self.is_stopping {
+            self.lease
+        } else {
+            Holds::ForAll
+        };
+        copy.machine.step(lease.at(self.now_ms), input, &mut self.stepped);
+        let mut is_dropped = false;
+        for effect in self.stepped.drain(..) {
+            let effect = match effect {
+                Effect::Answer { to, answer } => CopyEffect::Answer(to, answer),
+                Effect::ReadRow => CopyEffect::AskRow(None),
+                Effect::Swap(swap) => CopyEffect::AskRow(Some(swap)),
+                // The previous owner learns it with all gateways, once the match runs here.
+                Effect::Own(promoted) => return Some(promoted),
+                Effect::Drop => {
+                    is_dropped = true;
+                    break;
+                }
+            };
+            self.effects.push((match_id, effect));
+        }
+        if is_dropped {
+            self.remove(match_id);
+        }
+        None
+    }
+
+    fn remove(&mut self, match_id: MatchId) -> Option<KeptCopy> {
+        let copy = self.by_id.remove(&match_id)?;
+        self.effects
+            .extend(copy.module.as_ref().map(|module| (match_id, count(module, -1))));
+        Some(copy)
+    }
+}
+
+fn count(module: &Module, by: i64) -> CopyEffect {
+    let module = module.manifest().name.clone();
+    CopyEffect::Count { module, by }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,327 @@
+//! Starting a match whose row names this node as the owner: from the row, or from a saved state if the match was
+//! running before.
+//!
+//! A match sends nothing before its row says `running`. If the store does not answer in time whether it does, the
+//! creator gets `unavailable`, and the owner keeps the match and asks until it knows: if it dropped the match, the row
+//! could say that it runs here, and nobody would find it.
+
+mod tries;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_base::metrics::PauseReason;
+use rookery_cluster::retry;
+use rookery_owner::executor::{NewMatch, Origin, Restored};
+use rookery_owner::room::{BackupRule, Resumption, RoomConfig};
+use rookery_protocol::MatchId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_runtime::matches::part::HostPart;
+use rookery_runtime::wasm::Module;
+use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus, Saved};
+use tokio::task::JoinSet;
+
+use self::tries::Tries;
+use super::matches::Matches;
+use super::start_record;
+use crate::modules::{Published, Purpose, unavailable};
+
+/// How often a node looks for matches that it has to start. The request to start one is only a hint, and may be lost.
+const STARTING_EVERY: Duration = Duration::from_secs(1);
+
+/// Rows read in one pass. The next pass continues behind them, so that many matches that cannot start do not hide
+/// others.
+const STARTING_AT_ONCE: u32 = 256;
+
+/// Matches started at the same time in one pass. Each may take as long as compiling its module.
+const STARTED_AT_ONCE: usize = 64;
+
+impl Matches {
+    /// Starts those matches of this node that nobody else has started, until the node stops.
+    pub async fn start_what_waits(self: Arc<Self>) {
+        let (mut tries, mut starting, mut after) = (Tries::default(), JoinSet::new(), None);
+        loop {
+            tokio::time::sleep(STARTING_EVERY).await;
+            while let Some(ended) = starting.try_join_next() {
+                match ended {
+                    Ok(match_id) => tries.ended(self.context.now_ms(), match_id, rand::random()),
+                    Err(error) => tracing::error!(%error, "the start of a match ended early"),
+                }
+            }
+            let Ok(rows) = self
+                .context
+                .store()
+                .starting_of(self.context.local(), after, STARTING_AT_ONCE)
+                .await
+            else {
+                continue;
+            };
+            let is_full = rows.len() == STARTING_AT_ONCE as usize;
+            after = rows.last().map(|last| last.id).filter(|_| is_full);
+            tries.forget_old(self.context.now_ms());
+            for row in rows {
+                let match_id = row.id;
+                if starting.len() < STARTED_AT_ONCE && tries.begin(self.context.now_ms(), match_id) {
+                    let matches = Arc::clone(&self);
+                    starting.spawn(async move {
+                        matches.start_and_log(row).await;
+                        match_id
+                    });
+                }
+            }
+        }
+    }
+
+    /// Starts a match that another node has created for this one, if its row still says so. Returns whether the match
+    /// runs.
+    ///
+    /// # Errors
+    /// As [`Matches::start`].
+    pub async fn start_ordered(self: &Arc<Self>, match_id: MatchId) -> Result<bool, Refusal> {
+        let row = self.context.store().read_match(match_id).await;
+        let Some(row) = row.map_err(|error| unavailable(&error))? else {
+            return Ok(false);
+        };
+        match row.status {
+            MatchStatus::Starting if row.configuration.owner == *self.context.local() => {
+                self.start(row, None).await.map(|()| true)
+            }
+            MatchStatus::Running => Ok(true),
+            MatchStatus::Starting | MatchStatus::Ended | MatchStatus::Failed | MatchStatus::Lost => Ok(false),
+        }
+    }
+
+    /// Starts a match whose row says that this node owns it. It may send once its row says `running`.
+    ///
+    /// # Errors
+    /// What the creator is told. The row says `failed` then, with two exceptions. If a signature of the module is
+    /// missing, the row stays `starting`, and the match is tried again within seconds. If the store did not answer, the
+    /// row may say either, and the match continues as soon as it is known that the row says `running`.
+    pub async fn start(self: &Arc<Self>, row: MatchRow, published: Option<Published>) -> Result<(), Refusal> {
+        let (match_id, epoch) = (row.id, row.configuration.epoch);
+        let begun = self.create_room(&row).await;
+        drop(published);
+        let saved_at_ms = match begun {
+            Ok(saved_at_ms) => saved_at_ms,
+            // The match is not lost: it resumes once the store answers, or its module is signed.
+            Err(refusal) if row.incarnation > 0 && may_pass(&refusal) => return Err(refusal),
+            Err(refusal) => {
+                self.mark_failed(match_id, epoch, &refusal).await;
+                return Err(refusal);
+            }
+        };
+        match self
+            .context
+            .store()
+            .set_running(match_id, epoch, self.context.local())
+            .await
+        {
+            Ok(cas) => {
+                self.settle_start(&row, saved_at_ms, cas)?;
+                if row.is_replicated() {
+                    self.executor().await_backup(match_id).await;
+                } else {
+                    // The creator joins next, and would have to look for the match in the store.
+                    self.executor().listed(match_id).await;
+                }
+                Ok(())
+            }
+            // The row may say `running` already, or will soon: the match stays until that is known.
+            Err(error) => {
+                if self.unconfirmed.lock().insert((match_id, epoch)) {
+                    self.context.spawn(Arc::clone(self).confirm_running(row, saved_at_ms));
+                }
+                Err(unavailable(&error))
+            }
+        }
+    }
+
+    /// Finds out whether a match that is on its thread may be released.
+    async fn confirm_running(self: Arc<Self>, row: MatchRow, saved_at_ms: Option<u64>) {
+        let (match_id, epoch) = (row.id, row.configuration.epoch);
+        let cas = self.mark_running(match_id, epoch).await;
+        self.unconfirmed.lock().remove(&(match_id, epoch));
+        match self.settle_start(&row, saved_at_ms, cas) {
+            Ok(()) => {
+                tracing::info!(target = %match_id, epoch, "a match begins after its creator was told that the store is away")
+            }
+            Err(refusal) => {
+                tracing::info!(target = %match_id, epoch, %refusal, "a match that did not begin in time is dropped")
+            }
+        }
+    }
+
+    /// Sets the row of a match to `running`, as soon as the store answers.
+    async fn mark_running(&self, match_id: MatchId, epoch: u64) -> Cas {
+        let (store, local) = (self.context.store(), self.context.local());
+        let running = retry::until_answered(
+            || store.set_running(match_id, epoch, local),
+            |error| {
+                let error = error as &dyn std::error::Error;
+                tracing::debug!(target = %match_id, epoch, error, "a match waits for its row to say that it runs");
+            },
+        );
+        running.await.unwrap_or_else(|error| {
+            let error = &error as &dyn std::error::Error;
+            tracing::error!(target = %match_id, epoch, error, "the row of a match cannot say that it runs");
+            Cas::Superseded(None)
+        })
+    }
+
+    /// Releases or drops a match, now that it is known whether its row says that it runs here.
+    fn settle_start(self: &Arc<Self>, row: &MatchRow, saved_at_ms: Option<u64>, cas: Cas) -> Result<(), Refusal> {
+        let (match_id, epoch) = (row.id, row.configuration.epoch);
+        match cas {
+            Cas::Done => {
+                self.executor().release(match_id);
+                if row.incarnation > 0 {
+                    self.context.metrics().matches_taken_over.inc();
+                    let pause = saved_at_ms.map(|at_ms| self.context.unix_ms().saturating_sub(at_ms));
+                    if let Some(pause_ms) = pause {
+                        let pause = Duration::from_millis(pause_ms);
+                        self.context.metrics().match_paused(PauseReason::TakeOver, pause);
+                    }
+                    self.announce(match_id, epoch, row.incarnation);
+                }
+                Ok(())
+            }
+            // Another task of this node has started it meanwhile, and it has got a backup.
+            Cas::Superseded(Some(now))
+                if now.status == MatchStatus::Running && now.configuration.owner == row.configuration.owner =>
+            {
+                Ok(())
+            }
+            Cas::Superseded(_) => {
+                self.context.metrics().ownership_conflicts.inc();
+                self.executor().drop_match(match_id, epoch);
+                Err(Refusal::new(ErrorCode::Unavailable, "another node started the match"))
+            }
+        }
+    }
+
+    /// Puts the match on its thread. Returns when the state was saved from which it resumes.
+    pub(super) async fn create_room(self: &Arc<Self>, row: &MatchRow) -> Result<Option<u64>, Refusal> {
+        let purpose = match row.incarnation {
+            0 => Purpose::NewMatch,
+            _ => Purpose::RunningMatch,
+        };
+        let module = self.modules().load(row.digest, purpose).await?;
+        if row.incarnation == 0 {
+            let origin = Origin::Start(Box::new(start_record::record(row, module.manifest())?));
+            self.put_on_thread(row, module, origin).await?;
+            return Ok(None);
+        }
+        let saved = self.context.store().read_save(row.id).await;
+        let saved = saved.map_err(|error| unavailable(&error))?;
+        if let Some(saved) = saved {
+            let saved_at_ms = saved.saved_at_ms;
+            match Box::pin(self.restore(row, &module, saved)).await {
+                Ok(()) => return Ok(Some(saved_at_ms)),
+                Err(refusal) if refusal.code == ErrorCode::Unavailable || row.kind == MatchKind::Match => {
+                    return Err(refusal);
+                }
+                Err(refusal) => {
+                    tracing::warn!(target = %row.id, name = row.name, %refusal, "a zone does not go on from what was saved: it begins anew");
+                }
+            }
+        }
+        let origin = Origin::Start(Box::new(start_record::record(row, module.manifest())?));
+        self.put_on_thread(row, module, origin).await?;
+        Ok(None)
+    }
+
+    async fn restore(self: &Arc<Self>, row: &MatchRow, module: &Module, saved: Saved) -> Result<(), Refusal> {
+        let part = HostPart::decode(&saved.part).map_err(|error| {
+            tracing::error!(target = %row.id, error = &error as &dyn std::error::Error, "what was saved of a match cannot be read");
+            Refusal::new(ErrorCode::Internal, "what was saved of the match cannot be read by this version")
+        })?;
+        let restored = Restored {
+            why: Resumption::Restored,
+            saved_by: saved.saved_by,
+            state: saved.state,
+            part: part.resumed(row.incarnation as u32, self.context.unix_ms()),
+            streams: Vec::new(),
+        };
+        tracing::info!(target = %row.id, name = row.name, event = saved.event, incarnation = row.incarnation, "a match goes on from what was saved");
+        self.put_on_thread(row, module.clone(), Origin::Saved(Box::new(restored)))
+            .await
+    }
+
+    /// Puts a match on its thread. Nothing is sent before the match is released.
+    pub async fn put_on_thread(&self, row: &MatchRow, module: Module, origin: Origin) -> Result<(), Refusal> {
+        let config = self.room_config(row, &module);
+        let metrics = self.context.metrics().module(&row.module);
+        self.executor()
+            .create(NewMatch {
+                module,
+                origin,
+                config,
+                metrics,
+            })
+            .await
+    }
+
+    /// The configuration of the room for this row's match.
+    fn room_config(&self, row: &MatchRow, module: &Module) -> RoomConfig {
+        let rules = &self.context.config().matches;
+        RoomConfig {
+            epoch: row.configuration.epoch,
+            node: self.context.local().name.clone(),
+            generation: self.context.local().generation,
+            backups: match row.is_replicated() {
+                false => BackupRule::NotWanted,
+                true if self.replicator.is_on() && module.captures().is_ok() => BackupRule::Wanted,
+                true => BackupRule::Impossible,
+            },
+            empty_after_ms: match row.kind {
+                MatchKind::Match => Some(rules.empty_after.as_millis() as u64),
+                MatchKind::Zone => None,
+            },
+            private: row.private,
+            reserve_ms: self.context.config().queues.reserve.as_millis() as u64,
+            version: module.manifest().version.as_str().into(),
+            leased: row.is_leased(),
+            save_every_ms: row.is_saved().then_some(rules.store_every.as_millis() as u64),
+        }
+    }
+
+    /// Returns whether the store has answered.
+    pub(super) async fn mark_failed(&self, match_id: MatchId, epoch: u64, refusal: &Refusal) -> bool {
+        let finish = not_started(match_id, epoch, refusal);
+        let written = self.context.store().finish_match(finish).await;
+        if let Err(error) = &written {
+            tracing::warn!(target = %match_id, error = error as &dyn std::error::Error, "a match that did not start could not be marked so");
+        }
+        written.is_ok()
+    }
+
+    /// Starts a match whose row waited, and logs errors: there is no caller who could be told.
+    pub async fn start_and_log(self: Arc<Self>, row: MatchRow) {
+        let match_id = row.id;
+        match self.start(row, None).await {
+            Ok(()) => {}
+            // This was logged already, once for all matches of the module.
+            Err(refusal) if refusal.code == ErrorCode::ModuleUnsigned => {
+                tracing::debug!(target = %match_id, %refusal, "a match waits for its module to be signed");
+            }
+            Err(refusal) => tracing::warn!(target = %match_id, %refusal, "a waiting match did not start"),
+        }
+    }
+}
+
+/// The end of a match whose start was refused.
+pub(super) fn not_started(id: MatchId, epoch: u64, refusal: &Refusal) -> Finish {
+    let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
+    Finish {
+        id,
+        epoch,
+        status: FinalStatus::Failed,
+        outcome: None,
+        reason: Some(reason.unwrap_or(&refusal.message).to_owned()),
+    }
+}
+
+/// Whether a match that could not resume may do so later.
+fn may_pass(refusal: &Refusal) -> bool {
+    matches!(refusal.code, ErrorCode::Unavailable | ErrorCode::ModuleUnsigned)
+}

@@ -1,0 +1,93 @@
+//! Converts a match's row into the record from which the match starts. The row is written before any node starts the
+//! match, so that every node starts the same match from it.
+
+use rookery_config::Config;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_runtime::matches::part::{Invitee, StartRecord};
+use rookery_runtime::wasm::{Durability, Limits, Manifest};
+use rookery_store::{self as store, Configuration, MatchRow, NewMatch};
+
+/// The limits for a match that is created now, as text for its row. The match keeps them for its whole life.
+pub fn limits_text(config: &Config) -> String {
+    let limits = Limits {
+        memory_bytes: config.limits.match_memory.bytes(),
+        call_cpu_us: config.limits.match_cpu.as_micros() as u64,
+        traps_max: config.limits.match_failures,
+        ..Limits::default()
+    };
+    serde_json::to_string(&limits).expect("limits are plain numbers")
+}
+
+/// The row that is in the store for a match that was just created.
+pub fn row_of(new: NewMatch, epoch: u64, created_at_ms: u64) -> MatchRow {
+    MatchRow {
+        status: new.status(),
+        started_at_ms: new.is_running.then_some(created_at_ms),
+        id: new.id,
+        kind: new.kind,
+        name: new.name,
+        module: new.module,
+        digest: new.digest,
+        durability: new.durability,
+        params: new.params,
+        seed: new.seed,
+        limits: new.limits,
+        invited: new.invited,
+        creator: new.creator,
+        private: new.private,
+        configuration: Configuration {
+            epoch,
+            owner: new.owner,
+            backup: new.backup,
+        },
+        incarnation: 0,
+        outcome: None,
+        reason: None,
+        quick_key: new.quick_key,
+        created_at_ms,
+        ended_at_ms: None,
+    }
+}
+
+/// The store's value for a manifest's durability.
+pub fn stored_durability(durability: Durability) -> store::Durability {
+    match durability {
+        Durability::Memory => store::Durability::Memory,
+        Durability::Replicated => store::Durability::Replicated,
+        Durability::Stored => store::Durability::Stored,
+    }
+}
+
+/// The start record of this row's match.
+///
+/// # Errors
+/// `internal` if this version cannot read the row.
+pub fn record(row: &MatchRow, manifest: &Manifest) -> Result<StartRecord, Refusal> {
+    let unreadable = |what: &str, error: serde_json::Error| {
+        tracing::error!(target = %row.id, what, %error, "a match's row cannot be read");
+        Refusal::new(ErrorCode::Internal, "the match's row cannot be read by this version")
+    };
+    let limits: Limits = serde_json::from_str(&row.limits).map_err(|error| unreadable("limits", error))?;
+    let invited: Vec<Invitee> = serde_json::from_str(&row.invited).map_err(|error| unreadable("invited", error))?;
+    Ok(StartRecord {
+        match_id: row.id,
+        module: row.module.clone(),
+        digest: row.digest,
+        codec: manifest.codec,
+        durability: manifest.durability,
+        tick_hz: manifest.tick_hz,
+        min_players: manifest.min_players,
+        max_players: manifest.max_players,
+        max_spectators: manifest.max_spectators,
+        grace_ms: manifest.grace_ms,
+        quick_play: manifest.quick_play,
+        listed: manifest.listed,
+        name: row.name.clone(),
+        params: row.params.clone(),
+        seed: row.seed,
+        limits,
+        invited,
+        unix_start_ms: row.created_at_ms,
+        incarnation: row.incarnation as u32,
+    })
+}

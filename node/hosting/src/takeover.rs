@@ -1,0 +1,319 @@
+//! How matches survive their owners: this node renews its lease, takes over matches of nodes whose lease has run out,
+//! and hands its own back when it stops. This is the driver. When the lease holds is decided in `owner::lease`, and who
+//! may take over what in the store's statements.
+//!
+//! Invariant: a match is taken over by one compare-and-swap in the store, under the next epoch, and only after its
+//! owner's lease is over by the database's clock. The store knows whether that clock can be trusted. By then the owner
+//! has stopped sending.
+//!
+//! What happens when a node dies: gossip declares it dead, some five to eight seconds after a crash with the default
+//! profile. Meanwhile gateways keep numbered inputs and hold joins. A match with a backup continues there at once
+//! (`replication`). If its backup is gone too, it is dealt with like one without, once both nodes are superseded or the
+//! lease of a pair is over. Of matches without a backup there are two kinds:
+//!
+//! - Unnamed matches of which nothing is saved are marked as lost at once (`lost`), by whichever node is first, and
+//!   their players get `match.lost`.
+//! - Zones, named matches and those of durability `stored` are owned under a lease, and saved every
+//!   `matches.store_every`. Each node looks about once a second for those whose owner's lease is over, and takes its
+//!   share. The match continues from its last save as a new incarnation: its `seq` starts at incarnation × 2^40, and its
+//!   clock did not run meanwhile. The gateways say who sits in it, and each client gets `match.reset` with the input to
+//!   continue from. A player who joined after the last save gets `match.kicked` (`restored`). Named matches that are
+//!   never saved are lost when the lease is over.
+//!
+//! The statement that takes matches over locks the rows of the nodes whose leases are over. So on PostgreSQL a renewal
+//! comes before it or after it, and a returning owner reads final rows. After a doubt about the database's clock, an
+//! outage of more than 5 s, or the start of a node, every lease may look expired: then nothing is taken over for the
+//! length of one lease, so that living nodes renew theirs first.
+
+mod last_saves;
+mod pause;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_gossip::MemberState;
+use rookery_protocol::MatchId;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+use rookery_base::clock::boot_ms;
+use rookery_store::{MatchRow, StoreError};
+use rookery_owner::lease::{Effect, Input, LEASE_MS, Lease, PAIR_LEASE_MS};
+
+use self::last_saves::LastSaves;
+use crate::matches::Matches;
+
+/// How often a node looks for matches without an owner, on average.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// In every how many rounds a node compares the matches that it should run with those that it runs.
+const MISSING_EVERY: u64 = 5;
+
+/// In every how many rounds a node looks for matches of nodes that never returned.
+const ABANDONED_EVERY: u64 = 5;
+
+/// When the matches without a lease of a missing node are marked as lost: if the node is not a member of the cluster,
+/// and has not renewed its row for this long. A node that is alive and cannot reach the database is still a member.
+const ABANDONED_AFTER_MS: u64 = 3 * LEASE_MS;
+
+/// Matches taken over in one round. The others are left for the next round, or for another node.
+const TAKEN_AT_ONCE: u64 = 64;
+
+/// Matches restored at the same time. For each, the state is read from the store and its `load` runs.
+const RESTORED_AT_ONCE: usize = 8;
+
+/// The least time for the last saves of a node that stops. A node that drains has until its deadline.
+const LAST_SAVES_WITHIN: Duration = Duration::from_millis(2_500);
+
+/// Renews the node's row, and with it the lease on the node's matches, until the node stops. `superseded` is called if
+/// another life of the node is registered.
+pub async fn keep_lease(matches: Arc<Matches>, asked_ms: u64, superseded: impl Fn()) {
+    let mut lease = Lease::new(asked_ms);
+    matches.fence.open_until(lease.until_ms());
+    matches.context.spawn(pause::task::run(Arc::clone(&matches)));
+    let mut input = Input::Wake;
+    let mut effects = Vec::new();
+    let mut clock_steps = matches.context.store().clock_steps_total();
+    while !matches.fence.is_sealed() {
+        let seen = matches.context.store().clock_steps_total();
+        if std::mem::replace(&mut clock_steps, seen) != seen {
+            lease.step(boot_ms(), Input::Doubted, &mut effects);
+        }
+        lease.step(boot_ms(), input, &mut effects);
+        input = Input::Wake;
+        for effect in effects.drain(..) {
+            match effect {
+                Effect::Renew { asked_ms } => input = renew(&matches, asked_ms, &superseded).await,
+                Effect::Check { asked_ms } => input = check(&matches, asked_ms).await,
+                Effect::Open { until_ms } => matches.fence.open_until(until_ms),
+                Effect::Resume => {
+                    tracing::info!("the lease holds again: matches go on");
+                    matches.executor.lease_restored();
+                }
+            }
+        }
+        if let (Input::Wake, Some(wake_ms)) = (input, lease.next_wake_ms()) {
+            let wait_ms = wake_ms.saturating_sub(boot_ms());
+            tokio::time::sleep(Duration::from_millis(wait_ms)).await;
+        }
+    }
+}
+
+async fn renew(matches: &Arc<Matches>, asked_ms: u64, superseded: &impl Fn()) -> Input {
+    match matches.context.store().renew_node(matches.context.local()).await {
+        Ok(true) => Input::Renewed { asked_ms },
+        Ok(false) => {
+            // A node that stops ends its life in the store itself.
+            if !matches.fence.is_sealed() {
+                matches.fence.seal();
+                superseded();
+            }
+            Input::Failed
+        }
+        Err(error) => {
+            let error = &error as &dyn std::error::Error;
+            tracing::debug!(error, "the node's row was not renewed");
+            Input::Failed
+        }
+    }
+}
+
+/// The lease had lapsed, or may have: matches that were taken over meanwhile are dropped. The renewed lease protects
+/// the others.
+async fn check(matches: &Arc<Matches>, asked_ms: u64) -> Input {
+    if matches.fence.is_open() {
+        tracing::info!("the database's clock and this node's have parted: its matches are compared with the store");
+    } else {
+        tracing::warn!("this node's lease had lapsed: its matches are compared with the store");
+    }
+    // Listed before the rows are read: a match that starts in between is not in this list, and must not be dropped for
+    // lack of a row.
+    let held = matches.executor.leased();
+    let ours = match matches.context.store().leased_by(matches.context.local()).await {
+        Ok(ours) => ours,
+        Err(error) => {
+            let error = &error as &dyn std::error::Error;
+            tracing::debug!(error, "the matches under the lease could not be read");
+            return Input::Unchecked;
+        }
+    };
+    for (match_id, epoch) in held {
+        // A later epoch is that of another backup.
+        if ours.get(&match_id).is_none_or(|stored| *stored < epoch) {
+            tracing::warn!(target = %match_id, epoch, "a match was taken over meanwhile, and is dropped");
+            matches.context.metrics().ownership_conflicts.inc();
+            matches.executor.drop_match(match_id, epoch);
+        }
+    }
+    Input::Checked { asked_ms }
+}
+
+/// Looks for matches without an owner, until the node stops. Each node takes its share, so that they are spread over
+/// the cluster.
+pub async fn adopt(matches: Arc<Matches>) {
+    let mut missing = BTreeMap::new();
+    let mut looks = 0_u64;
+    for round in 1_u64.. {
+        let jitter = rand::random_range(0.5..1.5);
+        tokio::time::sleep(LOOK_EVERY.mul_f64(jitter)).await;
+        if !matches.member.is_ready() || !matches.fence.is_open() || matches.context.cluster().is_isolated() {
+            continue;
+        }
+        if looks.is_multiple_of(ABANDONED_EVERY) {
+            lose_abandoned(&matches).await;
+        }
+        looks += 1;
+        let taken = match take_over(&matches).await {
+            Ok(mut taken) if round.is_multiple_of(MISSING_EVERY) => match retake(&matches, &mut missing).await {
+                Ok(again) => {
+                    taken.extend(again);
+                    Ok(taken)
+                }
+                Err(error) => {
+                    restore(&matches, taken).await;
+                    Err(error)
+                }
+            },
+            taken => taken,
+        };
+        match taken {
+            Ok(taken) => restore(&matches, taken).await,
+            Err(error) => {
+                tracing::debug!(
+                    error = &error as &dyn std::error::Error,
+                    "the store is away: matches without an owner wait"
+                );
+            }
+        }
+    }
+}
+
+/// Restarts matches that this node should run according to the store, and that were missing here in two checks in a
+/// row. Nobody else would find them. A match that has just ended is missing too, but by the second check its row says
+/// so.
+async fn retake(matches: &Arc<Matches>, missing: &mut BTreeMap<MatchId, u64>) -> Result<Vec<MatchRow>, StoreError> {
+    let ours = matches.context.store().leased_by(matches.context.local()).await?;
+    let here = matches.executor.leased();
+    let absent: BTreeMap<MatchId, u64> = ours
+        .into_iter()
+        .filter(|(match_id, _)| !here.contains_key(match_id))
+        .collect();
+    let before = std::mem::replace(missing, absent.clone());
+    let mut again = Vec::new();
+    for (match_id, epoch) in absent {
+        if before.get(&match_id) == Some(&epoch)
+            && let Some(row) = matches
+                .context
+                .store()
+                .retake_match(match_id, epoch, matches.context.local())
+                .await?
+        {
+            tracing::warn!(target = %match_id, epoch, "a match that this node should run was not here: it begins anew");
+            matches.context.metrics().ownership_conflicts.inc();
+            again.push(row);
+        }
+    }
+    Ok(again)
+}
+
+/// Frees the matches of which neither the owner nor the backup can be alive.
+async fn dissolve_dead_pairs(matches: &Matches) -> Result<(), StoreError> {
+    let lost = matches.context.store().dissolve_dead_pairs(PAIR_LEASE_MS).await?;
+    if !lost.is_empty() {
+        matches.context.metrics().matches_lost.inc_by(lost.len() as u64);
+        tracing::warn!(
+            matches = lost.len(),
+            "matches were lost with their owner and their backup"
+        );
+    }
+    Ok(())
+}
+
+async fn take_over(matches: &Arc<Matches>) -> Result<Vec<MatchRow>, StoreError> {
+    dissolve_dead_pairs(matches).await?;
+    let unleased = matches.context.store().count_unleased(LEASE_MS).await?;
+    if unleased == 0 {
+        return Ok(Vec::new());
+    }
+    let lost = matches.context.store().lose_unleased(LEASE_MS).await?;
+    if !lost.is_empty() {
+        matches.context.metrics().matches_lost.inc_by(lost.len() as u64);
+        tracing::warn!(matches = lost.len(), "named matches were lost with their node");
+    }
+    let nodes = matches.context.cluster().members().borrow().ready().count().max(1) as u64;
+    let share = unleased.div_ceil(nodes).min(TAKEN_AT_ONCE);
+    matches
+        .context
+        .store()
+        .take_over_unleased(matches.context.local(), LEASE_MS, share as u32)
+        .await
+}
+
+/// Marks matches without a lease as lost if their nodes never returned, and no node was left that saw them die.
+async fn lose_abandoned(matches: &Arc<Matches>) {
+    let members = matches.context.cluster().members().borrow().clone();
+    let present: Vec<&str> = members
+        .iter()
+        .filter(|member| match member.state {
+            MemberState::Joining | MemberState::Ready | MemberState::Draining | MemberState::Suspect => true,
+            MemberState::Leaving | MemberState::Dead => false,
+        })
+        .map(|member| member.peer.node.as_str())
+        .collect();
+    match matches
+        .context
+        .store()
+        .lose_abandoned(&present, ABANDONED_AFTER_MS)
+        .await
+    {
+        Ok(lost) if lost.is_empty() => {}
+        Ok(lost) => {
+            matches.context.metrics().matches_lost.inc_by(lost.len() as u64);
+            tracing::warn!(matches = lost.len(), "matches are lost whose nodes did not return");
+        }
+        Err(error) => {
+            let error = &error as &dyn std::error::Error;
+            tracing::debug!(error, "the store is away: matches of nodes that are gone wait");
+        }
+    }
+}
+
+async fn restore(matches: &Arc<Matches>, taken: Vec<MatchRow>) {
+    if !taken.is_empty() {
+        tracing::warn!(matches = taken.len(), "matches are taken over from nodes that are gone");
+    }
+    let mut restoring = JoinSet::new();
+    for row in taken {
+        if restoring.len() >= RESTORED_AT_ONCE {
+            restoring.join_next().await;
+        }
+        restoring.spawn(Arc::clone(matches).start_and_log(row));
+    }
+    while restoring.join_next().await.is_some() {}
+}
+
+/// Hands back the matches of a node that stops: they stop sending and are saved a last time, and other nodes may take
+/// them over at once.
+pub async fn hand_back(matches: &Arc<Matches>) -> Result<(), StoreError> {
+    matches.fence.seal();
+    let soon = Instant::now() + LAST_SAVES_WITHIN;
+    let until = matches.member.draining().until().map_or(soon, |until| until.max(soon));
+    let LastSaves { changed, missing } = last_saves::write(matches, until).await;
+    if missing == 0 {
+        tracing::info!(matches = changed, "matches were saved a last time");
+    } else {
+        tracing::error!(
+            matches = changed,
+            missing,
+            "the store did not take the last states of all matches in time: those that are missing go on from the save before"
+        );
+    }
+    if !*matches.context.store().up().borrow() {
+        // Without the store this life cannot be ended in its row, and there is no time to wait. The lease runs out by
+        // itself.
+        return Ok(());
+    }
+    matches.context.store().release_node(matches.context.local()).await?;
+    // The last node of a cluster leaves no row that names a backup: a version without replication would never take it over.
+    dissolve_dead_pairs(matches).await
+}

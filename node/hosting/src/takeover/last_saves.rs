@@ -1,0 +1,50 @@
+//! The last saves of a node that stops: repeated until every state is in the store, or the time is over.
+
+use std::time::Duration;
+
+use rookery_base::backoff::Backoff;
+use tokio::time::Instant;
+
+use crate::matches::Matches;
+
+/// The pause between two attempts while the store is away. A state that is not written in time is lost.
+const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1));
+
+/// The result of the last saves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct LastSaves {
+    /// Matches that had changed since their last save.
+    pub(super) changed: usize,
+    /// How many of those are not in the store.
+    pub(super) missing: usize,
+}
+
+/// Saves every match that has changed, until all are in the store or the time is over. No event may be applied to the
+/// matches meanwhile.
+pub(super) async fn write(matches: &Matches, until: Instant) -> LastSaves {
+    let (mut changed, mut missing, mut backoff) = (None, 0, RETRY);
+    let writing = async {
+        loop {
+            // Matches that were written do not count in the next round.
+            missing = matches.executor.save_all().await;
+            if missing == 0 {
+                changed.get_or_insert(0);
+                return;
+            }
+            let is_first = changed.replace(missing.max(changed.unwrap_or_default())).is_none();
+            matches.saver.settled().await;
+            if !is_first {
+                backoff.pause().await;
+                // Nobody else renews the lease any more. If it ran out, another node would resume these matches from an
+                // older state.
+                let _ = matches.context.store().renew_node(matches.context.local()).await;
+            }
+        }
+    };
+    // If the time is over, the states of the last round are missing.
+    let _ = tokio::time::timeout_at(until, writing).await;
+    LastSaves {
+        changed: changed.unwrap_or_default(),
+        missing,
+    }
+}

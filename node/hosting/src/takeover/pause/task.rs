@@ -1,0 +1,55 @@
+//! Tells players, the log and the metrics when matches are paused because of the store, and when they continue.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_base::clock::boot_ms;
+use rookery_base::metrics::PauseReason;
+use rookery_owner::executor::Listing;
+
+use super::{Notice, PauseNotices};
+use crate::matches::Matches;
+
+/// How often the fence is checked.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+
+/// The reason that players are told.
+const REASON: &str = "store";
+
+/// Runs until the node stops.
+pub(crate) async fn run(matches: Arc<Matches>) {
+    let mut notices = PauseNotices::default();
+    while !matches.fence.is_sealed() {
+        tokio::time::sleep(LOOK_EVERY).await;
+        match notices.look(boot_ms(), matches.fence.is_open()) {
+            None => {}
+            Some(Notice::Begins) => {
+                let count = matches.executor.count(stands_still);
+                if count > 0 {
+                    tracing::warn!(
+                        matches = count,
+                        "the store did not renew this node's lease: its zones, named and stored matches stand still until it does"
+                    );
+                    matches.executor.notify_paused(REASON);
+                }
+            }
+            Some(Notice::Ends { lasted_ms }) => {
+                let count = matches.executor.count(stands_still);
+                let pause = Duration::from_millis(lasted_ms);
+                (0..count).for_each(|_| matches.context.metrics().match_paused(PauseReason::Store, pause));
+                if count > 0 {
+                    tracing::warn!(
+                        matches = count,
+                        lasted_ms,
+                        "the store renewed this node's lease: its matches go on"
+                    );
+                }
+            }
+        }
+    }
+}
+
+/// A match with a backup plays on.
+fn stands_still(listing: &Listing) -> bool {
+    listing.leased && listing.backup.is_none()
+}

@@ -1,0 +1,495 @@
+//! The threads that run match logic. They are separate from the threads that serve sockets, so that a heavy tick never delays a socket.
+//! A flood of messages never delays a tick either, since a thread runs due wake-ups before commands.
+//!
+//! Each match lives on one thread, chosen by its id. A thread takes all commands of its inbox at once, applies them to the rooms, and then
+//! sends one frame for each stream that has something to send: the busier the node, the larger the batch.
+//!
+//! A match whose call was cut off after it took long continues on the slow thread, which runs at the lowest priority, and returns a
+//! minute after the last such call (`worker/away.rs`). So it plays on at once, and neither its neighbours nor sockets wait for it.
+
+mod callbacks;
+mod command;
+mod id_map;
+mod new_match;
+mod shard;
+mod worker;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rookery_protocol::client::ListedMatch;
+use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::{MailMessage, MatchView, MoveCause, Receipt, Standing, Up};
+use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
+use tokio::sync::{mpsc, oneshot};
+use tokio_util::task::TaskTracker;
+
+pub use self::callbacks::{Callbacks, EffectOf};
+use self::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
+pub use self::command::{Frozen, Seats};
+pub use self::new_match::{NewMatch, Origin, Restored};
+pub use self::shard::Listing;
+use rookery_cluster::directory::Tenure;
+use rookery_runtime::matches::effect::EffectId;
+use rookery_runtime::matches::event::{EndReason, Entry};
+use rookery_runtime::matches::recording::MatchCapture;
+use rookery_runtime::wasm::Module;
+
+use self::shard::{Shard, Threads};
+use self::worker::{Place, Worker};
+use super::fence::Fence;
+use super::primary::OwnerInput;
+use super::room::Absence;
+use super::throttle::REST_MAX;
+
+/// The handle to all executor threads. Cheap to clone.
+#[derive(Clone)]
+pub struct Executor {
+    threads: Arc<Threads>,
+    running: Arc<Mutex<Vec<JoinHandle<()>>>>,
+    /// The zero of the threads' clocks.
+    clock_start: Instant,
+}
+
+impl Executor {
+    /// A handle to this many threads and the slow one, which [`Executor::start`] starts. Commands that are sent before wait for them.
+    pub fn new(threads: usize) -> Self {
+        Self {
+            threads: Arc::new(Threads::new(threads)),
+            running: Arc::default(),
+            clock_start: Instant::now(),
+        }
+    }
+
+    /// Starts the threads, once, and the tasks that wake them. All end with [`Executor::stop`].
+    ///
+    /// # Errors
+    /// The system could not start a thread.
+    pub fn start(&self, callbacks: &Arc<dyn Callbacks>, fence: &Fence, tasks: &TaskTracker) -> std::io::Result<()> {
+        let homes = (0..self.threads.homes().len()).map(Place::Home);
+        for (shard, place) in self.threads.all().zip(homes.chain([Place::Slow])) {
+            let worker = self.worker(place, Arc::clone(callbacks), fence.clone());
+            let worker = Arc::new(Mutex::new(Some(worker)));
+            tasks.spawn(worker::wake(Arc::clone(shard), Arc::clone(&worker)));
+            let shard = Arc::clone(shard);
+            let name = match place {
+                Place::Home(number) => format!("matches-{number}"),
+                Place::Slow => "matches-slow".to_owned(),
+            };
+            let thread = std::thread::Builder::new().name(name).spawn(move || {
+                if place == Place::Slow {
+                    give_way();
+                }
+                worker::run(&shard, &worker);
+            })?;
+            self.running.lock().push(thread);
+        }
+        Ok(())
+    }
+
+    fn worker(&self, place: Place, callbacks: Arc<dyn Callbacks>, fence: Fence) -> Worker {
+        Worker::new(place, Arc::clone(&self.threads), callbacks, fence, self.clock_start)
+    }
+
+    /// Ends the threads and drops their matches, without notifying anyone. Blocks until the threads have ended.
+    pub fn stop(&self) {
+        self.threads.all().for_each(|shard| shard.end());
+        let running = std::mem::take(&mut *self.running.lock());
+        for thread in running {
+            // If the thread panicked, its panic message was logged already.
+            let _ = thread.join();
+        }
+        // A match may have been on its way from one thread to another.
+        for shard in self.threads.all() {
+            let left = std::mem::take(&mut *shard.inbox.lock());
+            drop(left);
+        }
+    }
+
+    fn shard(&self, match_id: MatchId) -> &Arc<Shard> {
+        self.threads.home_of(match_id)
+    }
+
+    /// Queues a command for a match's room; false if too many wait.
+    fn send(&self, match_id: MatchId, command: RoomCommand) -> bool {
+        self.shard(match_id).push(Command::Room(match_id, command))
+    }
+
+    /// Queues a command for a match's room that must not be lost.
+    fn send_always(&self, match_id: MatchId, command: RoomCommand) {
+        self.shard(match_id).push_always(Command::Room(match_id, command));
+    }
+
+    /// Queues a command about a match that must not be lost.
+    fn control(&self, match_id: MatchId, command: ControlCommand) {
+        self.shard(match_id).push_always(Command::Control(match_id, command));
+    }
+
+    /// Asks a match's thread. None if too many commands wait, or the thread has ended.
+    async fn ask<T>(&self, match_id: MatchId, command: impl FnOnce(oneshot::Sender<T>) -> ControlCommand) -> Option<T> {
+        let (reply, answer) = oneshot::channel();
+        self.shard(match_id).push(Command::Control(match_id, command(reply)));
+        answer.await.ok()
+    }
+
+    /// Queues a command for every match that must not be lost.
+    fn send_all(&self, command: EachMatch) {
+        for shard in self.threads.homes() {
+            shard.push_always(Command::Every(command.clone()));
+        }
+    }
+
+    /// Creates a match and applies its `start`. Nothing is sent before [`Executor::release`]. While the matches of its module have to
+    /// rest, a new match waits, five seconds at most.
+    ///
+    /// # Errors
+    /// What the client is told if the module refused or failed. Nothing is left of the match then.
+    pub async fn create(&self, new: NewMatch) -> Result<(), Refusal> {
+        let (reply, answer) = oneshot::channel();
+        let match_id = new.origin.start().match_id;
+        if let Origin::Start(_) = new.origin {
+            self.wait_for_throttle(new.module.digest()).await;
+        }
+        if !self.shard(match_id).push(Command::Create {
+            new: Box::new(new),
+            reply,
+        }) {
+            return Err(busy());
+        }
+        answer.await.map_err(|_| busy())?
+    }
+
+    /// Returns when matches of the module do not have to rest any more, or after [`REST_MAX`].
+    async fn wait_for_throttle(&self, module: Digest) {
+        let latest = self.clock_start.elapsed() + REST_MAX;
+        loop {
+            let now = self.clock_start.elapsed();
+            let left = self.threads.throttle().rest(module, now);
+            if left.is_zero() || now >= latest {
+                return;
+            }
+            // Other matches that waited too may have extended the throttle meanwhile.
+            tokio::time::sleep(left.min(latest - now)).await;
+        }
+    }
+
+    /// The match's row says `running`: the match may send.
+    pub fn release(&self, match_id: MatchId) {
+        self.shard(match_id)
+            .push_always(Command::Control(match_id, ControlCommand::Release));
+    }
+
+    /// Returns when a match that was released before is listed.
+    pub async fn listed(&self, match_id: MatchId) {
+        self.ask(match_id, |reply| ControlCommand::Flush { reply }).await;
+    }
+
+    /// Returns when a new match has its first backup, or begins without one.
+    pub async fn await_backup(&self, match_id: MatchId) {
+        self.ask(match_id, |reply| ControlCommand::AwaitBackup { reply }).await;
+    }
+
+    /// Gives the owner of a replicated match an answer of its backup, or its row. Lost if too many commands wait: the owner asks again.
+    pub fn ownership(&self, match_id: MatchId, input: OwnerInput) {
+        let command = ControlCommand::Ownership(Box::new(input));
+        self.shard(match_id).push(Command::Control(match_id, command));
+    }
+
+    /// Tells the owners of all replicated matches what has become of a node.
+    pub fn ownership_of_all(&self, input: OwnerInput) {
+        self.send_all(EachMatch::Ownership(Box::new(input)));
+    }
+
+    /// Copies a match to another node while it plays, and lets that node take over. Returns for how long the match stood still, once it is
+    /// not here any more; none if it stays.
+    pub async fn move_by_copy(&self, match_id: MatchId, to: NodeLife, cause: MoveCause) -> Option<Duration> {
+        self.ask(match_id, |reply| ControlCommand::Move { to, cause, reply })
+            .await
+    }
+
+    /// Delivers a mail message; false if too many commands wait: the sender resends it.
+    pub fn mail(&self, from: NodeLife, message: MailMessage) -> bool {
+        let (match_id, message) = (message.to, Box::new(message));
+        self.send(match_id, RoomCommand::Mail(MailCommand::Message { from, message }))
+    }
+
+    /// Delivers a receipt for mail; false if too many commands wait: the message is resent.
+    pub fn receipt(&self, from: NodeLife, receipt: Receipt) -> bool {
+        self.send(receipt.to, RoomCommand::Mail(MailCommand::Receipt { from, receipt }))
+    }
+
+    /// Which match has the name that the sender's mail is addressed to.
+    pub fn found(&self, sender: MatchId, name: String, found: Result<MatchId, Absence>) {
+        self.send_always(sender, RoomCommand::Mail(MailCommand::Found { name, found }));
+    }
+
+    /// The match that the sender's mail is addressed to does not exist.
+    pub fn target_gone(&self, sender: MatchId, to: MatchId, absence: Absence) {
+        self.send_always(sender, RoomCommand::Mail(MailCommand::TargetGone { to, absence }));
+    }
+
+    /// The target was not on the node to which this message of the sender was sent.
+    pub fn mail_not_received(&self, sender: MatchId, number: u64) {
+        self.send_always(sender, RoomCommand::Mail(MailCommand::NotReceived { number }));
+    }
+
+    /// The sender's target was found: the match resends the mail that has no receipt.
+    pub fn resend_mail(&self, sender: MatchId) {
+        self.send_always(sender, RoomCommand::Mail(MailCommand::Resend));
+    }
+
+    /// Every match resends the mail that has no receipt: a connection broke, or a full queue has room again.
+    pub fn resend_all_mail(&self) {
+        self.send_all(EachMatch::ResendMail);
+    }
+
+    /// A save of the match under this epoch has ended.
+    pub fn saved(&self, match_id: MatchId, epoch: u64, written: bool) {
+        self.control(match_id, ControlCommand::Saved { epoch, written });
+    }
+
+    /// Starts a save of every match that changed since its last save. Returns how many those are.
+    pub async fn save_all(&self) -> usize {
+        let (begun, mut saves) = mpsc::unbounded_channel();
+        self.send_all(EachMatch::Save { begun });
+        let mut count = 0;
+        while saves.recv().await.is_some() {
+            count += 1;
+        }
+        count
+    }
+
+    /// Stops a match at an event boundary, to be handed over. It neither sends nor receives until [`Executor::thaw`] or
+    /// [`Executor::drop_match`]. None if the match is not here, is over, or is frozen already.
+    pub async fn freeze(&self, match_id: MatchId) -> Option<Frozen> {
+        let (reply, answer) = oneshot::channel();
+        self.control(match_id, ControlCommand::Freeze { reply });
+        answer.await.ok().flatten()
+    }
+
+    /// A frozen match stays on this node, under this epoch, and continues.
+    pub fn thaw(&self, match_id: MatchId, epoch: u64) {
+        self.control(match_id, ControlCommand::Thaw { epoch });
+    }
+
+    /// Puts another version of its module under a match, at an event boundary. From then on the match is frozen until [`Executor::thaw`]
+    /// or [`Executor::drop_match`]. Returns its epoch.
+    ///
+    /// # Errors
+    /// Why the match keeps its version: `match.refused` (with the `reason`), `unavailable`.
+    pub async fn upgrade(&self, match_id: MatchId, module: Module) -> Result<u64, Refusal> {
+        let (reply, answer) = oneshot::channel();
+        self.control(match_id, ControlCommand::Upgrade { module, reply });
+        answer.await.map_err(|_| busy())?
+    }
+
+    /// Tells the players of the matches under the lapsed lease why these are paused. They are told again when the lease is restored.
+    pub fn notify_paused(&self, why: &'static str) {
+        self.send_all(EachMatch::NotifyPaused { why });
+    }
+
+    /// The lease holds again: the matches under it continue.
+    pub fn lease_restored(&self) {
+        self.send_all(EachMatch::LeaseRestored);
+    }
+
+    /// Delivers a gateway's message; false if too many commands wait.
+    pub fn up(&self, from: NodeLife, up: Up) -> bool {
+        self.send(up.target, RoomCommand::Up { from, up })
+    }
+
+    /// This life of a node is over.
+    pub fn gateway_gone(&self, node: &NodeName, generation: u64) {
+        let node = node.clone();
+        self.send_all(EachMatch::Node(NodeEvent::Gone { node, generation }));
+    }
+
+    /// The same for one match, which has come to this node since.
+    pub fn gateway_gone_for(&self, match_id: MatchId, gateway: NodeLife) {
+        let NodeLife { name: node, generation } = gateway;
+        self.send_always(match_id, RoomCommand::Node(NodeEvent::Gone { node, generation }));
+    }
+
+    /// The connection to this node broke: what was sent to it may be lost.
+    pub fn link_lost(&self, node: &NodeName) {
+        self.send_all(EachMatch::Node(NodeEvent::LinkLost { node: node.clone() }));
+    }
+
+    /// The transport towards this node has room again.
+    pub fn writable(&self, node: &NodeName) {
+        self.send_all(EachMatch::Node(NodeEvent::Writable { node: node.clone() }));
+    }
+
+    /// A value of shared content was changed or removed: matches that have read its collection are signalled. A thread whose inbox is
+    /// full misses it, just as a node that was away would.
+    pub fn content_changed(&self, collection: &str, key: &str) {
+        let changed = EachMatch::ContentChanged {
+            collection: collection.into(),
+            key: key.into(),
+        };
+        for shard in self.threads.homes() {
+            shard.push(Command::Every(changed.clone()));
+        }
+    }
+
+    /// Gives a match the answer to an effect; none for effects that have no answer.
+    pub fn answer(&self, match_id: MatchId, id: EffectId, answer: Option<(u32, Result<Vec<Entry>, String>)>) {
+        self.send_always(match_id, RoomCommand::Answer { id, answer });
+    }
+
+    /// The match as operators see it; none if it is not here.
+    pub async fn view(&self, match_id: MatchId) -> Option<MatchView> {
+        let view = self.ask(match_id, |reply| ControlCommand::View { reply }).await;
+        view.flatten()
+    }
+
+    /// A recording of a match, to be replayed elsewhere, or why there can be none; none if the match is not here.
+    pub async fn capture(&self, match_id: MatchId) -> Option<Result<MatchCapture, Arc<str>>> {
+        let capture = self.ask(match_id, |reply| ControlCommand::Capture { reply }).await;
+        capture.flatten()
+    }
+
+    /// Has the recording of a match kept that others have marked as lost.
+    pub fn keep_recording(&self, match_id: MatchId) {
+        self.control(match_id, ControlCommand::KeepRecording);
+    }
+
+    /// Who is in a match, and whether this player is; none if the match is not here, or not released yet.
+    pub async fn seats(&self, match_id: MatchId, player: Option<PlayerId>) -> Option<Seats> {
+        let seats = self
+            .ask(match_id, |reply| ControlCommand::Seats { player, reply })
+            .await;
+        seats.flatten()
+    }
+
+    /// What a player is to a match; none if the match is not here, not released yet, or paused here because it may continue elsewhere.
+    pub async fn standing(&self, match_id: MatchId, player: PlayerId) -> Option<Standing> {
+        let standing = self.ask(match_id, |reply| ControlCommand::Standing { player, reply });
+        standing.await.flatten()
+    }
+
+    /// Ends a match; false if it is not here.
+    pub async fn end(&self, match_id: MatchId, reason: EndReason) -> bool {
+        let (reply, answer) = oneshot::channel();
+        self.send(match_id, RoomCommand::End { reason, reply });
+        answer.await.unwrap_or(false)
+    }
+
+    /// Takes a player's seat away; false if the player had none.
+    pub async fn kick(&self, match_id: MatchId, player: PlayerId, reason: String) -> bool {
+        let (reply, answer) = oneshot::channel();
+        self.send(match_id, RoomCommand::Kick { player, reason, reply });
+        answer.await.unwrap_or(false)
+    }
+
+    /// Drops a match that another node owns now, as it was here under this epoch or an earlier one. Under a later epoch it is ours again,
+    /// and stays.
+    pub fn drop_match(&self, match_id: MatchId, epoch: u64) {
+        self.control(match_id, ControlCommand::Drop { epoch });
+    }
+
+    /// How many matches this node owns.
+    pub fn owned(&self) -> u64 {
+        let homes = self.threads.homes().iter();
+        homes.map(|shard| shard.owned.load(Ordering::Relaxed)).sum()
+    }
+
+    /// The epoch under which this node owns a match that is released.
+    pub fn epoch_of(&self, match_id: MatchId) -> Option<u64> {
+        self.shard(match_id)
+            .listings()
+            .get(&match_id)
+            .map(|listing| listing.tenure.epoch)
+    }
+
+    /// The epoch and incarnation under which this node owns a match that is released.
+    pub fn tenure_of(&self, match_id: MatchId) -> Option<Tenure> {
+        self.shard(match_id)
+            .listings()
+            .get(&match_id)
+            .map(|listing| listing.tenure)
+    }
+
+    /// What is known of a match that is released.
+    pub fn listing_of(&self, match_id: MatchId) -> Option<Listing> {
+        self.shard(match_id).listings().get(&match_id).cloned()
+    }
+
+    /// How many released matches `wanted` accepts.
+    pub fn count(&self, wanted: impl Fn(&Listing) -> bool) -> usize {
+        let homes = self.threads.homes().iter();
+        homes
+            .map(|shard| shard.listings().values().filter(|listing| wanted(listing)).count())
+            .sum()
+    }
+
+    /// The matches that this node owns under its lease, and their epochs.
+    pub fn leased(&self) -> BTreeMap<MatchId, u64> {
+        let mut leased = BTreeMap::new();
+        for shard in self.threads.homes() {
+            let listings = shard.listings();
+            let here = listings.iter().filter(|(_, listing)| listing.leased);
+            leased.extend(here.map(|(match_id, listing)| (*match_id, listing.tenure.epoch)));
+        }
+        leased
+    }
+
+    /// Ids of the released matches here that `wanted` accepts, after this id, in order.
+    pub fn ids(&self, after: Option<MatchId>, limit: usize, wanted: impl Fn(&Listing) -> bool) -> Vec<MatchId> {
+        let mut ids: Vec<MatchId> = Vec::new();
+        for shard in self.threads.homes() {
+            let listings = shard.listings();
+            let later = listings.range(range_after(after));
+            let wanted = later.filter(|(_, listing)| wanted(listing));
+            ids.extend(wanted.take(limit).map(|(id, _)| *id));
+        }
+        ids.sort_unstable();
+        ids.truncate(limit);
+        ids
+    }
+
+    /// Live matches here that `wanted` accepts, after this id, in order of their ids.
+    pub fn list(&self, after: Option<MatchId>, limit: usize, wanted: impl Fn(&Listing) -> bool) -> Vec<ListedMatch> {
+        let mut found: Vec<ListedMatch> = Vec::new();
+        for shard in self.threads.homes() {
+            let listings = shard.listings();
+            found.extend(
+                listings
+                    .range(range_after(after))
+                    .filter(|(_, listing)| wanted(listing))
+                    .filter_map(|(_, listing)| listing.listed.clone())
+                    .take(limit),
+            );
+        }
+        found.sort_unstable_by_key(|listed| listed.target);
+        found.truncate(limit);
+        found
+    }
+}
+
+/// Gives the calling thread the lowest priority, below every other thread of this process. Elsewhere than on Linux, a priority is one of
+/// the whole process.
+fn give_way() {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = rustix::process::setpriority_process(Some(rustix::thread::gettid()), 19) {
+        let error = &error as &dyn std::error::Error;
+        tracing::warn!(
+            error,
+            "the thread for matches that take too long runs at the priority of the others"
+        );
+    }
+}
+
+fn range_after(after: Option<MatchId>) -> (std::ops::Bound<MatchId>, std::ops::Bound<MatchId>) {
+    (
+        after.map_or(std::ops::Bound::Unbounded, std::ops::Bound::Excluded),
+        std::ops::Bound::Unbounded,
+    )
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,69 @@
+//! The interface through which executor threads reach the rest of the node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_cluster::directory::Tenure;
+use rookery_protocol::peer::{Down, MailMessage, MatchFailure, Receipt};
+use rookery_protocol::{MatchId, NodeLife, PlayerId};
+use rookery_runtime::matches::effect::{Effect, EffectId};
+use rookery_runtime::matches::machine::{Failure, LogLevel};
+use rookery_runtime::matches::recording::MatchCapture;
+use rookery_store::Save;
+
+use crate::primary::PrimaryIo;
+use crate::room::MatchEnd;
+
+/// Called from executor threads: no method may block.
+pub trait Callbacks: Send + Sync + 'static {
+    /// Sends a message to a gateway; false if the transport has no room for it. A message for this node's own gateway goes to the lane
+    /// of this executor thread, and is delivered after [`Callbacks::flushed`].
+    fn down(&self, lane: usize, to: &NodeLife, message: Down) -> bool;
+    /// The thread has sent all that it had to send for now.
+    fn flushed(&self, lane: usize);
+    /// The way to backups and to the rows of matches.
+    fn replication(&self) -> &dyn PrimaryIo;
+    /// Backups lack so many events more than before, or fewer.
+    fn lag_changed(&self, by_events: i64);
+    /// A match continues that had waited for a backup for so long after its players were told.
+    fn waited_for_backup(&self, pause: Duration);
+    /// Performs an effect of a match. False if too many wait: the match is answered `busy`.
+    fn perform(&self, wanted: EffectOf) -> bool;
+    /// Writes a state of a match into the store; the result comes by [`Executor::saved`](super::Executor::saved). False if too many
+    /// wait.
+    fn save(&self, save: Save) -> bool;
+    /// Looks up the name that a match's mail is addressed to; the result comes by [`Executor::found`](super::Executor::found).
+    fn find_match(&self, sender: MatchId, name: String);
+    /// Sends a mail message. False if the target's node is not known yet. If there is no such match,
+    /// [`Executor::target_gone`](super::Executor::target_gone) is called.
+    fn send_mail(&self, message: MailMessage) -> bool;
+    /// Tells the sender's node that the target of a mail message is not on this node, and did not receive it here.
+    fn mail_not_here(&self, to: &NodeLife, message: &MailMessage);
+    /// Sends a receipt for mail to the sender's node.
+    fn send_receipt(&self, to: &NodeLife, receipt: Receipt);
+    /// A player was seated in the match who was not in it before.
+    fn player_seated(&self, match_id: MatchId, player: PlayerId);
+    /// The match is over, which must be written into its row.
+    fn match_over(&self, match_id: MatchId, epoch: u64, match_end: MatchEnd);
+    fn log(&self, match_id: MatchId, module: &str, level: LogLevel, line: String);
+    /// The match is live on this node, under this tenure.
+    fn match_here(&self, match_id: MatchId, tenure: Tenure, name: Option<&str>);
+    /// The match is not live on this node any more.
+    fn match_gone(&self, match_id: MatchId);
+    /// The match failed for good: its recording is kept for the author of the module.
+    fn keep_recording(&self, match_id: MatchId, taken: MatchCapture);
+    /// The module could not be instantiated.
+    fn not_created(&self, match_id: MatchId, module: &str, failure: &Failure);
+    /// A call of the match logic was cut off.
+    fn call_failed(&self, match_id: MatchId, module: &str, failure: &MatchFailure);
+}
+
+/// An effect, and the match that asked for it.
+#[derive(Debug)]
+pub struct EffectOf {
+    pub match_id: MatchId,
+    pub epoch: u64,
+    pub module: Arc<str>,
+    pub id: EffectId,
+    pub effect: Effect,
+}

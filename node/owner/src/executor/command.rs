@@ -1,0 +1,244 @@
+//! The commands that wait in the inbox of an executor thread.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::{MailMessage, MatchView, MoveCause, Receipt, Standing, Up};
+use rookery_protocol::{MatchId, NodeLife, NodeName, PlayerId};
+use tokio::sync::{mpsc, oneshot};
+
+use super::new_match::NewMatch;
+use super::worker::owned::Parcel;
+use crate::primary::OwnerInput;
+use crate::room::{Absence, HandedRoom};
+use rookery_runtime::matches::effect::EffectId;
+use rookery_runtime::matches::event::{EndReason, Entry};
+use rookery_runtime::matches::recording::MatchCapture;
+use rookery_runtime::wasm::Module;
+
+/// A command for one thread.
+pub(super) enum Command {
+    Create {
+        new: Box<NewMatch>,
+        reply: oneshot::Sender<Result<(), Refusal>>,
+    },
+    /// For the room of this match. It is queued while the match is frozen, throttled or busy.
+    Room(MatchId, RoomCommand),
+    /// About this match, for the thread itself. It is carried out at once, also while the match is frozen.
+    Control(MatchId, ControlCommand),
+    /// For every match whose home this thread is.
+    Every(EachMatch),
+    /// The same for one of them that is on the slow thread.
+    One(MatchId, EachMatch),
+    /// From its home to the slow thread: the match continues there.
+    TakeIn(Box<Parcel>),
+    /// From the slow thread to the match's home: the match may return, or is not there any more.
+    MayReturn(MatchId),
+    /// From its home to the slow thread: give the match back. Nothing more will come for it.
+    GiveBack(MatchId),
+    /// The answer to [`Command::GiveBack`].
+    GivenBack(MatchId, Option<Box<Parcel>>),
+}
+
+impl Command {
+    /// The match that the command is for, if it is for one.
+    pub(super) fn match_id(&self) -> Option<MatchId> {
+        match self {
+            Self::Create { new, .. } => Some(new.origin.start().match_id),
+            Self::Room(match_id, _) | Self::Control(match_id, _) | Self::One(match_id, _) => Some(*match_id),
+            // Those between the threads themselves.
+            Self::Every(_) | Self::TakeIn(_) | Self::MayReturn(_) | Self::GiveBack(_) | Self::GivenBack(..) => None,
+        }
+    }
+
+    /// Whether its sender sends it again if it is lost.
+    pub(super) fn is_resent(&self) -> bool {
+        matches!(self, Self::Room(_, command) if command.is_resent())
+    }
+}
+
+/// A command for each match that it concerns.
+#[derive(Clone)]
+pub(super) enum EachMatch {
+    /// For matches that are replicated.
+    Ownership(Box<OwnerInput>),
+    Node(NodeEvent),
+    /// For matches that have read this collection.
+    ContentChanged {
+        collection: Arc<str>,
+        key: Arc<str>,
+    },
+    /// Resend the mail that has no receipt.
+    ResendMail,
+    /// Save the match if it changed since its last save, and say so: once for each match, so the queue is bounded by their number.
+    Save {
+        begun: mpsc::UnboundedSender<()>,
+    },
+    /// The lease has lapsed for longer than a moment: tell the players of a match under it why it is paused.
+    NotifyPaused {
+        why: &'static str,
+    },
+    /// The lease holds again after it had lapsed.
+    LeaseRestored,
+}
+
+/// A command for one room.
+pub(super) enum RoomCommand {
+    /// A message of a gateway.
+    Up {
+        from: NodeLife,
+        up: Up,
+    },
+    /// The answer to an effect; none if the effect has no answer and was performed.
+    Answer {
+        id: EffectId,
+        answer: Option<(u32, Result<Vec<Entry>, String>)>,
+    },
+    Mail(MailCommand),
+    Node(NodeEvent),
+    End {
+        reason: EndReason,
+        reply: oneshot::Sender<bool>,
+    },
+    Kick {
+        player: PlayerId,
+        reason: String,
+        reply: oneshot::Sender<bool>,
+    },
+}
+
+impl RoomCommand {
+    /// Whether its sender sends it again if it is lost. The number of all other commands is bounded by their causes.
+    pub(super) fn is_resent(&self) -> bool {
+        matches!(
+            self,
+            Self::Up { .. } | Self::Mail(MailCommand::Message { .. } | MailCommand::Receipt { .. })
+        )
+    }
+}
+
+/// What happened to a node, or to the connection to it.
+#[derive(Clone)]
+pub(super) enum NodeEvent {
+    /// This life of the node is over, and all before it.
+    Gone { node: NodeName, generation: u64 },
+    /// The connection broke: what was sent may be lost.
+    LinkLost { node: NodeName },
+    /// The transport has room again.
+    Writable { node: NodeName },
+}
+
+/// A command about the mail of a match.
+pub(super) enum MailCommand {
+    /// A message from another match.
+    Message {
+        from: NodeLife,
+        message: Box<MailMessage>,
+    },
+    Receipt {
+        from: NodeLife,
+        receipt: Receipt,
+    },
+    /// The look-up of a name has ended.
+    Found {
+        name: String,
+        found: Result<MatchId, Absence>,
+    },
+    /// There is no match with this id any more.
+    TargetGone {
+        to: MatchId,
+        absence: Absence,
+    },
+    /// The match was not on the node to which this message was sent.
+    NotReceived {
+        number: u64,
+    },
+    /// Resend what has no receipt.
+    Resend,
+}
+
+/// What a thread does with one of its matches.
+pub(super) enum ControlCommand {
+    /// The match's row says `running`: the match may send.
+    Release,
+    /// Send what waits, update the listings, and answer.
+    Flush {
+        reply: oneshot::Sender<()>,
+    },
+    /// Answer when the new match has its first backup, or begins without one.
+    AwaitBackup {
+        reply: oneshot::Sender<()>,
+    },
+    /// An answer of the backup, or the match's row.
+    Ownership(Box<OwnerInput>),
+    /// Copy the match to this node while it plays, and let that take over. Answer with the pause when the match is not here any more.
+    Move {
+        to: NodeLife,
+        cause: MoveCause,
+        reply: oneshot::Sender<Duration>,
+    },
+    /// A save has ended.
+    Saved {
+        epoch: u64,
+        written: bool,
+    },
+    /// Stop the match at an event boundary, and answer with its state. Commands for its room are queued from then on.
+    Freeze {
+        reply: oneshot::Sender<Option<Frozen>>,
+    },
+    /// The match stays on this node, under this epoch. The queued commands are applied.
+    Thaw {
+        epoch: u64,
+    },
+    /// Continue under another version of the module, and answer with the epoch. The match is frozen from then on.
+    Upgrade {
+        module: Module,
+        reply: oneshot::Sender<Result<u64, Refusal>>,
+    },
+    View {
+        reply: oneshot::Sender<Option<MatchView>>,
+    },
+    /// Take a recording, with all that is needed to replay the match.
+    Capture {
+        reply: oneshot::Sender<Option<Result<MatchCapture, Arc<str>>>>,
+    },
+    /// The match is lost: have its recording kept.
+    KeepRecording,
+    Seats {
+        player: Option<PlayerId>,
+        reply: oneshot::Sender<Option<Seats>>,
+    },
+    Standing {
+        player: PlayerId,
+        reply: oneshot::Sender<Option<Standing>>,
+    },
+    /// Drop the match without ending it: its row says that another node owns it, or that it is over. A match that is here under a later
+    /// epoch stays.
+    Drop {
+        epoch: u64,
+    },
+}
+
+/// Who is in a match.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Seats {
+    pub players: u32,
+    /// Whether the player that was asked for is among them.
+    pub is_seated: bool,
+}
+
+/// The state of a match that was frozen to be handed over.
+#[derive(Debug)]
+pub struct Frozen {
+    pub epoch: u64,
+    pub backup: Option<NodeLife>,
+    /// The version of the module that saved it.
+    pub version: Arc<str>,
+    pub room: HandedRoom,
+}
+
+/// The refusal of a thread whose inbox is full, or that has ended.
+pub(super) fn busy() -> Refusal {
+    Refusal::new(ErrorCode::Unavailable, "the node has too much to do")
+}

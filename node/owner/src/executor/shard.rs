@@ -1,0 +1,144 @@
+//! The part of an executor thread that other threads share: its inbox, how it is woken, and the listings of its matches.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::thread::Thread;
+
+use parking_lot::{Mutex, MutexGuard};
+use rookery_cluster::directory::Tenure;
+use rookery_protocol::client::ListedMatch;
+use rookery_protocol::{Digest, MatchId, NodeLife};
+use tokio::sync::Notify;
+
+use super::command::Command;
+use crate::throttle::Throttle;
+
+/// Commands that wait for one thread. A full inbox refuses: a client's input is resent, a request is answered `unavailable`.
+const INBOX_MAX: usize = 65_536;
+
+/// A live match, as the rest of this node reads it without asking its thread.
+#[derive(Debug, Clone)]
+pub struct Listing {
+    pub tenure: Tenure,
+    pub module: String,
+    /// None for private and unlisted matches.
+    pub listed: Option<ListedMatch>,
+    pub digest: Digest,
+    pub quick: bool,
+    /// Held under the node's lease.
+    pub leased: bool,
+    /// Saved in the store, from where another node can continue it.
+    pub is_saved: bool,
+    /// Its module can be captured, so another node can have a copy of it.
+    pub is_capturable: bool,
+    /// The backup that its row names.
+    pub backup: Option<NodeLife>,
+    /// It should have a backup, and has none that answers.
+    pub lacks_backup: bool,
+}
+
+/// The shared part of one thread.
+#[derive(Default)]
+pub(super) struct Shard {
+    pub(super) inbox: Mutex<Vec<Command>>,
+    /// Set by the thread before it sleeps, so that only the first command has to wake it.
+    pub(super) asleep: AtomicBool,
+    pub(super) thread: OnceLock<Thread>,
+    /// When the sleeping thread wakes by itself, on the worker's clock.
+    pub(super) sleeps_until_us: AtomicU64,
+    /// Notified in place of unparking the thread directly; see [`wake`](super::worker::wake).
+    pub(super) wake_up: Notify,
+    /// Of the matches whose home this thread is, also while they are on the slow one.
+    listings: Mutex<BTreeMap<MatchId, Listing>>,
+    /// Matches owned, private ones included; counted as `listings` are.
+    pub(super) owned: AtomicU64,
+    pub(super) stop: AtomicBool,
+}
+
+impl Shard {
+    /// Queues a command; false if the inbox is full.
+    pub(super) fn push(&self, command: Command) -> bool {
+        let mut inbox = self.inbox.lock();
+        if inbox.len() >= INBOX_MAX {
+            return false;
+        }
+        inbox.push(command);
+        drop(inbox);
+        self.wake();
+        true
+    }
+
+    /// Queues a command that must not be lost, even if the inbox is full. Only for commands that come once for each effect, link or
+    /// node: their number is bounded by that.
+    pub(super) fn push_always(&self, command: Command) {
+        self.inbox.lock().push(command);
+        self.wake();
+    }
+
+    fn wake(&self) {
+        if self.asleep.swap(false, Ordering::AcqRel) {
+            self.wake_up.notify_one();
+        }
+    }
+
+    /// Makes the thread end, and the task that wakes it.
+    pub(super) fn end(&self) {
+        self.stop.store(true, Ordering::Release);
+        self.wake_up.notify_one();
+        self.unpark();
+    }
+
+    pub(super) fn unpark(&self) {
+        if let Some(thread) = self.thread.get() {
+            thread.unpark();
+        }
+    }
+
+    pub(super) fn listings(&self) -> MutexGuard<'_, BTreeMap<MatchId, Listing>> {
+        self.listings.lock()
+    }
+}
+
+/// The shared parts of all threads.
+pub(super) struct Threads {
+    /// The ordinary ones. Each match has one of them for its home, and all that concerns the match goes through the home's inbox.
+    homes: Vec<Arc<Shard>>,
+    /// The slow one, for matches whose calls cost too much; see `worker/away.rs`.
+    pub(super) slow: Arc<Shard>,
+    /// Locked only when a call was cut off, and when a match is created.
+    throttle: Mutex<Throttle>,
+}
+
+impl Threads {
+    /// This many ordinary threads, one at least, and the slow one.
+    pub(super) fn new(homes: usize) -> Self {
+        Self {
+            homes: (0..homes.max(1)).map(|_| Arc::default()).collect(),
+            slow: Arc::default(),
+            throttle: Mutex::default(),
+        }
+    }
+
+    pub(super) fn homes(&self) -> &[Arc<Shard>] {
+        &self.homes
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Arc<Shard>> {
+        self.homes.iter().chain([&self.slow])
+    }
+
+    /// The number of the match's home, which is also the number of its lane.
+    pub(super) fn home_number(&self, match_id: MatchId) -> usize {
+        // The random half of the id.
+        (match_id.to_u128() as u64 % self.homes.len() as u64) as usize
+    }
+
+    pub(super) fn home_of(&self, match_id: MatchId) -> &Arc<Shard> {
+        &self.homes[self.home_number(match_id)]
+    }
+
+    pub(super) fn throttle(&self) -> MutexGuard<'_, Throttle> {
+        self.throttle.lock()
+    }
+}

@@ -1,0 +1,235 @@
+//! Matches of one thread do not starve each other: how long others wait for a match that uses up the whole time of its
+//! calls.
+
+use std::time::Duration;
+
+use rookery_base::metrics::{Metrics, ModuleMetrics};
+use rookery_ownership::row::Swap;
+use rookery_protocol::SessionId;
+use rookery_protocol::client::JoinRole;
+use rookery_protocol::error::ErrorCode;
+use rookery_protocol::output::Attachment;
+use rookery_protocol::peer::replication::Replication;
+use rookery_protocol::peer::{Down, JoinRequest, MatchFailure, UpBody, WirePayload};
+use rookery_runtime::matches::machine::{Failure, LogLevel};
+use rookery_runtime::matches::part::StartRecord;
+use rookery_runtime::wasm::{Engine, EngineConfig};
+use rookery_store::Save;
+use rookery_test_guest::Guest;
+
+use super::*;
+use crate::primary::{BackupChoice, PrimaryIo};
+use crate::room::{CapturedRoom, MatchEnd, RoomConfig};
+
+/// Matches that use up the time of a call, all at once.
+const LOOPERS: u64 = 30;
+
+/// Callbacks that record what is sent to gateways, and how often the ticking match has ticked whenever a call of another match was cut
+/// off.
+pub(super) struct Recorder {
+    ticker: ModuleMetrics,
+    ticks: Mutex<Vec<u64>>,
+    pub(super) sent: Mutex<Vec<Down>>,
+}
+
+impl Recorder {
+    pub(super) fn new(metrics: &Metrics) -> Arc<Self> {
+        Arc::new(Self {
+            ticker: metrics.module("ticker"),
+            ticks: Mutex::default(),
+            sent: Mutex::default(),
+        })
+    }
+}
+
+impl PrimaryIo for Recorder {
+    fn send(&self, _: &NodeLife, _: Replication) {}
+    fn send_snapshot(&self, _: &NodeLife, _: MatchId, _: u64, _: u64, _: CapturedRoom) {}
+    fn ask_row(&self, _: MatchId, _: Option<Swap<NodeLife>>) {}
+    fn find_backup(&self, _: Option<&NodeLife>) -> BackupChoice {
+        BackupChoice::Nobody
+    }
+}
+
+impl Callbacks for Recorder {
+    fn replication(&self) -> &dyn PrimaryIo {
+        self
+    }
+    fn lag_changed(&self, _: i64) {}
+    fn waited_for_backup(&self, _: Duration) {}
+    fn down(&self, _: usize, _: &NodeLife, message: Down) -> bool {
+        self.sent.lock().push(message);
+        true
+    }
+    fn flushed(&self, _: usize) {}
+    fn perform(&self, _: EffectOf) -> bool {
+        true
+    }
+    fn save(&self, _: Save) -> bool {
+        true
+    }
+    fn find_match(&self, _: MatchId, _: String) {}
+    fn send_mail(&self, _: MailMessage) -> bool {
+        true
+    }
+    fn mail_not_here(&self, _: &NodeLife, _: &MailMessage) {}
+    fn send_receipt(&self, _: &NodeLife, _: Receipt) {}
+    fn player_seated(&self, _: MatchId, _: PlayerId) {}
+    fn match_over(&self, _: MatchId, _: u64, _: MatchEnd) {}
+    fn log(&self, _: MatchId, _: &str, _: LogLevel, _: String) {}
+    fn match_here(&self, _: MatchId, _: Tenure, _: Option<&str>) {}
+    fn match_gone(&self, _: MatchId) {}
+    fn keep_recording(&self, _: MatchId, _: MatchCapture) {}
+    fn not_created(&self, _: MatchId, _: &str, _: &Failure) {}
+    fn call_failed(&self, _: MatchId, _: &str, _: &MatchFailure) {
+        self.ticks.lock().push(self.ticker.events.get());
+    }
+}
+
+pub(super) fn life() -> NodeLife {
+    NodeLife {
+        name: "owner".parse().unwrap(),
+        generation: 1,
+    }
+}
+
+pub(super) fn new_match(number: u64, module: &Module, metrics: &Metrics) -> NewMatch {
+    let start = StartRecord::new(MatchId::from_u128(number.into()), module, 1, 0);
+    NewMatch {
+        module: module.clone(),
+        metrics: metrics.module(&start.module),
+        origin: Origin::Start(Box::new(start)),
+        config: RoomConfig::of_tests(life().name, 1),
+    }
+}
+
+pub(super) fn join(number: u64) -> Up {
+    let request = JoinRequest {
+        req: 1,
+        player: PlayerId::from_u128(number.into()),
+        name: "Ana".into(),
+        role: JoinRole::Player,
+        ctx: WirePayload::Absent,
+        attachment: Attachment {
+            number: 1,
+            session: SessionId::from_u128(number.into()),
+            node: life().name,
+            generation: 1,
+        },
+        is_following: false,
+        asked: None,
+        returning: None,
+    };
+    Up {
+        target: MatchId::from_u128(number.into()),
+        stream: 1,
+        body: UpBody::Join(Box::new(request)),
+    }
+}
+
+/// A thread with a match of 20 Hz.
+struct SharedThread {
+    executor: Executor,
+    metrics: Arc<Metrics>,
+    recorder: Arc<Recorder>,
+}
+
+impl SharedThread {
+    async fn new(engine: &Engine) -> SharedThread {
+        let ticker = engine.compile(&Guest::new("ticker").ticking(20).component()).unwrap();
+        let metrics = Metrics::new();
+        let recorder = Recorder::new(&metrics);
+        let callbacks: Arc<dyn Callbacks> = Arc::clone(&recorder) as _;
+        let executor = Executor::new(1);
+        executor
+            .start(&callbacks, &Fence::default(), &TaskTracker::new())
+            .unwrap();
+        executor.create(new_match(0, &ticker, &metrics)).await.unwrap();
+        executor.release(MatchId::from_u128(0));
+        SharedThread {
+            executor,
+            metrics,
+            recorder,
+        }
+    }
+
+    async fn stop(self) {
+        tokio::task::spawn_blocking(move || self.executor.stop()).await.unwrap();
+    }
+}
+
+/// How often the match ticked between the first and the last of this many cut-off calls of other matches on its thread.
+/// `set_off` triggers those calls.
+async fn ticks_beside(looper: Guest, failures: u64, set_off: impl FnOnce(&Executor)) -> u64 {
+    let engine = Engine::new(EngineConfig::default()).unwrap();
+    let looper = engine.compile(&looper.component()).unwrap();
+    let thread = SharedThread::new(&engine).await;
+    let executor = &thread.executor;
+    for number in 1..=LOOPERS {
+        executor
+            .create(new_match(number, &looper, &thread.metrics))
+            .await
+            .unwrap();
+    }
+    (1..=LOOPERS).for_each(|number| executor.release(MatchId::from_u128(number.into())));
+    set_off(executor);
+    let deadline = Instant::now() + Duration::from_secs(120);
+    let ticks = loop {
+        let ticks = thread.recorder.ticks.lock().clone();
+        if ticks.len() as u64 >= failures {
+            break ticks;
+        }
+        assert!(Instant::now() < deadline, "{} of {failures} were cut off", ticks.len());
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    };
+    thread.stop().await;
+    ticks[ticks.len() - 1] - ticks[0]
+}
+
+/// A call that is cut off has used at least 10 ms of processor time, so six ticks fall due meanwhile even on the
+/// slowest machine.
+const TICKS_MIN: u64 = 3;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_match_ticks_while_many_inputs_use_up_the_time_that_a_call_has() {
+    let looper = Guest::new("looper").on("join", "(loop $again (br $again)) (call $ok)");
+    let ticks = ticks_beside(looper, LOOPERS, |executor| {
+        for number in 1..=LOOPERS {
+            assert!(executor.up(life(), join(number)));
+        }
+    });
+    let ticks = ticks.await;
+    assert!(ticks >= TICKS_MIN, "{ticks}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_match_ticks_while_one_beside_it_has_one_call_after_the_other_cut_off() {
+    let all = "(loop $again (call $add_bot @'b' (i32.const 800)) (call $kick (i32.load (i32.const 804)) @'')
+           (local.set $i (i32.add (local.get $i) (i32.const 1))) (br_if $again (i32.lt_u (local.get $i) (i32.const 30))))
+         (call $ok)";
+    let mut looper = Guest::new("looper")
+        .on("join", all)
+        .on("leave", "(loop $again (br $again))");
+    looper.max_players = 100;
+    // One join has caused all of these `leave` events, which come before any other event of that match.
+    let ticks = ticks_beside(looper, 30, |executor| assert!(executor.up(life(), join(1)))).await;
+    assert!(ticks >= TICKS_MIN, "{ticks}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_match_ticks_while_others_are_created_whose_start_is_cut_off() {
+    let engine = Engine::new(EngineConfig::default()).unwrap();
+    let looper = Guest::new("looper").on("start", "(loop $again (br $again)) (call $ok)");
+    let looper = engine.compile(&looper.component()).unwrap();
+    let thread = SharedThread::new(&engine).await;
+    for number in 1..=LOOPERS {
+        let created = thread
+            .executor
+            .create(new_match(number, &looper, &thread.metrics))
+            .await;
+        assert_eq!(created.unwrap_err().code, ErrorCode::ModuleInvalid);
+    }
+    let ticks = thread.recorder.ticker.events.get();
+    thread.stop().await;
+    assert!(ticks >= TICKS_MIN, "{ticks}");
+}

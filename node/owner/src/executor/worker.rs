@@ -1,0 +1,617 @@
+//! One executor thread: its rooms, when each wakes next, and what they send.
+//!
+//! Here are the loop of the thread, how a room is stepped, and how its results leave. The files of `worker/` have the other methods of
+//! [`Worker`]: `commands` (what a command does), `pausing` (frozen matches, and matches whose lease has lapsed), `away` (matches that go
+//! to the slow thread, and come back), `replicating` (matches with a copy on another node).
+
+mod away;
+mod commands;
+pub(super) mod owned;
+mod pausing;
+mod replica_state;
+mod replicating;
+mod tallies;
+mod wakes;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rookery_protocol::MatchId;
+use rookery_protocol::peer::{Down, DownFrame};
+use rookery_runtime::prefetch::Region;
+use rookery_store::Save;
+
+use self::away::{AWAY_FOR, Away};
+use self::owned::Owned;
+use self::tallies::Tallies;
+use self::wakes::Wakes;
+use super::callbacks::{Callbacks, EffectOf};
+use super::command::{Command, ControlCommand, RoomCommand};
+use super::id_map::IdMap;
+use super::shard::{Shard, Threads};
+use crate::fence::{Fence, Holds};
+use crate::room::{Room, RoomEffect};
+use crate::throttle::CutOn;
+
+/// Commands taken between two checks for due wake-ups.
+const SLICE: usize = 64;
+
+/// Rooms whose memory is asked for at once.
+const PREFETCHED: usize = 16;
+
+/// Commands handled before their results are sent.
+const PASS: usize = 1_024;
+
+/// How long a thread works without running due wake-ups and sending results. With short calls `PASS` is reached first. A call that uses
+/// up its whole budget is a turn of its own, so that ticks of other matches wait for one such call, and not for all that have come in.
+const TURN: Duration = Duration::from_millis(4);
+
+/// A step that takes longer than this is no brief work. Most take some microseconds, and one after which the match gets a new base takes
+/// half a millisecond.
+const BRIEF: Duration = Duration::from_millis(2);
+
+/// For how long after that everything is left to the worker's own thread.
+const NOT_BRIEF_FOR: Duration = Duration::from_secs(1);
+
+/// Commands that are brief work together, some 2 µs each.
+const BRIEF_COMMANDS: usize = 256;
+
+/// What a pass had to do beside wake-ups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Did {
+    Commands,
+    Nothing,
+}
+
+/// Which thread a worker is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Place {
+    /// An ordinary one, with this number.
+    Home(usize),
+    Slow,
+}
+
+impl Place {
+    /// The lane of a match that is here: that of its home, so that its frames keep their order wherever it is.
+    fn lane(self, match_id: MatchId, threads: &Threads) -> usize {
+        match self {
+            Self::Home(number) => number,
+            Self::Slow => threads.home_number(match_id),
+        }
+    }
+}
+
+/// The state of one thread.
+pub(super) struct Worker {
+    place: Place,
+    /// A message that no room has sent waits in the lane.
+    flush_due: bool,
+    /// The last reading of the clock, since `clock_start`.
+    clock: Duration,
+    /// When the turn began, since `clock_start`.
+    turn_began: Duration,
+    threads: Arc<Threads>,
+    /// This thread's part of them.
+    shard: Arc<Shard>,
+    callbacks: Arc<dyn Callbacks>,
+    fence: Fence,
+    /// What the fence said at the last check: there is one in each round, and one before anything is sent.
+    lease: Holds,
+    /// How many rooms may send only while the fence is open.
+    leased: usize,
+    clock_start: Instant,
+    rooms: Vec<Option<Box<Owned>>>,
+    free: Vec<usize>,
+    by_id: IdMap<usize>,
+    tallies: Tallies,
+    /// Matches whose home this thread is, and which are on the slow one.
+    away: IdMap<Away>,
+    /// Rooms that go there as soon as the current command is done.
+    leaving: Vec<usize>,
+    wakes: Wakes,
+    dirty: Vec<usize>,
+    effects: Vec<RoomEffect>,
+    /// The buffer of commands that were taken from the inbox.
+    taken: Vec<Command>,
+    /// Until then nothing counts as brief: something took long a moment ago.
+    brief_from: Duration,
+}
+
+/// Has the commands of a sleeping thread handled: here if they are brief work, since to wake a thread costs more than most calls of match
+/// logic, and otherwise by the thread.
+///
+/// Either way the tasks that are ready run first. If a push did the work itself, it would do so for a single command, under a lock that the
+/// pusher holds, and send a frame for each.
+pub(super) async fn wake(shard: Arc<Shard>, worker: Arc<Mutex<Option<Worker>>>) {
+    while !shard.stop.load(Ordering::Acquire) {
+        shard.wake_up.notified().await;
+        tokio::task::yield_now().await;
+        let is_done = match worker.try_lock().as_deref_mut() {
+            Some(Some(worker)) => worker.pass_briefly(),
+            Some(None) | None => false,
+        };
+        if !is_done {
+            shard.unpark();
+        }
+    }
+}
+
+/// The loop of an executor thread. It locks the worker while it works, and drops it at the end.
+pub(super) fn run(shard: &Shard, worker: &Mutex<Option<Worker>>) {
+    let _ = shard.thread.set(std::thread::current());
+    while !shard.stop.load(Ordering::Acquire) {
+        let sleep = {
+            let mut worker = worker.lock();
+            let Some(worker) = worker.as_mut() else { return };
+            if worker.pass() == Did::Commands || !worker.may_sleep() {
+                continue;
+            }
+            let until_us = worker.next_wake_us();
+            shard.sleeps_until_us.store(until_us, Ordering::Release);
+            let until = (until_us < u64::MAX).then_some(Duration::from_micros(until_us));
+            until.map(|until| until.saturating_sub(worker.clock))
+        };
+        match sleep {
+            Some(Duration::ZERO) => {}
+            Some(sleep) => std::thread::park_timeout(sleep),
+            None => std::thread::park(),
+        }
+        shard.asleep.store(false, Ordering::Release);
+    }
+    drop(worker.lock().take());
+}
+
+impl Worker {
+    pub(super) fn new(
+        place: Place,
+        threads: Arc<Threads>,
+        callbacks: Arc<dyn Callbacks>,
+        fence: Fence,
+        clock_start: Instant,
+    ) -> Self {
+        let shard = match place {
+            Place::Home(number) => &threads.homes()[number],
+            Place::Slow => &threads.slow,
+        };
+        Self {
+            place,
+            flush_due: false,
+            clock: Duration::ZERO,
+            turn_began: Duration::ZERO,
+            shard: Arc::clone(shard),
+            threads,
+            callbacks,
+            fence,
+            lease: Holds::ForAll,
+            leased: 0,
+            clock_start,
+            rooms: Vec::new(),
+            free: Vec::new(),
+            by_id: IdMap::default(),
+            tallies: Tallies::default(),
+            away: IdMap::default(),
+            leaving: Vec::new(),
+            wakes: Wakes::default(),
+            dirty: Vec::new(),
+            effects: Vec::new(),
+            taken: Vec::new(),
+            brief_from: Duration::ZERO,
+        }
+    }
+
+    /// Reads the clock. Its value stays the same until the next reading, so each call is measured from the end of the one before.
+    fn read_clock(&mut self) {
+        self.clock = self.clock_start.elapsed();
+    }
+
+    /// Makes a pass on the caller's thread while this worker's own thread sleeps: to wake that costs more than most calls of match logic take.
+    /// False if the thread is to be woken: after a call or a new base that took long, with many commands, and on the slow thread.
+    pub(super) fn pass_briefly(&mut self) -> bool {
+        let is_brief = self.place != Place::Slow
+            && self.clock_start.elapsed() >= self.brief_from
+            && self.shard.inbox.lock().len() <= BRIEF_COMMANDS;
+        if !is_brief {
+            return false;
+        }
+        self.pass();
+        // If more has come meanwhile the thread goes on; and it must not sleep longer than until the next wake-up.
+        self.may_sleep() && self.next_wake_us() >= self.shard.sleeps_until_us.load(Ordering::Acquire)
+    }
+
+    /// Runs what is due, carries out what has come in, and sends what comes of it.
+    pub(super) fn pass(&mut self) -> Did {
+        let mut taken = std::mem::take(&mut self.taken);
+        std::mem::swap(&mut taken, &mut *self.shard.inbox.lock());
+        self.read_clock();
+        self.turn_began = self.clock;
+        self.check_fence();
+        self.run_due();
+        let did = if taken.is_empty() { Did::Nothing } else { Did::Commands };
+        if did == Did::Commands {
+            self.handle_all(taken.drain(..));
+            self.run_due();
+        }
+        self.flush();
+        self.taken = taken;
+        did
+    }
+
+    /// Carries out commands in order. Between them, due wake-ups run and results are sent.
+    fn handle_all(&mut self, commands: impl IntoIterator<Item = Command>) {
+        for (index, command) in commands.into_iter().enumerate() {
+            if index % SLICE == SLICE - 1 || self.is_turn_over() {
+                self.read_clock();
+                self.run_due();
+            }
+            if index % PASS == PASS - 1 || self.is_turn_over() {
+                self.flush();
+            }
+            self.handle(command);
+        }
+    }
+
+    /// By the last reading of the clock.
+    fn is_turn_over(&self) -> bool {
+        self.clock.saturating_sub(self.turn_began) >= TURN
+    }
+
+    /// From now on the first command has the worker woken. False if one has come already.
+    fn may_sleep(&self) -> bool {
+        self.shard.asleep.store(true, Ordering::Release);
+        let waits = !self.shard.inbox.lock().is_empty() || self.shard.stop.load(Ordering::Acquire);
+        if waits {
+            self.shard.asleep.store(false, Ordering::Release);
+        }
+        !waits
+    }
+
+    /// When the first wake-up is due, on the worker's clock. Wake-ups lie on whole milliseconds (see [`Owned`]), so one sleep ends for all of
+    /// one millisecond: at most 1,000 sleeps a second, however many matches there are.
+    fn next_wake_us(&self) -> u64 {
+        self.wakes.first_us().unwrap_or(u64::MAX)
+    }
+
+    /// Wakes the rooms that are due, in the order of their wake-ups, until the turn is over; at least one. The caller has just read the
+    /// clock, and each step reads it again at its end.
+    fn run_due(&mut self) {
+        for woken in 0.. {
+            let now_us = self.clock.as_micros() as u64;
+            if woken > 0 && self.is_turn_over() {
+                return;
+            }
+            if woken % PREFETCHED == 0 && self.next_wake_us() <= now_us {
+                self.prefetch_due(now_us);
+            }
+            let Some((due_us, slot)) = self.wakes.pop_due(now_us) else {
+                return;
+            };
+            let owned = match self.rooms.get_mut(slot) {
+                Some(Some(owned)) if owned.wake_us == Some(due_us) => owned,
+                Some(_) | None => continue,
+            };
+            owned.wake_us = None;
+            if owned.is_paused(|| self.lease) || owned.is_blocked() {
+                // Only its replication goes on. The room's own wake-up is set again when it continues.
+                self.touch(slot);
+            } else {
+                let (clock_start, until) = (self.clock_start, self.clock + TURN);
+                let has_time = || clock_start.elapsed() < until;
+                self.step_room(slot, |room, now_ms, out| room.wake(now_ms, has_time, out));
+                self.apply_deferred(slot);
+                self.send_away();
+            }
+        }
+    }
+
+    /// Asks for the memory of the next rooms that are due: first for the rooms, then for what they point to.
+    fn prefetch_due(&mut self, now_us: u64) {
+        let due = || self.wakes.due(now_us).take(PREFETCHED);
+        due()
+            .filter_map(|slot| self.rooms.get(slot)?.as_deref())
+            .for_each(|owned| Region::of(owned).prefetch());
+        let mut rooms = [[Region::default(); 3]; PREFETCHED];
+        for (regions, slot) in rooms.iter_mut().zip(due()) {
+            if let Some(Some(owned)) = self.rooms.get_mut(slot) {
+                *regions = owned.room.regions();
+            }
+        }
+        // Those of one kind in a row, so that the processor walks the page tables of several guests at once.
+        for kind in 0..3 {
+            rooms.iter().for_each(|regions| regions[kind].prefetch());
+        }
+    }
+
+    /// Has a room flushed at the end of the pass.
+    fn touch(&mut self, slot: usize) {
+        if let Some(Some(owned)) = self.rooms.get_mut(slot)
+            && !std::mem::replace(&mut owned.dirty, true)
+        {
+            self.dirty.push(slot);
+        }
+    }
+
+    /// Finishes what the room's last event has caused, then steps the room and performs the effects.
+    fn finish_and_step<T>(
+        &mut self,
+        slot: usize,
+        step: impl FnOnce(&mut Room, u64, &mut Vec<RoomEffect>) -> T,
+    ) -> Option<T> {
+        self.step_room(slot, |room, now_ms, out| {
+            room.finish_busy(now_ms, out);
+            step(room, now_ms, out)
+        })
+    }
+
+    /// Steps a room that may be busy, and performs the effects. Only for steps that cause no event of the match, or that continue with what
+    /// is under way; all others use [`Worker::finish_and_step`].
+    fn step_room<T>(&mut self, slot: usize, step: impl FnOnce(&mut Room, u64, &mut Vec<RoomEffect>) -> T) -> Option<T> {
+        let began = self.clock;
+        let owned = self.rooms.get_mut(slot)?.as_mut()?;
+        let now_ms = owned.match_ms(began.as_micros() as u64);
+        let mut effects = std::mem::take(&mut self.effects);
+        let result = step(&mut owned.room, now_ms, &mut effects);
+        if !owned.dirty {
+            owned.dirty = true;
+            self.dirty.push(slot);
+        }
+        let counts = owned.room.take_counts();
+        self.clock = self.clock_start.elapsed();
+        if counts.events > 0 {
+            let took = (self.clock - began) / counts.events as u32;
+            owned.longest_event = owned.longest_event.max(took);
+            self.tallies.count(owned.tally, &counts, took);
+            if counts.cut_cost > Duration::ZERO {
+                let on = match self.place {
+                    Place::Home(_) => CutOn::Ordinary,
+                    Place::Slow => CutOn::Slow,
+                };
+                let module = owned.room.game().part().start().digest;
+                let rest = self.threads.throttle().add(module, counts.cut_cost, on, self.clock);
+                owned.room.throttle(owned.match_ms(self.clock.as_micros() as u64), rest);
+                self.tallies.rested(owned.tally, rest);
+                owned.away_until = Some(self.clock + AWAY_FOR);
+                if on == CutOn::Ordinary && !std::mem::replace(&mut owned.is_leaving, true) {
+                    self.leaving.push(slot);
+                }
+            }
+            if let Some(replicating) = &mut owned.replicating {
+                replicating.primary.took(self.clock - began);
+            }
+            if owned.room.took(self.clock - began) {
+                let since = self.clock;
+                owned.room.renew_base();
+                // This time must not count for the next event.
+                self.clock = self.clock_start.elapsed();
+                owned.room.base_took(self.clock - since);
+            }
+        }
+        if let Some(replicating) = &mut owned.replicating {
+            replicating.primary.hold(&owned.room, &mut effects);
+        }
+        if self.clock - began > BRIEF {
+            self.brief_from = self.clock + NOT_BRIEF_FOR;
+        }
+        if !effects.is_empty() {
+            self.perform(slot, &mut effects);
+        }
+        self.effects = effects;
+        Some(result)
+    }
+
+    fn perform(&mut self, slot: usize, effects: &mut Vec<RoomEffect>) {
+        let Some(Some(owned)) = self.rooms.get_mut(slot) else {
+            return;
+        };
+        let (match_id, epoch) = (owned.room.id(), owned.room.epoch());
+        let released = owned.room.is_open();
+        for effect in effects.drain(..) {
+            match effect {
+                RoomEffect::Perform { id, effect } => {
+                    let request = effect.request();
+                    let wanted = EffectOf {
+                        match_id,
+                        epoch,
+                        module: owned.room.module().into(),
+                        id,
+                        effect,
+                    };
+                    if owned.is_paused(|| self.fence.holds()) {
+                        owned.held_effects.push(wanted);
+                        continue;
+                    }
+                    owned.performing += 1;
+                    if !self.callbacks.perform(wanted) {
+                        let answer = request.map(|request| (request, Err("busy".to_owned())));
+                        self.threads
+                            .home_of(match_id)
+                            .push_always(Command::Room(match_id, RoomCommand::Answer { id, answer }));
+                    }
+                }
+                RoomEffect::Save(saved) => {
+                    let save = Save {
+                        id: match_id,
+                        epoch,
+                        incarnation: owned.room.game().part().start().incarnation.into(),
+                        event: saved.event,
+                        saved_by: owned.room.config().version.to_string(),
+                        state: saved.state,
+                        part: saved.part,
+                    };
+                    if !self.callbacks.save(save) {
+                        let written = false;
+                        self.threads
+                            .home_of(match_id)
+                            .push_always(Command::Control(match_id, ControlCommand::Saved { epoch, written }));
+                    }
+                }
+                RoomEffect::Find { name } => self.callbacks.find_match(match_id, name),
+                // Dropped while the match is paused: the room resends them when it continues.
+                RoomEffect::Mail(_) | RoomEffect::Receipt { .. } | RoomEffect::Arrived { .. }
+                    if owned.is_paused(|| self.fence.holds()) => {}
+                RoomEffect::Mail(message) => {
+                    let number = message.number;
+                    if self.callbacks.send_mail(*message) {
+                        owned.room.mail_routed(number);
+                    }
+                }
+                RoomEffect::Receipt { to, receipt } => self.callbacks.send_receipt(&to, receipt),
+                RoomEffect::Arrived { to, from, session } => {
+                    let arrived = Down::Arrived {
+                        target: match_id,
+                        epoch,
+                        from,
+                        session,
+                    };
+                    // Lost if the queue is full: the room resends it.
+                    self.flush_due = true;
+                    let lane = self.place.lane(match_id, &self.threads);
+                    self.callbacks.down(lane, &to, arrived);
+                }
+                // The row of a match that was never released does not say `running`: its creator gets the error instead.
+                RoomEffect::Over(match_end) if released => self.callbacks.match_over(match_id, epoch, match_end),
+                RoomEffect::Over(_) => {}
+                RoomEffect::Seated { player } => self.callbacks.player_seated(match_id, player),
+                RoomEffect::Log { level, line } => self.callbacks.log(match_id, owned.room.module(), level, line),
+                RoomEffect::Keep(taken) => self.callbacks.keep_recording(match_id, *taken),
+                RoomEffect::Failure(failure) => self.callbacks.call_failed(match_id, owned.room.module(), &failure),
+            }
+        }
+    }
+
+    fn slot(&self, match_id: MatchId) -> Option<usize> {
+        self.by_id.get(&match_id).copied()
+    }
+
+    /// Sends the frames of all rooms that were stepped, updates their listings, and sets their next wake-ups.
+    fn flush(&mut self) {
+        if self.dirty.is_empty() {
+            if std::mem::take(&mut self.flush_due) {
+                self.deliver_sent();
+            }
+            self.turn_began = self.clock;
+            return;
+        }
+        self.flush_due = false;
+        self.begin_sending();
+        let mut dirty = std::mem::take(&mut self.dirty);
+        dirty.drain(..).for_each(|slot| self.flush_room(slot));
+        self.dirty = dirty;
+        self.deliver_sent();
+        self.read_clock();
+        self.turn_began = self.clock;
+    }
+
+    /// Comes before all frames of a pass.
+    fn begin_sending(&mut self) {
+        // Nobody has heard of an event that is not counted yet.
+        self.tallies.publish();
+        // This is the moment of sending, so the fence is checked again, whatever it was when the frames were made.
+        self.check_fence();
+    }
+
+    fn flush_room(&mut self, slot: usize) {
+        self.flush_replicated(slot);
+        let Some(Some(owned)) = self.rooms.get_mut(slot) else {
+            return;
+        };
+        owned.dirty = false;
+        let (now_us, callbacks) = (self.clock.as_micros() as u64, &self.callbacks);
+        if owned.is_paused(|| self.lease) {
+            return self.set_wake(slot, None);
+        }
+        let lane = self.place.lane(owned.room.id(), &self.threads);
+        let home = &self.threads.homes()[lane];
+        let is_alone = owned.replicating.is_none();
+        if is_alone {
+            owned
+                .room
+                .flush(|gateway, frame: DownFrame| callbacks.down(lane, gateway, Down::Frame(frame)));
+        }
+        if owned.room.is_open() {
+            owned.update_listing(home, &**callbacks);
+        }
+        if is_alone && owned.room.is_done(owned.match_ms(now_us)) {
+            self.remove(slot);
+            return;
+        }
+        let mut wake_us = owned.next_wake_us();
+        if self.place == Place::Slow
+            && let Some(until) = owned.away_until
+        {
+            if until <= self.clock {
+                owned.away_until = None;
+                home.push_always(Command::MayReturn(owned.room.id()));
+            } else {
+                let until_us = until.as_micros() as u64 + 1;
+                wake_us = Some(wake_us.map_or(until_us, |wake_us| wake_us.min(until_us)));
+            }
+        }
+        self.set_wake(slot, wake_us);
+    }
+
+    /// Sets when a room is woken: at this time, or earlier for its replication.
+    fn set_wake(&mut self, slot: usize, wake_us: Option<u64>) {
+        let Some(Some(owned)) = self.rooms.get_mut(slot) else {
+            return;
+        };
+        let now_us = self.clock.as_micros() as u64;
+        let wake_us = replicating::wake_us(owned, now_us, wake_us);
+        // A room that has more to do than fits into a turn goes behind all rooms that are due: its delay must not become theirs.
+        let wake_us = wake_us.map(|wake_us| wake_us.max(now_us));
+        if wake_us != owned.wake_us {
+            owned.wake_us = wake_us;
+            if let Some(wake_us) = wake_us {
+                self.wakes.push(wake_us, slot);
+            }
+        }
+    }
+
+    /// Has this node's own gateway take what was sent to it.
+    fn deliver_sent(&self) {
+        match self.place {
+            Place::Home(lane) => self.callbacks.flushed(lane),
+            Place::Slow => (0..self.threads.homes().len()).for_each(|lane| self.callbacks.flushed(lane)),
+        }
+    }
+
+    /// Gives a room a place among those of this thread.
+    fn add_room(&mut self, owned: Box<Owned>) -> usize {
+        let slot = self.free.pop().unwrap_or_else(|| {
+            self.rooms.push(None);
+            self.rooms.len() - 1
+        });
+        self.leased += usize::from(owned.room.config().leased);
+        self.by_id.insert(owned.room.id(), slot);
+        self.rooms[slot] = Some(owned);
+        slot
+    }
+
+    fn take_room(&mut self, slot: usize) -> Option<Box<Owned>> {
+        let owned = self.rooms.get_mut(slot)?.take()?;
+        self.leased -= usize::from(owned.room.config().leased);
+        self.by_id.remove(&owned.room.id());
+        self.free.push(slot);
+        Some(owned)
+    }
+
+    /// Removes a match from this thread, and from the listings.
+    fn remove(&mut self, slot: usize) {
+        let Some(mut owned) = self.take_room(slot) else { return };
+        if let Some(replicating) = owned.replicating.take() {
+            replicating.removed(owned.match_ms(self.clock.as_micros() as u64), &*self.callbacks);
+        }
+        let match_id = owned.room.id();
+        let home = self.threads.home_of(match_id);
+        if home.listings().remove(&match_id).is_some() {
+            self.callbacks.match_gone(match_id);
+        }
+        home.owned.fetch_sub(1, Ordering::Relaxed);
+        self.tallies.owned(owned.tally).dec();
+        if self.place == Place::Slow {
+            home.push_always(Command::MayReturn(match_id));
+        }
+        owned.room.into_game().retire();
+    }
+}

@@ -1,0 +1,460 @@
+//! What each command does: those for a room, which may have to wait, and those for the thread itself.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+
+use rookery_base::metrics::ModuleMetrics;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::Down;
+use rookery_protocol::{MatchId, NodeLife};
+use rookery_runtime::matches::machine::Match;
+use rookery_runtime::matches::part::HostPart;
+
+use super::owned::Owned;
+use super::pausing::cannot_upgrade;
+use super::{Place, Worker};
+use crate::executor::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, Seats, busy};
+use crate::executor::new_match::{NewMatch, Origin, Restored};
+use crate::primary::Primary;
+use crate::room::{Room, RoomEffect};
+
+/// Commands that wait for one room. Beyond this, messages that their senders resend are dropped.
+pub(super) const WAITING_MAX: usize = 4_096;
+
+impl Worker {
+    pub(super) fn handle(&mut self, command: Command) {
+        let command = match &command {
+            // Nearly always.
+            Command::Room(..) if self.away.is_empty() => Some(command),
+            _ => self.pass_on(command),
+        };
+        if let Some(command) = command {
+            self.carry_out(command);
+            self.send_away();
+        }
+    }
+
+    fn carry_out(&mut self, command: Command) {
+        match command {
+            Command::Room(match_id, command) => self.route(match_id, command),
+            Command::Control(match_id, command) => self.control(match_id, command),
+            Command::Create { new, reply } => {
+                let match_id = new.origin.start().match_id;
+                let created = self.create(*new);
+                if created.is_err() && self.place == Place::Slow {
+                    self.threads.home_of(match_id).push_always(Command::MayReturn(match_id));
+                }
+                let _ = reply.send(created);
+            }
+            Command::Every(command) => {
+                self.check_fence();
+                for slot in 0..self.rooms.len() {
+                    self.each(slot, &command);
+                }
+                self.pass_on_to_all(&command);
+            }
+            Command::One(match_id, command) => {
+                self.check_fence();
+                if let Some(slot) = self.slot(match_id) {
+                    self.each(slot, &command);
+                }
+            }
+            Command::TakeIn(parcel) => self.take_in(*parcel),
+            Command::MayReturn(match_id) => self.call_back(match_id),
+            Command::GiveBack(match_id) => self.give_back(match_id),
+            Command::GivenBack(match_id, parcel) => self.given_back(match_id, parcel),
+        }
+    }
+
+    /// What a command for every match does to one.
+    fn each(&mut self, slot: usize, command: &EachMatch) {
+        match command {
+            EachMatch::Ownership(input) => self.ownership(slot, (**input).clone()),
+            EachMatch::Node(event) => self.deliver(slot, RoomCommand::Node(event.clone())),
+            EachMatch::ContentChanged { collection, key } => {
+                // This is only a hint: a frozen match may miss it.
+                let has_read = |owned: &Owned| owned.frozen.is_none() && owned.room.has_read(collection);
+                if self.rooms[slot].as_deref().is_some_and(has_read) {
+                    self.finish_and_step(slot, |room, now_ms, out| {
+                        room.content_changed(now_ms, collection, key, out);
+                    });
+                }
+            }
+            EachMatch::ResendMail => {
+                let has_mail = |owned: &Owned| !owned.room.game().part().posted().is_empty();
+                if self.rooms[slot].as_deref().is_some_and(has_mail) {
+                    self.deliver(slot, RoomCommand::Mail(MailCommand::Resend));
+                }
+            }
+            EachMatch::Save { begun } => {
+                if self.save_last(slot) {
+                    // Nobody may be waiting any more.
+                    let _ = begun.send(());
+                }
+            }
+            EachMatch::NotifyPaused { why } => self.notify_paused(slot, why),
+            EachMatch::LeaseRestored => self.lease_restored(slot),
+        }
+    }
+
+    /// Delivers a command to the room of this match, or answers it if the match is not here.
+    fn route(&mut self, match_id: MatchId, command: RoomCommand) {
+        if let RoomCommand::Answer { .. } = command {
+            self.performed(match_id);
+        }
+        match self.slot(match_id).filter(|slot| self.accepts(*slot, &command)) {
+            // The lease has lapsed: the gateway keeps its numbered inputs, and resends them.
+            Some(slot) if matches!(command, RoomCommand::Up { .. }) && self.is_lapsed(slot) => {}
+            Some(slot) => self.deliver(slot, command),
+            None => self.reject(match_id, command),
+        }
+    }
+
+    /// Whether this match takes the command, now or later. If not, the command is answered as if the match were not here.
+    fn accepts(&self, slot: usize, command: &RoomCommand) -> bool {
+        let is_open = || self.rooms[slot].as_ref().is_some_and(|owned| owned.room.is_open());
+        match command {
+            RoomCommand::Up { .. } => is_open(),
+            // Another node may own a paused match by now.
+            RoomCommand::Mail(MailCommand::Message { .. }) => !self.is_paused(slot) && is_open(),
+            RoomCommand::Mail(_)
+            | RoomCommand::Answer { .. }
+            | RoomCommand::Node(_)
+            | RoomCommand::End { .. }
+            | RoomCommand::Kick { .. } => true,
+        }
+    }
+
+    /// Whether the match is paused by the lapsed lease alone.
+    fn is_lapsed(&self, slot: usize) -> bool {
+        self.is_paused(slot) && self.rooms[slot].as_ref().is_some_and(|owned| owned.frozen.is_none())
+    }
+
+    /// Answers a command for a match that is not here.
+    fn reject(&mut self, match_id: MatchId, command: RoomCommand) {
+        match command {
+            RoomCommand::Up { from, up } => {
+                let not_here = Down::NotHere {
+                    target: match_id,
+                    stream: up.stream,
+                    epoch: 0,
+                };
+                // Lost if the queue is full: the gateway asks again.
+                self.flush_due = true;
+                let lane = self.place.lane(match_id, &self.threads);
+                self.callbacks.down(lane, &from, not_here);
+            }
+            RoomCommand::Mail(MailCommand::Message { from, message }) => self.callbacks.mail_not_here(&from, &message),
+            RoomCommand::End { reply, .. } | RoomCommand::Kick { reply, .. } => drop(reply.send(false)),
+            // The match is over, or on another node: its owner there asks again.
+            RoomCommand::Mail(_) | RoomCommand::Answer { .. } | RoomCommand::Node(_) => {}
+        }
+    }
+
+    /// Applies a command to a room, or queues it while the match is frozen or has to wait.
+    pub(super) fn deliver(&mut self, slot: usize, command: RoomCommand) {
+        let Some(Some(owned)) = self.rooms.get_mut(slot) else {
+            return;
+        };
+        // The end of a match that its next owner is taking over would be confirmed, and then be lost.
+        let is_end =
+            matches!(command, RoomCommand::End { .. }) && owned.primary().and_then(Primary::yielded_ms).is_none();
+        let has_to_wait = owned.has_to_wait(self.clock);
+        let queue = match &mut owned.frozen {
+            Some(frozen) => Some(frozen),
+            // A match that is ended need not finish anything first.
+            None if is_end => None,
+            None if has_to_wait || !owned.deferred.is_empty() => Some(&mut owned.deferred),
+            None => None,
+        };
+        if let Some(queue) = queue {
+            if queue.len() < WAITING_MAX || !command.is_resent() {
+                queue.push_back(command);
+            }
+            return;
+        }
+        self.apply(slot, command);
+    }
+
+    /// Applies the commands that were deferred, until the turn is over or the room has to wait again.
+    pub(super) fn apply_deferred(&mut self, slot: usize) {
+        while !self.is_turn_over() {
+            let Some(Some(owned)) = self.rooms.get_mut(slot) else {
+                return;
+            };
+            if owned.has_to_wait(self.clock) || owned.frozen.is_some() {
+                return;
+            }
+            let Some(command) = owned.deferred.pop_front() else {
+                return;
+            };
+            self.apply(slot, command);
+        }
+    }
+
+    fn apply(&mut self, slot: usize, command: RoomCommand) {
+        match command {
+            RoomCommand::Up { from, up } => {
+                self.finish_and_step(slot, |room, now_ms, out| room.up(now_ms, &from, up, out));
+            }
+            RoomCommand::Answer { id, answer } => {
+                self.finish_and_step(slot, |room, now_ms, out| room.answer(now_ms, id, answer, out));
+            }
+            RoomCommand::Mail(mail) => {
+                self.finish_and_step(slot, |room, now_ms, out| match mail {
+                    MailCommand::Message { from, message } => room.take_mail(now_ms, &from, *message, out),
+                    MailCommand::Receipt { from, receipt } => room.receipt(now_ms, &from, receipt, out),
+                    MailCommand::Found { name, found } => room.found(now_ms, &name, found, out),
+                    MailCommand::TargetGone { to, absence } => room.target_gone(now_ms, to, absence, out),
+                    MailCommand::NotReceived { number } => room.not_received(number),
+                    MailCommand::Resend => room.resend_mail(now_ms, out),
+                });
+            }
+            RoomCommand::Node(event) => {
+                self.finish_and_step(slot, |room, now_ms, out| match event {
+                    NodeEvent::Gone { node, generation } => room.gateway_gone(now_ms, &node, generation, out),
+                    NodeEvent::LinkLost { node } => room.link_lost(&node),
+                    NodeEvent::Writable { node } => room.writable(now_ms, &node, out),
+                });
+            }
+            RoomCommand::End { reason, reply } => {
+                let found = self.step_room(slot, |room, now_ms, out| room.end(now_ms, reason, out));
+                let _ = reply.send(found.is_some());
+            }
+            RoomCommand::Kick { player, reason, reply } => {
+                let found = self.finish_and_step(slot, |room, now_ms, out| room.kick(now_ms, player, &reason, out));
+                let _ = reply.send(found.unwrap_or(false));
+            }
+        }
+    }
+
+    /// Carries out a command for the thread itself about one of its matches.
+    fn control(&mut self, match_id: MatchId, command: ControlCommand) {
+        let slot = self.slot(match_id);
+        let Some(command) = self.unless_swapping(slot, command) else {
+            return;
+        };
+        match command {
+            ControlCommand::Flush { reply } => {
+                self.flush();
+                let _ = reply.send(());
+            }
+            ControlCommand::AwaitBackup { reply } => {
+                if let Some(slot) = slot {
+                    self.await_backup(slot, reply);
+                }
+            }
+            ControlCommand::Ownership(input) => {
+                if let Some(slot) = slot {
+                    self.ownership(slot, *input);
+                }
+            }
+            ControlCommand::Move { to, cause, reply } => {
+                if let Some(slot) = slot {
+                    self.begin_move(slot, to, cause, reply);
+                }
+            }
+            ControlCommand::Release => {
+                if let Some(slot) = slot {
+                    self.release(slot, match_id);
+                }
+            }
+            ControlCommand::Saved { epoch, written } => {
+                let is_its = |slot: &usize| {
+                    self.rooms[*slot]
+                        .as_ref()
+                        .is_some_and(|owned| owned.first_epoch <= epoch)
+                };
+                if let Some(slot) = slot.filter(is_its) {
+                    self.step_room(slot, |room, _, _| room.saved(written));
+                }
+            }
+            ControlCommand::Freeze { reply } => {
+                let _ = reply.send(slot.and_then(|slot| self.freeze(slot)));
+            }
+            ControlCommand::Thaw { epoch } => {
+                if let Some(slot) = slot {
+                    self.thaw(slot, epoch);
+                }
+            }
+            ControlCommand::Upgrade { module, reply } => {
+                let upgraded = slot.map(|slot| self.upgrade(slot, &module));
+                let _ = reply.send(upgraded.unwrap_or_else(|| Err(cannot_upgrade())));
+            }
+            ControlCommand::View { reply } => {
+                let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
+                let _ = reply.send(owned.map(|owned| owned.view()));
+            }
+            ControlCommand::Capture { reply } => {
+                let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
+                let _ = reply.send(owned.map(|owned| owned.room.capture()));
+            }
+            ControlCommand::KeepRecording => {
+                let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
+                if let Some(Ok(taken)) = owned.map(|owned| owned.room.capture()) {
+                    self.callbacks.keep_recording(match_id, taken);
+                }
+            }
+            ControlCommand::Seats { player, reply } => {
+                let seats = slot.and_then(|slot| self.open_room(slot)).map(|room| {
+                    let part = room.game().part();
+                    Seats {
+                        players: part.human_count() as u32,
+                        is_seated: player.is_some_and(|player| part.seat_of(player).is_some()),
+                    }
+                });
+                let _ = reply.send(seats);
+            }
+            ControlCommand::Standing { player, reply } => {
+                // A paused match may continue on another node by now: what is known of its players here may be out of date.
+                let slot = slot.filter(|slot| !self.is_paused(*slot));
+                let room = slot.and_then(|slot| self.open_room(slot));
+                let _ = reply.send(room.map(|room| room.standing_of(player)));
+            }
+            ControlCommand::Drop { epoch } => {
+                let is_older = |owned: &Owned| owned.room.epoch() <= epoch;
+                if let Some(slot) = slot
+                    && self.rooms[slot].as_deref().is_some_and(is_older)
+                {
+                    self.drop_room(slot);
+                }
+            }
+        }
+    }
+
+    /// The room, if it was released.
+    fn open_room(&self, slot: usize) -> Option<&Room> {
+        let owned = self.rooms[slot].as_ref();
+        owned.map(|owned| &owned.room).filter(|room| room.is_open())
+    }
+
+    fn create(&mut self, new: NewMatch) -> Result<(), Refusal> {
+        let NewMatch {
+            module,
+            origin,
+            config,
+            metrics,
+        } = new;
+        let match_id = origin.start().match_id;
+        if let Some(slot) = self.slot(match_id) {
+            let epoch = self.rooms[slot].as_ref().map_or(0, |owned| owned.room.epoch());
+            if epoch >= config.epoch {
+                return Ok(());
+            }
+            // The room is of an earlier epoch: another node owned the match since, or this one starts it again.
+            self.remove(slot);
+        }
+        let name = origin.start().module.clone();
+        let (part, load) = match origin {
+            Origin::Copy { rebuilt, now_ms } => {
+                let mut effects = Vec::new();
+                let room = Room::rebuilt(now_ms, *rebuilt, config, &mut effects);
+                let slot = self.add_new(room, now_ms, metrics);
+                self.perform(slot, &mut effects);
+                return Ok(());
+            }
+            Origin::Start(start) => (HostPart::new(*start), None),
+            Origin::Saved(restored) => {
+                let Restored {
+                    why,
+                    saved_by,
+                    state,
+                    part,
+                    streams,
+                } = *restored;
+                (part, Some((why, saved_by, state, streams)))
+            }
+        };
+        let game = Match::restore(&module, part).map_err(|failure| {
+            if failure.is_system_error {
+                let message = "the node has no memory or mappings left for another match (vm.max_map_count)";
+                tracing::error!(target = %match_id, module = name, error = %failure.message, "{message}");
+                return Refusal::new(ErrorCode::Unavailable, message);
+            }
+            self.callbacks.not_created(match_id, &name, &failure);
+            Refusal::new(ErrorCode::ModuleInvalid, "the match could not be created").with("reason", failure.message)
+        })?;
+        let now_ms = game.part().now_ms();
+        let slot = self.add_new(Room::new(game, config), now_ms, metrics);
+        let started = self
+            .finish_and_step(slot, |room, now_ms, out| match load {
+                None => room.start(now_ms, out),
+                Some((why, saved_by, state, streams)) => {
+                    room.take_streams(streams);
+                    room.load(now_ms, why, saved_by, state, out)
+                }
+            })
+            .unwrap_or_else(|| Err(busy()));
+        if started.is_err() {
+            self.remove(slot);
+        }
+        started
+    }
+
+    /// Adds a room that is new on this node. Its match's clock continues from `now_ms`.
+    fn add_new(&mut self, room: Room, now_ms: u64, metrics: ModuleMetrics) -> usize {
+        self.read_clock();
+        metrics.owned.inc();
+        self.threads.home_of(room.id()).owned.fetch_add(1, Ordering::Relaxed);
+        let (tally, digest) = (
+            self.tallies.of(room.module(), metrics),
+            room.game().part().start().digest,
+        );
+        let mut owned = Owned::new(room, self.clock.as_micros() as u64, now_ms, tally);
+        if self.place == Place::Slow {
+            let suspected_until = self.threads.throttle().suspected_until(digest, self.clock);
+            owned.away_until = Some(suspected_until.unwrap_or(self.clock));
+        }
+        self.add_room(Box::new(owned))
+    }
+
+    fn release(&mut self, slot: usize, match_id: MatchId) {
+        // The end of a match that finished in `start` was not reported yet.
+        let match_end = self.finish_and_step(slot, |room, now_ms, out| {
+            room.release(now_ms, out);
+            room.match_end().cloned().map(|match_end| (room.epoch(), match_end))
+        });
+        if let Some(Some((epoch, match_end))) = match_end {
+            self.callbacks.match_over(match_id, epoch, match_end);
+        }
+        self.begin_replicating(slot);
+    }
+
+    /// Starts a save of a match if it has changed. Returns whether it has.
+    fn save_last(&mut self, slot: usize) -> bool {
+        let saved = self.finish_and_step(slot, |room, now_ms, out| {
+            let before = out.len();
+            room.save_last(now_ms, out);
+            let is_save = |effect: &RoomEffect| matches!(effect, RoomEffect::Save(_));
+            out[before..].iter().any(is_save)
+        });
+        saved.unwrap_or(false)
+    }
+
+    /// Removes a match that is not ours any more, and tells the gateways that listen to it, or wait to, that it is not here.
+    pub(super) fn drop_room(&mut self, slot: usize) {
+        let Some(owned) = self.rooms[slot].as_ref() else { return };
+        let (match_id, epoch) = (owned.room.id(), owned.room.epoch());
+        let lane = self.place.lane(match_id, &self.threads);
+        let mut streams: BTreeSet<(&NodeLife, u64)> = owned.room.gateways().collect();
+        for command in owned.frozen.iter().flatten().chain(&owned.deferred) {
+            if let RoomCommand::Up { from, up } = command {
+                streams.insert((from, up.stream));
+            }
+        }
+        for (gateway, stream) in streams {
+            // Lost if the queue is full: the gateway gets the same answer when it asks next.
+            self.callbacks.down(
+                lane,
+                gateway,
+                Down::NotHere {
+                    target: match_id,
+                    stream,
+                    epoch,
+                },
+            );
+        }
+        self.flush_due = true;
+        self.remove(slot);
+    }
+}

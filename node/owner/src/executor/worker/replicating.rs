@@ -1,0 +1,178 @@
+//! Matches with a copy on another node. Their frames and effects go through a [`Primary`], which decides when they leave.
+
+use std::time::Duration;
+
+use rookery_ownership::row::FIRST_EPOCH;
+use rookery_protocol::peer::{Down, MoveCause};
+use rookery_protocol::{MatchId, NodeLife};
+use tokio::sync::oneshot;
+
+use super::Worker;
+use super::owned::Owned;
+use super::replica_state::Replicating;
+use crate::executor::command::{Command, ControlCommand};
+use crate::fence::Holds;
+use crate::primary::{OwnerInput, Pass, Primary};
+use crate::room::BackupRule;
+
+/// Time-outs of replication lie on this grid. Nearly all of them come to nothing, so one wake-up of the thread serves many.
+const GRID_US: u64 = 50_000;
+
+/// When a room has to be woken that would be at `room_us` without replication.
+pub(super) fn wake_us(owned: &Owned, now_us: u64, room_us: Option<u64>) -> Option<u64> {
+    let Some(primary) = owned.primary() else { return room_us };
+    let due_us = primary.next_wake_ms(owned.match_ms(now_us));
+    let due_us = due_us.map(|due_ms| owned.thread_us(due_ms).max(now_us + 1).next_multiple_of(GRID_US));
+    // A room that is over would be due all the time once it could be dropped, which it cannot before its end is released.
+    let is_waiting = owned.room.is_done(owned.match_ms(now_us)) && owned.deferred.is_empty();
+    // An earlier wake-up stays. Otherwise each batch and each acknowledgement would add one to the heap.
+    [room_us.filter(|_| !is_waiting), due_us, owned.wake_us]
+        .into_iter()
+        .flatten()
+        .min()
+}
+
+impl Worker {
+    /// Has a match that was just released look for a backup, if it gets one.
+    pub(super) fn begin_replicating(&mut self, slot: usize) {
+        let Some(owned) = &mut self.rooms[slot] else { return };
+        let is_wanted = owned.room.config().backups == BackupRule::Wanted && owned.room.match_end().is_none();
+        if !is_wanted || owned.replicating.is_some() {
+            return;
+        }
+        let mut replicating = Replicating::new(&mut owned.room);
+        // The players of a match that was taken over have waited already.
+        if owned.room.epoch() == FIRST_EPOCH {
+            replicating
+                .primary
+                .await_first_backup(owned.match_ms(self.clock.as_micros() as u64));
+        }
+        owned.replicating = Some(replicating);
+    }
+
+    fn replicating(&mut self, slot: usize) -> Option<&mut Replicating> {
+        self.rooms[slot].as_mut()?.replicating.as_deref_mut()
+    }
+
+    pub(super) fn await_backup(&mut self, slot: usize, reply: oneshot::Sender<()>) {
+        if let Some(replicating) = self.replicating(slot) {
+            replicating.creators.push(reply);
+            self.touch(slot);
+        }
+    }
+
+    /// Gives the machine of a replicated match an input, at the end of the pass.
+    pub(super) fn ownership(&mut self, slot: usize, input: OwnerInput) {
+        if let Some(replicating) = self.replicating(slot) {
+            replicating.primary.input(input);
+            self.touch(slot);
+        }
+    }
+
+    /// An effect was performed. A swap may wait for that, also while the room does not take the answer.
+    pub(super) fn performed(&mut self, match_id: MatchId) {
+        let Some(slot) = self.slot(match_id) else { return };
+        if let Some(owned) = &mut self.rooms[slot] {
+            owned.performing = owned.performing.saturating_sub(1);
+        }
+        self.touch(slot);
+    }
+
+    pub(super) fn begin_move(&mut self, slot: usize, to: NodeLife, cause: MoveCause, reply: oneshot::Sender<Duration>) {
+        let Some(owned) = &mut self.rooms[slot] else { return };
+        let is_moving = owned.primary().is_some_and(Primary::is_moving);
+        if is_moving || !owned.room.is_open() || owned.room.match_end().is_some() || owned.is_paused(|| self.lease) {
+            return;
+        }
+        let now_ms = owned.match_ms(self.clock.as_micros() as u64);
+        let replicating = owned
+            .replicating
+            .get_or_insert_with(|| Replicating::new(&mut owned.room));
+        replicating.primary.begin_move(now_ms, &mut owned.room, to, cause);
+        replicating.mover = Some(reply);
+        self.touch(slot);
+    }
+
+    /// Whether the match is getting another owner or backup.
+    pub(super) fn is_changing(&self, slot: usize) -> bool {
+        let primary = self.rooms[slot].as_ref().and_then(|owned| owned.primary());
+        primary.is_some_and(|primary| primary.is_moving() || primary.machine().is_swapping())
+    }
+
+    /// Keeps an upgrade or a freeze until the swap under way is answered. Returns every other command.
+    pub(super) fn unless_swapping(&mut self, slot: Option<usize>, command: ControlCommand) -> Option<ControlCommand> {
+        if let (Some(slot), ControlCommand::Upgrade { .. } | ControlCommand::Freeze { .. }) = (slot, &command) {
+            // An answer that came in this pass may begin one.
+            self.flush();
+            if let Some(replicating) = self.replicating(slot)
+                && replicating.primary.machine().is_swapping()
+                && replicating.after_swap.is_none()
+            {
+                replicating.after_swap = Some(command);
+                return None;
+            }
+        }
+        Some(command)
+    }
+
+    /// Sends a replicated room's changes to its backup, and lets leave what the backup has. The room may be gone afterwards.
+    pub(super) fn flush_replicated(&mut self, slot: usize) {
+        let Some(Some(owned)) = self.rooms.get_mut(slot) else {
+            return;
+        };
+        let Some(mut replicating) = owned.replicating.take() else {
+            return;
+        };
+        let lease = if owned.room.config().leased {
+            self.lease
+        } else {
+            Holds::ForAll
+        };
+        let pass = Pass {
+            moment: lease.at(owned.match_ms(self.clock.as_micros() as u64)),
+            is_writing: owned.performing > 0,
+            is_frozen: owned.frozen.is_some(),
+        };
+        let (room, primary, callbacks) = (&mut owned.room, &mut replicating.primary, &*self.callbacks);
+        let (match_id, listed) = (room.id(), (room.epoch(), primary.machine().is_degraded()));
+        primary.replicate(pass, room, callbacks.replication());
+        if primary.is_stopped() {
+            owned.replicating = Some(replicating);
+            return self.drop_room(slot);
+        }
+        if listed != (room.epoch(), primary.machine().is_degraded()) {
+            owned.listing = None;
+        }
+        let (lane, mut effects) = (self.place.lane(match_id, &self.threads), Vec::new());
+        primary.release(
+            pass,
+            room,
+            |gateway, frame| callbacks.down(lane, gateway, Down::Frame(frame)),
+            &mut effects,
+        );
+        let is_over = room.match_end().is_some() && primary.is_settled();
+        if let Some(command) = replicating.after_swap.take_if(|_| !primary.machine().is_swapping()) {
+            self.threads
+                .home_of(match_id)
+                .push_always(Command::Control(match_id, command));
+        }
+        let news = replicating.report(pass, callbacks).then(|| replicating.waits_for());
+        owned.replicating = Some(replicating);
+        if let Some(why) = news {
+            self.send_pause_state(slot, why);
+        }
+        self.perform(slot, &mut effects);
+        if is_over {
+            self.end_replicating(slot);
+        }
+    }
+
+    /// The end of the match is on its way into the row, and the backup drops its copy when it reads that.
+    fn end_replicating(&mut self, slot: usize) {
+        let Some(owned) = &mut self.rooms[slot] else { return };
+        if let Some(replicating) = owned.replicating.take() {
+            self.callbacks.lag_changed(-(replicating.lag as i64));
+            owned.room.end_copying();
+        }
+    }
+}

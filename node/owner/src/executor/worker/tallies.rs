@@ -1,0 +1,97 @@
+//! What the matches of one thread did since its last pass, by module. The metrics are shared with all threads, and an update of a
+//! histogram is five atomic operations: counted here first, a pass with forty ticks of a module costs them once.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use prometheus::IntGauge;
+use prometheus::local::LocalHistogram;
+use rookery_base::metrics::ModuleMetrics;
+
+use crate::room::Counts;
+
+/// The place of a module in [`Tallies`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct TallyIndex(usize);
+
+/// One for each module of which this thread has had a match, as the metrics have.
+#[derive(Default)]
+pub(super) struct Tallies {
+    by_module: HashMap<String, TallyIndex>,
+    tallies: Vec<Tally>,
+    /// Those with something to publish.
+    touched: Vec<usize>,
+}
+
+struct Tally {
+    metrics: ModuleMetrics,
+    event_seconds: LocalHistogram,
+    tick_late_seconds: LocalHistogram,
+    /// Events since the last publication.
+    events: u64,
+}
+
+impl Tallies {
+    pub(super) fn of(&mut self, module: &str, metrics: ModuleMetrics) -> TallyIndex {
+        if let Some(index) = self.by_module.get(module) {
+            return *index;
+        }
+        let index = TallyIndex(self.tallies.len());
+        self.tallies.push(Tally {
+            event_seconds: metrics.event_seconds.local(),
+            tick_late_seconds: metrics.tick_late_seconds.local(),
+            metrics,
+            events: 0,
+        });
+        self.by_module.insert(module.to_owned(), index);
+        index
+    }
+
+    pub(super) fn metrics(&self, index: TallyIndex) -> &ModuleMetrics {
+        &self.tallies[index.0].metrics
+    }
+
+    /// The gauge of the module's matches.
+    pub(super) fn owned(&self, index: TallyIndex) -> &IntGauge {
+        &self.tallies[index.0].metrics.owned
+    }
+
+    /// Counts a step of a room in which there were events. Each took this long.
+    pub(super) fn count(&mut self, index: TallyIndex, counts: &Counts, took: Duration) {
+        let tally = &mut self.tallies[index.0];
+        if tally.events == 0 {
+            self.touched.push(index.0);
+        }
+        tally.events += counts.events;
+        let seconds = took.as_secs_f64();
+        (0..counts.events).for_each(|_| tally.event_seconds.observe(seconds));
+        if let Some(late_ms) = counts.tick_late_ms {
+            // The delay is in whole milliseconds. With one more, no tick looks earlier than it was.
+            tally.tick_late_seconds.observe((late_ms + 1) as f64 / 1_000.0);
+        }
+        // The rest is rare.
+        (0..counts.undone).for_each(|_| tally.metrics.undo_seconds.observe(seconds));
+        if counts.ticks_late > 0 {
+            tally.metrics.ticks_late.inc_by(counts.ticks_late);
+        }
+        if counts.log_dropped > 0 {
+            tally.metrics.log_dropped.inc_by(counts.log_dropped);
+        }
+    }
+
+    /// Counts a match that has to rest for this long.
+    pub(super) fn rested(&self, index: TallyIndex, throttle: Duration) {
+        let rest_seconds = &self.tallies[index.0].metrics.rest_seconds;
+        rest_seconds.observe(throttle.as_secs_f64());
+    }
+
+    /// Adds what was counted to the metrics.
+    pub(super) fn publish(&mut self) {
+        for index in self.touched.drain(..) {
+            let tally = &mut self.tallies[index];
+            tally.event_seconds.flush();
+            tally.tick_late_seconds.flush();
+            tally.metrics.events.inc_by(std::mem::take(&mut tally.events));
+        }
+    }
+}

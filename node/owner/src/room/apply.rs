@@ -1,0 +1,283 @@
+//! One event of a match, and everything that comes of it: outputs, effects, follow-up events, failures, and the end.
+//!
+//! Pure, as the room is.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use rookery_protocol::Seat;
+use rookery_protocol::client::Role;
+
+use super::{FailedInput, MatchEnd, Phase, Room, RoomEffect, SavedState, missed};
+use crate::log_limit;
+use rookery_runtime::matches::effect::{Effect, EffectId};
+use rookery_runtime::matches::event::{EndReason, Event, Outcome};
+use rookery_runtime::matches::machine::{Applied, Ending, GivenUp, IncludeRing, LogLevel};
+
+/// How many failed inputs are remembered for gateways that missed a frame. A gateway that is further behind is told
+/// that its input was applied.
+pub(super) const FAILED_INPUTS_MAX: usize = 64;
+
+/// A call that was cut off is free up to this much processor time. Undoing it takes less for a match of ordinary size.
+/// For one that cost more, the thread decides where and when the match goes on.
+const COST_FREE: Duration = Duration::from_millis(4);
+
+impl Room {
+    /// Applies one event, and handles its results.
+    pub(super) fn apply(&mut self, now_ms: u64, event: Event, out: &mut Vec<RoomEffect>) {
+        let (left, returned) = match &event {
+            Event::Leave { seat, .. } => {
+                let last_n = self.game.part().seat(*seat).map_or(0, |seated| seated.last_n);
+                (Some((*seat, last_n)), None)
+            }
+            Event::Return { traveller } => (None, Some(traveller.player)),
+            Event::Addressed { .. } => {
+                self.mail.is_due = true;
+                (None, None)
+            }
+            _ => (None, None),
+        };
+        self.game.apply(now_ms, event, &mut self.applied);
+        self.handle_results(now_ms, left, out);
+        if let Some(player) = returned {
+            self.player_returned(now_ms, player, out);
+        }
+    }
+
+    /// Handles the results of an event. `left` is the seat that the event freed, with its last input.
+    pub(super) fn handle_results(&mut self, now_ms: u64, left: Option<(Seat, u64)>, out: &mut Vec<RoomEffect>) {
+        self.counts.events += 1;
+        for output in &self.applied.outputs {
+            for stream in &mut self.streams {
+                missed::collect(stream, self.game.part(), output);
+            }
+        }
+        if let Some((seat, last_n)) = left {
+            let seq = self.game.part().last_seq();
+            self.streams
+                .iter_mut()
+                .for_each(|stream| stream.mark_left(seat, seq, last_n));
+        }
+        let record = &self.applied.record;
+        let came = match &record.event {
+            Event::Join { occupant, .. } => Some((occupant.player, occupant.role)),
+            Event::Arrive { traveller, .. } => Some((traveller.player, traveller.role)),
+            _ => None,
+        };
+        if let Some((player, Role::Player)) = came.filter(|_| record.outcome == Outcome::Applied) {
+            out.push(RoomEffect::Seated { player });
+        }
+        for (level, line) in self.applied.log.drain(..) {
+            let Some(dropped) = self.log_limiter.allow(now_ms, level) else {
+                self.counts.log_dropped += 1;
+                continue;
+            };
+            if dropped > 0 {
+                let line = format!(
+                    "{dropped} lines before this were not written: the match writes more than {} a second",
+                    log_limit::LINES_PER_SECOND
+                );
+                out.push(RoomEffect::Log {
+                    level: LogLevel::Warn,
+                    line,
+                });
+            }
+            out.push(RoomEffect::Log { level, line });
+        }
+        self.follow_ups.extend(self.applied.follow_ups.drain(..));
+        if !self.applied.effects.is_empty() {
+            for (id, effect) in std::mem::take(&mut self.applied.effects) {
+                self.dispatch(id, effect, out);
+            }
+        }
+        if self.applied.failure.is_some() {
+            self.counts.undone += u64::from(self.applied.given_up.is_none());
+            if self.applied.cost > COST_FREE {
+                self.counts.cut_cost += self.applied.cost;
+                // At least the rest of this step waits.
+                self.throttle(now_ms, Duration::from_millis(1));
+            }
+            self.note_failure(out);
+        }
+        let match_end = match (&self.applied.given_up, self.applied.ended.take()) {
+            (Some(given_up), _) => Some(MatchEnd::Failed {
+                reason: match (given_up, &self.applied.failure) {
+                    (GivenUp::Diverged(_), _) | (_, None) => "diverged".into(),
+                    (
+                        GivenUp::AtTheStart | GivenUp::TooOften | GivenUp::TooSlow | GivenUp::NoHistory(_),
+                        Some(failure),
+                    ) => failure.kind.as_str().into(),
+                },
+            }),
+            (None, Some(Ending::Finished { outcome })) => Some(MatchEnd::Ended { outcome }),
+            (None, Some(Ending::Stopped(EndReason::Operator | EndReason::Empty))) => {
+                Some(MatchEnd::Ended { outcome: Bytes::new() })
+            }
+            (None, Some(Ending::Stopped(EndReason::Draining))) => Some(MatchEnd::Failed {
+                reason: "draining".into(),
+            }),
+            (None, None) => None,
+        };
+        if let Some(match_end) = match_end {
+            self.finish(now_ms, match_end, out);
+        }
+        self.note_emptiness(now_ms);
+        if self.mail.is_due {
+            self.send_mail(now_ms, false, out);
+        }
+    }
+
+    /// A call of the match logic was cut off. The match was restored to its state before the call, or is over.
+    fn note_failure(&mut self, out: &mut Vec<RoomEffect>) {
+        self.incidents.note(self.game.part().start(), &self.applied);
+        if let Some(incident) = self.incidents.last() {
+            out.push(RoomEffect::Failure(Box::new(incident.clone())));
+        }
+        if let (Event::Message { seat, n, .. }, Some(failure)) = (&self.applied.record.event, &self.applied.failure)
+            && *n > 0
+        {
+            if self.failed_inputs.len() == FAILED_INPUTS_MAX {
+                self.failed_inputs.pop_front();
+            }
+            self.failed_inputs.push_back(FailedInput {
+                seat: *seat,
+                n: *n,
+                kind: failure.kind,
+            });
+        }
+    }
+
+    /// Has an effect performed. Mail is sent by the room's own rules.
+    pub(super) fn dispatch(&mut self, id: EffectId, effect: Effect, out: &mut Vec<RoomEffect>) {
+        if effect.is_mail() {
+            self.resolve_target(id, &effect, out);
+        } else {
+            out.push(RoomEffect::Perform { id, effect });
+        }
+    }
+
+    pub(super) fn finish(&mut self, now_ms: u64, match_end: MatchEnd, out: &mut Vec<RoomEffect>) {
+        if self.match_end.is_some() {
+            return;
+        }
+        if let MatchEnd::Ended { .. } = match_end {
+            // The final state is saved too, so that the result of the match can be looked up. If the match logic fails
+            // here, the match has ended all the same.
+            if let Some(saving) = &mut self.saving {
+                // The caller still needs the results of the event that ended the match, so this event gets its own.
+                let mut applied = Applied::default();
+                self.game.apply(now_ms, Event::Save, &mut applied);
+                if let Some(state) = applied.saved {
+                    let event = self.game.part().event_no();
+                    saving.began(now_ms, event);
+                    let part = self.game.encode_part(IncludeRing::No);
+                    out.push(RoomEffect::Save(Box::new(SavedState { event, state, part })));
+                }
+            }
+        }
+        if matches!(match_end, MatchEnd::Failed { .. })
+            && let Ok(taken) = self.game.capture()
+        {
+            out.push(RoomEffect::Keep(Box::new(taken)));
+        }
+        let end_seq = self.game.part().last_seq() + 1;
+        for stream in &mut self.streams {
+            stream.finish(match_end.over(), end_seq);
+        }
+        if self.phase == Phase::Running {
+            self.phase = Phase::Over { since_ms: now_ms };
+        }
+        self.match_end = Some(match_end.clone());
+        self.is_changed = true;
+        out.push(RoomEffect::Over(match_end));
+    }
+
+    fn note_emptiness(&mut self, now_ms: u64) {
+        if self.game.part().human_count() > 0 {
+            self.empty_since_ms = None;
+        } else {
+            self.empty_since_ms.get_or_insert(now_ms);
+        }
+    }
+
+    /// Whether the last event has caused follow-up events that wait: they come before any other event.
+    pub fn is_busy(&self) -> bool {
+        self.phase != Phase::Starting && !self.follow_ups.is_empty()
+    }
+
+    /// Whether the match is throttled, because a call that was cut off took too much of the thread's time. Its events
+    /// may wait until that is over.
+    pub fn is_throttled(&self, now_ms: u64) -> bool {
+        self.phase == Phase::Running && now_ms < self.throttled_until_ms
+    }
+
+    /// Throttles the match for at least this long.
+    pub fn throttle(&mut self, now_ms: u64, throttle: Duration) {
+        self.throttled_until_ms = self.throttled_until_ms.max(now_ms + throttle.as_millis() as u64);
+    }
+
+    /// Until when the match is throttled; a time in the past if it is not.
+    pub fn throttled_until_ms(&self) -> u64 {
+        self.throttled_until_ms
+    }
+
+    /// Applies all follow-ups that wait, because another event is about to be applied. This may take long: whoever can
+    /// wait should wait until the room is not busy.
+    pub fn finish_busy(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+        if self.is_busy() {
+            self.run_follow_ups(now_ms, out);
+        }
+    }
+
+    /// Applies all follow-ups of the last events.
+    pub(super) fn run_follow_ups(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+        while self.run_follow_up(now_ms, out) {}
+    }
+
+    /// Applies the follow-ups of the last event up to the second call of the guest. The others are left to the next
+    /// wake-up, which is due at once. A match that removes a thousand players causes a thousand `leave` events, and
+    /// each may use up the time of a whole call.
+    pub(super) fn begin_follow_ups(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+        let mut has_asked = false;
+        while let Some(next) = self.follow_ups.front()
+            && !self.is_throttled(now_ms)
+        {
+            let asks = !matches!(next, Event::Addressed { .. } | Event::Settled { .. });
+            if asks && std::mem::replace(&mut has_asked, asks) {
+                return;
+            }
+            self.run_follow_up(now_ms, out);
+        }
+    }
+
+    /// Applies follow-ups while there is time, and at least one. Returns whether none are left and the match is not
+    /// throttled.
+    pub(super) fn drain_follow_ups(
+        &mut self,
+        now_ms: u64,
+        has_time: &impl Fn() -> bool,
+        out: &mut Vec<RoomEffect>,
+    ) -> bool {
+        while !self.is_throttled(now_ms) && self.run_follow_up(now_ms, out) {
+            if !self.follow_ups.is_empty() && !has_time() {
+                return false;
+            }
+        }
+        !self.is_throttled(now_ms)
+    }
+
+    /// Applies the next follow-up; false if there is none.
+    fn run_follow_up(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> bool {
+        let Some(event) = self.follow_ups.pop_front() else {
+            return false;
+        };
+        // A match that is over still sends its last mail, and gets the answers.
+        let outlives_it = matches!(event, Event::Addressed { .. } | Event::Answer { effect: Some(_), .. });
+        if self.match_end.is_none() || outlives_it {
+            self.apply(now_ms, event, out);
+        }
+        true
+    }
+}

@@ -1,0 +1,77 @@
+//! The configuration of a room, and why a match resumes.
+
+use std::sync::Arc;
+
+use rookery_protocol::NodeName;
+
+/// What a room knows besides its match.
+#[derive(Debug, Clone)]
+pub struct RoomConfig {
+    pub epoch: u64,
+    pub node: NodeName,
+    /// Which life of the node this is.
+    pub generation: u64,
+    pub backups: BackupRule,
+    /// The match ends when no player has been seated, present or away, for this long; none for zones.
+    pub empty_after_ms: Option<u64>,
+    pub private: bool,
+    /// The version of the module, which is saved with the state for the next owner.
+    pub version: Arc<str>,
+    /// The match may send only while this node's lease holds.
+    pub leased: bool,
+    /// How often the match is saved; none if it is never saved.
+    pub save_every_ms: Option<u64>,
+    /// How long seats are reserved for invited players, from when the match runs.
+    pub reserve_ms: u64,
+}
+
+/// Whether a match gets a backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BackupRule {
+    NotWanted,
+    /// Wherever there is another node.
+    Wanted,
+    /// Its durability asks for one, but its module cannot be captured, or this node runs without backups.
+    Impossible,
+}
+
+impl RoomConfig {
+    /// For tests of this crate and those above: a match of this node that has no lease, is not saved, and does not end by itself.
+    #[doc(hidden)]
+    pub fn of_tests(node: NodeName, epoch: u64) -> Self {
+        RoomConfig {
+            epoch,
+            node,
+            generation: 1,
+            backups: BackupRule::NotWanted,
+            empty_after_ms: None,
+            private: false,
+            version: "1.0.0".into(),
+            leased: false,
+            save_every_ms: None,
+            reserve_ms: 30_000,
+        }
+    }
+}
+
+/// Why a match resumes from a saved state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Resumption {
+    /// From the store: its previous owner is gone.
+    Restored,
+    /// From its previous owner, which handed it over.
+    Moved,
+    /// From a copy of its memory. The match logic notices nothing.
+    Copied,
+}
+
+impl Resumption {
+    /// The reason that the match logic gets after `load`.
+    pub(super) fn reason(self) -> Option<&'static str> {
+        match self {
+            Self::Restored => Some("restored"),
+            Self::Moved => Some("moved"),
+            Self::Copied => None,
+        }
+    }
+}

@@ -1,0 +1,250 @@
+//! What the backup of a match gets, and how it makes a room of that.
+//!
+//! Pure, as the room is. The records of the events give the match with its ring of outputs, under the same numbers. The
+//! room's state adds which gateway serves which seats. Everything else that a room keeps is asked for again by gateways
+//! and by other matches, as after a lost connection.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use rookery_protocol::client::Role;
+use rookery_protocol::peer::Over;
+use rookery_protocol::peer::replication::{Changes, FORMAT_PACKED, RoomState, Snapshot};
+use rookery_protocol::{Digest, NodeLife};
+use rookery_runtime::matches::event::{Event, Outcome};
+use rookery_runtime::matches::history::History;
+use rookery_runtime::matches::journal::{JournalError, Records};
+use rookery_runtime::matches::machine::{Applied, Diverged, Failure, Match};
+use rookery_runtime::matches::part::{DecodeError, HostPart};
+use rookery_runtime::wasm::{Image, ImageError, Module};
+
+use super::apply::FAILED_INPUTS_MAX;
+use super::gateways::STREAMS_MAX;
+use super::{FailedInput, MatchEnd, Resumption, Room, RoomConfig, RoomEffect};
+use crate::save_schedule::SaveSchedule;
+use crate::stream::Stream;
+
+/// A room as it was taken on its thread, to be encoded elsewhere. It shares its pages and outputs with the match.
+#[derive(Debug)]
+pub struct CapturedRoom {
+    history: History,
+    bytes: usize,
+    now_ms: u64,
+    room: Arc<RoomState>,
+}
+
+impl CapturedRoom {
+    /// Its approximate size.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Encodes it in a format that the backup reads.
+    pub fn encode(self, format: u32) -> Snapshot {
+        Snapshot {
+            image: self.history.image().map(Image::encode).unwrap_or_default().into(),
+            since: Changes {
+                now_ms: self.now_ms,
+                journal: self.history.journal().encode().into(),
+                room: Some(self.room),
+            },
+            part: match format {
+                FORMAT_PACKED => self.history.into_part().pack().into(),
+                _ => self.history.part().encode().into(),
+            },
+        }
+    }
+}
+
+/// Why a copy gives no match.
+#[derive(Debug, thiserror::Error)]
+pub enum RebuildError {
+    #[error("the copy names no module, or one that is not there")]
+    Module,
+    #[error(transparent)]
+    Part(#[from] DecodeError),
+    #[error(transparent)]
+    Image(#[from] ImageError),
+    #[error(transparent)]
+    Journal(#[from] JournalError),
+    #[error(transparent)]
+    Instance(#[from] Failure),
+    #[error(transparent)]
+    Diverged(#[from] Diverged),
+}
+
+/// A match that was made of its copy.
+pub struct Rebuilt {
+    game: Match,
+    room: Arc<RoomState>,
+    streams: Vec<Stream>,
+    failed_inputs: VecDeque<FailedInput>,
+}
+
+impl Rebuilt {
+    /// Restores a snapshot and replays what came since. This takes milliseconds. `modules` has every version that the
+    /// room's states name.
+    ///
+    /// # Errors
+    /// The copy is damaged, or the machine has no memory for it.
+    pub fn new<'a>(
+        snapshot: &'a Snapshot,
+        since: impl IntoIterator<Item = &'a Changes>,
+        modules: &BTreeMap<Digest, Module>,
+    ) -> Result<Self, RebuildError> {
+        let room = snapshot.since.room.clone().ok_or(RebuildError::Module)?;
+        let module_of = |room: &RoomState| modules.get(&room.digest).ok_or(RebuildError::Module);
+        let image = (!snapshot.image.is_empty()).then(|| Image::decode(&snapshot.image));
+        let mut rebuilt = Self {
+            game: Match::from_base(
+                module_of(&room)?,
+                HostPart::unpack(snapshot.part.clone())?,
+                image.transpose()?,
+            )?,
+            room,
+            streams: Vec::new(),
+            failed_inputs: VecDeque::new(),
+        };
+        let mut applied = Applied::default();
+        for changes in std::iter::once(&snapshot.since).chain(since) {
+            let module = module_of(changes.room.as_ref().unwrap_or(&rebuilt.room))?;
+            for recorded in Records::read(changes.journal.clone())? {
+                rebuilt.game.follow(recorded?, module, &mut applied)?;
+                rebuilt.note(&applied);
+            }
+            if let Some(room) = &changes.room {
+                let streams = room.streams.iter().take(STREAMS_MAX);
+                rebuilt.streams = streams
+                    .map(|(handed, last)| Stream::copied(handed.clone(), *last))
+                    .collect();
+                rebuilt.room = Arc::clone(room);
+            }
+        }
+        // The journal may be much longer than one from which a failed call is undone.
+        rebuilt.game.renew_base();
+        Ok(rebuilt)
+    }
+
+    fn note(&mut self, applied: &Applied) {
+        for stream in &mut self.streams {
+            applied.outputs.iter().for_each(|output| stream.pass(output));
+        }
+        if let (&Event::Message { seat, n: n @ 1.., .. }, Outcome::Trapped(kind)) =
+            (&applied.record.event, applied.record.outcome)
+        {
+            if self.failed_inputs.len() == FAILED_INPUTS_MAX {
+                self.failed_inputs.pop_front();
+            }
+            self.failed_inputs.push_back(FailedInput { seat, n, kind });
+        }
+    }
+
+    pub fn part(&self) -> &HostPart {
+        self.game.part()
+    }
+
+    /// The nodes through which its players were connected.
+    pub fn gateways(&self) -> impl Iterator<Item = &NodeLife> {
+        self.streams.iter().map(Stream::gateway)
+    }
+}
+
+impl Room {
+    /// The room of a match that continues from its copy, in place of [`Room::new`] and [`Room::start`].
+    pub fn rebuilt(now_ms: u64, rebuilt: Rebuilt, config: RoomConfig, out: &mut Vec<RoomEffect>) -> Self {
+        let Rebuilt {
+            game,
+            room: state,
+            streams,
+            failed_inputs,
+        } = rebuilt;
+        // The previous owner writes who played in batches, and may not have come to the last one.
+        let players = game.part().seats().filter(|(_, seated)| seated.role == Role::Player);
+        out.extend(
+            players
+                .filter_map(|(_, seated)| seated.player)
+                .map(|player| RoomEffect::Seated { player }),
+        );
+        let mut room = Self {
+            streams,
+            failed_inputs,
+            resumption: Some(Resumption::Copied),
+            empty_since_ms: (game.part().human_count() == 0).then_some(now_ms),
+            saving: config
+                .save_every_ms
+                .map(|every_ms| SaveSchedule::new(every_ms, state.saved_event)),
+            ..Self::new(game, config)
+        };
+        match state.over.clone() {
+            Some(Over::Ended { result }) => room.finish(now_ms, MatchEnd::Ended { outcome: result }, out),
+            Some(Over::Failed { reason }) => room.finish(now_ms, MatchEnd::Failed { reason }, out),
+            Some(Over::Lost) | None => {}
+        }
+        room
+    }
+
+    /// Keeps what changes from now on, for [`Room::take_changes`].
+    pub fn begin_copying(&mut self) {
+        self.game.begin_copying();
+    }
+
+    pub fn end_copying(&mut self) {
+        self.game.end_copying();
+    }
+
+    /// Has the room's state sent with the next changes.
+    pub fn mark_changed(&mut self) {
+        self.is_changed = true;
+    }
+
+    /// What has changed since the last call, and how many events that were.
+    pub fn take_changes(&mut self, now_ms: u64) -> Option<(u64, Changes)> {
+        let events = self.game.uncopied()?.events();
+        let mut is_changed = std::mem::take(&mut self.is_changed);
+        self.streams
+            .iter_mut()
+            .for_each(|stream| is_changed |= stream.take_changed());
+        if events == 0 && !is_changed {
+            return None;
+        }
+        let changes = Changes {
+            now_ms,
+            journal: self.game.take_uncopied()?,
+            room: is_changed.then(|| self.state()),
+        };
+        Some((events, changes))
+    }
+
+    /// The whole room as it is now; none if the match has no history.
+    pub fn capture_room(&mut self, now_ms: u64) -> Option<CapturedRoom> {
+        if !self.game.history()?.journal().is_empty() {
+            self.game.renew_base();
+        }
+        Some(CapturedRoom {
+            history: self.game.history()?.clone(),
+            bytes: self.game.base_bytes(),
+            now_ms,
+            room: self.state(),
+        })
+    }
+
+    /// The transport had no room for a frame that had waited for the backup. Later frames of its stream must not be sent.
+    pub fn frame_refused(&mut self, gateway: &NodeLife, stream: u64, prev: u64) {
+        if let Some(stream) = self.stream_mut(gateway, stream) {
+            stream.refused(prev);
+        }
+    }
+
+    fn state(&self) -> Arc<RoomState> {
+        let part = self.game.part();
+        let stream = |stream: &Stream| (stream.hand_over(), stream.last().unwrap_or(part.last_seq()));
+        Arc::new(RoomState {
+            digest: part.start().digest,
+            streams: self.streams.iter().map(stream).collect(),
+            saved_event: self.saving.as_ref().map_or(0, SaveSchedule::saved_event),
+            over: self.match_end.as_ref().map(MatchEnd::over),
+        })
+    }
+}

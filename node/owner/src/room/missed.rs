@@ -1,0 +1,69 @@
+//! What a client that comes back has missed: it gets that together with the answer to its join, as long as the match's
+//! ring of recent outputs has it.
+//!
+//! Pure. The answer is an output of the match like any other, and may be sent again after a loss. What was missed is no
+//! part of it there, and is added each time it enters a stream, so that a replay does not depend on what the ring held.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::sync::Arc;
+
+use rookery_protocol::Seat;
+use rookery_protocol::output::{Body, Joined, Output};
+use rookery_protocol::peer::JoinRequest;
+use rookery_runtime::matches::part::HostPart;
+
+use crate::stream::Stream;
+
+/// From where the client of this join gets what it missed. None if it was not in the match before, or if some of that
+/// is gone: then the match logic is asked for the full view.
+pub(super) fn resumes_from(part: &HostPart, seat: Seat, request: &JoinRequest) -> Option<u64> {
+    let since = request.returning?.seq;
+    part.missed_since(seat, since, u64::MAX).map(|_| since)
+}
+
+/// Adds an output to a stream, and what was missed to the answer to a join.
+pub(super) fn collect(stream: &mut Stream, part: &HostPart, output: &Arc<Output>) {
+    match &output.body {
+        Body::Joined(joined) => match with_missed(stream, part, output, joined) {
+            Some(complete) => stream.collect(&Arc::new(complete)),
+            None => stream.collect(output),
+        },
+        Body::Data { .. }
+        | Body::Published { .. }
+        | Body::Players { .. }
+        | Body::Kicked { .. }
+        | Body::Transferring => stream.collect(output),
+    }
+}
+
+fn with_missed(stream: &Stream, part: &HostPart, output: &Output, joined: &Joined) -> Option<Output> {
+    let since = stream.resumed_from(joined.seat)?;
+    let missed = part.missed_since(joined.seat, since, output.seq)?;
+    let joined = Joined {
+        missed,
+        since: Some(since),
+        req: Some(stream.join_before(joined.seat, output.seq).unwrap_or(0)),
+        ..joined.clone()
+    };
+    Some(Output {
+        body: Body::Joined(Arc::new(joined)),
+        ..output.clone()
+    })
+}
+
+/// The seats whose answer has to be sent again to a gateway that has everything up to `last`, and for which the ring no
+/// longer has what their clients missed. They get the answer alone, and need a full view from the match logic.
+pub(super) fn give_up_unserved(stream: &mut Stream, part: &HostPart, last: u64) -> Vec<Seat> {
+    let is_unserved = |seat: &Seat| {
+        let since = stream
+            .resumed_from(*seat)
+            .filter(|_| stream.is_unannounced(*seat, last));
+        since.is_some_and(|since| part.missed_since(*seat, since, u64::MAX).is_none())
+    };
+    let unserved: Vec<Seat> = stream.seats().filter(is_unserved).collect();
+    for seat in &unserved {
+        stream.set_resumed_from(*seat, None);
+    }
+    unserved
+}

@@ -1,0 +1,209 @@
+//! A room with a backup: what waits for whom, and what its copy knows.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use rookery_ownership::lease::Moment;
+use rookery_ownership::message::{Answer, ToOwner};
+use rookery_ownership::row::{Row, Swap};
+use rookery_protocol::peer::replication::{Replication, ReplicationBody};
+
+use super::*;
+use crate::primary::{BackupChoice, OwnerInput, Pass, Primary, PrimaryIo};
+
+/// The last place that was sent to the backup, and the swap that was asked for.
+#[derive(Default)]
+struct Asked(RefCell<(u64, Option<Swap<NodeLife>>)>);
+
+impl PrimaryIo for Asked {
+    fn send(&self, _: &NodeLife, message: Replication) {
+        if let ReplicationBody::Append { up_to, .. } = message.body {
+            self.0.borrow_mut().0 = up_to;
+        }
+    }
+    fn send_snapshot(&self, _: &NodeLife, _: MatchId, _: u64, at: u64, _: CapturedRoom) {
+        self.0.borrow_mut().0 = at;
+    }
+    fn ask_row(&self, _: MatchId, swap: Option<Swap<NodeLife>>) {
+        self.0.borrow_mut().1 = swap;
+    }
+    fn find_backup(&self, _: Option<&NodeLife>) -> BackupChoice {
+        BackupChoice::Node(life("backup"))
+    }
+}
+
+struct Owning {
+    room: Room,
+    primary: Primary,
+    asked: Asked,
+}
+
+impl Owning {
+    /// With one player, and a node that has acknowledged its snapshot.
+    fn new() -> Self {
+        let mut room = room();
+        room.config.backups = BackupRule::Wanted;
+        join(&mut room, "a", 1);
+        let mut owning = Self {
+            primary: Primary::new(&mut room),
+            room,
+            asked: Asked::default(),
+        };
+        owning.pass(false);
+        owning.acknowledge();
+        owning
+    }
+
+    /// Returns how many frames and effects leave.
+    fn pass(&mut self, is_writing: bool) -> (usize, usize) {
+        let pass = Pass {
+            moment: Moment::without_lease(0),
+            is_writing,
+            is_frozen: false,
+        };
+        let (mut frames, mut effects) = (0, Vec::new());
+        self.primary.replicate(pass, &mut self.room, &self.asked);
+        self.primary.release(
+            pass,
+            &mut self.room,
+            |_, _| {
+                frames += 1;
+                true
+            },
+            &mut effects,
+        );
+        (frames, effects.len())
+    }
+
+    fn acknowledge(&mut self) {
+        let answer = Answer::Has {
+            up_to: self.asked.0.borrow().0,
+            image: 0,
+        };
+        self.primary.input(OwnerInput::Answer {
+            from: life("backup"),
+            answer: ToOwner { epoch: 2, answer },
+        });
+    }
+
+    fn answer_swap(&mut self) {
+        let configuration = self.asked.0.borrow_mut().1.take().expect("a swap").to;
+        self.primary.input(OwnerInput::Row(Some(Row {
+            configuration,
+            incarnation: 0,
+            is_over: false,
+        })));
+    }
+
+    /// An input on which the match claims a name.
+    fn claim(&mut self, n: u64) {
+        let mut effects = numbered(&mut self.room, n, "x");
+        self.primary.hold(&self.room, &mut effects);
+        assert!(effects.is_empty(), "{effects:?}");
+    }
+}
+
+fn numbered(room: &mut Room, n: u64, data: &'static str) -> Vec<RoomEffect> {
+    say(
+        room,
+        0,
+        "a",
+        UpBody::Input {
+            seat: 1,
+            attachment: 1,
+            n,
+            id: None,
+            data: data.into(),
+        },
+    )
+}
+
+#[test]
+fn nothing_leaves_before_the_backup_has_it_and_the_room_runs_256_events_ahead() {
+    let mut owning = Owning::new();
+    owning.pass(false);
+    owning.answer_swap();
+    owning.pass(false);
+    owning.claim(1);
+    assert_eq!(owning.pass(false), (0, 0));
+    owning.acknowledge();
+    assert_eq!(owning.pass(false), (1, 1));
+    for n in 2..2 + 256 {
+        assert!(!owning.primary.is_blocked(&owning.room), "{n}");
+        owning.room.content_changed(0, "items", "sword", &mut Vec::new());
+    }
+    assert!(owning.primary.is_blocked(&owning.room));
+    owning.pass(false);
+    assert!(owning.primary.is_blocked(&owning.room));
+    owning.acknowledge();
+    owning.pass(false);
+    assert!(!owning.primary.is_blocked(&owning.room));
+}
+
+#[test]
+fn no_write_is_on_its_way_while_the_epoch_changes() {
+    let mut owning = Owning::new();
+    owning.pass(true);
+    assert_eq!(owning.asked.0.borrow().1, None, "the swap waits for the write");
+    owning.claim(1);
+    owning.pass(false);
+    owning.acknowledge();
+    assert_eq!(
+        owning.pass(false),
+        (1, 0),
+        "the next write waits for the swap, and the players do not"
+    );
+    owning.answer_swap();
+    assert_eq!((owning.pass(false).1, owning.room.epoch()), (1, 2));
+}
+
+/// Plays these inputs, and returns the room that a backup makes of them, with what it does first.
+fn copied(module: &Module, inputs: &[&'static str]) -> (Room, Vec<RoomEffect>) {
+    let mut room = room_of(module);
+    room.begin_copying();
+    let snapshot = room
+        .capture_room(0)
+        .unwrap()
+        .encode(rookery_protocol::peer::replication::FORMAT);
+    join(&mut room, "a", 1);
+    for (n, data) in (1..).zip(inputs) {
+        numbered(&mut room, n, data);
+    }
+    let (_, changes) = room.take_changes(0).unwrap();
+    let rebuilt = Rebuilt::new(
+        &snapshot,
+        [&changes],
+        &BTreeMap::from([(module.digest(), module.clone())]),
+    );
+    let mut out = Vec::new();
+    let mut next = Room::rebuilt(0, rebuilt.unwrap(), config(2), &mut out);
+    next.release(0, &mut out);
+    assert_eq!(next.view().state_hash.unwrap(), room.view().state_hash.unwrap());
+    (next, out)
+}
+
+#[test]
+fn a_copy_repeats_requests_that_have_no_answer() {
+    let (_, out) = copied(keeper(), &["x"]);
+    assert!(
+        matches!(out[..], [RoomEffect::Seated { .. }, RoomEffect::Perform { .. }]),
+        "{out:?}"
+    );
+}
+
+#[test]
+fn a_copy_knows_which_inputs_failed_and_undoes_later_failures() {
+    let (mut next, _) = copied(fragile(), &["x", "!", "x"]);
+    numbered(&mut next, 2, "!");
+    numbered(&mut next, 4, "!");
+    let failed = frames(&mut next)
+        .remove(0)
+        .1
+        .items
+        .into_iter()
+        .filter_map(|item| match item {
+            Item::Failed { n, .. } => Some(n),
+            _ => None,
+        });
+    assert_eq!((failed.collect(), next.match_end()), (vec![2, 4], None));
+}

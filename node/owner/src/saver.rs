@@ -1,0 +1,178 @@
+//! Writes saved states into the store, in groups, in the order in which they come. No match waits for it. A state that
+//! could not be written is followed by a newer one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use rookery_base::metrics::SaveOutcome;
+use rookery_cluster::context::NodeContext;
+use rookery_protocol::MatchId;
+use rookery_store::{Save, StoreError};
+use tokio::sync::{Notify, mpsc};
+
+use super::executor::Executor;
+
+/// States that wait. A match has only one save in progress. When the queue is full a state is refused, and the match is
+/// saved again an interval later.
+const WAITING_MAX: usize = 8_192;
+
+/// States in one transaction, and their bytes: on SQLite, other writers wait meanwhile.
+const GROUP_LEN_MAX: usize = 256;
+const GROUP_BYTES_MAX: usize = 1 << 20;
+
+/// The queue to the store. Cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Saver {
+    states: mpsc::Sender<Save>,
+    progress: Arc<Progress>,
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    waiting: AtomicUsize,
+    settled: Notify,
+}
+
+/// The receiving end of the queue, for [`run`].
+pub struct Waiting {
+    states: mpsc::Receiver<Save>,
+    progress: Arc<Progress>,
+}
+
+impl Saver {
+    pub fn new() -> (Self, Waiting) {
+        let (sender, states) = mpsc::channel(WAITING_MAX);
+        let progress = Arc::new(Progress::default());
+        let waiting = Waiting {
+            states,
+            progress: Arc::clone(&progress),
+        };
+        (
+            Self {
+                states: sender,
+                progress,
+            },
+            waiting,
+        )
+    }
+
+    /// Queues a state; false if too many wait.
+    pub fn save(&self, save: Save) -> bool {
+        self.progress.waiting.fetch_add(1, Ordering::AcqRel);
+        let taken = self.states.try_send(save).is_ok();
+        if !taken {
+            self.progress.settle(1);
+        }
+        taken
+    }
+
+    /// Waits until every queued state was written, or has failed.
+    pub async fn settled(&self) {
+        loop {
+            let settled = self.progress.settled.notified();
+            tokio::pin!(settled);
+            settled.as_mut().enable();
+            if self.progress.waiting.load(Ordering::Acquire) == 0 {
+                return;
+            }
+            settled.await;
+        }
+    }
+}
+
+impl Progress {
+    fn settle(&self, count: usize) {
+        self.waiting.fetch_sub(count, Ordering::AcqRel);
+        self.settled.notify_waiters();
+    }
+}
+
+/// Writes queued states until the node stops. `refused` is called for each match that has another epoch in the store:
+/// another node may own it.
+pub async fn run(
+    context: Arc<NodeContext>,
+    executor: Executor,
+    mut waiting: Waiting,
+    refused: impl Fn(MatchId) + Send,
+) {
+    let writer = Writer {
+        context,
+        executor,
+        refused,
+    };
+    let mut is_failing = false;
+    while let Some(first) = waiting.states.recv().await {
+        let (mut taken, mut bytes) = (1, size(&first));
+        // Only the newest state of a match is written.
+        let mut group = BTreeMap::from([(first.id, first)]);
+        while group.len() < GROUP_LEN_MAX && bytes < GROUP_BYTES_MAX {
+            let Ok(next) = waiting.states.try_recv() else { break };
+            taken += 1;
+            bytes += size(&next);
+            group.insert(next.id, next);
+        }
+        let group: Vec<Save> = group.into_values().collect();
+        let written = writer.write(&group).await;
+        waiting.progress.settle(taken);
+        if let Err(error) = &written
+            && !is_failing
+        {
+            let error = error as &dyn std::error::Error;
+            tracing::warn!(error, "matches are not saved");
+        }
+        is_failing = written.is_err();
+    }
+}
+
+struct Writer<F> {
+    context: Arc<NodeContext>,
+    executor: Executor,
+    refused: F,
+}
+
+impl<F: Fn(MatchId)> Writer<F> {
+    /// Writes a group of states, and reports the result to each match. If the database rejects the group, each state is
+    /// written alone, so that only the faulty one fails.
+    ///
+    /// # Errors
+    /// Why none of them, or not all, were written.
+    async fn write(&self, group: &[Save]) -> Result<(), StoreError> {
+        let written = self.context.store().save_matches(group).await;
+        if group.len() == 1 || !written.as_ref().is_err_and(StoreError::is_lasting) {
+            return self.report(group, written);
+        }
+        let mut all = Ok(());
+        for single in group.chunks(1) {
+            let written = self.context.store().save_matches(single).await;
+            all = self.report(single, written).and(all);
+        }
+        all
+    }
+
+    /// Reports the result to the matches of a group: which of them were refused, or why nothing was written.
+    fn report(&self, group: &[Save], written: Result<BTreeSet<MatchId>, StoreError>) -> Result<(), StoreError> {
+        let (refused, error) = match written {
+            Ok(refused) => (refused, None),
+            Err(error) => (BTreeSet::new(), Some(error)),
+        };
+        for save in group {
+            let is_refused = refused.contains(&save.id);
+            let outcome = match (&error, is_refused) {
+                (Some(_), _) => SaveOutcome::Failed,
+                (None, true) => SaveOutcome::Refused,
+                (None, false) => SaveOutcome::Written,
+            };
+            self.context.metrics().match_saved(outcome);
+            self.executor.saved(save.id, save.epoch, error.is_none() && !is_refused);
+            if is_refused {
+                (self.refused)(save.id);
+            }
+        }
+        error.map_or(Ok(()), Err)
+    }
+}
+
+fn size(save: &Save) -> usize {
+    save.state.len() + save.part.len()
+}

@@ -1,0 +1,44 @@
+//! The options of the players' accounts, from the configuration: who may register, whose tokens are accepted, how many
+//! calls an address may make.
+
+use anyhow::Context;
+use rookery_auth::{AuthOptions, ExternalOptions, Policy, TokenKeys};
+use rookery_base::metrics::{Metrics, RateClass};
+use rookery_config::{Config, Registration};
+
+pub(super) fn auth_options(config: &Config, metrics: &Metrics) -> anyhow::Result<AuthOptions> {
+    let keys = match config.cluster_secrets() {
+        Some((secret, other)) => TokenKeys::of_cluster(secret.expose().as_bytes(), Some(other.expose().as_bytes())),
+        None => TokenKeys::of_node(&config.node.data_dir)?,
+    };
+    let auth = &config.auth;
+    let policy = match auth.registration {
+        Registration::Open => Policy::Open,
+        Registration::Closed => Policy::Closed,
+        Registration::External => Policy::External {
+            issuer: ExternalOptions {
+                key: config
+                    .issuer_keys()
+                    .context("auth.registration = external needs auth.key")?
+                    .map_err(anyhow::Error::msg)?,
+                issuer: auth
+                    .issuer
+                    .clone()
+                    .context("auth.registration = external needs auth.issuer")?,
+                audience: auth.audience.clone(),
+            },
+            failures: metrics.issuer_failures.clone(),
+        },
+    };
+    Ok(AuthOptions {
+        keys,
+        policy,
+        quota: quota(config.limits.accounts),
+        rate_limited: metrics.rate_limited(RateClass::Accounts),
+    })
+}
+
+fn quota(rate: rookery_config::Rate) -> governor::Quota {
+    let positive = |count: u32| std::num::NonZeroU32::new(count).unwrap_or(std::num::NonZeroU32::MIN);
+    governor::Quota::per_second(positive(rate.per_second)).allow_burst(positive(rate.burst))
+}

@@ -1,0 +1,64 @@
+//! Opens the store as configured. While the node waits for its database, the operators' listener answers that it does.
+
+use std::os::fd::AsFd;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::http::StatusCode;
+use axum::routing::get;
+use rookery_admin::ops;
+use rookery_base::metrics::Metrics;
+use rookery_config::Config;
+use rookery_store::{OPERATIONS, Store, StoreOptions};
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+
+/// An available database is open before this, and the listener need not answer yet.
+const ANSWER_AFTER: Duration = Duration::from_secs(2);
+
+/// Requests that arrived while the node waited are answered within this time.
+const FINISH_WITHIN: Duration = Duration::from_millis(500);
+
+/// Opens the store. If that takes long, the operators' listener answers meanwhile: a supervisor must not kill a node
+/// that is configured to wait.
+pub(super) async fn open(config: &Config, metrics: &Arc<Metrics>, operators: &TcpListener) -> anyhow::Result<Store> {
+    metrics.store_operations(OPERATIONS);
+    let observing = Arc::clone(metrics);
+    let options = StoreOptions {
+        observe: Some(Arc::new(move |operation, took| {
+            observing.store_operation(operation, took)
+        })),
+        reach_within: config.store.wait,
+        connections: config.store.connections,
+    };
+    let url = config.store_url();
+    let mut opening = std::pin::pin!(Store::open(&url, options));
+    tokio::select! {
+        store = &mut opening => return Ok(store?),
+        () = tokio::time::sleep(ANSWER_AFTER) => {}
+    }
+    let done = CancellationToken::new();
+    let listener = std::net::TcpListener::from(operators.as_fd().try_clone_to_owned()?);
+    let answering = ops::serve(TcpListener::from_std(listener)?, waiting(), done.clone());
+    let answering = async {
+        tokio::select! {
+            _ = answering => {}
+            // A client that sends half a request must not keep the node from starting.
+            () = async { done.cancelled().await; tokio::time::sleep(FINISH_WITHIN).await } => {}
+        }
+    };
+    let opened = async {
+        let store = opening.await;
+        done.cancel();
+        store
+    };
+    let (store, ()) = tokio::join!(opened, answering);
+    Ok(store?)
+}
+
+fn waiting() -> Router {
+    Router::new()
+        .route("/healthz", get(async || "alive\n"))
+        .fallback(async || (StatusCode::SERVICE_UNAVAILABLE, "waiting for the database\n"))
+}

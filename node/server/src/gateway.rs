@@ -1,0 +1,77 @@
+//! The settings of the client listener, from the configuration: limits, origins, proxies, certificates, counters.
+
+use rookery_base::metrics::{Metrics, RateClass};
+use rookery_config::Config;
+use rookery_gateway::affinity::Affinity;
+use rookery_gateway::handshake::Origins;
+use rookery_gateway::outbox::OutboxLimits;
+use rookery_gateway::proxies::Proxies;
+use rookery_gateway::renewal::{Files, Renewal};
+use rookery_gateway::settings::{Counters, Settings};
+use rookery_gateway::tls;
+
+use super::open_files;
+
+fn rate(rate: rookery_config::Rate) -> rookery_gateway::limits::Rate {
+    rookery_gateway::limits::Rate {
+        per_second: rate.per_second,
+        burst: rate.burst,
+    }
+}
+
+fn counters(metrics: &Metrics) -> Counters {
+    Counters {
+        messages_in: metrics.client_messages_in().clone(),
+        messages_out: metrics.client_messages_out().clone(),
+        slow_closed: metrics.client_slow_closed.clone(),
+        gathered: metrics.client_gathered.clone(),
+        rate_limited_inputs: metrics.rate_limited(RateClass::Inputs),
+        rate_limited_control: metrics.rate_limited(RateClass::Control),
+        rate_limited_chat: metrics.rate_limited(RateClass::Chat),
+        connections: metrics.connections.clone(),
+        connections_refused: metrics.connections_refused.clone(),
+    }
+}
+
+/// The certificate for clients, if this node serves TLS.
+pub(super) fn certificate(config: &Config, metrics: &Metrics) -> anyhow::Result<Option<Renewal>> {
+    let (Some(cert), Some(key)) = (&config.tls.cert, &config.tls.key) else {
+        return Ok(None);
+    };
+    let (cert, key) = (cert.clone(), key.clone());
+    Renewal::start(Files { cert, key }, metrics.tls_certificate_expiry.clone()).map(Some)
+}
+
+pub(super) fn settings(config: &Config, metrics: &Metrics, certificate: Option<&Renewal>) -> anyhow::Result<Settings> {
+    let connections_max = open_files::clients(config.limits.connections);
+    let tls = certificate.map(|certificate| tls::server_config(certificate.resolver()));
+    metrics.connections_max.set(connections_max as i64);
+    Ok(Settings {
+        origins: Origins::of(config.listen.origins.clone()),
+        proxies: Proxies {
+            trusted: config.listen.trusted_proxies.clone(),
+            proxy_protocol: config.listen.proxy_protocol,
+        },
+        advertised_port: config.advertise.client.as_deref().and_then(|client| {
+            let (_, port) = client.trim_end_matches('/').rsplit_once(':')?;
+            port.parse().ok()
+        }),
+        frame_bytes_max: config.limits.frame.as_usize(),
+        inputs: rate(config.limits.inputs),
+        control: rate(config.limits.control),
+        chat: rate(config.limits.chat),
+        connections_max,
+        gather: config.listen.gather,
+        tls: tls.transpose()?,
+        outbox: OutboxLimits {
+            bytes: config.limits.outbox.as_usize(),
+            ..OutboxLimits::default()
+        },
+        counters: counters(metrics),
+        affinity: (config.listen.affinity_cookie != "off").then(|| {
+            let is_secure = config.tls.cert.is_some();
+            Affinity::new(&config.listen.affinity_cookie, config.node_name().as_str(), is_secure)
+        }),
+        ..Settings::default()
+    })
+}

@@ -1,0 +1,524 @@
+//! The composition root: starts everything that a node consists of, runs it, and stops it.
+//!
+//! [`run`] is the whole life of a node: it binds the listeners, opens the store, registers the node, joins the mesh,
+//! builds the parts (`parts` has their order), serves operators and clients, and reports itself ready once it is in its
+//! cluster. The other files translate the configuration into the options of each part.
+//!
+//! No rules here. If a task ends that should run as long as the node, that is a fault: it is logged by name, and the node stops.
+
+mod accounts;
+mod database;
+mod figures;
+mod gateway;
+mod mesh;
+mod namesake;
+mod open_files;
+mod parts;
+mod peer_handler;
+mod registration;
+
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use rookery_gossip::{Cluster, MemberState};
+use rookery_protocol::client::ServerMessage;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use self::parts::Parts;
+use self::peer_handler::PeerHandler;
+pub use self::registration::NameTaken;
+use rookery_admin::operations::{Operator, OperatorParts};
+use rookery_auth::Accounts;
+use rookery_base::metrics::Metrics;
+use rookery_cluster::channels::MODULES_GROUP;
+use rookery_cluster::context::{ContextParts, NodeContext};
+use rookery_cluster::member::LocalMember;
+use rookery_config::Config;
+use rookery_config::signature::Keys;
+use rookery_gateway::outbox::Close;
+use rookery_hosting::modules::{Modules, Rules};
+use rookery_hosting::takeover;
+use rookery_owner::Executor;
+use rookery_runtime::wasm::{Engine, EngineConfig};
+use rookery_session::host::Host;
+use rookery_session::listener::Listener;
+use rookery_store::{self as store, ModuleLimits, Store};
+
+use self::registration::{LifeFile, Registered};
+
+/// Where in its data directory a node keeps compiled code that modules share.
+pub const SHARED_CODE_DIR: &str = "engines";
+
+/// A node that reaches no other node within this time starts as a cluster of its own.
+const JOIN_WITHIN: Duration = Duration::from_secs(5);
+
+/// How often a node that the cluster refuses checks whether it is still refused.
+const REFUSED_POLL: Duration = Duration::from_millis(500);
+
+/// How often the load that other nodes see is updated.
+const LOAD_EVERY: Duration = Duration::from_secs(2);
+
+/// The most time for leaving the cluster, and again for ending the tasks. What is not done by then is dropped.
+const STOP_WITHIN: Duration = Duration::from_secs(3);
+
+/// The addresses at which a node listens.
+#[derive(Debug, Clone)]
+pub struct Addresses {
+    pub name: String,
+    pub client: SocketAddr,
+    pub peer: SocketAddr,
+    pub ops: SocketAddr,
+}
+
+/// The sockets of a node. The caller binds them, so that tests can use port 0.
+#[derive(Debug)]
+pub struct Listeners {
+    pub client: TcpListener,
+    pub peer: UdpSocket,
+    pub ops: TcpListener,
+}
+
+impl Listeners {
+    /// Binds the addresses of the configuration.
+    ///
+    /// # Errors
+    /// Names the address and the key that sets it.
+    pub async fn bind(config: &Config) -> anyhow::Result<Self> {
+        let listen = &config.listen;
+        let tcp = |key: &'static str, address: SocketAddr| async move {
+            TcpListener::bind(address)
+                .await
+                .with_context(|| format!("cannot listen on {address} (listen.{key})"))
+        };
+        let peer =
+            UdpSocket::bind(listen.peer).with_context(|| format!("cannot listen on {} (listen.peer)", listen.peer))?;
+        Ok(Self {
+            client: tcp("client", listen.client).await?,
+            peer,
+            ops: tcp("ops", listen.ops).await?,
+        })
+    }
+
+    fn addresses(&self, name: String) -> anyhow::Result<Addresses> {
+        Ok(Addresses {
+            name,
+            client: self.client.local_addr()?,
+            peer: self.peer.local_addr()?,
+            ops: self.ops.local_addr()?,
+        })
+    }
+}
+
+/// Signals from outside to a running node.
+#[derive(Debug, Clone, Default)]
+pub struct Orders {
+    /// Leave the cluster within `drain.deadline`, then stop.
+    pub drain: CancellationToken,
+    /// Stop at once.
+    pub end: CancellationToken,
+    /// Reload what can change while the node runs: certificate files. Each change of the number is one order.
+    pub reload: watch::Sender<u64>,
+}
+
+/// Runs a node until it is told to stop. `ready` is called once, when the node is up and listens.
+///
+/// # Errors
+/// What kept the node from starting, or which of its tasks ended by itself.
+pub async fn run(config: Config, ready: impl FnOnce(&Addresses), orders: Orders) -> anyhow::Result<()> {
+    open_files::raise();
+    let listeners = Listeners::bind(&config).await?;
+    let addresses = listeners.addresses(config.node_name().to_string())?;
+    std::fs::create_dir_all(&config.node.data_dir)
+        .with_context(|| format!("cannot create {} (node.data_dir)", config.node.data_dir.display()))?;
+    let metrics = Metrics::new();
+    let store = database::open(&config, &metrics, &listeners.ops).await?;
+    let node = Node::start(config, listeners, &addresses, store, metrics, &orders).await;
+    let node = match node {
+        Ok(node) => node,
+        Err(error) if orders.end.is_cancelled() => {
+            tracing::info!(%error, "stopped while starting");
+            return Ok(());
+        }
+        Err(error) => return Err(error),
+    };
+    let mut node = node;
+    ready(&addresses);
+    let ended = node.wait_for_end(&orders).await;
+    node.stop().await;
+    ended
+}
+
+/// A running node.
+struct Node {
+    parts: Parts,
+    tasks: TaskTracker,
+    /// Ends every task of the node.
+    stopping: CancellationToken,
+    fault: tokio::sync::mpsc::Receiver<anyhow::Error>,
+    /// The membership in the group to which new modules are announced.
+    _modules: rookery_gossip::Membership,
+    /// Locked while this node runs: its next life sees by the lock whether this one is over.
+    _life_file: Option<LifeFile>,
+}
+
+impl Node {
+    async fn start(
+        config: Config,
+        listeners: Listeners,
+        addresses: &Addresses,
+        store: Store,
+        metrics: Arc<Metrics>,
+        orders: &Orders,
+    ) -> anyhow::Result<Self> {
+        let config = Arc::new(config);
+        let (tasks, stopping) = (TaskTracker::new(), CancellationToken::new());
+        let registration = store::Registration {
+            name: config.node_name(),
+            client: config.client_url(addresses.client),
+            peer: config.advertised_peer(addresses.peer),
+            version: env!("CARGO_PKG_VERSION").into(),
+        };
+        let Registered {
+            local,
+            asked_ms,
+            life_file,
+        } = registration::register(&store, &registration, &config.node.data_dir, &orders.end).await?;
+        let engine = Engine::new(EngineConfig {
+            cache_dir: Some(config.node.data_dir.join("modules")),
+            shared_cache_dir: Some(config.node.data_dir.join(SHARED_CODE_DIR)),
+        })?;
+        let modules = Modules::new(engine, store.clone(), module_rules(&config), Arc::clone(&metrics));
+        let Listeners { client, peer, ops } = listeners;
+        let mesh = mesh::config(&config, &local, peer, addresses)?;
+        let inbound = Arc::new(PeerHandler::new(Arc::clone(&metrics)));
+        let cluster = Cluster::start(mesh, Arc::clone(&inbound) as _, stopping.clone()).await?;
+        let context = Arc::new(NodeContext::new(ContextParts {
+            local,
+            config: Arc::clone(&config),
+            store: store.clone(),
+            cluster: cluster.clone(),
+            metrics: Arc::clone(&metrics),
+            tasks: tasks.clone(),
+            shutdown: stopping.clone(),
+        }));
+        let parts =
+            parts::build(&context, modules, &inbound, &tasks).context("cannot start the threads of the matches")?;
+        let membership = cluster
+            .join(MODULES_GROUP)
+            .context("cannot join the group of modules")?;
+
+        let (fault, faults) = tokio::sync::mpsc::channel(8);
+        let node = Self {
+            parts: parts.clone(),
+            tasks,
+            stopping,
+            fault: faults,
+            _modules: membership,
+            _life_file: life_file,
+        };
+        let publish =
+            |cluster: &Cluster, key: &str, value: &str| cluster.set_fact(key, value).context("cannot state a fact");
+        publish(&cluster, "ep", &registration.client)?;
+        publish(&cluster, "ver", env!("CARGO_PKG_VERSION"))?;
+        let accounts = Accounts::open(store.clone(), accounts::auth_options(&config, &metrics)?).await?;
+        figures::collect(&parts, &metrics);
+        node.spawn_upkeep(&fault, accounts.clone(), asked_ms);
+        let operator = Arc::new(Operator::new(operator_parts(&parts)));
+        let routes = rookery_admin::ops::router(Arc::clone(&operator), Arc::clone(&metrics), ops_token(&config));
+        node.supervise(
+            &fault,
+            "the operators' listener",
+            rookery_admin::ops::serve(ops, routes, node.stopping.clone()),
+        );
+        let certificate = gateway::certificate(&config, &metrics)?;
+        let settings = gateway::settings(&config, &metrics, certificate.as_ref())?;
+        if let Some(certificate) = certificate {
+            context.spawn(certificate.run(orders.reload.subscribe()));
+        }
+        let host = Arc::new(Host::new(Arc::clone(&parts.hub), accounts.clone(), settings.heartbeat));
+        context.spawn(Arc::clone(&host).close_signed_out());
+        let mut routes = rookery_auth::routes(accounts);
+        if config.node.demo_page {
+            routes = routes
+                .merge(rookery_admin::pages::routes())
+                .merge(rookery_admin::pages::live::routes(&context, &operator));
+        }
+        if config.node.playground {
+            routes = routes.merge(rookery_admin::pages::playground::routes(&operator));
+        }
+        node.supervise(
+            &fault,
+            "the client listener",
+            rookery_gateway::http::serve(client, host, routes, settings, node.stopping.clone()),
+        );
+
+        let join = node.become_ready(&cluster, &config);
+        tokio::select! {
+            joined = join => joined?,
+            () = orders.end.cancelled() => anyhow::bail!("told to stop"),
+        }
+        Ok(node)
+    }
+
+    /// Spawns a task that must not end before the node does. If it ends, it is reported as a fault and the node stops.
+    fn supervise<E: std::error::Error + Send + Sync + 'static>(
+        &self,
+        fault: &tokio::sync::mpsc::Sender<anyhow::Error>,
+        what: &'static str,
+        task: impl Future<Output = Result<(), E>> + Send + 'static,
+    ) {
+        let (fault, stopping) = (fault.clone(), self.stopping.clone());
+        self.tasks.spawn(async move {
+            let ended = task.await;
+            if !stopping.is_cancelled() {
+                let error = match ended {
+                    Ok(()) => anyhow::anyhow!("{what} ended by itself"),
+                    Err(error) => anyhow::Error::new(error).context(format!("{what} failed")),
+                };
+                // If the queue is full, other faults already stop the node.
+                let _ = fault.try_send(error);
+            }
+        });
+    }
+
+    /// Spawns the tasks that keep the node going: renewing its lease, taking over and starting matches, publishing its
+    /// load, and watching the mesh.
+    fn spawn_upkeep(
+        &self,
+        fault: &tokio::sync::mpsc::Sender<anyhow::Error>,
+        accounts: Arc<Accounts>,
+        lease_asked_ms: u64,
+    ) {
+        let Parts { context, matches, .. } = &self.parts;
+        self.tasks.spawn(accounts.run(self.stopping.clone()));
+        let superseded = fault.clone();
+        let name = context.local().name.clone();
+        context.spawn(takeover::keep_lease(Arc::clone(matches), lease_asked_ms, move || {
+            let error =
+                anyhow::anyhow!("another process runs as node {name}: each needs a name of its own (node.name)");
+            let _ = superseded.try_send(error);
+        }));
+        context.spawn(takeover::adopt(Arc::clone(matches)));
+        context.spawn(rookery_hosting::modules::task::run(matches.modules().clone()));
+        context.spawn(Arc::clone(matches).start_what_waits());
+        context.spawn(publish_load(Arc::clone(context), matches.executor().clone()));
+        let cluster = context.cluster().clone();
+        let (fault, stopping) = (fault.clone(), self.stopping.clone());
+        self.tasks.spawn(async move {
+            tokio::select! {
+                () = stopping.cancelled() => {}
+                ended = cluster.closed() => drop(fault.try_send(anyhow::Error::new(ended).context("the mesh ended by itself"))),
+            }
+        });
+    }
+
+    /// Marks matches of this node's earlier life as lost, waits until another node answers or [`JOIN_WITHIN`] has
+    /// passed, and reports the node ready.
+    async fn become_ready(&self, cluster: &Cluster, config: &Config) -> anyhow::Result<()> {
+        let Parts {
+            context,
+            member,
+            matches,
+            services,
+            ..
+        } = &self.parts;
+        matches
+            .lose_earlier_life()
+            .await
+            .context("cannot clear up after the node's earlier life")?;
+        if !config.cluster.seeds.is_empty() || !config.cluster.dns.is_empty() {
+            let mut members = cluster.members();
+            let met = members.wait_for(|members| members.len() > 1);
+            // After a timeout this node is the first of its cluster.
+            let _ = tokio::time::timeout(JOIN_WITHIN, met).await;
+        }
+        services.content.loaded().await;
+        context.spawn(rookery_admin::drain::task::run(
+            Arc::clone(context),
+            Arc::clone(member),
+            Arc::clone(&self.parts.hub),
+        ));
+        match member.shut_out() {
+            None => mark_ready(context, member),
+            Some(why) => {
+                tracing::warn!(why, "this node takes no players until the cluster lets it in");
+                let (context, member) = (Arc::clone(context), Arc::clone(member));
+                self.parts.context.spawn(async move {
+                    while member.shut_out().is_some() {
+                        tokio::time::sleep(REFUSED_POLL).await;
+                    }
+                    if member.draining().is_ordered() {
+                        return;
+                    }
+                    tracing::info!("this node takes players now");
+                    mark_ready(&context, &member);
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until the node is told to stop, has drained, or has a fault.
+    async fn wait_for_end(&mut self, orders: &Orders) -> anyhow::Result<()> {
+        let (context, member) = (Arc::clone(&self.parts.context), Arc::clone(&self.parts.member));
+        let drained = async {
+            tokio::select! {
+                () = orders.drain.cancelled() => member.draining().order(context.config().drain.deadline),
+                () = member.draining().done() => {}
+            }
+            member.draining().done().await;
+        };
+        tokio::select! {
+            () = orders.end.cancelled() => Ok(()),
+            () = drained => Ok(()),
+            Some(fault) = self.fault.recv() => Err(fault),
+        }
+    }
+
+    /// Stops the node: notifies players, hands its matches back for others to take over, leaves the cluster, and ends all tasks.
+    async fn stop(mut self) {
+        let Parts {
+            context,
+            member,
+            leader,
+            matches,
+            records,
+            hub,
+            ..
+        } = self.parts;
+        let nodes = member.other_urls();
+        for session in hub.sessions().all() {
+            let reason = if member.draining().is_ordered() {
+                "draining"
+            } else {
+                "shutdown"
+            };
+            let (reason, nodes) = (reason.into(), nodes.clone());
+            session.send(
+                None,
+                &ServerMessage::SessionGoingAway {
+                    reason,
+                    within_ms: 0,
+                    nodes,
+                },
+            );
+            session.outbox().close(Close::GOING_AWAY);
+        }
+        // Saved matches continue on other nodes; the rest end with this one. Their order does not matter.
+        let handed_back = async {
+            // Both write to the store. Resigning runs beside the hand-back, so that it takes no time from saving the last states.
+            let (handed_back, ()) = tokio::join!(takeover::hand_back(&matches), leader.resign());
+            if let Err(error) = handed_back {
+                let error = &error as &dyn std::error::Error;
+                tracing::warn!(
+                    error,
+                    "the matches of this node could not be handed back: they wait for its lease to end"
+                );
+            }
+        };
+        // No timeout is needed here: the hand-back stops by itself at the drain's deadline, plus the store's timeout for one statement.
+        handed_back.await;
+        let stopped = async {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            if !*context.store().up().borrow() {
+                tracing::warn!("the store is away: who played, and which matches end with this node, is not written");
+                context.cluster().leave().await;
+                return;
+            }
+            if let Err(error) = records.write_all().await {
+                tracing::warn!(
+                    error = &error as &dyn std::error::Error,
+                    "the records of this node's matches do not name all players"
+                );
+            }
+            context.cluster().leave().await;
+            if let Err(error) = context
+                .store()
+                .lose_matches_of(&context.local().name, context.local().generation)
+                .await
+            {
+                tracing::warn!(
+                    error = &error as &dyn std::error::Error,
+                    "the matches of this node could not be marked as lost"
+                );
+            }
+        };
+        if tokio::time::timeout(STOP_WITHIN, stopped).await.is_err() {
+            tracing::warn!("leaving the cluster took too long");
+        }
+        self.stopping.cancel();
+        self.fault.close();
+        let executor = matches.executor().clone();
+        let threads = tokio::task::spawn_blocking(move || executor.stop());
+        self.tasks.close();
+        let ended = async {
+            self.tasks.wait().await;
+            let _ = threads.await;
+            context.store().close().await;
+        };
+        if tokio::time::timeout(STOP_WITHIN, ended).await.is_err() {
+            tracing::warn!("some tasks did not end in time");
+        }
+    }
+}
+
+/// Marks the node as ready. From here on it gets players and matches.
+fn mark_ready(context: &NodeContext, member: &LocalMember) {
+    context.cluster().set_state(MemberState::Ready);
+    member.set_joined();
+}
+
+/// Publishes how many matches this node has, as a fact in gossip, until the node stops.
+async fn publish_load(context: Arc<NodeContext>, executor: Executor) {
+    let mut published = None;
+    loop {
+        let load = quantised(executor.owned());
+        if published != Some(load) {
+            match context.cluster().set_fact("load", &load.to_string()) {
+                Ok(()) => published = Some(load),
+                Err(error) => tracing::warn!(%error, "the load cannot be stated"),
+            }
+        }
+        tokio::time::sleep(LOAD_EVERY).await;
+    }
+}
+
+fn operator_parts(parts: &Parts) -> OperatorParts {
+    OperatorParts {
+        context: Arc::clone(&parts.context),
+        member: Arc::clone(&parts.member),
+        peers: parts.peers.clone(),
+        leader: Arc::clone(&parts.leader),
+        clocks: Arc::clone(&parts.clocks),
+        matches: Arc::clone(&parts.matches),
+        hub: Arc::clone(&parts.hub),
+        services: Arc::clone(&parts.services),
+    }
+}
+
+/// Rounds the load down to steps of about a tenth, so that gossip does not carry every match that starts or ends.
+fn quantised(load: u64) -> u64 {
+    let step = (load / 10).max(1);
+    load / step * step
+}
+
+fn module_rules(config: &Config) -> Rules {
+    Rules {
+        keys: Keys::new(config.modules.keys.clone()),
+        bytes_max: config.limits.module.bytes(),
+        limits: ModuleLimits {
+            names_max: config.limits.modules,
+            versions_max: config.limits.module_versions,
+        },
+        ahead_bytes_max: config.limits.modules_ahead.bytes(),
+    }
+}
+
+pub fn ops_token(config: &Config) -> Option<&str> {
+    config.ops.token.as_ref().map(|token| token.expose())
+}

@@ -1,0 +1,136 @@
+//! Decides whether another process runs under this node's name. A wrong configuration must not stop a running node, and two nodes of
+//! one name must not stop each other forever, restarted by their supervisors: the one that starts later gives way.
+//!
+//! Pure. A running node renews its row every [`RENEW_EVERY_MS`], and a node that stops in order clears its row. Only
+//! after a crash is it unclear for some seconds whether the node still runs. A node that gets the lock of the previous
+//! life's file in its own data directory is certainly its successor and need not wait.
+
+#![deny(clippy::disallowed_methods)]
+
+use rookery_owner::lease::RENEW_EVERY_MS;
+use rookery_store::NodeRow;
+
+/// A node whose row was not renewed for this long counts as dead. If it is alive after all (two renewals failed), it
+/// notices that it was replaced, stops, and gives way when it is restarted.
+const SILENT_MS: u64 = 2 * RENEW_EVERY_MS;
+
+/// Whether the name is in use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum NameStatus {
+    /// No process uses the name.
+    Free,
+    /// Not decided yet: read the row again soon.
+    Unclear,
+    /// Another process uses the name.
+    Taken,
+}
+
+/// What one starting node has seen of the row of its name.
+#[derive(Debug)]
+pub(super) struct NameWatch {
+    /// The generation of the previous life, known to be over by its lock file.
+    predecessor: Option<u64>,
+    /// The generation that was seen first, when it had last renewed its row, and the time at which it counts as dead
+    /// unless it renews again.
+    seen: Option<(u64, u64, u64)>,
+}
+
+impl NameWatch {
+    pub(super) fn new(predecessor: Option<u64>) -> Self {
+        Self {
+            predecessor,
+            seen: None,
+        }
+    }
+
+    /// Judges the row as it is now.
+    pub(super) fn look(&mut self, now_ms: u64, row: Option<&NodeRow>) -> NameStatus {
+        let Some(row) = row.filter(|row| row.renewed_at_ms > 0) else {
+            return NameStatus::Free;
+        };
+        let generation = row.life.generation;
+        if self.predecessor == Some(generation) {
+            return NameStatus::Free;
+        }
+        let until_ms = now_ms + SILENT_MS.saturating_sub(row.silent_ms);
+        let (first, renewed_at_ms, until_ms) = *self.seen.get_or_insert((generation, row.renewed_at_ms, until_ms));
+        if (first, renewed_at_ms) != (generation, row.renewed_at_ms) {
+            NameStatus::Taken
+        } else if now_ms >= until_ms {
+            NameStatus::Free
+        } else {
+            NameStatus::Unclear
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rookery_protocol::NodeLife;
+
+    use super::*;
+
+    fn row(generation: u64, renewed_at_ms: u64, silent_ms: u64) -> NodeRow {
+        NodeRow {
+            life: NodeLife {
+                name: "a".parse().unwrap(),
+                generation,
+            },
+            client: String::new(),
+            peer: String::new(),
+            version: String::new(),
+            registered_at_ms: 1,
+            renewed_at_ms,
+            silent_ms,
+        }
+    }
+
+    #[test]
+    fn a_name_that_nobody_has_or_that_was_given_back_is_free() {
+        assert_eq!(NameWatch::new(None).look(0, None), NameStatus::Free);
+        assert_eq!(
+            NameWatch::new(None).look(0, Some(&row(7, 0, u64::MAX))),
+            NameStatus::Free
+        );
+    }
+
+    #[test]
+    fn who_finds_the_mark_of_the_last_life_follows_it_at_once() {
+        assert_eq!(
+            NameWatch::new(Some(7)).look(0, Some(&row(7, 1_000, 0))),
+            NameStatus::Free
+        );
+        assert_eq!(
+            NameWatch::new(Some(6)).look(0, Some(&row(7, 1_000, 0))),
+            NameStatus::Unclear
+        );
+    }
+
+    #[test]
+    fn a_node_that_renews_its_row_lives() {
+        let mut watch = NameWatch::new(None);
+        assert_eq!(watch.look(100, Some(&row(7, 1_000, 900))), NameStatus::Unclear);
+        assert_eq!(watch.look(1_600, Some(&row(7, 1_000, 2_400))), NameStatus::Unclear);
+        assert_eq!(watch.look(1_800, Some(&row(7, 3_500, 100))), NameStatus::Taken);
+    }
+
+    #[test]
+    fn a_node_that_does_not_renew_its_row_is_dead_after_two_renewals() {
+        let mut watch = NameWatch::new(None);
+        assert_eq!(watch.look(100, Some(&row(7, 1_000, 900))), NameStatus::Unclear);
+        assert_eq!(watch.look(4_199, Some(&row(7, 1_000, 4_999))), NameStatus::Unclear);
+        assert_eq!(watch.look(4_200, Some(&row(7, 1_000, 5_000))), NameStatus::Free);
+        // It crashed long ago, so there is no need to wait.
+        assert_eq!(
+            NameWatch::new(None).look(0, Some(&row(7, 1_000, 60_000))),
+            NameStatus::Free
+        );
+    }
+
+    #[test]
+    fn who_registers_meanwhile_has_the_name() {
+        let mut watch = NameWatch::new(None);
+        watch.look(0, Some(&row(7, 1_000, 0)));
+        assert_eq!(watch.look(500, Some(&row(8, 1_400, 100))), NameStatus::Taken);
+    }
+}

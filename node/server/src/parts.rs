@@ -1,0 +1,217 @@
+//! Builds the parts of a node and connects them. Read [`build`] from top to bottom: it is the order of start, and each part gets only what
+//! was built before it.
+//!
+//! The order follows the floors, with two exceptions. The services come before the players' hub, which calls them through a trait. And
+//! three parts are created early but started last, because they call parts above them: the executor's threads, the lanes to this node's own
+//! gateway, and the mesh's [`PeerHandler`]. Stopping is in `node.rs`.
+
+use std::sync::Arc;
+
+use tokio_util::task::TaskTracker;
+use rookery_config::Config;
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::clocks::Clocks;
+use rookery_cluster::directory::ClusterDirectory;
+use rookery_cluster::leader::Leader;
+use rookery_cluster::member::LocalMember;
+use rookery_cluster::peers::{AnswerPeers, Peers};
+use rookery_hosting::executor_host::{ExecutorHost, ExecutorHostParts};
+use rookery_hosting::mail::MailRouter;
+use rookery_hosting::matches::{Matches, MatchesParts};
+use rookery_hosting::modules::Modules;
+use rookery_owner::executor::Callbacks;
+use rookery_owner::fence::Fence;
+use rookery_owner::lanes::Lanes;
+use rookery_owner::saver::{self, Saver};
+use rookery_owner::{Executor, capacity};
+use rookery_hosting::recordings::Recordings;
+use rookery_hosting::records::Records;
+use rookery_hosting::replication::{Replicator, ReplicatorParts};
+use rookery_session::hub::{Hub, HubParts};
+use rookery_session::registry::Sessions;
+use rookery_services::chat::{Chat, ChatParts};
+use rookery_services::content::Content;
+use rookery_services::dispatch::Services;
+use rookery_services::effects::Effects;
+use rookery_services::matchmaker::{Matchmaker, MatchmakerParts};
+use rookery_services::party::Parties;
+use rookery_services::presence::Presence;
+use rookery_services::storage::PlayerStorage;
+use rookery_services::worlds::Worlds;
+
+use super::peer_handler::{PeerHandler, Receivers};
+
+/// The parts of a node that the composition root and the operators' interface use.
+#[derive(Clone)]
+pub(super) struct Parts {
+    pub context: Arc<NodeContext>,
+    pub member: Arc<LocalMember>,
+    pub peers: Peers,
+    pub directory: Arc<ClusterDirectory>,
+    pub leader: Arc<Leader>,
+    pub clocks: Arc<Clocks>,
+    pub matches: Arc<Matches>,
+    pub records: Arc<Records>,
+    pub hub: Arc<Hub>,
+    pub services: Arc<Services>,
+}
+
+/// Builds and starts all parts of the node. When it returns, other nodes can send requests, but the node is not reported as ready yet.
+///
+/// # Errors
+/// The system cannot start the executor's threads.
+pub(super) fn build(
+    context: &Arc<NodeContext>,
+    modules: Modules,
+    mesh: &Arc<PeerHandler>,
+    tasks: &TaskTracker,
+) -> std::io::Result<Parts> {
+    // Cluster: the members, the other nodes' answers, the directory, the leader.
+    let member = Arc::new(LocalMember::new(Arc::clone(context)));
+    let here: Arc<dyn AnswerPeers> = Arc::clone(mesh) as _;
+    let peers = Peers::new(Arc::clone(context), here);
+    let directory = ClusterDirectory::start(context, &member, &peers);
+    let leader = Leader::start(context, &member);
+    let clocks = Clocks::start(context, &member, &peers);
+
+    // Hosting: the matches, and the tasks that save and record them. The executor exists from here on, but its threads do not run yet.
+    let threads = executor_threads(context.config());
+    let (executor, lanes, fence) = (Executor::new(threads), Lanes::new(threads), Fence::default());
+    let (saver, saves) = Saver::new();
+    let replicator = Replicator::new(ReplicatorParts {
+        context: Arc::clone(context),
+        member: Arc::clone(&member),
+        executor: executor.clone(),
+        modules: modules.clone(),
+        fence: fence.clone(),
+    });
+    let (matches, lost) = Matches::new(MatchesParts {
+        context: Arc::clone(context),
+        member: Arc::clone(&member),
+        peers: peers.clone(),
+        directory: Arc::clone(&directory),
+        executor: executor.clone(),
+        modules,
+        saver: saver.clone(),
+        replicator: Arc::clone(&replicator),
+        lanes: Arc::clone(&lanes),
+        fence: fence.clone(),
+    });
+    let promoted = Arc::clone(&matches);
+    replicator.start(move |promotions| promoted.promote(promotions));
+    let refused = Arc::clone(&matches);
+    context.spawn(saver::run(
+        Arc::clone(context),
+        executor.clone(),
+        saves,
+        move |match_id| {
+            refused.check_ownership(match_id);
+        },
+    ));
+    context.spawn(capacity::watch(
+        Arc::clone(context),
+        executor.clone(),
+        matches.capacity().clone(),
+    ));
+    let mail = MailRouter::new(&matches);
+    let records = Records::start(context);
+    let recordings = Arc::new(Recordings::new(&context.config().node.data_dir));
+    let (callbacks, requests) = ExecutorHost::start(ExecutorHostParts {
+        context: Arc::clone(context),
+        lanes: Arc::clone(&lanes),
+        directory: Arc::clone(&directory),
+        mail: Arc::clone(&mail),
+        records: Arc::clone(&records),
+        recordings: Arc::clone(&recordings),
+        saver,
+        replicator,
+    });
+    let callbacks: Arc<dyn Callbacks> = callbacks;
+
+    // Services, on the registry of this node's sessions, which is still empty.
+    let sessions = Arc::new(Sessions::default());
+    let matchmaker = Matchmaker::start(MatchmakerParts {
+        context: Arc::clone(context),
+        member: Arc::clone(&member),
+        peers: peers.clone(),
+        matches: Arc::clone(&matches),
+        sessions: Arc::clone(&sessions),
+    });
+    let chat = Chat::start(ChatParts {
+        context: Arc::clone(context),
+        member: Arc::clone(&member),
+        peers: peers.clone(),
+        directory: Arc::clone(&directory),
+        sessions: Arc::clone(&sessions),
+    });
+    let services = Arc::new(Services {
+        context: Arc::clone(context),
+        presence: Presence::start(context, &directory, &sessions),
+        chat,
+        worlds: Worlds::start(context, &peers, &matches, &leader),
+        parties: Parties::start(context, &sessions, &matchmaker),
+        matchmaker,
+        content: Content::start(context, &executor),
+        storage: PlayerStorage::new(context, matches.modules()),
+    });
+    let effects = Arc::new(Effects {
+        context: Arc::clone(context),
+        executor: executor.clone(),
+        content: Arc::clone(&services.content),
+        chat: Arc::clone(&services.chat),
+    });
+    context.spawn(Arc::clone(&effects).perform(requests.effects));
+    context.spawn(effects.say(requests.lines));
+
+    // Players: the hub connects their sessions to matches, and calls the services.
+    let hub = Hub::start(
+        HubParts {
+            context: Arc::clone(context),
+            member: Arc::clone(&member),
+            peers: peers.clone(),
+            directory: Arc::clone(&directory),
+            matches: Arc::clone(&matches),
+            mail: Arc::clone(&mail),
+            sessions,
+            services: Arc::clone(&services) as _,
+        },
+        lost,
+    );
+
+    // Everything exists now. Let matches run, and let other nodes in.
+    let gateway = Arc::clone(&hub);
+    lanes.deliver(context, &executor, move |frame| {
+        gateway.down(gateway.context().local(), frame);
+    });
+    executor.start(&callbacks, &fence, tasks)?;
+    mesh.open(Receivers {
+        context: Arc::clone(context),
+        member: Arc::clone(&member),
+        directory: Arc::clone(&directory),
+        matches: Arc::clone(&matches),
+        mail,
+        recordings,
+        hub: Arc::clone(&hub),
+        services: Arc::clone(&services),
+    });
+    Ok(Parts {
+        context: Arc::clone(context),
+        member,
+        peers,
+        directory,
+        leader,
+        clocks,
+        matches,
+        records,
+        hub,
+        services,
+    })
+}
+
+/// One thread for each processor, unless the configuration sets a number.
+fn executor_threads(config: &Config) -> usize {
+    match config.matches.threads {
+        0 => std::thread::available_parallelism().map_or(1, |count| count.get()),
+        threads => threads as usize,
+    }
+}

@@ -1,0 +1,305 @@
+//! Dispatches what other nodes send to this one: match streams in both directions, directory, mail and chat messages, and requests.
+//!
+//! Bytes from other nodes are untrusted input. A message that cannot be decoded is dropped, counted and logged at debug
+//! level. No message is trusted to name its sender: the mesh knows which node sent it.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use rookery_base::metrics::Metrics;
+use rookery_cluster::channels::{CHAT, DIRECTORY, DOWN, MAIL, MODULES_GROUP, REPLICATION, SNAPSHOTS, UP};
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::directory::ClusterDirectory;
+use rookery_cluster::member::{LocalMember, life_of};
+use rookery_cluster::peers::AnswerPeers;
+use rookery_gossip::{BoxFuture, Channel, Inbound, LinkEvent, Peer};
+use rookery_hosting::mail::MailRouter;
+use rookery_hosting::matches::Matches;
+use rookery_hosting::recordings::{self, Recordings};
+use rookery_hosting::{moving, upgrading};
+use rookery_owner::executor::Listing;
+use rookery_protocol::MatchId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::{self, Down, NodeSummary, PeerAnswer, PeerRequest, Up, Whereabouts};
+use rookery_runtime::matches::event::EndReason;
+use rookery_services::dispatch::Services;
+use rookery_session::hub::Hub;
+
+/// The most matches in one answer to an operator's list.
+const VIEWS_MAX: u32 = 1_000;
+
+/// The parts of the node that handle messages and requests of other nodes.
+pub(super) struct Receivers {
+    pub context: Arc<NodeContext>,
+    pub member: Arc<LocalMember>,
+    pub directory: Arc<ClusterDirectory>,
+    pub matches: Arc<Matches>,
+    pub mail: Arc<MailRouter>,
+    pub recordings: Arc<Recordings>,
+    pub hub: Arc<Hub>,
+    pub services: Arc<Services>,
+}
+
+/// Receives everything from the mesh. The mesh starts before the parts that handle its messages. Until [`PeerHandler::open`], requests
+/// are refused with `not_ready` and messages are dropped, as if they had been sent before this node started.
+pub(super) struct PeerHandler {
+    metrics: Arc<Metrics>,
+    node: OnceLock<Arc<Receivers>>,
+}
+
+impl PeerHandler {
+    pub(super) fn new(metrics: Arc<Metrics>) -> Self {
+        Self {
+            metrics,
+            node: OnceLock::new(),
+        }
+    }
+
+    /// Connects the mesh to the node's parts. Only the first call has an effect.
+    pub(super) fn open(&self, node: Receivers) {
+        self.node.get_or_init(|| Arc::new(node));
+    }
+
+    fn undecodable(&self, from: &Peer, what: &str) {
+        self.metrics.peer_undecodable.inc();
+        tracing::debug!(peer = %from.node, what, "a peer message does not decode");
+    }
+}
+
+impl AnswerPeers for PeerHandler {
+    fn answer(&self, request: PeerRequest) -> BoxFuture<'static, PeerAnswer> {
+        match self.node.get() {
+            Some(node) => Box::pin(answer(Arc::clone(node), request)),
+            None => {
+                let refusal = Refusal::new(ErrorCode::NotReady, "the node is starting");
+                Box::pin(std::future::ready(PeerAnswer::Refused(refusal)))
+            }
+        }
+    }
+}
+
+impl Inbound for PeerHandler {
+    fn message(&self, from: &Peer, channel: Channel, bytes: Bytes) {
+        let (Some(node), Some(life)) = (self.node.get(), life_of(from)) else {
+            return;
+        };
+        let is_read = match channel {
+            UP => match peer::decode::<Up>(&bytes) {
+                Ok(up) => {
+                    // If the inbox is full the message is dropped; the gateway resends it.
+                    node.matches.executor().up(life, up);
+                    true
+                }
+                Err(_) => false,
+            },
+            DOWN => match peer::decode::<Down>(&bytes) {
+                Ok(down) => {
+                    let announced = match down {
+                        Down::Here { target, epoch, .. } => Some((target, epoch)),
+                        Down::Frame(_) | Down::NotHere { .. } | Down::Arrived { .. } => None,
+                    };
+                    node.hub.down(&life, down);
+                    if let Some((match_id, epoch)) = announced {
+                        node.matches.owned_elsewhere(match_id, epoch);
+                    }
+                    true
+                }
+                Err(_) => false,
+            },
+            REPLICATION => node.matches.replicator().message(life, &bytes),
+            SNAPSHOTS => node.matches.replicator().piece(life, &bytes),
+            DIRECTORY => node.directory.message(&life, &bytes),
+            MAIL => node.mail.message(&life, &bytes),
+            CHAT => {
+                // Chat counts undecodable messages itself.
+                node.services.chat.message(&life, &bytes);
+                true
+            }
+            _ => false,
+        };
+        if !is_read {
+            self.undecodable(from, channel_name(channel));
+        }
+    }
+
+    fn request(&self, from: Peer, bytes: Bytes) -> BoxFuture<'static, Bytes> {
+        match peer::decode::<PeerRequest>(&bytes) {
+            Ok(request) => {
+                let answer = self.answer(request);
+                Box::pin(async move { peer::encode(&answer.await) })
+            }
+            Err(_) => {
+                self.undecodable(&from, "request");
+                let refusal = Refusal::new(ErrorCode::UnknownType, "this version does not know the question");
+                Box::pin(std::future::ready(peer::encode(&PeerAnswer::Refused(refusal))))
+            }
+        }
+    }
+
+    fn link(&self, peer: &Peer, event: LinkEvent) {
+        let (Some(node), Some(life)) = (self.node.get(), life_of(peer)) else {
+            return;
+        };
+        let name = &life.name;
+        match event {
+            LinkEvent::Connected => {
+                node.services.link_connected(name);
+                node.directory.resend(name);
+                node.mail.again();
+                node.hub.link_connected(name);
+            }
+            LinkEvent::Lost { channel } => {
+                node.services.link_lost(name, channel);
+                match channel {
+                    UP => node.hub.uplink_lost(name),
+                    DOWN => node.matches.executor().link_lost(name),
+                    REPLICATION | SNAPSHOTS => node.matches.replicator().link_lost(life.clone()),
+                    DIRECTORY => node.directory.resend(name),
+                    MAIL => node.mail.again(),
+                    _ => {}
+                }
+            }
+            LinkEvent::Writable { channel } => {
+                node.services.link_writable(name, channel);
+                match channel {
+                    UP => node.hub.uplink_lost(name),
+                    DOWN => node.matches.executor().writable(name),
+                    DIRECTORY => node.directory.writable(),
+                    MAIL => node.mail.again(),
+                    _ => {}
+                }
+            }
+            LinkEvent::Gone => node.hub.node_gone(life),
+        }
+    }
+
+    fn broadcast(&self, _from: &Peer, group: &str, bytes: Bytes) {
+        let Some(node) = self.node.get() else { return };
+        if group == MODULES_GROUP
+            && let Ok(name) = std::str::from_utf8(&bytes)
+        {
+            node.matches.modules().forget(name);
+        }
+        node.services.broadcast(group, &bytes);
+    }
+}
+
+fn channel_name(channel: Channel) -> &'static str {
+    match channel {
+        UP => "up",
+        DOWN => "down",
+        _ => "channel",
+    }
+}
+
+/// Answers a request from another node, or from an operator through this one.
+async fn answer(node: Arc<Receivers>, request: PeerRequest) -> PeerAnswer {
+    match request {
+        PeerRequest::Start { target: match_id } => start(&node.matches, match_id).await,
+        PeerRequest::List(query) => PeerAnswer::Listed(node.matches.list_here(&query)),
+        PeerRequest::Summary => PeerAnswer::Summary(NodeSummary {
+            sessions: node.hub.sessions().count() as u64,
+            matches: node.matches.executor().owned(),
+            without_backup: Some(node.matches.without_backup() as u64),
+            players: node.services.presence.players() as u64,
+            players_counted: node.directory.players_counted(),
+            version: env!("CARGO_PKG_VERSION").into(),
+            why: node.member.why_not_ready().or_else(|| node.member.impairment()),
+            unix_ms: Some(node.context.unix_ms()),
+        }),
+        PeerRequest::View { target: match_id } => match node.matches.executor().view(match_id).await {
+            Some(view) => PeerAnswer::View(Box::new(view)),
+            None => PeerAnswer::NotHere,
+        },
+        PeerRequest::Views { after, limit, module } => {
+            let mut views = Vec::new();
+            let wanted = |listing: &Listing| module.as_ref().is_none_or(|module| *module == listing.module);
+            let limit = limit.min(VIEWS_MAX) as usize;
+            for match_id in node.matches.executor().ids(after, limit, wanted) {
+                views.extend(node.matches.executor().view(match_id).await);
+            }
+            PeerAnswer::Views(views)
+        }
+        PeerRequest::Move {
+            target: match_id,
+            to,
+            cause,
+        } => moving::hand_over(Arc::clone(&node.matches), match_id, to, cause).await,
+        PeerRequest::Prepare { digest } => moving::prepare(&node.matches, digest).await,
+        PeerRequest::Upgrade {
+            target: match_id,
+            digest,
+        } => upgrading::upgrade(Arc::clone(&node.matches), match_id, digest).await,
+        PeerRequest::Take {
+            target: match_id,
+            epoch,
+            piece,
+            pieces,
+            bytes,
+        } => moving::take(&node.matches, match_id, epoch, (piece, pieces), &bytes).await,
+        PeerRequest::Record { target: match_id } => recordings::offer(&node.matches, &node.recordings, match_id).await,
+        PeerRequest::RecordPiece { ticket, piece } => match node.recordings.piece(ticket, piece) {
+            Some(bytes) => PeerAnswer::Piece(bytes),
+            None => PeerAnswer::NotHere,
+        },
+        PeerRequest::End { target: match_id } => {
+            found(node.matches.executor().end(match_id, EndReason::Operator).await)
+        }
+        PeerRequest::Drain { deadline_ms } => {
+            node.member.draining().order(Duration::from_millis(deadline_ms));
+            PeerAnswer::Done
+        }
+        PeerRequest::Lines { channel, lines } => {
+            node.services.chat.lines(&channel, lines);
+            PeerAnswer::Done
+        }
+        PeerRequest::WhereIs { target: match_id } => whereabouts(node.directory.whereis_here(match_id)),
+        PeerRequest::WhoIs { name } => whereabouts(node.directory.whois_here(&name)),
+        PeerRequest::Kick {
+            target: match_id,
+            player,
+            reason,
+        } => {
+            if node.matches.executor().epoch_of(match_id).is_none() {
+                return PeerAnswer::NotHere;
+            }
+            if node.matches.executor().kick(match_id, player, reason).await {
+                return PeerAnswer::Done;
+            }
+            PeerAnswer::Refused(Refusal::new(
+                ErrorCode::MatchNotJoined,
+                "the player has no seat in that match",
+            ))
+        }
+        PeerRequest::Standing {
+            target: match_id,
+            player,
+        } => match node.matches.executor().standing(match_id, player).await {
+            Some(standing) => PeerAnswer::Standing(standing),
+            None => PeerAnswer::NotHere,
+        },
+        PeerRequest::Compiled => PeerAnswer::Compiled(node.matches.modules().compiled_digests()),
+        PeerRequest::Zones { targets, player } => {
+            let here = node.services.worlds.here(targets, player).await;
+            PeerAnswer::Zones(Box::new(here))
+        }
+    }
+}
+
+fn whereabouts(known: Option<Whereabouts>) -> PeerAnswer {
+    known.map_or(PeerAnswer::NotHere, PeerAnswer::Whereabouts)
+}
+
+fn found(found: bool) -> PeerAnswer {
+    if found { PeerAnswer::Done } else { PeerAnswer::NotHere }
+}
+
+/// Starts a match whose row names this node as the owner, if it still does.
+async fn start(matches: &Arc<Matches>, match_id: MatchId) -> PeerAnswer {
+    match matches.start_ordered(match_id).await {
+        Ok(true) => PeerAnswer::Done,
+        Ok(false) => PeerAnswer::NotHere,
+        Err(refusal) => PeerAnswer::Refused(refusal),
+    }
+}

@@ -1,0 +1,330 @@
+//! Chat: channels whose lines are numbered by the store. On every node the members of a channel receive each line once and in order.
+//!
+//! A line is sent only after it is committed: to the members on this node, and one copy to each node that subscribes to the channel. Each
+//! node sends the others what it subscribes to, and a client's join is answered when they have acknowledged it. Gossip does not carry
+//! subscriptions: it would send every name to every node, and has room for some hundred. Lines that are lost are found by comparing with
+//! the store, after a lost connection and every five seconds.
+//!
+//! A `dm:` needs no join: all sessions of its two players receive it. Its
+//! lines go to the nodes that have such sessions according to the directory.
+//!
+//! Parts: `name`* what channels are called, `order`* lines in order, `members`* who is in a channel, `channels`* what is open here and
+//! which nodes subscribe to it, `conversations`* where the lines of a `dm:` go, `history`* how many past lines an answer has, `requests`
+//! what clients ask for, `task` what happens by the clock.
+
+mod channels;
+mod conversations;
+mod history;
+mod members;
+#[doc(hidden)]
+pub mod name;
+mod order;
+#[doc(hidden)]
+pub mod requests;
+mod task;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use rookery_base::metrics::RateClass;
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::directory::ClusterDirectory;
+use rookery_cluster::member::LocalMember;
+use rookery_cluster::peers::Peers;
+use rookery_protocol::client::{ChannelRequest, ChatLine};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::{self, ChatWord};
+use rookery_protocol::{MatchId, NodeLife, NodeName};
+use rookery_session::Session;
+use rookery_session::listener::Listener;
+use rookery_session::registry::Sessions;
+use rookery_store::{Fenced, NewLine, StoreError};
+use tokio::sync::Notify;
+
+use self::channels::{LocalSession, PendingRequest, SharedChannels};
+use self::conversations::Routes;
+use self::name::ChannelName;
+
+/// Requests of one session that may wait. They are served one after the other.
+const WAITING_MAX: usize = 64;
+
+/// Why a match's line was not written.
+#[derive(Debug, thiserror::Error)]
+pub enum SayError {
+    #[error("a match may write to rooms, to worlds and to its own channel")]
+    Channel,
+    #[error("a line may have {max} bytes, and has characters")]
+    Text { max: usize },
+    /// Another node owns the match now.
+    #[error(transparent)]
+    Fenced(#[from] Fenced),
+    /// It is unknown whether the line was written. Writing it again is safe.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+/// What chat is made of.
+pub struct ChatParts {
+    pub context: Arc<NodeContext>,
+    pub member: Arc<LocalMember>,
+    pub peers: Peers,
+    pub directory: Arc<ClusterDirectory>,
+    pub sessions: Arc<Sessions>,
+}
+
+/// Chat on this node.
+pub struct Chat {
+    context: Arc<NodeContext>,
+    member: Arc<LocalMember>,
+    peers: Peers,
+    directory: Arc<ClusterDirectory>,
+    channels: SharedChannels,
+    routes: Mutex<Routes>,
+    /// Another node has acknowledged our subscriptions, or is gone.
+    acknowledged: Notify,
+    /// Lines may have been missed: compare with the store at once.
+    compare_now: AtomicBool,
+}
+
+impl Chat {
+    pub fn start(parts: ChatParts) -> Arc<Self> {
+        let ChatParts {
+            context,
+            member,
+            peers,
+            directory,
+            sessions,
+        } = parts;
+        let channels = SharedChannels::new(&context, &sessions);
+        let chat = Arc::new(Self {
+            context,
+            member,
+            peers,
+            directory,
+            channels,
+            routes: Mutex::default(),
+            acknowledged: Notify::new(),
+            compare_now: AtomicBool::new(false),
+        });
+        task::start(&chat);
+        chat.directory.listen(&chat);
+        chat
+    }
+
+    // Sessions
+
+    /// A session is about to be opened here whose client was in these channels before, and has
+    /// their lines up to these numbers. This is called before the session can receive anything:
+    /// the lines of a conversation are withheld until it was served the ones that it missed.
+    pub fn session_opening(&self, session: &Arc<Session>, channels: Vec<(String, u64)>) {
+        // Joins beyond the limit would be refused one by one.
+        let joined_max = self.context.config().limits.channels_per_session as usize;
+        self.channels.step(|machine, _, _| {
+            for (channel, since) in channels.into_iter().take(joined_max) {
+                let (id, since) = (None, Some(since));
+                let request = ChannelRequest::Join { channel, since };
+                let queued = machine.queue(local(session), PendingRequest { id, request }, joined_max);
+                debug_assert!(queued.is_ok(), "there is room for as many as are taken");
+            }
+        });
+    }
+
+    /// The session is open, and can receive what it missed.
+    pub fn session_opened(self: &Arc<Self>, session: &Arc<Session>) {
+        self.begin_serving(session);
+    }
+
+    /// A session's socket is closed.
+    pub fn session_closed(&self, session: &Session) {
+        self.channels
+            .step(|channels, now_ms, out| channels.remove_session(now_ms, session.id(), out));
+    }
+
+    /// A session has no seat in a match any more, so it leaves the match's channel.
+    pub fn match_left(&self, session: &Session, match_id: MatchId) {
+        let name = ChannelName::Match(match_id);
+        self.channels
+            .step(|channels, now_ms, out| channels.leave(now_ms, &name, session.id(), out));
+    }
+
+    /// Serves a request after those that the session made before.
+    pub fn request(self: &Arc<Self>, session: &Arc<Session>, id: Option<i64>, request: ChannelRequest) {
+        if session.is_closed() {
+            return;
+        }
+        let pending = PendingRequest { id, request };
+        let queued = self
+            .channels
+            .step(|channels, _, _| channels.queue(local(session), pending, WAITING_MAX));
+        match queued {
+            Ok(()) => self.begin_serving(session),
+            Err(refused) => {
+                self.context.metrics().rate_limited(RateClass::Chat).inc();
+                let message = "too many requests to chat are waiting";
+                let refusal = Refusal::new(ErrorCode::RateLimited, message).with("retry_ms", 100);
+                session.refuse(refused.id, refusal);
+            }
+        }
+    }
+
+    /// Serves a session's requests, unless a task does so already.
+    fn begin_serving(self: &Arc<Self>, session: &Arc<Session>) {
+        let begins = self
+            .channels
+            .step(|channels, _, _| channels.begin_serving(session.id()));
+        if begins {
+            let (chat, session) = (Arc::clone(self), Arc::clone(session));
+            self.context.spawn(async move { chat.serve(session).await });
+        }
+    }
+
+    // Lines
+
+    /// Writes a match's line. Each effect of a match is written once, however often this is called.
+    ///
+    /// # Errors
+    /// See [`SayError`].
+    pub async fn say(self: &Arc<Self>, match_id: MatchId, channel: &str, line: NewLine) -> Result<(), SayError> {
+        let name = ChannelName::parse(channel).ok_or(SayError::Channel)?;
+        let may = match &name {
+            ChannelName::Room(_) => true,
+            ChannelName::World(world) => self.context.config().worlds.by_name.contains_key(world),
+            ChannelName::Match(of) => *of == match_id,
+            ChannelName::Dm(..) => false,
+        };
+        if !may {
+            return Err(SayError::Channel);
+        }
+        let max = self.context.config().chat.text_max.as_usize();
+        requests::check_text(&line.text, max).map_err(|_| SayError::Text { max })?;
+        self.write(&name, line).await??;
+        Ok(())
+    }
+
+    /// Writes a line and sends it to everybody who is to receive it.
+    async fn write(
+        self: &Arc<Self>,
+        name: &ChannelName,
+        line: NewLine,
+    ) -> Result<Result<ChatLine, Fenced>, StoreError> {
+        let (from, text) = (Arc::from(line.sender.as_str()), Arc::from(line.text.as_str()));
+        let written = match self.context.store().append_line(line).await? {
+            Ok(written) => written,
+            Err(fenced) => return Ok(Err(fenced)),
+        };
+        let line = ChatLine {
+            message: written.number,
+            from,
+            text,
+            at: written.at_ms,
+        };
+        if written.is_repeat {
+            // It may have been sent already. Nodes that did not get it find it by comparing with the store.
+            self.compare_soon();
+        } else {
+            self.context.metrics().chat_lines.inc();
+            self.send_committed(name, &line);
+        }
+        Ok(Ok(line))
+    }
+
+    /// Sends a committed line to the sessions here and to the other nodes that need it.
+    fn send_committed(self: &Arc<Self>, name: &ChannelName, line: &ChatLine) {
+        let must_open = self.channels.step(|channels, now_ms, out| {
+            let local = self.channels.sessions_of(name);
+            channels.write(now_ms, name, line.clone(), &local, out)
+        });
+        self.open_if(must_open, name, line);
+        if name.players().is_some() {
+            self.route(name, line);
+        }
+    }
+
+    /// Takes a line that another node has committed.
+    fn receive(self: &Arc<Self>, name: &ChannelName, line: &ChatLine) {
+        let must_open = self.channels.step(|channels, now_ms, out| {
+            let local = self.channels.sessions_of(name);
+            channels.receive(now_ms, name, line.clone(), &local, out)
+        });
+        self.open_if(must_open, name, line);
+    }
+
+    fn open_if(self: &Arc<Self>, must_open: bool, name: &ChannelName, first: &ChatLine) {
+        if must_open {
+            let (chat, name, number, at_ms) = (Arc::clone(self), name.clone(), first.message, first.at);
+            self.context
+                .spawn(async move { chat.open_conversation(name, number, at_ms).await });
+        }
+    }
+
+    /// Takes lines that another node has committed.
+    pub fn lines(self: &Arc<Self>, channel: &str, lines: Vec<ChatLine>) {
+        if let Some(name) = ChannelName::parse(channel) {
+            lines.iter().for_each(|line| self.receive(&name, line));
+        }
+    }
+
+    // Other nodes
+
+    /// Takes a message of another node's chat.
+    pub fn message(self: &Arc<Self>, from: &NodeLife, bytes: &Bytes) {
+        let Ok(message) = peer::decode::<ChatWord>(bytes) else {
+            self.context.metrics().peer_undecodable.inc();
+            return;
+        };
+        if !self.channels.step(|channels, _, out| channels.add_node(from, out)) {
+            return;
+        }
+        match message {
+            ChatWord::Lines { channel, lines } => self.lines(&channel, lines),
+            ChatWord::Check => self.compare_soon(),
+            ChatWord::Heard { .. } => {
+                self.receive_state(from, message);
+                self.acknowledged.notify_waiters();
+            }
+            ChatWord::Interest { .. } | ChatWord::Members { .. } => self.receive_state(from, message),
+        }
+    }
+
+    fn receive_state(&self, from: &NodeLife, message: ChatWord) {
+        self.channels
+            .step(|channels, _, out| channels.receive_state(&from.name, message, out));
+    }
+
+    /// There is a new connection to a node, or messages of the old one may be lost.
+    pub fn link_broken(&self, node: &NodeName) {
+        self.channels.step(|channels, _, out| channels.resync(node, out));
+        self.compare_soon();
+    }
+
+    /// The queue to a node has room again.
+    pub fn link_writable(&self, node: &NodeName) {
+        self.channels
+            .step(|channels, _, out| channels.queue_writable(node, out));
+    }
+
+    /// A life of a node is over. It may not have sent the last lines that it committed.
+    pub fn node_gone(&self, node: &NodeLife) {
+        self.channels.step(|channels, _, _| channels.remove_node(node));
+        self.acknowledged.notify_waiters();
+        self.compare_soon();
+    }
+
+    fn compare_soon(&self) {
+        self.compare_now.store(true, Ordering::Release);
+    }
+
+    /// How many channels are open on this node.
+    pub fn open_count(&self) -> usize {
+        self.channels.step(|channels, _, _| channels.open_count())
+    }
+}
+
+fn local(session: &Session) -> LocalSession {
+    LocalSession {
+        player: session.player(),
+        session: session.id(),
+    }
+}

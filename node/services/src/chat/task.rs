@@ -1,0 +1,215 @@
+//! What chat does by the clock: it reads missing lines, sends who joined and left, compares the channels here with the store, sends new
+//! nodes the subscriptions of this one, and deletes old lines. It also reads what was before the first line of a conversation.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use rookery_cluster::retry;
+use rookery_protocol::client::ChatLine;
+use rookery_store::StoreError;
+
+use super::Chat;
+use super::name::ChannelName;
+use super::order::Gap;
+
+/// How often gaps and conversations are checked. Changes of members are sent at every second tick.
+const TICK: Duration = Duration::from_millis(50);
+const CHANGES_EVERY_TICKS: u64 = 2;
+
+/// How often the channels here are compared with the store, in ticks: 5 s.
+const COMPARE_EVERY_TICKS: u64 = 100;
+
+/// How often conversations without new lines are closed, in ticks.
+const QUIET_EVERY_TICKS: u64 = 200;
+
+/// Lines in one read from the store.
+const READ_MAX: u32 = 500;
+
+/// Channels compared with the store by one statement.
+const COMPARED_AT_ONCE: usize = 1_000;
+
+/// The pause after a comparison that failed.
+const COMPARE_AGAIN: Duration = Duration::from_millis(500);
+
+/// The time between two sweeps, and the channels that one sweep covers. All nodes sweep
+/// the same channels, each at its own pace, and do not find what another one has deleted.
+const SWEEP_EVERY: Duration = Duration::from_secs(10);
+const SWEPT_CHANNELS: u32 = 200;
+
+/// When a `dm:` is opened on a node, lines that were written this shortly before may still be on their way here, and at most this many. Two
+/// players at their limit of 10 lines/s and 20 at once write 80 lines while the directory learns of a session.
+const BEFORE_FIRST_MS: u64 = 10_000;
+const BEFORE_FIRST: u64 = 200;
+
+pub(super) fn start(chat: &Arc<Chat>) {
+    chat.context.spawn(Arc::clone(chat).tick());
+    chat.context.spawn(Arc::clone(chat).compare());
+    chat.context.spawn(Arc::clone(chat).add_nodes());
+    chat.context.spawn(Arc::clone(chat).sweep());
+}
+
+impl Chat {
+    async fn tick(self: Arc<Self>) {
+        let mut clock = tokio::time::interval(TICK);
+        clock.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
+        let mut ticks = 0_u64;
+        loop {
+            clock.tick().await;
+            ticks += 1;
+            self.wake_routes();
+            let gaps = self.channels.step(|channels, now_ms, out| {
+                if ticks.is_multiple_of(CHANGES_EVERY_TICKS) {
+                    channels.notify_changes(out);
+                }
+                if ticks.is_multiple_of(QUIET_EVERY_TICKS) {
+                    channels.close_quiet(now_ms, out);
+                }
+                channels.due_gaps(now_ms)
+            });
+            for (name, gap) in gaps {
+                self.context.spawn(Arc::clone(&self).fill(name, gap));
+            }
+        }
+    }
+
+    /// Reads missing lines. A channel has one gap at a time, so there are no more of these tasks than open channels.
+    async fn fill(self: Arc<Self>, name: ChannelName, gap: Gap) {
+        let Gap { after, through } = gap;
+        let read = self
+            .context
+            .store()
+            .lines_between(&name.to_string(), after, through, READ_MAX)
+            .await;
+        match read {
+            Ok(lines) => {
+                self.context.metrics().chat_healed.inc_by(lines.len() as u64);
+                let is_all = lines.len() < READ_MAX as usize;
+                let through = lines.last().filter(|_| !is_all).map_or(through, |line| line.message);
+                self.channels.step(|channels, now_ms, out| {
+                    let local = self.channels.sessions_of(&name);
+                    channels.fill_gap(now_ms, &name, Gap { after, through }, lines, &local, out);
+                });
+            }
+            Err(error) => {
+                tracing::debug!(channel = %name, error = &error as &dyn std::error::Error, "missing lines wait for the store");
+                self.channels
+                    .step(|channels, now_ms, _| channels.read_failed(now_ms, &name));
+            }
+        }
+    }
+
+    /// Compares the last lines of all channels here with the store's.
+    async fn compare(self: Arc<Self>) {
+        loop {
+            for _ in 0..COMPARE_EVERY_TICKS {
+                if self.compare_now.swap(false, Ordering::AcqRel) {
+                    break;
+                }
+                tokio::time::sleep(TICK).await;
+            }
+            let names = self.channels.step(|channels, _, _| channels.names());
+            for names in names.chunks(COMPARED_AT_ONCE) {
+                let names: Vec<&str> = names.iter().map(String::as_str).collect();
+                match self.context.store().last_lines(&names).await {
+                    Ok(lasts) => self.channels.step(|channels, now_ms, _| {
+                        for (name, last) in lasts {
+                            if let Some(name) = ChannelName::parse(&name) {
+                                channels.set_last_known(now_ms, &name, last);
+                            }
+                        }
+                    }),
+                    Err(error) => {
+                        tracing::debug!(error = &error as &dyn std::error::Error, "channels were not compared");
+                        tokio::time::sleep(COMPARE_AGAIN).await;
+                        self.compare_soon();
+                    }
+                }
+            }
+        }
+    }
+
+    /// Sends our subscriptions to every node that joins the cluster, so that it has them before it writes lines.
+    async fn add_nodes(self: Arc<Self>) {
+        let mut members = self.context.cluster().members();
+        loop {
+            for life in self.reachable() {
+                self.channels.step(|channels, _, out| channels.add_node(&life, out));
+            }
+            self.acknowledged.notify_waiters();
+            if members.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Deletes old lines, some channels at a time.
+    async fn sweep(self: Arc<Self>) {
+        let mut after = String::new();
+        loop {
+            tokio::time::sleep(SWEEP_EVERY).await;
+            let config = &self.context.config().chat;
+            let (keep_ms, keep_lines) = (config.keep.as_millis() as u64, u64::from(config.keep_lines));
+            let swept = self
+                .context
+                .store()
+                .sweep_lines(&after, SWEPT_CHANNELS, keep_ms, keep_lines);
+            match swept.await {
+                Ok(swept) => {
+                    if swept.deleted > 0 {
+                        tracing::debug!(lines = swept.deleted, "old lines were deleted");
+                    }
+                    after = swept.after.unwrap_or_default();
+                }
+                Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "old lines were not swept"),
+            }
+        }
+    }
+
+    /// Opens a `dm:` whose first line in a while has arrived, with this number.
+    /// The line is held until the store has returned what was before it.
+    pub(super) async fn open_conversation(self: Arc<Self>, name: ChannelName, number: u64, at_ms: u64) {
+        let before = number - 1;
+        let opened = retry::while_needed(
+            || self.channels.step(|channels, _, _| channels.is_unopened(&name)),
+            || self.open_through(&name, before, at_ms),
+            |error| {
+                tracing::debug!(channel = %name, error = error as &dyn std::error::Error, "what came before is not known");
+            },
+        );
+        if let Err(error) = opened.await {
+            tracing::debug!(channel = %name, error = &error as &dyn std::error::Error, "what came before is not known");
+            // A line before it cannot be read, now or later. The conversation continues without those.
+            self.open(&name, before, Vec::new());
+        }
+    }
+
+    /// Opens a `dm:` that has lines up to `through` in the store. Lines that were written shortly before `at_ms` may still be on their way
+    /// here, to sessions that have joined nothing: they are delivered now. Older ones count as delivered.
+    pub(super) async fn open_through(&self, name: &ChannelName, through: u64, at_ms: u64) -> Result<(), StoreError> {
+        let mut before = Vec::new();
+        if through > 0 {
+            let (after, limit) = (through.saturating_sub(BEFORE_FIRST), BEFORE_FIRST as u32);
+            before = self
+                .context
+                .store()
+                .lines_between(&name.to_string(), after, through, limit)
+                .await?;
+        }
+        before.retain(|line| line.at + BEFORE_FIRST_MS > at_ms);
+        let delivered = before.first().map_or(through, |line| line.message - 1);
+        self.open(name, delivered, before);
+        Ok(())
+    }
+
+    /// Opens a `dm:` whose lines up to `delivered` count as delivered, and delivers these.
+    fn open(&self, name: &ChannelName, delivered: u64, lines: Vec<ChatLine>) {
+        self.channels.step(|channels, now_ms, out| {
+            let local = self.channels.sessions_of(name);
+            channels.open(now_ms, name, delivered, &local, out);
+            for line in lines {
+                channels.receive(now_ms, name, line, &local, out);
+            }
+        });
+    }
+}

@@ -1,0 +1,304 @@
+//! Shared content: items, skills or help texts that matches read at any moment and operators write now and then. Each node keeps a full
+//! replica of the store's rows (`store::content`) in memory.
+//!
+//! [`Replica`] is pure and decides when to read the store; `task` does it. Invariants: while the replica grows, no value goes back to an
+//! older version; and a replica that has read up to a version lacks nothing below it. A write is announced to all nodes, and a node that
+//! misses the announcement finds the new version within [`COMPARE_EVERY_MS`].
+
+#![deny(clippy::disallowed_methods)]
+
+// The driver has a clock.
+#[allow(clippy::disallowed_methods)]
+mod task;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+pub use self::task::{Content, GROUP};
+use rookery_store::{ContentPage, ContentRow, content_cost};
+
+/// How often a node compares its replica with the store. A missed announcement must be made up for within 10 s.
+pub const COMPARE_EVERY_MS: u64 = 5_000;
+
+/// The pause after a read that failed.
+pub const AGAIN_MS: u64 = 500;
+
+/// Values in one read. With the default limit of 256 KiB for a value, a page has at most 16 MiB.
+pub const PAGE_LEN: u32 = 64;
+
+/// A value of shared content.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Item {
+    pub content_type: Arc<str>,
+    pub value: Bytes,
+    pub version: u64,
+    pub updated_at_ms: u64,
+}
+
+/// All content as of a version.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Snapshot {
+    collections: BTreeMap<String, BTreeMap<String, Item>>,
+    /// Everything up to this version is included.
+    version: u64,
+    /// Deletions up to this version had been dropped from the store when the first page was read.
+    swept_at_start: u64,
+    bytes: u64,
+    items: u64,
+}
+
+/// How much a collection holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Size {
+    pub items: u64,
+    pub bytes: u64,
+}
+
+impl Snapshot {
+    pub fn get(&self, collection: &str, key: &str) -> Option<&Item> {
+        self.collections.get(collection)?.get(key)
+    }
+
+    pub fn version(&self) -> u64 {
+        self.version
+    }
+
+    /// The number of values, and the bytes that count against the limit.
+    pub fn size(&self) -> Size {
+        Size {
+            items: self.items,
+            bytes: self.bytes,
+        }
+    }
+
+    /// The collections that have values, in order.
+    pub fn collections(&self) -> impl Iterator<Item = (&str, Size)> {
+        self.collections.iter().map(|(name, items)| {
+            let bytes = items.iter().map(|(key, item)| content_cost(name, key, &item.value));
+            let size = Size {
+                items: items.len() as u64,
+                bytes: bytes.sum(),
+            };
+            (name.as_str(), size)
+        })
+    }
+
+    /// Values of a collection whose keys begin with `prefix` and come after `after`, in key order.
+    pub fn scan<'a>(
+        &'a self,
+        collection: &str,
+        prefix: &'a str,
+        after: Option<&'a str>,
+    ) -> impl Iterator<Item = (&'a str, &'a Item)> {
+        let from = match after {
+            Some(after) if after >= prefix => Bound::Excluded(after),
+            Some(_) | None => Bound::Included(prefix),
+        };
+        let items = self.collections.get(collection).into_iter();
+        items
+            .flat_map(move |items| items.range::<str, _>((from, Bound::Unbounded)))
+            .take_while(move |(key, _)| key.starts_with(prefix))
+            .map(|(key, item)| (key.as_str(), item))
+    }
+
+    /// Applies one row. True if the value has changed.
+    fn apply(&mut self, row: ContentRow) -> bool {
+        self.version = self.version.max(row.version);
+        let present = self.get(&row.collection, &row.key);
+        if present.is_some_and(|item| item.version >= row.version) {
+            return false;
+        }
+        let was = present.map(|item| content_cost(&row.collection, &row.key, &item.value));
+        if let Some(was) = was {
+            self.items -= 1;
+            self.bytes -= was;
+        }
+        let Some(value) = row.value else {
+            if let Some(items) = self.collections.get_mut(&row.collection) {
+                items.remove(&row.key);
+                if items.is_empty() {
+                    self.collections.remove(&row.collection);
+                }
+            }
+            return was.is_some();
+        };
+        self.items += 1;
+        self.bytes += content_cost(&row.collection, &row.key, &value);
+        let item = Item {
+            content_type: row.content_type.into(),
+            value,
+            version: row.version,
+            updated_at_ms: row.updated_at_ms,
+        };
+        self.collections
+            .entry(row.collection)
+            .or_default()
+            .insert(row.key, item);
+        true
+    }
+
+    /// The keys whose values differ.
+    fn differences(&self, other: &Self) -> Vec<(String, String)> {
+        let mut found = Vec::new();
+        for (one, another) in [(self, other), (other, self)] {
+            for (collection, items) in &one.collections {
+                for (key, item) in items {
+                    let there = another.get(collection, key);
+                    // A key that both have is compared in the first turn only.
+                    let is_new = there.is_none() || (std::ptr::eq(one, self) && there != Some(item));
+                    if is_new {
+                        found.push((collection.clone(), key.clone()));
+                    }
+                }
+            }
+        }
+        found
+    }
+}
+
+/// What happens to a replica.
+#[derive(Debug)]
+pub enum Input {
+    Wake,
+    /// A node has announced that it wrote this version.
+    Announced {
+        version: u64,
+    },
+    /// The answer to [`Effect::Read`].
+    Page(ContentPage),
+    /// The store did not answer [`Effect::Read`].
+    Failed,
+}
+
+/// What the driver must do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Effect {
+    /// Read the changes after a version, at most [`PAGE_LEN`] values. One read is under way at a time.
+    Read { after: u64 },
+    /// A value was changed or deleted: notify matches. Values that are read at the start of the node are not reported.
+    Changed { collection: String, key: String },
+}
+
+/// Keeps a snapshot equal to the store's content.
+#[derive(Debug, Default)]
+pub struct Replica {
+    snapshot: Snapshot,
+    /// A second snapshot that is read from the beginning and replaces the first when it is complete. It is needed when the store has
+    /// dropped deletions that this node has not read, or when an older database was restored.
+    replacement: Option<Snapshot>,
+    is_loaded: bool,
+    is_reading: bool,
+    /// The highest version that was announced, and the same when the present read began.
+    announced: u64,
+    announced_at_read: u64,
+    due_ms: u64,
+    /// The last read failed. Announcements do not start a read then, so that they cannot shorten the pause.
+    is_failing: bool,
+}
+
+impl Replica {
+    pub fn snapshot(&self) -> &Snapshot {
+        &self.snapshot
+    }
+
+    /// Whether the snapshot has been complete once.
+    pub fn is_loaded(&self) -> bool {
+        self.is_loaded
+    }
+
+    /// Takes one input, and appends what the driver must do.
+    pub fn step(&mut self, now_ms: u64, input: Input, out: &mut Vec<Effect>) {
+        match input {
+            Input::Wake => {
+                if now_ms >= self.due_ms {
+                    self.read(out);
+                }
+            }
+            Input::Announced { version } => {
+                self.announced = self.announced.max(version);
+                if self.announced > self.snapshot.version && !self.is_failing {
+                    self.read(out);
+                }
+            }
+            Input::Page(page) => {
+                self.is_reading = false;
+                self.is_failing = false;
+                self.page(now_ms, page, out);
+            }
+            Input::Failed => {
+                self.is_reading = false;
+                self.is_failing = true;
+                self.due_ms = now_ms + AGAIN_MS;
+            }
+        }
+    }
+
+    /// When [`Input::Wake`] is due if nothing else comes first; none while a read is under way.
+    pub fn next_wake_ms(&self) -> Option<u64> {
+        (!self.is_reading).then_some(self.due_ms)
+    }
+
+    /// The snapshot that pages are applied to.
+    fn destination(&mut self) -> &mut Snapshot {
+        self.replacement.as_mut().unwrap_or(&mut self.snapshot)
+    }
+
+    fn read(&mut self, out: &mut Vec<Effect>) {
+        if !self.is_reading {
+            self.is_reading = true;
+            self.announced_at_read = self.announced;
+            let after = self.destination().version;
+            out.push(Effect::Read { after });
+        }
+    }
+
+    fn page(&mut self, now_ms: u64, page: ContentPage, out: &mut Vec<Effect>) {
+        let ContentPage { head, rows } = page;
+        let is_last = rows.len() < PAGE_LEN as usize;
+        let destination = self.destination();
+        if destination.version == 0 {
+            destination.swept_at_start = head.swept;
+        }
+        let is_older_database = destination.version > head.last;
+        let missed_deletions = head.swept > destination.version.max(destination.swept_at_start);
+        if is_older_database || missed_deletions {
+            self.replacement = Some(Snapshot::default());
+            return self.read(out);
+        }
+        let mut changed = Vec::new();
+        for row in rows {
+            let name = (row.collection.clone(), row.key.clone());
+            if destination.apply(row) {
+                changed.push(name);
+            }
+        }
+        if is_last {
+            destination.version = destination.version.max(head.last);
+        }
+        if is_last && let Some(replacement) = self.replacement.take() {
+            changed = self.snapshot.differences(&replacement);
+            self.snapshot = replacement;
+        }
+        if self.is_loaded && self.replacement.is_none() {
+            out.extend(
+                changed
+                    .into_iter()
+                    .map(|(collection, key)| Effect::Changed { collection, key }),
+            );
+        }
+        self.is_loaded |= is_last;
+        // A version that was announced during the read may be missing in the
+        // page. One that was announced before and is missing does not exist.
+        let is_behind = self.announced > self.announced_at_read && self.announced > self.snapshot.version;
+        if !is_last || is_behind {
+            return self.read(out);
+        }
+        self.announced = self.snapshot.version;
+        self.due_ms = now_ms + COMPARE_EVERY_MS;
+    }
+}

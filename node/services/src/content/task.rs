@@ -1,0 +1,219 @@
+//! Reads the store as the replica decides, announces writes to the other
+//! nodes, and notifies matches of changed values that they may have read.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
+use rookery_cluster::context::NodeContext;
+use rookery_gossip::Membership;
+use rookery_hosting::modules::unavailable;
+use rookery_owner::Executor;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::{self, ContentNews};
+use rookery_store::{ContentOutcome, ContentWrite};
+use tokio::sync::{Notify, watch};
+
+use super::{Effect, Input, Item, PAGE_LEN, Replica, Snapshot};
+
+/// The group of all nodes. Writes are announced to it.
+pub const GROUP: &str = "content";
+
+/// How long a write waits until this node's own replica has it. After that it returns all the same: the value is written.
+const OWN_REPLICA_WITHIN: Duration = Duration::from_secs(2);
+
+/// How often old deletions are dropped from the store, how old they must be, and how many
+/// are dropped at once. A node that was suspended for longer reads everything again.
+const SWEEP_EVERY: Duration = Duration::from_secs(600);
+const DELETIONS_KEPT: Duration = Duration::from_secs(24 * 3_600);
+const SWEPT_AT_ONCE: u32 = 1_000;
+
+/// Shared content on this node.
+pub struct Content {
+    context: Arc<NodeContext>,
+    executor: Executor,
+    replica: Mutex<Replica>,
+    /// The replica's version; none before it was complete once.
+    version: watch::Sender<Option<u64>>,
+    /// The highest version that any node announced.
+    announced: AtomicU64,
+    news: Notify,
+    /// Keeps this node in the group. None if the mesh refused the group: writes are then found by comparing with the store.
+    _group: Option<Membership>,
+}
+
+impl Content {
+    /// Starts reading. Reads are refused before [`Content::loaded`] returns.
+    pub fn start(context: &Arc<NodeContext>, executor: &Executor) -> Arc<Self> {
+        let group = context.cluster().join(GROUP).map_err(|error| {
+            tracing::warn!(%error, "writes of content will be noticed late");
+        });
+        let content = Arc::new(Self {
+            context: Arc::clone(context),
+            executor: executor.clone(),
+            replica: Mutex::default(),
+            version: watch::Sender::new(None),
+            announced: AtomicU64::new(0),
+            news: Notify::new(),
+            _group: group.ok(),
+        });
+        context.spawn(Arc::clone(&content).run());
+        context.spawn(sweep(Arc::clone(context)));
+        content
+    }
+
+    fn replica(&self) -> MutexGuard<'_, Replica> {
+        self.replica.lock()
+    }
+
+    /// Returns a value.
+    ///
+    /// # Errors
+    /// `unavailable` before all content was read once.
+    pub fn get(&self, collection: &str, key: &str) -> Result<Option<Item>, Refusal> {
+        self.read(|snapshot| snapshot.get(collection, key).cloned())
+    }
+
+    /// Reads the snapshot. The closure must be short, as it runs under the replica's lock.
+    ///
+    /// # Errors
+    /// `unavailable` before all content was read once.
+    pub fn read<T>(&self, read: impl FnOnce(&Snapshot) -> T) -> Result<T, Refusal> {
+        let replica = self.replica();
+        if !replica.is_loaded() {
+            return Err(Refusal::new(ErrorCode::Unavailable, "content has not been read yet"));
+        }
+        Ok(read(replica.snapshot()))
+    }
+
+    /// Waits until all content was read once.
+    pub async fn loaded(&self) {
+        // The channel cannot be closed while `self` exists.
+        let _ = self.version.subscribe().wait_for(Option::is_some).await;
+    }
+
+    /// Another node has written something.
+    pub fn announced(&self, bytes: &Bytes) {
+        match peer::decode::<ContentNews>(bytes) {
+            Ok(news) => self.set_announced(news.version),
+            Err(_) => self.context.metrics().peer_undecodable.inc(),
+        }
+    }
+
+    fn set_announced(&self, version: u64) {
+        self.announced.fetch_max(version, Ordering::AcqRel);
+        self.news.notify_one();
+    }
+
+    /// Writes or deletes a value for all nodes. Returns its version when this node's own replica has it.
+    ///
+    /// # Errors
+    /// `storage.conflict` with the present version, `storage.not_found`, `too_large`, `unavailable`.
+    pub async fn write(&self, write: &ContentWrite) -> Result<u64, Refusal> {
+        let context = &self.context;
+        let written = context.store().write_content(write).await;
+        let version = match written.map_err(|error| unavailable(&error))? {
+            ContentOutcome::Written { version } => version,
+            ContentOutcome::Conflict { version: 0 } => {
+                return Err(Refusal::new(ErrorCode::StorageConflict, "there is no such value").with("version", 0));
+            }
+            ContentOutcome::Conflict { version } => {
+                return Err(
+                    Refusal::new(ErrorCode::StorageConflict, "the value has another version").with("version", version),
+                );
+            }
+            ContentOutcome::NotFound => return Err(Refusal::new(ErrorCode::StorageNotFound, "there is no such value")),
+            ContentOutcome::Full { bytes } => {
+                let limit = write.bytes_max;
+                let message = format!("all content may take {limit} bytes on every node (content.total)");
+                return Err(Refusal::new(ErrorCode::TooLarge, message)
+                    .with("bytes", bytes)
+                    .with("limit", limit));
+            }
+        };
+        // A node that does not get this compares versions within seconds.
+        let news = peer::encode(&ContentNews { version });
+        let _ = context.cluster().broadcast(GROUP, &news);
+        self.set_announced(version);
+        let mut at = self.version.subscribe();
+        let has_it = at.wait_for(|at| at.is_some_and(|at| at >= version));
+        // After a timeout the replica follows by itself.
+        let _ = tokio::time::timeout(OWN_REPLICA_WITHIN, has_it).await;
+        Ok(version)
+    }
+
+    /// Keeps the replica equal to the store until the node stops.
+    async fn run(self: Arc<Self>) {
+        let context = &self.context;
+        let mut effects = Vec::new();
+        loop {
+            let now_ms = context.now_ms();
+            let due_ms = self.replica().next_wake_ms().unwrap_or(now_ms);
+            let input = tokio::select! {
+                () = self.news.notified() => Input::Announced {
+                    version: self.announced.load(Ordering::Acquire),
+                },
+                () = tokio::time::sleep(Duration::from_millis(due_ms.saturating_sub(now_ms))) => Input::Wake,
+            };
+            self.replica().step(context.now_ms(), input, &mut effects);
+            while !effects.is_empty() {
+                let mut answer = None;
+                for effect in effects.drain(..) {
+                    match effect {
+                        Effect::Changed { collection, key } => {
+                            context.metrics().content_changes.inc();
+                            self.executor.content_changed(&collection, &key);
+                        }
+                        Effect::Read { after } => {
+                            answer = Some(match context.store().read_content(after, PAGE_LEN).await {
+                                Ok(page) => Input::Page(page),
+                                Err(error) => {
+                                    tracing::debug!(
+                                        error = &error as &dyn std::error::Error,
+                                        "content was not compared"
+                                    );
+                                    Input::Failed
+                                }
+                            });
+                        }
+                    }
+                }
+                if let Some(answer) = answer {
+                    self.replica().step(context.now_ms(), answer, &mut effects);
+                }
+                self.publish();
+            }
+        }
+    }
+
+    /// Publishes the replica's version and size.
+    fn publish(&self) {
+        let metrics = self.context.metrics();
+        let (version, size) = {
+            let replica = self.replica();
+            if !replica.is_loaded() {
+                return;
+            }
+            (replica.snapshot().version(), replica.snapshot().size())
+        };
+        metrics.content_version.set(version as i64);
+        metrics.content_values.set(size.items as i64);
+        metrics.content_bytes.set(size.bytes as i64);
+        self.version.send_if_modified(|at| at.replace(version) != Some(version));
+    }
+}
+
+/// Drops old deletions from the store until the node stops.
+async fn sweep(context: Arc<NodeContext>) {
+    loop {
+        tokio::time::sleep(SWEEP_EVERY).await;
+        let older_than_ms = DELETIONS_KEPT.as_millis() as u64;
+        match context.store().sweep_content(older_than_ms, SWEPT_AT_ONCE).await {
+            Ok(0) => {}
+            Ok(swept) => tracing::debug!(swept, "deletions of content were forgotten"),
+            Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "deletions were not swept"),
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! All services of a node, and the one place that passes events to them: sessions and
+//! nodes that come and go, messages of other nodes' services, and clients' requests.
+//!
+//! No rules here: each line below calls one service. A match's messages do not pass through services.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use rookery_cluster::channels::CHAT;
+use rookery_cluster::context::NodeContext;
+use rookery_config::Service;
+use rookery_gossip::Channel;
+use rookery_protocol::client::Request;
+use rookery_protocol::{MatchId, NodeLife, NodeName};
+use rookery_session::Session;
+use rookery_session::listener::Listener;
+use rookery_session::services::SessionServices;
+
+use super::chat::Chat;
+use super::content::Content;
+use super::matchmaker::Matchmaker;
+use super::party::Parties;
+use super::presence::Presence;
+use super::storage::PlayerStorage;
+use super::worlds::Worlds;
+
+/// All services of a node.
+pub struct Services {
+    pub context: Arc<NodeContext>,
+    pub presence: Arc<Presence>,
+    pub chat: Arc<Chat>,
+    pub worlds: Arc<Worlds>,
+    pub matchmaker: Arc<Matchmaker>,
+    pub parties: Arc<Parties>,
+    pub content: Arc<Content>,
+    pub storage: Arc<PlayerStorage>,
+}
+
+impl Services {
+    /// There is a new connection to a node. Messages that were sent over the old one may be lost.
+    pub fn link_connected(&self, node: &NodeName) {
+        self.chat.link_broken(node);
+    }
+
+    /// The last messages that were sent to a node on this channel may be lost.
+    pub fn link_lost(&self, node: &NodeName, channel: Channel) {
+        if channel == CHAT {
+            self.chat.link_broken(node);
+        }
+    }
+
+    /// A channel to a node accepts messages again after it was full.
+    pub fn link_writable(&self, node: &NodeName, channel: Channel) {
+        if channel == CHAT {
+            self.chat.link_writable(node);
+        }
+    }
+
+    /// Takes a message that was broadcast to a group.
+    pub fn broadcast(&self, group: &str, bytes: &Bytes) {
+        match group {
+            super::content::GROUP => self.content.announced(bytes),
+            super::matchmaker::GROUP => self.matchmaker.announced(bytes),
+            super::party::GROUP => self.parties.announced(bytes),
+            _ => {}
+        }
+        self.worlds.broadcast(group);
+    }
+}
+
+impl SessionServices for Services {
+    fn opening(&self, session: &Arc<Session>, channels: Vec<(String, u64)>) {
+        if self.context.check_service(Service::Chat).is_ok() {
+            self.chat.session_opening(session, channels);
+        }
+    }
+
+    fn opened(&self, session: &Arc<Session>) {
+        self.matchmaker.session_opened(session);
+        self.parties.session_opened(session);
+        self.chat.session_opened(session);
+        self.presence.session_opened(session);
+    }
+
+    fn closed(&self, session: &Session) {
+        self.matchmaker.session_closed(session);
+        self.parties.session_closed(session);
+        self.chat.session_closed(session);
+        self.presence.session_closed(session);
+    }
+
+    fn seated(&self, session: &Session, match_id: MatchId) {
+        self.matchmaker.seated(session.player(), match_id);
+        self.presence.seated(session, match_id);
+    }
+
+    fn match_left(&self, session: &Session, match_id: MatchId) {
+        self.chat.match_left(session, match_id);
+        self.presence.left(session, match_id);
+    }
+
+    fn node_gone(&self, node: &NodeLife) {
+        self.chat.node_gone(node);
+    }
+
+    fn request(&self, session: &Arc<Session>, id: Option<i64>, request: Request) {
+        if let Some(Err(refusal)) = service_of(&request).map(|service| self.context.check_service(service)) {
+            return session.refuse(id, refusal);
+        }
+        match request {
+            Request::Queue(request) => {
+                let service = Arc::clone(&self.matchmaker);
+                session.run_in_background(id, |_, session| service.request(session, id, request));
+            }
+            Request::Party(request) => {
+                let service = Arc::clone(&self.parties);
+                session.run_in_background(id, |_, session| service.request(session, id, request));
+            }
+            Request::Channel(request) => self.chat.request(session, id, request),
+            Request::Presence(request) => {
+                let service = Arc::clone(&self.presence);
+                session.run_in_background(id, |_, session| service.request(session, id, request));
+            }
+            Request::Storage(request) => {
+                let service = Arc::clone(&self.storage);
+                session.run_in_background(id, |_, session| service.request(session, id, request));
+            }
+            Request::World(request) => {
+                let service = Arc::clone(&self.worlds);
+                session.run_in_background(id, |_, session| service.request(session, id, request));
+            }
+            Request::SessionOpen(_)
+            | Request::SessionPing { .. }
+            | Request::SessionClose
+            | Request::MatchCreate { .. }
+            | Request::MatchQuick { .. }
+            | Request::MatchList { .. }
+            | Request::MatchJoin { .. }
+            | Request::MatchLeave { .. }
+            | Request::MatchSend { .. } => unreachable!("the session serves these itself"),
+        }
+    }
+}
+
+/// The service that serves a client's request; none for requests about matches and the session.
+fn service_of(request: &Request) -> Option<Service> {
+    match request {
+        Request::Queue(_) => Some(Service::Matchmaker),
+        Request::Party(_) => Some(Service::Parties),
+        Request::Channel(_) => Some(Service::Chat),
+        Request::Presence(_) => Some(Service::Presence),
+        Request::Storage(_) => Some(Service::Storage),
+        Request::World(_) => Some(Service::Worlds),
+        Request::SessionOpen(_)
+        | Request::SessionPing { .. }
+        | Request::SessionClose
+        | Request::MatchCreate { .. }
+        | Request::MatchQuick { .. }
+        | Request::MatchList { .. }
+        | Request::MatchJoin { .. }
+        | Request::MatchLeave { .. }
+        | Request::MatchSend { .. } => None,
+    }
+}

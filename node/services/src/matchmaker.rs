@@ -1,0 +1,473 @@
+//! The matchmaker: players join a queue with a ticket, and are matched with others.
+//!
+//! A ticket is a row in the store and belongs to its player. Any node takes tickets, and the node
+//! that holds a queue's lease forms its matches. Everything that must survive is in the store:
+//! when a node dies, another one takes the lease within seconds and continues from the rows.
+//!
+//! This file serves clients' requests. `form`* finds matches in a pool of tickets, and `worker` runs it
+//! for one queue and claims the tickets. `watch` reads the rows of the players here, and
+//! `notifications`* decides what their sessions are sent. `absent` and `seat` handle players who leave.
+
+mod absent;
+pub mod form;
+pub mod notifications;
+pub mod property;
+mod seat;
+pub mod view;
+mod watch;
+mod worker;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
+use rookery_gossip::Membership;
+use rookery_protocol::client::{QueueMessage, QueueRequest, ServerMessage};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::{self, PlayersNews};
+use rookery_protocol::{MatchId, PlayerId, TicketId};
+use rookery_config as config;
+use rookery_cluster::context::NodeContext;
+use rookery_base::metrics::QueueMetrics;
+use rookery_store::{NewTicket, NewTickets, PartyRow, QueueOutcome};
+use rookery_cluster::member::LocalMember;
+use rookery_cluster::peers::Peers;
+use rookery_hosting::matches::Matches;
+use rookery_hosting::modules::unavailable;
+use rookery_session::Session;
+use rookery_session::listener::Listener;
+use rookery_session::registry::Sessions;
+
+use self::form::{Rules, Skill};
+use self::notifications::Notifications;
+use self::property::{Properties, PropertyError, Query};
+use self::view::{QueueView, QueuesView};
+use crate::changes::Changes;
+
+/// The group of the nodes that serve queues. Changes of tickets are announced to it.
+pub const GROUP: &str = "tickets";
+
+/// How long a player counts as present after the last report. A player who closes their session is absent from then on.
+const SEEN_WITHIN_MS: u64 = 15_000;
+
+/// Players in one message to other nodes. 500 of them are 14 KB.
+const NEWS_MAX: usize = 500;
+
+/// What the matchmaker uses of the node.
+pub struct MatchmakerParts {
+    pub context: Arc<NodeContext>,
+    pub member: Arc<LocalMember>,
+    pub peers: Peers,
+    pub matches: Arc<Matches>,
+    pub sessions: Arc<Sessions>,
+}
+
+/// The matchmaker on this node.
+pub struct Matchmaker {
+    context: Arc<NodeContext>,
+    member: Arc<LocalMember>,
+    peers: Peers,
+    matches: Arc<Matches>,
+    sessions: Arc<Sessions>,
+    queues: BTreeMap<String, Arc<Queue>>,
+    notifications: Mutex<Notifications>,
+    changes: Changes,
+    /// Players who took their seat in a match that was formed, until the store
+    /// has deleted their tickets. At most one entry for each seat on this node.
+    used_tickets: Mutex<Vec<(PlayerId, MatchId)>>,
+    /// Players who closed their last session here, until that is written.
+    absent: Mutex<Vec<PlayerId>>,
+    /// Keeps this node in the group. None if the mesh refused the group: changes are then found by reading the rows periodically.
+    _group: Option<Membership>,
+}
+
+/// A configured queue.
+struct Queue {
+    name: String,
+    module: String,
+    rules: Rules,
+    waiting_max: u64,
+    expires_ms: u64,
+    reserve_ms: u64,
+    metrics: QueueMetrics,
+}
+
+impl Queue {
+    fn of(context: &NodeContext, name: &str, queue: &config::Queue) -> Self {
+        let skill = &queue.skill;
+        Self {
+            name: name.to_owned(),
+            module: queue.module.clone().unwrap_or_default(),
+            rules: Rules {
+                min_players: queue.min_players as usize,
+                max_players: queue.max_players as usize,
+                teams: queue.teams as usize,
+                match_on: queue.match_on.clone(),
+                skill: skill.property.as_ref().map(|property| Skill {
+                    property: property.clone(),
+                    window: skill.window.unwrap_or(0.0),
+                    widen: skill.widen.unwrap_or(0.0),
+                    every_ms: skill.every.map_or(0, |every| every.as_millis() as u64),
+                }),
+                fill_for_ms: queue.fill_for.as_millis() as u64,
+            },
+            waiting_max: u64::from(queue.max_waiting),
+            expires_ms: queue.expires.as_millis() as u64,
+            reserve_ms: context.config().queues.reserve.as_millis() as u64,
+            metrics: context.metrics().queue(name),
+        }
+    }
+
+    /// The name of its lease: the holder forms its matches.
+    fn lease(&self) -> String {
+        format!("queue/{}", self.name)
+    }
+}
+
+impl Matchmaker {
+    /// Starts the tasks that serve the configured queues; none if there is no queue.
+    pub fn start(parts: MatchmakerParts) -> Arc<Self> {
+        let MatchmakerParts {
+            context,
+            member,
+            peers,
+            matches,
+            sessions,
+        } = parts;
+        let configured = &context.config().queues.by_name;
+        let queues = configured
+            .iter()
+            .map(|(name, queue)| (name.clone(), Arc::new(Queue::of(&context, name, queue))));
+        let queues: BTreeMap<String, Arc<Queue>> = queues.collect();
+        let group = (!queues.is_empty()).then(|| context.cluster().join(GROUP));
+        let group = group.transpose().map_err(|error| {
+            tracing::warn!(%error, "news of tickets will be noticed late");
+        });
+        let matchmaker = Arc::new(Self {
+            context,
+            member,
+            peers,
+            matches,
+            sessions,
+            queues,
+            notifications: Mutex::default(),
+            changes: Changes::default(),
+            used_tickets: Mutex::default(),
+            absent: Mutex::default(),
+            _group: group.ok().flatten(),
+        });
+        if !matchmaker.queues.is_empty() {
+            let context = &matchmaker.context;
+            context.spawn(Arc::clone(&matchmaker).watch());
+            for queue in matchmaker.queues.values() {
+                context.spawn(Arc::clone(&matchmaker).serve_queue(Arc::clone(queue)));
+            }
+        }
+        matchmaker
+    }
+
+    fn notifications(&self) -> MutexGuard<'_, Notifications> {
+        self.notifications.lock()
+    }
+
+    fn used_tickets(&self) -> MutexGuard<'_, Vec<(PlayerId, MatchId)>> {
+        self.used_tickets.lock()
+    }
+
+    /// A session was opened here: it is sent the state of its player's tickets.
+    pub fn session_opened(&self, session: &Session) {
+        if !self.queues.is_empty() {
+            self.notifications().opened(session.player(), session.id());
+            self.changes.add([session.player()]);
+        }
+    }
+
+    /// A session's socket is closed. Its player's tickets keep waiting. If the
+    /// client has closed the session, they are not matched until the player is back.
+    pub fn session_closed(self: &Arc<Self>, session: &Session) {
+        if !self.queues.is_empty() {
+            self.notifications().closed(session.player(), session.id());
+            if session.outbox().is_closed_by_client() {
+                self.mark_absent(session.player());
+            }
+        }
+    }
+
+    /// A player took a seat in a match here. If the match was formed with their ticket, the ticket is deleted.
+    pub fn seated(&self, player: PlayerId, match_id: MatchId) {
+        if !self.queues.is_empty() && self.notifications().seated(player, match_id) {
+            self.used_tickets().push((player, match_id));
+            self.changes.add([player]);
+        }
+    }
+
+    /// Another node has changed the tickets of these players.
+    pub fn announced(&self, bytes: &bytes::Bytes) {
+        match peer::decode::<PlayersNews>(bytes) {
+            Ok(news) => self.reread(&news.players),
+            Err(_) => self.context.metrics().peer_undecodable.inc(),
+        }
+    }
+
+    /// Announces to all nodes, this one included, that the tickets of these players changed.
+    pub fn announce(&self, players: &[PlayerId]) {
+        if self.queues.is_empty() {
+            return;
+        }
+        self.reread(players);
+        for players in players.chunks(NEWS_MAX) {
+            let news = PlayersNews {
+                players: players.to_vec(),
+            };
+            // A node that does not get this reads the rows of its players again within seconds.
+            let _ = self.context.cluster().broadcast(GROUP, &peer::encode(&news));
+        }
+    }
+
+    fn reread(&self, players: &[PlayerId]) {
+        let here: Vec<PlayerId> = {
+            let notifications = self.notifications();
+            let is_here = |player: &PlayerId| notifications.has(*player);
+            players.iter().copied().filter(is_here).collect()
+        };
+        self.changes.add(here);
+    }
+
+    /// Serves a request of a session. Returns the answer, or none if it was sent already.
+    ///
+    /// # Errors
+    /// The refusal that the client gets.
+    pub async fn request(
+        self: Arc<Self>,
+        session: Arc<Session>,
+        id: Option<i64>,
+        request: QueueRequest,
+    ) -> Result<Option<ServerMessage>, Refusal> {
+        match request {
+            QueueRequest::Join {
+                queue,
+                properties,
+                query,
+                party,
+            } => {
+                let fields = JoinFields {
+                    queue,
+                    properties,
+                    query,
+                    party,
+                };
+                self.join(&session, id, fields).await.map(|()| None)
+            }
+            QueueRequest::Leave { ticket } => self.leave(session.player(), &ticket).await.map(Some),
+            QueueRequest::Status { ticket } => self.status(session.player(), &ticket).await.map(Some),
+        }
+    }
+
+    /// Puts a session's player, or their party, into a queue. Pushes about the ticket come after the answer.
+    async fn join(
+        self: &Arc<Self>,
+        session: &Arc<Session>,
+        id: Option<i64>,
+        fields: JoinFields,
+    ) -> Result<(), Refusal> {
+        self.notifications().joining(session.player(), session.id());
+        let joined = self.enter(session, fields).await;
+        let ticket = joined.as_ref().ok().map(|entered| entered.ticket);
+        if let Ok(Entered { ticket, absent, .. }) = &joined {
+            let (ticket, absent) = (*ticket, absent.clone());
+            session.send(id, &ServerMessage::Queue(QueueMessage::Joined { ticket, absent }));
+        }
+        self.notifications().answered(session.player(), session.id(), ticket);
+        let players = joined?.players;
+        if session.outbox().is_closed_by_client() {
+            self.mark_absent(session.player());
+        }
+        if players.len() > 1 {
+            self.announce(&players);
+        } else {
+            self.changes.add(players);
+        }
+        Ok(())
+    }
+
+    async fn enter(&self, session: &Arc<Session>, fields: JoinFields) -> Result<Entered, Refusal> {
+        let Some(queue) = self.queues.get(&fields.queue) else {
+            return Err(Refusal::new(
+                ErrorCode::QueueUnknown,
+                format!("no queue is called {}", fields.queue),
+            ));
+        };
+        queue.check(&fields)?;
+        let published = self.matches.modules().resolve(&queue.module).await?;
+        if (published.manifest.max_players as usize) < queue.rules.max_players {
+            let message = format!("matches of {} take fewer players than the queue forms", queue.module);
+            return Err(
+                Refusal::new(ErrorCode::ModuleInvalid, message).with("max_players", published.manifest.max_players)
+            );
+        }
+        let ticket_of = |player, name: &str| NewTicket {
+            id: TicketId::from_parts(self.context.unix_ms(), rand::random()),
+            player,
+            name: name.to_owned(),
+        };
+        let (party, players) = match fields.party {
+            None => (None, vec![ticket_of(session.player(), session.name())]),
+            Some(party) => {
+                let found = self.context.store().find_party(&party).await;
+                let found = found.map_err(|error| unavailable(&error))?;
+                let party = queue.admit(found, session.player())?;
+                let players = party
+                    .members
+                    .iter()
+                    .map(|member| ticket_of(member.player, &member.name));
+                (Some(party.id), players.collect())
+            }
+        };
+        let ids: Vec<(PlayerId, TicketId)> = players.iter().map(|ticket| (ticket.player, ticket.id)).collect();
+        let new = NewTickets {
+            queue: queue.name.clone(),
+            party,
+            properties: fields.properties,
+            query: fields.query,
+            players,
+            waiting_max: queue.waiting_max,
+            expires_ms: queue.expires_ms,
+        };
+        let outcome = self.context.store().join_queue(new).await;
+        match outcome.map_err(|error| unavailable(&error))? {
+            QueueOutcome::Joined => {
+                let own = ids.iter().find(|(player, _)| *player == session.player());
+                let (_, ticket) = own.ok_or_else(|| Refusal::new(ErrorCode::Internal, "the player has no ticket"))?;
+                let absent = match party {
+                    // The party waits in any case. The list is only for information, so an error is ignored.
+                    Some(party) => self.context.store().absent_members(party, SEEN_WITHIN_MS).await,
+                    None => Ok(Vec::new()),
+                };
+                Ok(Entered {
+                    ticket: *ticket,
+                    players: ids.iter().map(|(player, _)| *player).collect(),
+                    absent: absent.unwrap_or_default(),
+                })
+            }
+            QueueOutcome::AlreadyWaiting { player, ticket } if player == session.player() => Err(Refusal::new(
+                ErrorCode::QueueAlreadyWaiting,
+                "the player has a ticket in this queue",
+            )
+            .with("ticket", ticket.to_string())),
+            QueueOutcome::AlreadyWaiting { player, .. } => Err(Refusal::new(
+                ErrorCode::QueueAlreadyWaiting,
+                "somebody of the party has a ticket in this queue",
+            )
+            .with("player", player.to_string())),
+            QueueOutcome::Full => {
+                let message = "as many wait in this queue as may";
+                Err(Refusal::new(ErrorCode::QueueFull, message).with("max_waiting", queue.waiting_max))
+            }
+        }
+    }
+
+    async fn leave(&self, player: PlayerId, ticket: &str) -> Result<ServerMessage, Refusal> {
+        let ticket: TicketId = ticket.parse().map_err(|_| no_ticket())?;
+        let left = self.context.store().leave_queue(ticket, player).await;
+        let (players, matched) = left.map_err(|error| unavailable(&error))?.ok_or_else(no_ticket)?;
+        self.notifications().left(player, ticket);
+        self.announce(&players);
+        if let Some(match_id) = matched {
+            self.context.spawn(seat::free(
+                Arc::clone(&self.context),
+                self.peers.clone(),
+                match_id,
+                player,
+            ));
+        }
+        Ok(ServerMessage::Queue(QueueMessage::Left { ticket }))
+    }
+
+    async fn status(&self, player: PlayerId, ticket: &str) -> Result<ServerMessage, Refusal> {
+        let ticket: TicketId = ticket.parse().map_err(|_| no_ticket())?;
+        let row = self.context.store().read_ticket(ticket, player).await;
+        let row = row.map_err(|error| unavailable(&error))?.ok_or_else(no_ticket)?;
+        Ok(ServerMessage::Queue(notifications::state_of(&row)))
+    }
+
+    /// The configured queues, for operators.
+    ///
+    /// # Errors
+    /// `unavailable`.
+    pub async fn view(&self) -> Result<QueuesView, Refusal> {
+        let depths = self.context.store().queue_depths().await;
+        let depths = depths.map_err(|error| unavailable(&error))?;
+        let mut queues = Vec::new();
+        for queue in self.queues.values() {
+            let lease = self.context.store().read_lease(&queue.lease()).await;
+            let holder = lease
+                .map_err(|error| unavailable(&error))?
+                .and_then(|lease| lease.holder);
+            let depth = depths.iter().find(|depth| depth.queue == queue.name);
+            queues.push(QueueView {
+                queue: queue.name.clone(),
+                waiting: depth.map_or(0, |depth| depth.waiting),
+                oldest_ms: depth.map_or(0, |depth| depth.oldest_ms),
+                former: holder.map(|holder| holder.name.to_string()),
+            });
+        }
+        Ok(QueuesView { queues })
+    }
+}
+
+/// Players who have just joined a queue.
+struct Entered {
+    /// The ticket of the player who asked.
+    ticket: TicketId,
+    players: Vec<PlayerId>,
+    /// Players among them who are not connected.
+    absent: Vec<PlayerId>,
+}
+
+/// The fields of `queue.join`.
+struct JoinFields {
+    queue: String,
+    properties: String,
+    query: String,
+    party: Option<String>,
+}
+
+impl Queue {
+    /// Checks the properties and the query of a ticket.
+    fn check(&self, fields: &JoinFields) -> Result<(), Refusal> {
+        let bad = |field: &str, error: PropertyError| {
+            let message = format!("{field}: {error}");
+            Refusal::new(ErrorCode::BadMessage, message)
+        };
+        let properties = Properties::read(&fields.properties).map_err(|error| bad("properties", error))?;
+        Query::read(&fields.query).map_err(|error| bad("query", error))?;
+        if let Some(skill) = &self.rules.skill
+            && properties.has(&skill.property)
+            && properties.number(&skill.property).is_none()
+        {
+            let message = format!("properties: `{}` is not a number", skill.property);
+            return Err(Refusal::new(ErrorCode::BadMessage, message));
+        }
+        Ok(())
+    }
+
+    /// Checks that this player may queue this party.
+    fn admit(&self, party: Option<PartyRow>, player: PlayerId) -> Result<PartyRow, Refusal> {
+        let Some(party) = party else {
+            return Err(Refusal::new(ErrorCode::PartyNotFound, "there is no such party"));
+        };
+        if party.leader != player {
+            return Err(Refusal::new(ErrorCode::Forbidden, "only the party's leader queues it"));
+        }
+        let members_max = self.rules.party_max();
+        if party.members.len() > members_max {
+            let message = "the party is larger than a team of this queue";
+            return Err(Refusal::new(ErrorCode::PartyFull, message).with("members_max", members_max));
+        }
+        Ok(party)
+    }
+}
+
+fn no_ticket() -> Refusal {
+    Refusal::new(ErrorCode::QueueUnknown, "the player has no such ticket")
+}

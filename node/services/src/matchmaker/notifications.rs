@@ -1,0 +1,268 @@
+//! What each session on this node has been sent about its player's tickets, and what it is to be sent next.
+//!
+//! Pure: it takes the tickets' rows as they were read, and returns what to push. Invariants: a session is notified once that a ticket was
+//! matched with a match, however often the row is read; nothing is sent about a ticket before the answer to `queue.join`, nor after
+//! `queue.left`; and the store deletes an expired ticket only after its player was notified.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rookery_protocol::client::{MatchedPlayer, QueueMessage, TicketState};
+use rookery_protocol::{MatchId, PlayerId, SessionId, TicketId};
+use rookery_store::{MatchStatus, TicketRow, TicketStatus};
+
+/// Tickets that are remembered for a session. Beyond that, tickets without a row in the store are dropped.
+const TICKETS_MAX: usize = 64;
+
+/// What the driver must do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Effect {
+    /// Send a message to a session.
+    Push {
+        player: PlayerId,
+        session: SessionId,
+        message: QueueMessage,
+    },
+    /// Delete an expired ticket from the store: its player was notified.
+    Forget { ticket: TicketId },
+}
+
+/// The notifications about tickets on this node.
+#[derive(Debug, Default)]
+pub struct Notifications {
+    players: BTreeMap<PlayerId, Player>,
+}
+
+#[derive(Debug, Default)]
+struct Player {
+    sessions: BTreeMap<SessionId, Connection>,
+    /// The tickets as last read, and those that were created here since; each with its match.
+    tickets: BTreeMap<TicketId, Option<MatchId>>,
+}
+
+#[derive(Debug, Default)]
+struct Connection {
+    /// Requests to join a queue that are not answered yet.
+    joining: usize,
+    notified: BTreeMap<TicketId, Notified>,
+}
+
+/// What a session was last sent about a ticket.
+#[derive(Debug, Default)]
+struct Notified {
+    last: Option<Last>,
+    /// The matches that it was notified of.
+    matches: BTreeSet<MatchId>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Last {
+    Waiting,
+    Matched,
+    Expired,
+    Left,
+}
+
+impl Notifications {
+    pub fn opened(&mut self, player: PlayerId, session: SessionId) {
+        self.players
+            .entry(player)
+            .or_default()
+            .sessions
+            .entry(session)
+            .or_default();
+    }
+
+    pub fn closed(&mut self, player: PlayerId, session: SessionId) {
+        if let Some(known) = self.players.get_mut(&player) {
+            known.sessions.remove(&session);
+            if known.sessions.is_empty() {
+                self.players.remove(&player);
+            }
+        }
+    }
+
+    pub fn has(&self, player: PlayerId) -> bool {
+        self.players.contains_key(&player)
+    }
+
+    /// A session asks to join a queue. It is sent nothing about tickets before the answer.
+    pub fn joining(&mut self, player: PlayerId, session: SessionId) {
+        if let Some(connection) = self.connection(player, session) {
+            connection.joining += 1;
+        }
+    }
+
+    /// The request to join was answered, with the ticket or a refusal.
+    pub fn answered(&mut self, player: PlayerId, session: SessionId, ticket: Option<TicketId>) {
+        let Some(connection) = self.connection(player, session) else {
+            return;
+        };
+        connection.joining = connection.joining.saturating_sub(1);
+        if let Some(ticket) = ticket {
+            connection
+                .notified
+                .entry(ticket)
+                .or_default()
+                .last
+                .get_or_insert(Last::Waiting);
+            if let Some(known) = self.players.get_mut(&player) {
+                known.tickets.entry(ticket).or_default();
+            }
+        }
+    }
+
+    /// The player left the queue: nothing more is sent about the ticket than the answer to that.
+    pub fn left(&mut self, player: PlayerId, ticket: TicketId) {
+        if let Some(known) = self.players.get_mut(&player) {
+            known.tickets.remove(&ticket);
+            for connection in known.sessions.values_mut() {
+                connection.notified.entry(ticket).or_default().last = Some(Last::Left);
+            }
+        }
+    }
+
+    /// A player has taken a seat in a match. Whether that match was formed with a ticket of theirs, which is used up now.
+    pub fn seated(&mut self, player: PlayerId, match_id: MatchId) -> bool {
+        let Some(known) = self.players.get_mut(&player) else {
+            return false;
+        };
+        let before = known.tickets.len();
+        known.tickets.retain(|_, matched| *matched != Some(match_id));
+        known.tickets.len() < before
+    }
+
+    /// The players with known tickets. Their rows are read periodically.
+    pub fn with_tickets(&self) -> Vec<PlayerId> {
+        let known = self.players.iter().filter(|(_, known)| !known.tickets.is_empty());
+        known.map(|(player, _)| *player).collect()
+    }
+
+    /// Takes all rows of these players as they were just read.
+    pub fn update(&mut self, players: &[PlayerId], rows: &[TicketRow], out: &mut Vec<Effect>) {
+        let mut of: BTreeMap<PlayerId, Vec<&TicketRow>> = BTreeMap::new();
+        for row in rows {
+            of.entry(row.player).or_default().push(row);
+        }
+        for player in players {
+            let rows = of.remove(player).unwrap_or_default();
+            let Some(known) = self.players.get_mut(player) else {
+                continue;
+            };
+            known.tickets = rows
+                .iter()
+                .filter_map(|row| match &row.standing {
+                    TicketStatus::Waiting => Some((row.id, None)),
+                    TicketStatus::Matched { match_id, .. } => Some((row.id, Some(*match_id))),
+                    TicketStatus::Expired => None,
+                })
+                .collect();
+            for (session, connection) in &mut known.sessions {
+                // The answer is not sent yet. The rows are read again after it.
+                if connection.joining > 0 {
+                    continue;
+                }
+                connection.drop_deleted(&rows);
+                for row in &rows {
+                    if let Some(message) = connection.next_message(row) {
+                        out.push(Effect::Push {
+                            player: *player,
+                            session: *session,
+                            message,
+                        });
+                    }
+                }
+            }
+            let was_notified = |row: &&&TicketRow| {
+                let mut sessions = known.sessions.values();
+                row.standing == TicketStatus::Expired
+                    && sessions.any(|connection| {
+                        let last = connection.notified.get(&row.id).and_then(|notified| notified.last);
+                        matches!(last, Some(Last::Expired | Last::Left))
+                    })
+            };
+            out.extend(
+                rows.iter()
+                    .filter(was_notified)
+                    .map(|row| Effect::Forget { ticket: row.id }),
+            );
+        }
+    }
+
+    fn connection(&mut self, player: PlayerId, session: SessionId) -> Option<&mut Connection> {
+        self.players.get_mut(&player)?.sessions.get_mut(&session)
+    }
+}
+
+impl Connection {
+    /// The notification about this ticket that the session has not been sent yet.
+    fn next_message(&mut self, row: &TicketRow) -> Option<QueueMessage> {
+        let notified = self.notified.entry(row.id).or_default();
+        if notified.last == Some(Last::Left) {
+            return None;
+        }
+        let ticket = row.id;
+        match &row.standing {
+            TicketStatus::Waiting if notified.last != Some(Last::Waiting) => {
+                notified.last = Some(Last::Waiting);
+                Some(state_of(row))
+            }
+            TicketStatus::Matched {
+                match_id,
+                team,
+                players,
+                status: Some(MatchStatus::Running),
+            } if notified.matches.insert(*match_id) => {
+                notified.last = Some(Last::Matched);
+                let players = players.iter().map(|player| MatchedPlayer {
+                    player: player.player,
+                    name: player.name.clone(),
+                    team: player.team,
+                });
+                Some(QueueMessage::Matched {
+                    ticket,
+                    target: *match_id,
+                    team: *team,
+                    players: players.collect(),
+                })
+            }
+            TicketStatus::Expired if notified.last != Some(Last::Expired) => {
+                notified.last = Some(Last::Expired);
+                Some(QueueMessage::Expired { ticket })
+            }
+            // The session knows, or the match does not run yet: it will, or its tickets wait again.
+            TicketStatus::Waiting | TicketStatus::Matched { .. } | TicketStatus::Expired => None,
+        }
+    }
+
+    /// Drops tickets that the store has no row of any more.
+    fn drop_deleted(&mut self, rows: &[&TicketRow]) {
+        if self.notified.len() > TICKETS_MAX {
+            self.notified
+                .retain(|ticket, _| rows.iter().any(|row| row.id == *ticket));
+        }
+    }
+}
+
+/// A ticket as the message `queue.state`.
+pub fn state_of(row: &TicketRow) -> QueueMessage {
+    let state = match row.standing {
+        TicketStatus::Waiting => TicketState::Waiting,
+        TicketStatus::Matched { .. } => TicketState::Matched,
+        TicketStatus::Expired => TicketState::Expired,
+    };
+    QueueMessage::State {
+        ticket: row.id,
+        queue: row.queue.clone(),
+        state,
+        waited_ms: row.waited_ms,
+        estimate_ms: row
+            .estimate_ms
+            .filter(|_| state == TicketState::Waiting)
+            .map(|estimate_ms| estimate_ms.saturating_sub(row.waited_ms)),
+    }
+}
+
+#[cfg(test)]
+mod tests;

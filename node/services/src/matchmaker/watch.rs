@@ -1,0 +1,123 @@
+//! Reads the tickets of the players on this node and notifies their sessions, and reports to the store that these players are here.
+//!
+//! Rows are read when `changes` names a player, and periodically, in case that such a message was lost. What is sent is decided by
+//! [`Notifications`](super::notifications::Notifications).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_protocol::client::ServerMessage;
+use rookery_protocol::{PlayerId, TicketId};
+use tokio::time::Instant;
+use rookery_cluster::retry;
+use rookery_store::StoreError;
+use rookery_session::listener::Listener;
+
+use super::Matchmaker;
+use super::notifications::Effect;
+
+/// How often players with tickets are reported as present, and their tickets read. A ticket is not matched when its player was not seen for
+/// 15 s; that is three times this, so that one report may fail.
+const REPORT_EVERY: Duration = Duration::from_secs(5);
+
+/// Players in one statement.
+const PLAYERS_MAX: usize = 1_000;
+
+/// How long further changes are collected before the rows are read, so that many players need one read.
+const GATHER_FOR: Duration = Duration::from_millis(20);
+
+impl Matchmaker {
+    /// Runs until the node stops.
+    pub(super) async fn watch(self: Arc<Self>) {
+        let mut report_at = Instant::now() + REPORT_EVERY;
+        loop {
+            tokio::select! {
+                () = self.changes.changed() => tokio::time::sleep(GATHER_FOR).await,
+                () = tokio::time::sleep_until(report_at) => {}
+            }
+            if Instant::now() >= report_at {
+                report_at = Instant::now() + REPORT_EVERY;
+                self.report_players().await;
+            }
+            let players = self.changes.take(PLAYERS_MAX);
+            let read = retry::while_needed(
+                || Instant::now() < report_at,
+                || self.read_tickets(&players),
+                |error| {
+                    tracing::debug!(
+                        error = error as &dyn std::error::Error,
+                        "the store is away: tickets were not read"
+                    );
+                },
+            );
+            match read.await {
+                Ok(Some(())) => {}
+                // The next report is due, and comes first.
+                Ok(None) => self.changes.add(players),
+                Err(_) => self.read_singly(&players).await,
+            }
+        }
+    }
+
+    /// Reports the players with tickets as present, and has their tickets read.
+    async fn report_players(&self) {
+        let players = self.notifications().with_tickets();
+        for players in players.chunks(PLAYERS_MAX) {
+            if let Err(error) = self.context.store().see_tickets(players).await {
+                tracing::debug!(
+                    error = &error as &dyn std::error::Error,
+                    "the store is away: players were not said to be here"
+                );
+            }
+        }
+        self.changes.add(players);
+    }
+
+    /// Reads each player by themselves, because a row of one of them cannot be read.
+    async fn read_singly(&self, players: &[PlayerId]) {
+        for player in players {
+            if let Err(error) = self.read_tickets(&[*player]).await {
+                let error = &error as &dyn std::error::Error;
+                tracing::warn!(%player, error, "the tickets of a player cannot be read");
+            }
+        }
+    }
+
+    /// Writes which tickets were used, reads those of these players, and sends what is new.
+    async fn read_tickets(&self, players: &[PlayerId]) -> Result<(), StoreError> {
+        let used = std::mem::take(&mut *self.used_tickets());
+        if !used.is_empty()
+            && let Err(error) = self.context.store().use_tickets(&used).await
+        {
+            self.used_tickets().extend(used);
+            return Err(error);
+        }
+        if players.is_empty() {
+            return Ok(());
+        }
+        let rows = self.context.store().tickets_of(players).await?;
+        let mut out = Vec::new();
+        self.notifications().update(players, &rows, &mut out);
+        let mut expired: Vec<TicketId> = Vec::new();
+        for effect in out {
+            match effect {
+                Effect::Push {
+                    player,
+                    session,
+                    message,
+                } => {
+                    let message = ServerMessage::Queue(message);
+                    let sessions = self.sessions.of_player(player);
+                    for open in sessions.iter().filter(|open| open.id() == session) {
+                        open.send(None, &message);
+                    }
+                }
+                Effect::Forget { ticket } => expired.push(ticket),
+            }
+        }
+        if !expired.is_empty() {
+            self.context.store().forget_tickets(&expired).await?;
+        }
+        Ok(())
+    }
+}

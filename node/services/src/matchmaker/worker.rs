@@ -1,0 +1,302 @@
+//! The worker of one queue: while this node holds the queue's lease, it reads
+//! the pool of tickets, forms matches, claims their tickets, and starts them.
+//!
+//! The lease only avoids double work. If two nodes formed matches at once, each ticket would still be claimed by one of them. A match that
+//! was claimed and not started when this node dies is started by its owner, or by the node that takes it over.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use rookery_protocol::PlayerId;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+use rookery_store::{Claim, Claimed, FormedPlayer, PoolRow, StoreError};
+use rookery_hosting::modules::Published;
+use rookery_runtime::matches::part::Invitee;
+
+use super::form::{Formed, Waiting, form};
+use super::property::{Properties, Query};
+use super::{Matchmaker, Queue, SEEN_WITHIN_MS};
+
+/// How long the lease lasts, and how often its holder renews it. When the holder dies, the queue waits this long at most.
+const LEASE_MS: u64 = 4_000;
+const RENEW_EVERY: Duration = Duration::from_millis(1_200);
+
+/// How often another node tries to acquire the lease.
+const ASK_EVERY: Duration = Duration::from_millis(900);
+
+/// How often the pool is read. Two players who fit wait for half of it on average, and then for the match to start.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+
+/// Tickets read at once. Further tickets wait until older ones are matched.
+const POOL_MAX: u32 = 10_000;
+
+/// Matches claimed in one transaction. So many lock a SQLite file for some 10 ms, and other writers wait.
+const CLAIMS_MAX: usize = 64;
+
+/// Matches that are being started at once.
+const STARTS_MAX: usize = 128;
+
+/// How often expired tickets of the queue are swept, and how often those of queues that no node serves any more.
+const SWEEP_EVERY: Duration = Duration::from_secs(1);
+const SWEEP_ALL_EVERY: Duration = Duration::from_secs(60);
+
+/// Tickets of other queues are swept this long after they expired, so that those queues' own workers do it first.
+const OTHERS_LATE_MS: u64 = 60_000;
+
+/// The longest pause after matches of the queue failed to start.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// What the worker keeps between passes.
+struct State {
+    held_until: Option<Instant>,
+    ask_at: Instant,
+    sweep_at: Instant,
+    sweep_all_at: Instant,
+    /// How many matches in a row failed to start.
+    failed: Arc<AtomicU32>,
+    starts: Arc<Semaphore>,
+}
+
+impl Matchmaker {
+    /// Forms the queue's matches while this node has its lease. Runs until the node stops.
+    pub(super) async fn serve_queue(self: Arc<Self>, queue: Arc<Queue>) {
+        let now = Instant::now();
+        let mut state = State {
+            held_until: None,
+            ask_at: now,
+            sweep_at: now,
+            sweep_all_at: now + SWEEP_ALL_EVERY,
+            failed: Arc::default(),
+            starts: Arc::new(Semaphore::new(STARTS_MAX)),
+        };
+        let mut away = false;
+        loop {
+            let began = Instant::now();
+            let worked = self.pass(&queue, &mut state).await;
+            if let Err(error) = &worked
+                && !std::mem::replace(&mut away, true)
+            {
+                tracing::warn!(
+                    queue = queue.name,
+                    error = error as &dyn std::error::Error,
+                    "the queue's matches wait for the store"
+                );
+            }
+            away &= worked.is_err();
+            // After a long pass over a large pool the worker pauses for as long, so that it leaves time for others on this node.
+            let pause = pause_after(state.failed.load(Ordering::Relaxed));
+            tokio::time::sleep(LOOK_EVERY.max(began.elapsed()).max(pause)).await;
+        }
+    }
+
+    async fn pass(self: &Arc<Self>, queue: &Arc<Queue>, state: &mut State) -> Result<(), StoreError> {
+        if !self.member.is_ready() {
+            if state.held_until.take().is_some() {
+                self.release_lease(queue).await?;
+            }
+            return Ok(());
+        }
+        let now = Instant::now();
+        if now >= state.ask_at {
+            let lease = self
+                .context
+                .store()
+                .acquire_lease(&queue.lease(), self.context.local(), LEASE_MS)
+                .await?;
+            let is_ours = lease.is_held_by(self.context.local());
+            if is_ours && state.held_until.is_none() {
+                tracing::debug!(
+                    queue = queue.name,
+                    epoch = lease.epoch,
+                    "this node forms the queue's matches"
+                );
+            }
+            // Counted from the request, so that it ends here before it ends in the store.
+            state.held_until = is_ours.then(|| now + Duration::from_millis(LEASE_MS));
+            state.ask_at = now + if is_ours { RENEW_EVERY } else { ASK_EVERY };
+        }
+        if state.held_until.is_none_or(|until| Instant::now() >= until) {
+            state.held_until = None;
+            queue.metrics.tickets.set(0);
+            return Ok(());
+        }
+        if now >= state.sweep_at {
+            state.sweep_at = now + SWEEP_EVERY;
+            self.sweep(queue).await?;
+        }
+        if now >= state.sweep_all_at {
+            state.sweep_all_at = now + SWEEP_ALL_EVERY;
+            let swept = self
+                .context
+                .store()
+                .sweep_tickets(None, queue.reserve_ms, OTHERS_LATE_MS)
+                .await?;
+            self.announce(&swept.iter().map(|(player, _)| *player).collect::<Vec<_>>());
+            self.context.store().sweep_old_tickets().await?;
+        }
+        self.form_now(queue, state).await
+    }
+
+    /// Releases the lease early, so that another node continues at once.
+    async fn release_lease(&self, queue: &Queue) -> Result<(), StoreError> {
+        queue.metrics.tickets.set(0);
+        let lease = self.context.store().read_lease(&queue.lease()).await?;
+        if let Some(lease) = lease.filter(|lease| lease.is_held_by(self.context.local())) {
+            self.context
+                .store()
+                .release_lease(&queue.lease(), self.context.local(), lease.epoch)
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn sweep(&self, queue: &Queue) -> Result<(), StoreError> {
+        let swept = self
+            .context
+            .store()
+            .sweep_tickets(Some(&queue.name), queue.reserve_ms, 0)
+            .await?;
+        if !swept.is_empty() {
+            tracing::debug!(
+                queue = queue.name,
+                swept = swept.len(),
+                "tickets expired or were given back"
+            );
+            self.announce(&swept.iter().map(|(player, _)| *player).collect::<Vec<_>>());
+        }
+        let depths = self.context.store().queue_depths().await?;
+        let depth = depths.iter().find(|depth| depth.queue == queue.name);
+        queue.metrics.tickets.set(depth.map_or(0, |depth| depth.waiting as i64));
+        Ok(())
+    }
+
+    async fn form_now(self: &Arc<Self>, queue: &Arc<Queue>, state: &State) -> Result<(), StoreError> {
+        let rows = self
+            .context
+            .store()
+            .ticket_pool(&queue.name, SEEN_WITHIN_MS, POOL_MAX)
+            .await?;
+        if rows.is_empty() {
+            return Ok(());
+        }
+        // The module is not published, the store is away, or no node has room: the tickets wait for the next pass.
+        let Ok(published) = self.matches.modules().resolve(&queue.module).await else {
+            return Ok(());
+        };
+        if self.matches.check_room().is_err() {
+            return Ok(());
+        }
+        let (rules, pool) = (queue.rules.clone(), waiting_of(&rows));
+        // Thousands of tickets take tens of milliseconds, which must not block the threads of sockets.
+        let formed = tokio::task::spawn_blocking(move || form(&rules, &pool)).await;
+        let Ok(mut formed) = formed else { return Ok(()) };
+        // The last match failed to start: try one only.
+        if state.failed.load(Ordering::Relaxed) > 0 {
+            formed.truncate(1);
+        }
+        for formed in formed.chunks(CLAIMS_MAX) {
+            if state.held_until.is_none_or(|until| Instant::now() >= until) {
+                return Ok(());
+            }
+            let claims: Vec<Claim> = formed
+                .iter()
+                .map(|formed| self.claim_of(&published, &rows, formed))
+                .collect();
+            let claimed = self.context.store().claim_tickets(&queue.name, &claims).await?;
+            for (claim, claimed) in claims.into_iter().zip(claimed) {
+                if let Some(claimed) = claimed {
+                    self.start_match(queue, state, &published, claim, claimed).await;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn claim_of(&self, published: &Published, rows: &[PoolRow], formed: &Formed) -> Claim {
+        let members = || formed.members.iter().map(|(place, team)| (&rows[*place], *team));
+        let invited: Vec<Invitee> = members()
+            .map(|(row, team)| Invitee {
+                player: row.player,
+                team,
+                party: row.party.map(|party| party.to_string()),
+                properties: row.properties.clone(),
+            })
+            .collect();
+        let players = members().map(|(row, team)| FormedPlayer {
+            player: row.player,
+            name: row.name.clone(),
+            team,
+        });
+        Claim {
+            game_match: self.matches.formed_row(published, &invited),
+            tickets: members().map(|(row, team)| (row.id, team)).collect(),
+            players: players.collect(),
+        }
+    }
+
+    /// Starts a claimed match and announces it. If a node dies meanwhile, the match's row says what is left to do.
+    async fn start_match(
+        self: &Arc<Self>,
+        queue: &Arc<Queue>,
+        state: &State,
+        published: &Published,
+        claim: Claim,
+        claimed: Claimed,
+    ) {
+        for waited_ms in &claimed.waited_ms {
+            queue.metrics.wait_seconds.observe(*waited_ms as f64 / 1_000.0);
+        }
+        // The semaphore is closed only when the node stops.
+        let Ok(permit) = Arc::clone(&state.starts).acquire_owned().await else {
+            return;
+        };
+        let (matchmaker, queue, failed, published) = (
+            Arc::clone(self),
+            Arc::clone(queue),
+            Arc::clone(&state.failed),
+            published.clone(),
+        );
+        self.context.spawn(async move {
+            let match_id = claim.game_match.id;
+            let begun = matchmaker
+                .matches
+                .begin_new(published, claim.game_match, 1, claimed.created_at_ms)
+                .await;
+            drop(permit);
+            let players: Vec<PlayerId> = claim.players.iter().map(|player| player.player).collect();
+            match begun {
+                Ok(_) => {
+                    failed.store(0, Ordering::Relaxed);
+                    matchmaker.announce(&players);
+                }
+                Err(refusal) => {
+                    // Its row says that it failed, or that it has yet to start. The sweep or the owner continues from there.
+                    failed.fetch_add(1, Ordering::Relaxed);
+                    tracing::warn!(queue = queue.name, target = %match_id, %refusal, "a match that was formed did not begin");
+                }
+            }
+        });
+    }
+}
+
+/// The pause after so many failures in a row. Without it, a module that cannot start a match would be tried a thousand times a second.
+fn pause_after(failed: u32) -> Duration {
+    match failed {
+        0 => Duration::ZERO,
+        failed => Duration::from_secs(1 << failed.min(6)).min(PAUSE_MAX),
+    }
+}
+
+fn waiting_of(rows: &[PoolRow]) -> Vec<Waiting> {
+    let waiting = rows.iter().map(|row| Waiting {
+        ticket: row.id,
+        party: row.party.map(|party| (party, row.party_size as usize)),
+        waited_ms: row.waited_ms,
+        // They were checked when the ticket was taken. Properties from another version that this one cannot read count as empty.
+        properties: Properties::read(&row.properties).unwrap_or_default(),
+        query: Query::read(&row.query).unwrap_or_default(),
+    });
+    waiting.collect()
+}

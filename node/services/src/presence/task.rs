@@ -1,0 +1,348 @@
+//! Performs what the tracker decides, in the directory and towards sessions, and serves clients' requests. No rules here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::directory::{ClusterDirectory, PlayerListener, player_key};
+use rookery_gossip::Key;
+use rookery_protocol::client::{PlayerPresence, PresenceMessage, PresenceRequest, ServerMessage};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::{MatchId, PlayerId};
+use rookery_session::Session;
+use rookery_session::encoded::EncodedOnce;
+use rookery_session::listener::Listener;
+use rookery_session::registry::Sessions;
+use tokio::sync::Notify;
+
+use super::{Effect, PlayerStatus, PresenceTracker, STATUS_LEN_MAX};
+
+/// How long a watch waits until all replicas of the players' entries have answered. After that one answer for each player is enough.
+const ALL_ANSWERS_WITHIN: Duration = Duration::from_millis(500);
+
+/// How long a watch waits for that one answer.
+const ANY_ANSWER_WITHIN: Duration = Duration::from_secs(3);
+
+/// Presence on this node.
+pub struct Presence {
+    context: Arc<NodeContext>,
+    directory: Arc<ClusterDirectory>,
+    sessions: Arc<Sessions>,
+    state: Mutex<State>,
+    /// The last socket of a player was closed.
+    leaving: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    tracker: PresenceTracker,
+    /// The players behind the directory's keys: those with an entry of this node, and those that are watched.
+    players: BTreeMap<Key, PlayerId>,
+    held: BTreeSet<PlayerId>,
+    watched: BTreeSet<PlayerId>,
+}
+
+impl State {
+    /// Keeps the key of a player while it is needed.
+    fn update_key(&mut self, player: PlayerId) {
+        if self.held.contains(&player) || self.watched.contains(&player) {
+            self.players.insert(player_key(player), player);
+        } else {
+            self.players.remove(&player_key(player));
+        }
+    }
+}
+
+impl Presence {
+    pub fn start(context: &Arc<NodeContext>, directory: &Arc<ClusterDirectory>, sessions: &Arc<Sessions>) -> Arc<Self> {
+        let presence = Arc::new(Self {
+            context: Arc::clone(context),
+            directory: Arc::clone(directory),
+            sessions: Arc::clone(sessions),
+            state: Mutex::default(),
+            leaving: Notify::new(),
+        });
+        context.spawn(Arc::clone(&presence).run());
+        directory.listen(&presence);
+        presence
+    }
+
+    /// Releases players when it is time. Runs until the node stops.
+    async fn run(self: Arc<Self>) {
+        loop {
+            let due = self.state().tracker.next_wake_ms();
+            match due {
+                None => self.leaving.notified().await,
+                Some(due_ms) => {
+                    let wait_ms = due_ms.saturating_sub(self.context.now_ms());
+                    tokio::time::sleep(Duration::from_millis(wait_ms)).await;
+                }
+            }
+            let now_ms = self.context.now_ms();
+            self.step(|tracker, out| tracker.wake(now_ms, out));
+        }
+    }
+
+    pub fn session_opened(&self, session: &Session) {
+        let (player, number) = (session.player(), session.attachment().number);
+        self.step(|tracker, out| tracker.opened(player, session.id(), number, out));
+    }
+
+    pub fn session_closed(&self, session: &Session) {
+        let now_ms = self.context.now_ms();
+        self.step(|tracker, out| tracker.closed(now_ms, session.player(), session.id(), out));
+        self.leaving.notify_one();
+    }
+
+    /// A session got a seat in a match.
+    pub fn seated(&self, session: &Session, match_id: MatchId) {
+        let unix_ms = self.context.unix_ms();
+        self.step(|tracker, out| tracker.seated(unix_ms, session.player(), session.id(), match_id, out));
+    }
+
+    /// A session is no longer in a match.
+    pub fn left(&self, session: &Session, match_id: MatchId) {
+        self.step(|tracker, out| tracker.left(session.player(), session.id(), match_id, out));
+    }
+
+    /// The directory's entries for these players have changed.
+    fn entries_changed(&self, keys: &[Key]) {
+        let mut state = self.state();
+        for key in keys {
+            let Some(player) = state.players.get(key).copied() else {
+                continue;
+            };
+            let sightings = self.directory.sightings(player);
+            let mut out = Vec::new();
+            state
+                .tracker
+                .update_watched(player, PlayerStatus::of(&sightings), &mut out);
+            state.tracker.adopt(player, &sightings, &mut out);
+            self.perform(&mut state, out);
+        }
+    }
+
+    /// Players with an open socket here.
+    pub fn players(&self) -> usize {
+        self.state().tracker.players()
+    }
+
+    /// Pairs of a session here and a player that it watches.
+    pub fn watches(&self) -> usize {
+        self.state().tracker.watches()
+    }
+
+    /// Serves a request of a session. Returns the answer, or none if it was sent already. Everything that depends on the order of a
+    /// session's requests happens when this is called, not when the future is polled.
+    pub fn request(
+        self: Arc<Self>,
+        session: Arc<Session>,
+        id: Option<i64>,
+        request: PresenceRequest,
+    ) -> impl Future<Output = Result<Option<ServerMessage>, Refusal>> + Send + 'static {
+        let begun = match request {
+            PresenceRequest::Set { status } => self.set(&session, status).map(Next::Answer),
+            PresenceRequest::Watch { players } => self.watch(&session, &players),
+            PresenceRequest::Unwatch { players } => self.unwatch(&session, id, &players).map(|()| Next::Answered),
+        };
+        async move {
+            match begun? {
+                Next::Answered => Ok(None),
+                Next::Answer(message) => Ok(Some(message)),
+                Next::Wait { players, added } => {
+                    self.answer_watch(&session, id, players, added).await?;
+                    Ok(None)
+                }
+            }
+        }
+    }
+
+    fn set(&self, session: &Session, status: Option<String>) -> Result<ServerMessage, Refusal> {
+        if let Some(status) = &status
+            && status.chars().count() > STATUS_LEN_MAX
+        {
+            let message = format!("a status has at most {STATUS_LEN_MAX} characters");
+            return Err(Refusal::new(ErrorCode::TooLarge, message).with("max", STATUS_LEN_MAX));
+        }
+        let (player, unix_ms) = (session.player(), self.context.unix_ms());
+        let player_status = self.step(|tracker, out| tracker.set_status(unix_ms, player, status, out));
+        Ok(state_of([(player, player_status)]))
+    }
+
+    fn watch(&self, session: &Session, players: &[String]) -> Result<Next, Refusal> {
+        let players = read_players(players)?;
+        let max = self.context.config().limits.presence_watches as usize;
+        let added = self
+            .step(|tracker, out| tracker.watch(session.id(), &players, max, out))
+            .map_err(|error| Refusal::new(ErrorCode::TooLarge, error.to_string()).with("max", error.max))?;
+        if session.is_closed() {
+            // It was closed during this request, and its watches were removed before these were added.
+            self.step(|tracker, out| tracker.unwatch(session.id(), None, out));
+        }
+        Ok(Next::Wait { players, added })
+    }
+
+    fn unwatch(&self, session: &Session, id: Option<i64>, players: &[String]) -> Result<(), Refusal> {
+        let players = read_players(players)?;
+        let named = (!players.is_empty()).then_some(&players);
+        let mut state = self.state();
+        let mut out = Vec::new();
+        let rest = state.tracker.unwatch(session.id(), named, &mut out);
+        self.perform(&mut state, out);
+        let statuses = rest.into_iter().map(|player| (player, self.player_status(player)));
+        session.send(id, &state_of(statuses));
+        Ok(())
+    }
+
+    /// Waits until the directory has answered, and sends the session the players' status. From then on it is sent each change.
+    async fn answer_watch(
+        &self,
+        session: &Session,
+        id: Option<i64>,
+        players: BTreeSet<PlayerId>,
+        added: BTreeSet<PlayerId>,
+    ) -> Result<(), Refusal> {
+        let directory = &self.directory;
+        let mut changes = directory.heard();
+        let all = async {
+            while !players.iter().all(|player| directory.is_answered(*player)) {
+                if changes.changed().await.is_err() {
+                    return;
+                }
+            }
+        };
+        let answered = tokio::time::timeout(ALL_ANSWERS_WITHIN, all).await.is_ok();
+        if !answered {
+            let any = async {
+                while !players.iter().all(|player| directory.is_known(*player)) {
+                    if changes.changed().await.is_err() {
+                        return;
+                    }
+                }
+            };
+            if tokio::time::timeout(ANY_ANSWER_WITHIN, any).await.is_err() {
+                self.step(|tracker, out| tracker.unwatch(session.id(), Some(&added), out));
+                let message = "the nodes that know these players do not answer";
+                return Err(Refusal::new(ErrorCode::Unavailable, message));
+            }
+        }
+        // The answer is sent under the lock, so that no push about these players overtakes it.
+        let mut state = self.state();
+        let known = players
+            .into_iter()
+            .map(|player| (player, self.player_status(player)))
+            .collect();
+        let mut out = Vec::new();
+        let answer = state.tracker.answer(session.id(), known, &mut out);
+        self.perform(&mut state, out);
+        session.send(id, &state_of(answer));
+        Ok(())
+    }
+
+    fn player_status(&self, player: PlayerId) -> PlayerStatus {
+        PlayerStatus::of(&self.directory.sightings(player))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock()
+    }
+
+    fn step<T>(&self, step: impl FnOnce(&mut PresenceTracker, &mut Vec<Effect>) -> T) -> T {
+        let mut state = self.state();
+        let mut out = Vec::new();
+        let result = step(&mut state.tracker, &mut out);
+        self.perform(&mut state, out);
+        result
+    }
+
+    /// Effects are performed under the lock, so that the directory and each session get
+    /// changes in their order. No call here waits, and none comes back to presence.
+    fn perform(&self, state: &mut State, effects: Vec<Effect>) {
+        let directory = &self.directory;
+        for effect in effects {
+            match effect {
+                Effect::Hold {
+                    player,
+                    attachment,
+                    fact,
+                } => {
+                    state.held.insert(player);
+                    state.update_key(player);
+                    directory.hold_player(player, attachment, &fact);
+                }
+                Effect::Release { player } => {
+                    state.held.remove(&player);
+                    state.update_key(player);
+                    directory.release_player(player);
+                }
+                Effect::Watch { player } => {
+                    state.watched.insert(player);
+                    state.update_key(player);
+                    directory.watch_player(player);
+                }
+                Effect::Unwatch { player } => {
+                    state.watched.remove(&player);
+                    state.update_key(player);
+                    directory.unwatch_player(player);
+                }
+                Effect::Push {
+                    player,
+                    sessions,
+                    player_status,
+                } => {
+                    let message = ServerMessage::Presence(PresenceMessage::Changed {
+                        player,
+                        online: player_status.online,
+                        status: player_status.status,
+                    });
+                    let mut frames = EncodedOnce::default();
+                    for session in sessions {
+                        let Some(session) = self.sessions.get(session) else {
+                            continue;
+                        };
+                        session.push(frames.frame(session.encoding(), |encoding| message.encode(None, encoding)));
+                    }
+                }
+            }
+        }
+    }
+}
+
+impl PlayerListener for Presence {
+    fn players_changed(self: Arc<Self>, keys: &[Key]) {
+        self.entries_changed(keys);
+    }
+}
+
+/// What is left to do for a request, after the part that must happen in order.
+enum Next {
+    Answered,
+    Answer(ServerMessage),
+    /// Wait for the directory. `added`: the players that the session did not watch before.
+    Wait {
+        players: BTreeSet<PlayerId>,
+        added: BTreeSet<PlayerId>,
+    },
+}
+
+fn read_players(players: &[String]) -> Result<BTreeSet<PlayerId>, Refusal> {
+    let read = |player: &String| player.parse::<PlayerId>();
+    players.iter().map(read).collect::<Result<_, _>>().map_err(|_| {
+        let message = "players: each is a player's id";
+        Refusal::new(ErrorCode::BadMessage, message)
+    })
+}
+
+fn state_of(statuses: impl IntoIterator<Item = (PlayerId, PlayerStatus)>) -> ServerMessage {
+    let shown = |(player, player_status): (PlayerId, PlayerStatus)| PlayerPresence {
+        player,
+        online: player_status.online,
+        status: player_status.status,
+        target: player_status.match_id,
+    };
+    ServerMessage::Presence(PresenceMessage::State {
+        players: statuses.into_iter().map(shown).collect(),
+    })
+}

@@ -1,0 +1,425 @@
+//! Worlds: configured sets of zones that should always run, and how players enter them. A zone is a match of kind `zone` with the name
+//! `<world>/<zone>`. A client that knows that name, or the match's id, may join it like any other match.
+//!
+//! Every node answers for all worlds in its configuration, from the zones' rows and the answers of their owners (`overview`*). An answer is
+//! at most [`CACHED_FOR`] old. The leader places missing zones and moves zones between nodes (`placement`*, `task`). It goes by its own
+//! configuration, so all nodes should have the same.
+//!
+//! Not here: the zones of a dead node, which continue elsewhere from their
+//! saved state like every stored match; and transfers of players between zones.
+
+pub mod overview;
+pub mod placement;
+mod task;
+pub mod view;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rookery_cluster::channels::MODULES_GROUP;
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::leader::Leader;
+use rookery_cluster::member::node_id;
+use rookery_cluster::peers::Peers;
+use rookery_gossip::MemberState;
+use rookery_hosting::matches::Matches;
+use rookery_hosting::modules::unavailable;
+use rookery_protocol::client::{JoinRole, Payload, ServerMessage, WorldMessage, WorldRequest, WorldState, ZoneState};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::{PeerAnswer, PeerRequest, ZoneHere, ZonesHere};
+use rookery_protocol::{MatchId, NodeLife, NodeName, PlayerId};
+use rookery_session::Session;
+use rookery_session::link::{JoinOptions, SeatRequest};
+use rookery_session::listener::Listener;
+use rookery_store::ZoneRow;
+use tokio::sync::Notify;
+use tracing::warn;
+
+use self::overview::{OwnerReport, WorldOverview};
+use self::view::{WorldView, WorldsView, ZoneView};
+
+/// How old an answer about worlds may be.
+const CACHED_FOR: Duration = Duration::from_secs(1);
+
+/// How long an owner may take to answer how many players are in its zones. After that they count as 0.
+const ASK_WITHIN: Duration = Duration::from_secs(1);
+
+/// The pause after which a client should try again to enter a world that is not online.
+const RETRY_MS: u64 = 1_000;
+
+/// The most zones in one request of another node.
+const ASKED_MAX: usize = 4_096;
+
+/// The leader's part of the answer. Empty on other nodes.
+#[derive(Debug, Clone, Default)]
+struct LeaderReport {
+    moving: BTreeSet<String>,
+    /// Zones that do not start, each with the reason.
+    failures: BTreeMap<String, String>,
+}
+
+/// The state of all worlds at a time.
+struct Snapshot {
+    at: Instant,
+    worlds: Arc<Vec<WorldOverview>>,
+}
+
+/// The worlds of this node's configuration.
+pub struct Worlds {
+    context: Arc<NodeContext>,
+    peers: Peers,
+    matches: Arc<Matches>,
+    leader: Arc<Leader>,
+    /// One caller at a time renews it. The others wait for the result.
+    snapshot: tokio::sync::Mutex<Option<Snapshot>>,
+    report: Mutex<LeaderReport>,
+    /// Something has changed, such as a module that was published: check the zones at once.
+    wake: Notify,
+}
+
+impl Worlds {
+    pub fn start(context: &Arc<NodeContext>, peers: &Peers, matches: &Arc<Matches>, leader: &Arc<Leader>) -> Arc<Self> {
+        let worlds = Arc::new(Self {
+            context: Arc::clone(context),
+            peers: peers.clone(),
+            matches: Arc::clone(matches),
+            leader: Arc::clone(leader),
+            snapshot: tokio::sync::Mutex::new(None),
+            report: Mutex::default(),
+            wake: Notify::new(),
+        });
+        for (world, configured) in &context.config().worlds.by_name {
+            for zone in configured.strangers() {
+                warn!(world, zone, "neighbours name a zone that this world does not have");
+            }
+        }
+        if !context.config().worlds.by_name.is_empty() {
+            context.spawn(task::run(Arc::clone(&worlds)));
+        }
+        worlds
+    }
+
+    /// Serves a request of a session. Returns the answer, or none if it was sent already.
+    ///
+    /// # Errors
+    /// The refusal that the client gets.
+    pub async fn request(
+        self: Arc<Self>,
+        session: Arc<Session>,
+        id: Option<i64>,
+        request: WorldRequest,
+    ) -> Result<Option<ServerMessage>, Refusal> {
+        match request {
+            WorldRequest::List => {
+                let worlds = self.overview(CACHED_FOR).await?.iter().map(world_state).collect();
+                Ok(Some(ServerMessage::World(WorldMessage::Listed { worlds })))
+            }
+            WorldRequest::Enter { world, zone, ctx } => {
+                self.enter(session, id, &world, zone, ctx).await?;
+                Ok(None)
+            }
+        }
+    }
+
+    /// Joins a player to a zone: the named one, or the one in which the player has a seat already, or the world's entry.
+    async fn enter(
+        &self,
+        session: Arc<Session>,
+        id: Option<i64>,
+        world: &str,
+        zone: Option<String>,
+        ctx: Payload,
+    ) -> Result<(), Refusal> {
+        let Some(rules) = self.context.config().worlds.by_name.get(world) else {
+            return Err(Refusal::new(
+                ErrorCode::WorldNotFound,
+                format!("there is no world {world}"),
+            ));
+        };
+        if let Some(zone) = &zone
+            && !rules.zones.contains_key(zone)
+        {
+            let message = format!("world {world} has no zone {zone}");
+            return Err(Refusal::new(ErrorCode::WorldNotFound, message));
+        }
+        let overview = self.online(world).await?;
+        let seated = self.seats_of(&overview, session.player()).await;
+        let present_zone = overview
+            .zones
+            .iter()
+            .find(|zone| zone.match_id().is_some_and(|match_id| seated.contains(&match_id)));
+        let zone = match (zone, present_zone) {
+            (Some(zone), Some(other)) if other.zone != zone => {
+                let message = format!("the player is in zone {} of this world; leave it first", other.zone);
+                let refusal = Refusal::new(ErrorCode::MatchTooMany, message).with("zone", other.zone.clone());
+                return Err(match other.match_id() {
+                    Some(match_id) => refusal.with("match", match_id.to_string()),
+                    None => refusal,
+                });
+            }
+            (Some(zone), Some(_) | None) => zone,
+            (None, Some(other)) => other.zone.clone(),
+            (None, None) => rules.entry_zone().unwrap_or_default().to_owned(),
+        };
+        let match_id = overview
+            .zones
+            .iter()
+            .find(|found| found.zone == zone)
+            .and_then(|found| found.match_id());
+        let Some(match_id) = match_id else {
+            return Err(not_online(world, "the zone is not there"));
+        };
+        let hub = Arc::clone(session.hub());
+        let ask = SeatRequest {
+            session,
+            id,
+            options: JoinOptions {
+                role: JoinRole::Player,
+                ctx: ctx.into(),
+                moved_from: None,
+                returning: None,
+            },
+            reply: None,
+        };
+        hub.join(&match_id.to_string(), ask).await
+    }
+
+    /// The state of a world that is online. If the cached state says that it is not, it is read again.
+    async fn online(&self, world: &str) -> Result<WorldOverview, Refusal> {
+        let mut why = "it is not known yet".to_owned();
+        for age in [CACHED_FOR, Duration::ZERO] {
+            let worlds = self.overview(age).await?;
+            match worlds.iter().find(|found| found.world == world) {
+                Some(found) if found.is_online() => return Ok(found.clone()),
+                Some(found) => why = found.why().unwrap_or(why),
+                None => {}
+            }
+        }
+        Err(not_online(world, &why))
+    }
+
+    /// The zones of a world in which a player has a seat, from any session.
+    async fn seats_of(&self, world: &WorldOverview, player: PlayerId) -> BTreeSet<MatchId> {
+        let rows = world
+            .zones
+            .iter()
+            .filter_map(|zone| zone.row.clone())
+            .collect::<Vec<_>>();
+        let answers = self.ask_owners(&rows, Some(player)).await;
+        let zones = answers.into_values().flatten().flat_map(|here| here.zones);
+        zones.filter(|zone| zone.seated).map(|zone| zone.target).collect()
+    }
+
+    /// The worlds for operators.
+    ///
+    /// # Errors
+    /// `unavailable`.
+    pub async fn view(&self) -> Result<WorldsView, Refusal> {
+        let worlds = self.overview(CACHED_FOR).await?.iter().map(world_view).collect();
+        Ok(WorldsView { worlds })
+    }
+
+    /// Answers another node about zones that run here, with the leader's report if this node leads.
+    pub async fn here(&self, targets: Vec<MatchId>, player: Option<PlayerId>) -> ZonesHere {
+        let mut zones = Vec::new();
+        for match_id in targets.into_iter().take(ASKED_MAX) {
+            if let Some(seats) = self.matches.executor().seats(match_id, player).await {
+                zones.push(ZoneHere {
+                    target: match_id,
+                    players: seats.players,
+                    seated: seats.is_seated,
+                });
+            }
+        }
+        let LeaderReport { moving, failures } = self.report().clone();
+        ZonesHere {
+            zones,
+            moving: moving.into_iter().collect(),
+            trouble: failures.into_iter().collect(),
+        }
+    }
+
+    /// Takes a message that was broadcast to a group.
+    pub fn broadcast(&self, group: &str) {
+        if group == MODULES_GROUP {
+            self.published();
+        }
+    }
+
+    /// A module was published. Zones that waited for it can be placed.
+    pub fn published(&self) {
+        self.wake.notify_one();
+    }
+
+    fn report(&self) -> parking_lot::MutexGuard<'_, LeaderReport> {
+        self.report.lock()
+    }
+
+    /// The state of all worlds, at most `age` old.
+    async fn overview(&self, age: Duration) -> Result<Arc<Vec<WorldOverview>>, Refusal> {
+        let asked = Instant::now();
+        let mut snapshot = self.snapshot.lock().await;
+        // A snapshot that was taken while this waited for the lock is new enough in any case.
+        if let Some(snapshot) = &*snapshot
+            && (snapshot.at.elapsed() < age || snapshot.at >= asked)
+        {
+            return Ok(Arc::clone(&snapshot.worlds));
+        }
+        let at = Instant::now();
+        let worlds = Arc::new(self.read_overview().await?);
+        *snapshot = Some(Snapshot {
+            at,
+            worlds: Arc::clone(&worlds),
+        });
+        Ok(worlds)
+    }
+
+    async fn read_overview(&self) -> Result<Vec<WorldOverview>, Refusal> {
+        let rows = self.rows().await?;
+        let rows_of_zones: Vec<ZoneRow> = rows.values().cloned().collect();
+        let answers = self.ask_owners(&rows_of_zones, None).await;
+        let unpublished = self.unpublished().await;
+        let members = self.context.cluster().members().borrow().clone();
+        let mut owners: BTreeMap<NodeLife, OwnerReport> = BTreeMap::new();
+        for row in rows.values() {
+            owners.entry(row.owner.clone()).or_insert_with(|| {
+                let member = node_id(&row.owner.name).and_then(|node| members.get(&node));
+                let lives = member.is_some_and(|member| {
+                    member.peer.generation == row.owner.generation && member.state != MemberState::Dead
+                });
+                let answer = answers.get(&row.owner.name).cloned().flatten();
+                match (lives, answer) {
+                    (false, _) => OwnerReport::Gone,
+                    (true, None) => OwnerReport::NoAnswer,
+                    (true, Some(here)) => OwnerReport::Answered(here.zones),
+                }
+            });
+        }
+        let mut report = LeaderReport::default();
+        for here in answers.into_values().flatten() {
+            report.moving.extend(here.moving);
+            report.failures.extend(here.trouble);
+        }
+        let facts = overview::Facts {
+            rows,
+            owners,
+            unpublished,
+            moving: report.moving,
+            failures: report.failures,
+        };
+        Ok(overview::assemble(&self.context.config().worlds.by_name, &facts))
+    }
+
+    /// The live rows of all zones, by their names.
+    async fn rows(&self) -> Result<BTreeMap<String, ZoneRow>, Refusal> {
+        let names = overview::names(&self.context.config().worlds.by_name);
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        let rows = self
+            .context
+            .store()
+            .zones(&names)
+            .await
+            .map_err(|error| unavailable(&error))?;
+        Ok(rows.into_iter().map(|row| (row.name.clone(), row)).collect())
+    }
+
+    /// The modules of zones that are not published, each with the message about that.
+    async fn unpublished(&self) -> BTreeMap<String, String> {
+        let worlds = &self.context.config().worlds.by_name;
+        let modules: BTreeSet<&String> = worlds
+            .values()
+            .flat_map(|world| world.zones.values().map(|zone| &zone.module))
+            .collect();
+        let mut unpublished = BTreeMap::new();
+        for module in modules {
+            match self.matches.modules().resolve(module).await {
+                Ok(_) => {}
+                Err(refusal) => drop(unpublished.insert(module.clone(), refusal.message)),
+            }
+        }
+        unpublished
+    }
+
+    /// Asks the owners of these zones, and the leader, all at the same time. `None` for a node that does not answer.
+    async fn ask_owners(&self, rows: &[ZoneRow], player: Option<PlayerId>) -> BTreeMap<NodeName, Option<ZonesHere>> {
+        let mut wanted: BTreeMap<NodeName, Vec<MatchId>> = BTreeMap::new();
+        for row in rows {
+            wanted.entry(row.owner.name.clone()).or_default().push(row.id);
+        }
+        if let Some(leader) = self.leader.name() {
+            wanted.entry(leader).or_default();
+        }
+        let mut asking = tokio::task::JoinSet::new();
+        let mut answers = BTreeMap::new();
+        for (node, targets) in wanted {
+            if node == self.context.local().name {
+                let here = self.here(targets, player).await;
+                answers.insert(node, Some(here));
+                continue;
+            }
+            let peers = self.peers.clone();
+            asking.spawn(async move {
+                let request = PeerRequest::Zones { targets, player };
+                let answer = peers.ask_other(&node, &request, ASK_WITHIN).await;
+                let here = match answer {
+                    Ok(PeerAnswer::Zones(here)) => Some(*here),
+                    Ok(_) | Err(_) => None,
+                };
+                (node, here)
+            });
+        }
+        while let Some(asked) = asking.join_next().await {
+            if let Ok((node, here)) = asked {
+                answers.insert(node, here);
+            }
+        }
+        answers
+    }
+}
+
+fn not_online(world: &str, why: &str) -> Refusal {
+    Refusal::new(ErrorCode::WorldNotOnline, format!("world {world} is not online: {why}"))
+        .with("why", why)
+        .with("retry_ms", RETRY_MS)
+}
+
+fn world_state(overview: &WorldOverview) -> WorldState {
+    WorldState {
+        world: overview.world.clone(),
+        online: overview.is_online(),
+        why: overview.why(),
+        zones: overview
+            .zones
+            .iter()
+            .map(|zone| ZoneState {
+                zone: zone.zone.clone(),
+                target: zone.match_id(),
+                state: zone.state.as_str().into(),
+                players: zone.players,
+                neighbours: zone.neighbours.clone(),
+            })
+            .collect(),
+    }
+}
+
+fn world_view(overview: &WorldOverview) -> WorldView {
+    WorldView {
+        world: overview.world.clone(),
+        online: overview.is_online(),
+        why: overview.why(),
+        zones: overview
+            .zones
+            .iter()
+            .map(|zone| ZoneView {
+                zone: zone.zone.clone(),
+                id: zone.match_id(),
+                owner: zone.row.as_ref().map(|row| row.owner.name.to_string()),
+                state: zone.state.as_str().into(),
+                players: zone.players,
+                neighbours: zone.neighbours.clone(),
+            })
+            .collect(),
+    }
+}

@@ -1,0 +1,268 @@
+//! The driver of placement: while this node leads, it reads the state of
+//! all zones and nodes once a second, and performs the machine's orders.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_base::clock::boot_ms;
+use rookery_gossip::{MemberState, Members};
+use rookery_protocol::client::Payload;
+use rookery_protocol::peer::MoveCause;
+use rookery_protocol::{MatchId, NodeLife, NodeName};
+use rookery_store::MatchStatus;
+use tokio::sync::mpsc;
+
+use super::placement::{Cause, Host, Input, Order, Placed, Placement, Situation, WantedZone};
+use super::{LeaderReport, Worlds, overview};
+
+/// How often the leader reads the state.
+const OBSERVE_EVERY: Duration = Duration::from_secs(1);
+
+/// Outcomes of orders that wait to be processed. There are never more orders under way.
+const OUTCOMES_MAX: usize = super::placement::PLACED_AT_ONCE + super::placement::MOVED_AT_ONCE;
+
+/// The fact by which each node publishes a digest of the worlds in its configuration.
+const FACT: &str = "worlds";
+
+/// Runs until the node stops.
+pub(super) async fn run(worlds: Arc<Worlds>) {
+    let digest = digest_of(&worlds);
+    if let Err(error) = worlds.context.cluster().set_fact(FACT, &digest) {
+        tracing::warn!(%error, "which worlds this node has cannot be stated");
+    }
+    let (done, mut outcomes) = mpsc::channel(OUTCOMES_MAX);
+    let mut placement = Placement::default();
+    let mut led = false;
+    let mut differing = Vec::new();
+    loop {
+        tokio::select! {
+            Some(input) = outcomes.recv() => {
+                placement.step(boot_ms(), input, &mut Vec::new());
+                publish(&worlds, &placement);
+                // Missing zones are placed with the next state.
+                continue;
+            }
+            () = worlds.wake.notified() => {}
+            () = tokio::time::sleep(OBSERVE_EVERY) => {}
+        }
+        warn_of_others(&worlds, &digest, &mut differing);
+        if worlds.leader.term().is_none() {
+            if std::mem::take(&mut led) {
+                placement.step(boot_ms(), Input::Deposed, &mut Vec::new());
+                publish(&worlds, &placement);
+                worlds.context.metrics().zones(&BTreeMap::new());
+            }
+            continue;
+        }
+        led = true;
+        let Some(situation) = situation(&worlds).await else {
+            continue;
+        };
+        count(&worlds, &situation, &placement);
+        let mut orders = Vec::new();
+        placement.step(boot_ms(), Input::Observed(situation), &mut orders);
+        publish(&worlds, &placement);
+        for order in orders {
+            let (worlds, done) = (Arc::clone(&worlds), done.clone());
+            let context = Arc::clone(&worlds.context);
+            context.spawn(async move {
+                let input = perform(&worlds, order).await;
+                // An error means that the node stops.
+                let _ = done.send(input).await;
+            });
+        }
+    }
+}
+
+/// Reads the state that placement decides by; none when the store does not answer.
+async fn situation(worlds: &Arc<Worlds>) -> Option<Situation> {
+    let context = &worlds.context;
+    let rows = match worlds.rows().await {
+        Ok(rows) => rows,
+        Err(refusal) => {
+            tracing::debug!(%refusal, "zones wait");
+            return None;
+        }
+    };
+    let unpublished = worlds.unpublished().await;
+    let mut zones = BTreeMap::new();
+    for (world, rules) in &context.config().worlds.by_name {
+        for (zone, wanted) in &rules.zones {
+            let why_not = unpublished.get(&wanted.module).cloned();
+            zones.insert(overview::name(world, zone), WantedZone { why_not });
+        }
+    }
+    let members = context.cluster().members().borrow().clone();
+    Some(Situation {
+        zones,
+        rows: rows
+            .into_iter()
+            .map(|(name, row)| {
+                let placed = Placed {
+                    match_id: row.id,
+                    owner: row.owner,
+                    is_running: row.status == MatchStatus::Running,
+                };
+                (name, placed)
+            })
+            .collect(),
+        nodes: hosts(&members, worlds),
+    })
+}
+
+fn hosts(members: &Members, worlds: &Worlds) -> BTreeMap<NodeName, Host> {
+    let local = &worlds.context.local().name;
+    members
+        .iter()
+        .filter_map(|member| {
+            let takes_zones = match member.state {
+                MemberState::Ready => true,
+                MemberState::Draining => false,
+                // A suspected node may be dead: its zones stay, and it gets none.
+                MemberState::Joining | MemberState::Leaving | MemberState::Suspect | MemberState::Dead => return None,
+            };
+            let name: NodeName = member.peer.node.as_str().parse().ok()?;
+            let load = if name == *local {
+                worlds.matches.executor().owned()
+            } else {
+                member.facts.get("load").and_then(|load| load.parse().ok()).unwrap_or(0)
+            };
+            let host = Host {
+                generation: member.peer.generation,
+                takes_zones,
+                load,
+            };
+            Some((name, host))
+        })
+        .collect()
+}
+
+async fn perform(worlds: &Arc<Worlds>, order: Order) -> Input {
+    match order {
+        Order::Place { zone, on } => {
+            let outcome = place(worlds, &zone, on.clone()).await;
+            match &outcome {
+                Ok(match_id) => tracing::info!(zone, target = %match_id, node = %on.name, "a zone was placed"),
+                Err(why) => tracing::warn!(zone, node = %on.name, why, "a zone was not placed"),
+            }
+            let outcome = outcome.map(|_| ());
+            Input::Placed { zone, outcome }
+        }
+        Order::Move {
+            zone,
+            match_id,
+            from,
+            to,
+            cause,
+        } => {
+            let cause = match cause {
+                Cause::Drain => MoveCause::Drain,
+                Cause::Uneven => MoveCause::Rebalance,
+            };
+            let moved = worlds.matches.move_match(match_id, Some(to.name.clone()), cause).await;
+            let outcome = moved.map(|_| ()).map_err(|refusal| refusal.message);
+            match &outcome {
+                Ok(()) => {
+                    tracing::info!(zone, target = %match_id, from = %from.name, to = %to.name, "a zone was moved");
+                }
+                Err(why) => {
+                    tracing::warn!(zone, target = %match_id, from = %from.name, to = %to.name, why, "a zone was not moved");
+                }
+            }
+            Input::Moved { zone, outcome }
+        }
+    }
+}
+
+/// Creates the zone's match. Its name is unique among live matches, so it exists once even if another node does the same.
+async fn place(worlds: &Arc<Worlds>, name: &str, on: NodeLife) -> Result<MatchId, String> {
+    // This node may have lost the leadership since the order was given.
+    if worlds.leader.term().is_none() {
+        return Err("another node leads now".into());
+    }
+    let by_name = &worlds.context.config().worlds.by_name;
+    let wanted = name
+        .split_once('/')
+        .and_then(|(world, zone)| by_name.get(world)?.zones.get(zone))
+        .ok_or("it is not in the configuration")?;
+    let params = match &wanted.params {
+        serde_json::Value::Null => Payload::Absent,
+        params => Payload::Json(params.to_string().into()),
+    };
+    let created = worlds
+        .matches
+        .create_zone(name.to_owned(), &wanted.module, params, on)
+        .await;
+    created.map_err(
+        |refusal| match refusal.details.get("reason").and_then(|reason| reason.as_str()) {
+            Some(reason) => format!("{}: {reason}", refusal.message),
+            None => refusal.message,
+        },
+    )
+}
+
+/// Updates the report that other nodes ask for.
+fn publish(worlds: &Worlds, placement: &Placement) {
+    *worlds.report() = LeaderReport {
+        moving: placement.moving().map(str::to_owned).collect(),
+        failures: placement
+            .failures()
+            .map(|(zone, why)| (zone.to_owned(), why.to_owned()))
+            .collect(),
+    };
+}
+
+/// Counts the zones of all worlds by state. Only the leader does, so that the sum over all nodes is right.
+fn count(worlds: &Worlds, situation: &Situation, placement: &Placement) {
+    let mut counts: BTreeMap<&'static str, u64> = BTreeMap::new();
+    for zone in situation.zones.keys() {
+        let runs = situation.rows.get(zone).is_some_and(|row| {
+            let owner = situation.nodes.get(&row.owner.name);
+            row.is_running && owner.is_some_and(|host| host.generation == row.owner.generation)
+        });
+        let state = if placement.is_moving(zone) {
+            overview::ZoneStatus::Moving
+        } else if runs {
+            overview::ZoneStatus::Running
+        } else {
+            overview::ZoneStatus::Missing
+        };
+        *counts.entry(state.as_str()).or_default() += 1;
+    }
+    worlds.context.metrics().zones(&counts);
+}
+
+/// A short digest of the worlds in this node's configuration.
+fn digest_of(worlds: &Worlds) -> String {
+    let mut text = String::new();
+    for (world, rules) in &worlds.context.config().worlds.by_name {
+        for (zone, wanted) in &rules.zones {
+            text += &format!("{world}/{zone} {} {}\n", wanted.module, wanted.params);
+        }
+    }
+    let digest = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
+    digest.as_ref()[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Warns when other nodes have other worlds in their configuration, once
+/// for each change. The leader's worlds are placed, and any node may lead.
+fn warn_of_others(worlds: &Worlds, digest: &str, differing: &mut Vec<NodeName>) {
+    let members = worlds.context.cluster().members().borrow().clone();
+    let others: Vec<NodeName> = members
+        .ready()
+        .filter(|member| member.facts.get(FACT).is_none_or(|fact| fact != digest))
+        .filter_map(|member| member.peer.node.as_str().parse().ok())
+        .filter(|name| *name != worlds.context.local().name)
+        .collect();
+    if others != *differing {
+        if !others.is_empty() {
+            let nodes: Vec<&str> = others.iter().map(NodeName::as_str).collect();
+            tracing::warn!(
+                nodes = nodes.join(", "),
+                "these nodes have other worlds in their configuration: what the leader has is placed, each node serves its own"
+            );
+        }
+        *differing = others;
+    }
+}

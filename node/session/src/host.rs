@@ -1,0 +1,236 @@
+//! Opens sessions for sockets: authenticates the player, assigns an attachment number, takes the seats back that the
+//! client had before, and tells it what became of its other matches.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesOrdered;
+use rookery_auth::{self as auth, Accounts, ResumeToken};
+use rookery_base::metrics::ResumedFrom;
+use rookery_gateway::{SessionHost, SocketInfo};
+use rookery_owner::player_search::PlayerLocation;
+use rookery_protocol::client::{GoneMatch, ResumedMatch, ServerMessage, SessionOpen};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::output::Attachment;
+use rookery_protocol::peer::Returning;
+use rookery_protocol::{MatchId, PlayerId, SessionId};
+
+use super::hub::Hub;
+use super::listener::Listener;
+use super::{Identity, Session};
+
+/// The grace period that clients are told. Each module's manifest has its own; this is the default of the SDK.
+const GRACE: Duration = Duration::from_secs(15);
+
+/// How long `session.opened` may be delayed by the matches in which the client was. If the owner of one does not answer
+/// by then, the client is told to join again.
+const FOUND_WITHIN: Duration = Duration::from_secs(1);
+
+/// How often the sessions are searched for players who have signed out.
+const SIGN_OUTS_EVERY: Duration = Duration::from_millis(500);
+
+/// The most matches of one `session.open` that are looked up. It is the number of matches in which a session may be by default.
+const LOOKED_FOR_MAX: usize = 64;
+
+/// Opens the sessions of this node.
+pub struct Host {
+    hub: Arc<Hub>,
+    accounts: Arc<Accounts>,
+    heartbeat: Duration,
+}
+
+impl Host {
+    pub fn new(hub: Arc<Hub>, accounts: Arc<Accounts>, heartbeat: Duration) -> Self {
+        Self {
+            hub,
+            accounts,
+            heartbeat,
+        }
+    }
+
+    /// Closes the sessions of players who sign out, here or on another node. Runs until the node stops.
+    pub async fn close_signed_out(self: Arc<Self>) {
+        let mut revocations = self.accounts.revocations();
+        while revocations.changed().await.is_ok() {
+            let is_over = |family: &str| self.accounts.is_family_revoked(family);
+            for session in self.hub.sessions().of_sign_ins(is_over) {
+                session.sign_out();
+            }
+            // All sessions are looked at, so a crowd that signs out is dealt with in one go.
+            tokio::time::sleep(SIGN_OUTS_EVERY).await;
+        }
+    }
+
+    /// What became of the matches that the client names: those in which the session goes on, and the others. In the
+    /// latter the client may join again, where its player is now. For a match that is over it is told how it ended.
+    async fn matches_of(
+        &self,
+        session: &Arc<Session>,
+        before: Option<SessionId>,
+        named: Vec<(String, u64)>,
+    ) -> (Vec<ResumedMatch>, Vec<GoneMatch>) {
+        let by = Instant::now() + FOUND_WITHIN;
+        let mut finding = FuturesOrdered::new();
+        for (index, (name, seq)) in named.into_iter().enumerate() {
+            finding.push_back(async move {
+                let known = name.parse::<MatchId>().ok().filter(|_| index < LOOKED_FOR_MAX);
+                if let (Some(match_id), Some(_)) = (known, before) {
+                    let returning = Returning {
+                        seq,
+                        session: before,
+                        keeps_seat: true,
+                    };
+                    if let Some(resumed) = self.hub.resume(session, match_id, returning, by).await {
+                        return Ok(resumed);
+                    }
+                }
+                Err(self.gone(session.player(), name, known, by).await)
+            });
+        }
+        let (mut resumed, mut gone) = (Vec::new(), Vec::new());
+        while let Some(found) = finding.next().await {
+            match found {
+                Ok(found) => resumed.push(found),
+                Err(found) => gone.push(found),
+            }
+        }
+        (resumed, gone)
+    }
+
+    /// What became of a match in which the session has no seat.
+    async fn gone(&self, player: PlayerId, name: String, known: Option<MatchId>, by: Instant) -> GoneMatch {
+        let found = match known {
+            Some(match_id) => self.hub.where_player_is(match_id, player, by).await,
+            None => PlayerLocation::SameMatch,
+        };
+        let ending = match (found, known) {
+            // The store is asked only if the player has no seat in that match.
+            (PlayerLocation::NoMatch, Some(known)) => {
+                let ending = tokio::time::timeout_at(by.into(), self.hub.ending_of(known, player));
+                ending.await.ok().and_then(Result::ok).flatten()
+            }
+            _ => None,
+        };
+        let (why, to) = match (&ending, found) {
+            (Some(ending), _) => (ending.status.as_str(), None),
+            (None, PlayerLocation::SameMatch | PlayerLocation::NoMatch) => ("join_again", None),
+            (None, PlayerLocation::Moving) => ("moving", None),
+            (None, PlayerLocation::Moved(to)) => ("moved", Some(to)),
+        };
+        GoneMatch {
+            target: name,
+            why: why.to_owned(),
+            result: ending.and_then(|ending| ending.result),
+            to,
+        }
+    }
+
+    /// A session goes on here: its connection before, if there still is one, is told.
+    fn resumed(&self, before: &ResumeToken) {
+        let context = self.hub.context();
+        let from = match before.node == Some(context.local().name.clone()) {
+            true => ResumedFrom::ThisNode,
+            false => ResumedFrom::OtherNode,
+        };
+        context.metrics().session_resumed(from);
+        if let Some(before) = self.hub.sessions().get(before.session) {
+            before.replaced();
+        }
+    }
+
+    /// Authenticates the player. A valid resume token suffices when the access token has expired.
+    async fn identify(&self, open: &SessionOpen) -> Result<(auth::Identity, Option<ResumeToken>), Refusal> {
+        let resumed = open
+            .resume
+            .as_ref()
+            .map(|resume| self.accounts.verify_resume(&resume.token))
+            .transpose();
+        let authenticated = match &open.token {
+            Some(token) => self.accounts.authenticate(token).await,
+            None => Err(auth::TokenError::Malformed.into()),
+        };
+        match (authenticated, resumed) {
+            (Ok(identity), Ok(resumed)) => {
+                let same = resumed.filter(|resumed| resumed.identity.player == identity.player);
+                Ok((identity, same))
+            }
+            // With a valid access token, an invalid resume token only means that a new session begins.
+            (Ok(identity), Err(_)) => Ok((identity, None)),
+            (Err(_), Ok(Some(resumed))) => Ok((resumed.identity.clone(), Some(resumed))),
+            (Err(error), _) => Err(error.refusal()),
+        }
+    }
+}
+
+impl SessionHost for Host {
+    type Session = Session;
+
+    async fn open(&self, open: SessionOpen, socket: SocketInfo) -> Result<(Arc<Session>, ServerMessage), Refusal> {
+        let (identity, resumed) = self.identify(&open).await?;
+        let hub = &self.hub;
+        let number = resumed
+            .as_ref()
+            .map_or(0, |resumed| resumed.attachment + 1)
+            .max(hub.context().unix_ms());
+        let attachment = Attachment {
+            number,
+            session: SessionId::from_parts(hub.context().unix_ms(), rand::random()),
+            node: hub.context().local().name.clone(),
+            generation: hub.context().local().generation,
+        };
+        let resume_token = self.accounts.resume_token(&ResumeToken {
+            session: attachment.session,
+            identity: identity.clone(),
+            attachment: number,
+            node: Some(attachment.node.clone()),
+        });
+        let session = Session::new(
+            Identity {
+                player: identity.player,
+                name: identity.name.clone(),
+                family: identity.family.clone(),
+                attachment,
+            },
+            socket.encoding,
+            socket.outbox,
+            Arc::clone(hub),
+        );
+        let session = Arc::new(session);
+        let resume = open.resume.unwrap_or_default();
+        hub.session_opened(&session, resume.channels);
+        // The player may have signed out after the token was checked, and before the session could be found.
+        if self.accounts.is_revoked(&identity) {
+            session.sign_out();
+        }
+        let before = resumed.as_ref().map(|resumed| resumed.session);
+        let (matches, gone) = self.matches_of(&session, before, resume.matches).await;
+        if let Some(resumed) = &resumed {
+            self.resumed(resumed);
+        }
+        let opened = ServerMessage::SessionOpened {
+            session: session.id(),
+            player: session.player(),
+            node: hub.context().local().name.to_string(),
+            nodes: hub.member().urls(),
+            resume_token,
+            resumed: resumed.is_some(),
+            matches,
+            gone,
+            grace_ms: GRACE.as_millis() as u64,
+            heartbeat_ms: self.heartbeat.as_millis() as u64,
+        };
+        Ok((session, opened))
+    }
+
+    fn accepting(&self) -> Result<(), Refusal> {
+        if self.hub.member().draining().is_ordered() {
+            let refusal = Refusal::new(ErrorCode::Draining, "the node is leaving the cluster");
+            return Err(refusal.with("nodes", self.hub.member().other_urls()));
+        }
+        match self.hub.member().why_not_ready() {
+            Some(why) => Err(Refusal::new(ErrorCode::NotReady, why)),
+            None => Ok(()),
+        }
+    }
+}

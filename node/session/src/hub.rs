@@ -1,0 +1,114 @@
+//! The hub of a gateway: all sessions of this node, and one link for each match in which any of them is.
+//!
+//! By file: `links` passes frames between owners and links and wakes the links, `lookup` finds a match whose owner has
+//! changed, `join` joins a match by id or name, `resume` takes back the seats that a session had before, `quick` serves `match.quick`, and `player` finds the match in which a
+//! player is. The rules of a match are in `session::link` on this side and in `hosting::owner::room` on the owner's.
+//! The database is not on the path of a message: it is asked when a match is joined for the first time, or when its
+//! owner has changed.
+
+mod join;
+mod links;
+mod lookup;
+mod player;
+pub(super) mod quick;
+mod resume;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use parking_lot::Mutex;
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::directory::ClusterDirectory;
+use rookery_cluster::member::LocalMember;
+use rookery_cluster::peers::Peers;
+use rookery_hosting::mail::MailRouter;
+use rookery_hosting::matches::Matches;
+use rookery_protocol::MatchId;
+use tokio::sync::mpsc;
+
+use super::registry::Sessions;
+use super::services::SessionServices;
+use super::{Session, SharedLink};
+
+/// The most matches that wait for a lookup. A node has far fewer links.
+const LOOKUPS_MAX: usize = 65_536;
+
+/// What a hub needs.
+pub struct HubParts {
+    pub context: Arc<NodeContext>,
+    pub member: Arc<LocalMember>,
+    pub peers: Peers,
+    pub directory: Arc<ClusterDirectory>,
+    pub matches: Arc<Matches>,
+    pub mail: Arc<MailRouter>,
+    pub sessions: Arc<Sessions>,
+    pub services: Arc<dyn SessionServices>,
+}
+
+/// The sessions and links of this node. Shared by all sessions.
+pub struct Hub {
+    parts: HubParts,
+    links: Mutex<HashMap<MatchId, SharedLink>>,
+    next_stream: AtomicU64,
+    lookups: mpsc::Sender<MatchId>,
+    /// Calls of `match.quick` that wait for a match.
+    quick_queues: quick::QuickQueues,
+}
+
+impl Hub {
+    /// Starts the hub's tasks, which run until the node stops. `lost` receives the matches of this node that another
+    /// node owns now.
+    pub fn start(parts: HubParts, lost: mpsc::Receiver<MatchId>) -> Arc<Self> {
+        let (lookups, criteria) = mpsc::channel(LOOKUPS_MAX);
+        let generation = parts.context.local().generation;
+        let hub = Arc::new(Self {
+            parts,
+            links: Mutex::default(),
+            // Above the numbers of every earlier life of this node, as long as it opened fewer than a thousand links a
+            // millisecond.
+            next_stream: AtomicU64::new(generation << 10),
+            lookups,
+            quick_queues: quick::QuickQueues::default(),
+        });
+        hub.context().spawn(Arc::clone(&hub).look_up(criteria));
+        hub.context().spawn(Arc::clone(&hub).locate_lost(lost));
+        hub.context().spawn(Arc::clone(&hub).wake_links());
+        hub
+    }
+
+    pub fn context(&self) -> &Arc<NodeContext> {
+        &self.parts.context
+    }
+
+    pub fn member(&self) -> &LocalMember {
+        &self.parts.member
+    }
+
+    pub fn matches(&self) -> &Arc<Matches> {
+        &self.parts.matches
+    }
+
+    /// The sessions with a socket on this node.
+    pub fn sessions(&self) -> &Sessions {
+        &self.parts.sessions
+    }
+
+    pub(super) fn services(&self) -> &dyn SessionServices {
+        &*self.parts.services
+    }
+
+    /// A session was opened. `channels`: the chat channels in which its client was, each with the last line that it
+    /// has.
+    pub fn session_opened(&self, session: &Arc<Session>, channels: Vec<(String, u64)>) {
+        self.services().opening(session, channels);
+        self.sessions().insert(Arc::clone(session));
+        self.services().opened(session);
+    }
+
+    /// The session's socket is gone.
+    pub fn session_closed(&self, session: &Session) {
+        self.sessions().remove(session);
+        self.services().closed(session);
+    }
+}

@@ -1,0 +1,286 @@
+//! Finds the owner of a match when it is not where it was: after its owner said so, or died.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rookery_base::backoff::{self, Backoff};
+use rookery_cluster::retry;
+use rookery_hosting::locate::{Located, Owner};
+use rookery_hosting::modules::Purpose;
+use rookery_hosting::searches::Searches;
+use rookery_protocol::peer::{MatchHead, Over};
+use rookery_protocol::{Digest, MatchId, NodeLife};
+use rookery_store::{Configuration, MatchStatus, StoreError};
+use tokio::sync::mpsc;
+
+use super::{Hub, LOOKUPS_MAX};
+use crate::SharedLink;
+use crate::link::{HOLD_MS, Route, Uplink};
+
+/// The pauses between two lookups of a match that is not where the store says it is. The next owner announces itself to
+/// every node, so a long pause delays nobody.
+const LOOK_AGAIN: Duration = Duration::from_millis(250);
+const LOOK_AGAIN_AT_LATEST: Duration = Duration::from_secs(2);
+
+/// How long the matches of a dead node that have a backup are not looked up. The backup announces them. Before that, lookups would compete
+/// with it for the store, and would have all waiting inputs sent to a node that cannot take them yet.
+const ANNOUNCED_WITHIN: Duration = Duration::from_secs(3);
+
+/// Rows that are read in one statement.
+const ROWS_AT_ONCE: usize = 512;
+
+/// The most lookups that run at once. Each reads the store every two seconds, and more often at first.
+const LOOKUPS_AT_ONCE: usize = 256;
+
+impl Hub {
+    /// A node has died. `life` is the one that is over; the node may have restarted. Its matches are lost, except those
+    /// that the store keeps for a take-over, and matches that it had not started yet are reassigned to this node.
+    /// Seats, routes and subscriptions that are dropped here are restored by the node's next connection. What is
+    /// written into the store is final, so it waits until this node trusts its own view of the cluster.
+    pub fn node_gone(self: &Arc<Self>, life: NodeLife) {
+        self.matches().executor().gateway_gone(&life.name, life.generation);
+        self.matches().replicator().node_gone(life.clone());
+        self.parts.mail.node_gone(&life);
+        self.services().node_gone(&life);
+        let hub = Arc::clone(self);
+        self.context().spawn(async move {
+            hub.lose_matches_of(&life).await;
+            hub.locate_unless_backed_up(&life).await;
+            tokio::time::sleep(ANNOUNCED_WITHIN).await;
+            for link in hub.links_of(&life) {
+                let match_id = link.lock().match_id();
+                hub.locate(match_id);
+            }
+        });
+    }
+
+    async fn locate_unless_backed_up(&self, life: &NodeLife) {
+        for links in self.links_of(life).chunks(ROWS_AT_ONCE) {
+            let ids: Vec<MatchId> = links.iter().map(|link| link.lock().match_id()).collect();
+            // The lookups deal with a store that does not answer.
+            let rows = self.context().store().read_matches(&ids).await.unwrap_or_default();
+            for (link, match_id) in links.iter().zip(ids) {
+                let is_backed_up = rows.get(&match_id).is_some_and(|row| {
+                    let Configuration { owner, backup, .. } = &row.configuration;
+                    row.status.is_live() && row.is_replicated() && (backup.is_some() || owner != life)
+                });
+                let mut link = link.lock();
+                if link.is_owned_by(&life.name, life.generation) {
+                    match is_backed_up {
+                        true => link.notify_paused("owner"),
+                        false => self.locate(match_id),
+                    }
+                }
+            }
+        }
+    }
+
+    /// Marks the matches of a dead node as lost in the store, unless the node turns out to be alive.
+    async fn lose_matches_of(&self, life: &NodeLife) {
+        let NodeLife { name, generation } = life;
+        let notify_paused = || {
+            let links = self.links_of(life);
+            links.iter().for_each(|link| link.lock().notify_paused("store"));
+        };
+        let mut is_reported = false;
+        let lost = retry::until_answered(
+            || async {
+                match self.member().stays_gone(life).await {
+                    true => self.matches().lose_matches_of(name, *generation).await,
+                    false => Ok(()),
+                }
+            },
+            |error| {
+                if !std::mem::replace(&mut is_reported, true) {
+                    let error = error as &dyn std::error::Error;
+                    tracing::warn!(node = %name, error, "the store is away: the dead node's matches wait");
+                    notify_paused();
+                }
+            },
+        );
+        if let Err(error) = lost.await {
+            // The lookup of each match tries again, as long as a session of this node is in it.
+            let error = &error as &dyn std::error::Error;
+            tracing::error!(node = %name, error, "the dead node's matches cannot be marked as lost");
+            notify_paused();
+        }
+    }
+
+    fn links_of(&self, life: &NodeLife) -> Vec<SharedLink> {
+        let mut links = self.all_links();
+        links.retain(|link| link.lock().is_owned_by(&life.name, life.generation));
+        links
+    }
+
+    /// Runs the lookups, one at a time for each match.
+    pub(super) async fn look_up(self: Arc<Self>, mut requests: mpsc::Receiver<MatchId>) {
+        let mut lookups: tokio::task::JoinSet<MatchId> = tokio::task::JoinSet::new();
+        let mut searches = Searches::new(LOOKUPS_MAX);
+        loop {
+            tokio::select! {
+                Some(match_id) = requests.recv(), if lookups.len() < LOOKUPS_AT_ONCE => {
+                    if let Some(wait_ms) = searches.seek(self.context().now_ms(), match_id, match_id, rand::random()) {
+                        let hub = Arc::clone(&self);
+                        lookups.spawn(async move {
+                            tokio::time::sleep(Duration::from_millis(wait_ms)).await;
+                            hub.find(match_id).await;
+                            match_id
+                        });
+                    }
+                }
+                Some(found) = lookups.join_next() => match found {
+                    Ok(match_id) => {
+                        searches.ended(self.context().now_ms(), match_id);
+                        // The owner that was found may have answered already that it does not have the match.
+                        let is_unresolved = |link: &SharedLink| {
+                            let link = link.lock();
+                            !link.is_over() && matches!(link.route(), Route::Locating { .. })
+                        };
+                        if self.link(match_id).is_some_and(|link| is_unresolved(&link)) {
+                            self.locate(match_id);
+                        }
+                    }
+                    Err(error) => tracing::error!(%error, "a look-up ended early"),
+                },
+            }
+        }
+    }
+
+    /// Finds the owner of a match, or how the match ended, and tells its link. Returns when the link has an answer or
+    /// needs none.
+    async fn find(self: Arc<Self>, match_id: MatchId) {
+        let began = Instant::now();
+        let (mut is_notified, mut is_warned, mut is_second) = (false, false, false);
+        let mut look_again = Backoff::new(LOOK_AGAIN, LOOK_AGAIN_AT_LATEST);
+        let mut read_again = backoff::STORE;
+        let stale = self.link(match_id).map_or(0, |link| link.lock().route().epoch());
+        loop {
+            let located = retry::until_answered(
+                || self.locate_for_link(match_id),
+                |_| {
+                    if !std::mem::replace(&mut is_notified, true) {
+                        self.notify_paused(match_id, "store");
+                    }
+                },
+            );
+            let (link, newest, located) = match located.await {
+                Ok(Some(located)) => located,
+                Ok(None) => return,
+                Err(error) => {
+                    if !std::mem::replace(&mut is_notified, true) {
+                        let error = &error as &dyn std::error::Error;
+                        tracing::error!(target = %match_id, error, "the row of a match cannot be read: its players wait for nothing");
+                        self.notify_paused(match_id, "store");
+                    }
+                    // An operator may repair the row.
+                    read_again.pause().await;
+                    continue;
+                }
+            };
+            read_again.reset();
+            // The next owner has announced itself meanwhile, and everything was resent to it.
+            if matches!(link.lock().route(), Route::Known { owner, epoch } if *epoch > stale && self.member().is_member(owner))
+            {
+                return;
+            }
+            let row = match located {
+                Located::Known(owner) => {
+                    let Owner {
+                        node,
+                        epoch,
+                        incarnation,
+                    } = owner;
+                    return link
+                        .lock()
+                        .located(self.context().now_ms(), node, epoch, incarnation, &*self);
+                }
+                Located::Stored(row) => *row,
+                Located::Nowhere => return link.lock().not_found(),
+            };
+            match row.status {
+                MatchStatus::Ended => {
+                    self.describe(&link, row.digest).await;
+                    return link.lock().end_without_owner(&Over::Ended {
+                        result: row.outcome.unwrap_or_default(),
+                    });
+                }
+                MatchStatus::Failed => {
+                    return link.lock().end_without_owner(&Over::Failed {
+                        reason: row.reason.unwrap_or_default(),
+                    });
+                }
+                MatchStatus::Lost => return link.lock().end_without_owner(&Over::Lost),
+                MatchStatus::Starting => {}
+                MatchStatus::Running => {
+                    let survives = row.is_leased() || row.configuration.backup.is_some();
+                    let incarnation = row.incarnation;
+                    let Configuration { epoch, owner, .. } = row.configuration;
+                    if self.member().is_gone(&owner) && survives {
+                        // Its backup takes the match over, or another node when the lease of its owner has expired.
+                        if !std::mem::replace(&mut is_notified, true) {
+                            link.lock().notify_paused("owner");
+                        }
+                    } else if self.member().is_gone(&owner) && !self.context().cluster().is_isolated() {
+                        // The verdict that the node is dead has not reached the store yet, be it ours or that of
+                        // another node.
+                        let _ = self.matches().lose_matches_of(&owner.name, owner.generation).await;
+                    } else if epoch > newest || is_second {
+                        let is_member = self.member().is_member(&owner);
+                        link.lock()
+                            .located(self.context().now_ms(), owner, epoch, incarnation, &*self);
+                        // An unknown node may be new. But if it was forgotten, no verdict on it starts another lookup.
+                        if is_member {
+                            return;
+                        }
+                    }
+                }
+            }
+            look_again.pause().await;
+            is_second = true;
+            if !is_warned && began.elapsed() > Duration::from_millis(HOLD_MS) {
+                is_warned = true;
+                tracing::warn!(target = %match_id, "a match is not where the store says it is");
+            }
+        }
+    }
+
+    /// Looks once for a match that is not where its link had it. Returns the link, the last epoch that it knew, and
+    /// what was found. Returns none if the link is gone or the match is over.
+    async fn locate_for_link(&self, match_id: MatchId) -> Result<Option<(SharedLink, u64, Located)>, StoreError> {
+        let Some(link) = self.link(match_id) else {
+            return Ok(None);
+        };
+        let (newest, is_over) = {
+            let link = link.lock();
+            (link.route().epoch(), link.is_over())
+        };
+        if is_over {
+            return Ok(None);
+        }
+        let located = self.matches().locate(match_id, Some(newest)).await?;
+        Ok(Some((link, newest, located)))
+    }
+
+    fn notify_paused(&self, match_id: MatchId, why: &str) {
+        if let Some(link) = self.link(match_id) {
+            link.lock().notify_paused(why);
+        }
+    }
+
+    /// Tells a link what its match is, if it does not know: a player was followed to a match that is over, and its
+    /// result has to be encoded as the match would have done.
+    async fn describe(&self, link: &SharedLink, digest: Digest) {
+        if link.lock().is_known() {
+            return;
+        }
+        if let Ok(module) = self.matches().modules().load(digest, Purpose::RunningMatch).await {
+            let manifest = module.manifest();
+            let head = MatchHead {
+                module: manifest.name.clone(),
+                codec: manifest.codec,
+                tick_hz: manifest.tick_hz,
+            };
+            link.lock().describe(head);
+        }
+    }
+}

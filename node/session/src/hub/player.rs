@@ -1,0 +1,83 @@
+//! Finds the match in which a player is, from one in which they were, along their transfers ([`PlayerSearch`]).
+//!
+//! Only the owner of a match knows who has a seat in it, so each question goes to an owner. The directory knows a new
+//! owner sooner than the store, but may be stale: if the match is not where it says, the store is asked.
+
+mod ending;
+
+use std::time::{Duration, Instant};
+
+use rookery_hosting::locate::Located;
+use rookery_owner::player_search::{Answer, PlayerLocation, PlayerSearch, Step};
+use rookery_protocol::peer::{PeerAnswer, PeerRequest, Standing};
+use rookery_protocol::{MatchId, NodeName, PlayerId};
+
+use super::Hub;
+
+/// The pause before the same match is asked again, while the player or the match itself is moving.
+const ASK_AGAIN: Duration = Duration::from_millis(100);
+
+/// How long an owner may take to answer. It answers from memory. One that is paused may have been replaced, and only a
+/// later question finds its successor.
+const ANSWERED_WITHIN: Duration = Duration::from_millis(400);
+
+impl Hub {
+    /// Finds the match in which a player is who was in `first`. Returns what is known at the time `by`.
+    pub async fn where_player_is(&self, first: MatchId, player: PlayerId, by: Instant) -> PlayerLocation {
+        let mut search = PlayerSearch::new(first);
+        let following = async {
+            loop {
+                let answer = self.standing(search.match_id(), player).await;
+                match search.on_answer(answer) {
+                    Step::AskNow => {}
+                    Step::AskLater => tokio::time::sleep(ASK_AGAIN).await,
+                    Step::Found(found) => return found,
+                }
+            }
+        };
+        let followed = tokio::time::timeout_at(by.into(), following).await;
+        followed.unwrap_or_else(|_| search.on_timeout())
+    }
+
+    /// Asks the owner of a match whether the player has a seat in it. If the directory's answer is stale, the owner
+    /// that the store names is asked.
+    async fn standing(&self, match_id: MatchId, player: PlayerId) -> Answer {
+        if let Some(standing) = self.matches().executor().standing(match_id, player).await {
+            return Answer::Standing(standing);
+        }
+        let mut stale = None;
+        loop {
+            match self.matches().locate(match_id, stale).await {
+                Ok(Located::Known(owner)) => {
+                    if let Some(standing) = self.standing_at(&owner.node.name, match_id, player).await {
+                        return Answer::Standing(standing);
+                    }
+                    stale = Some(owner.epoch);
+                }
+                Ok(Located::Stored(row)) if row.status.is_live() => {
+                    let owner = row.configuration.owner;
+                    if !self.member().is_member(&owner) {
+                        return Answer::NoOwner;
+                    }
+                    let standing = self.standing_at(&owner.name, match_id, player).await;
+                    return standing.map_or(Answer::NoAnswer, Answer::Standing);
+                }
+                Ok(Located::Stored(_) | Located::Nowhere) => return Answer::Over,
+                // The directory knew an owner a moment ago, and will soon know the next one.
+                Err(_) if stale.is_some() => return Answer::NoAnswer,
+                Err(_) => return Answer::NoOwner,
+            }
+        }
+    }
+
+    async fn standing_at(&self, owner: &NodeName, match_id: MatchId, player: PlayerId) -> Option<Standing> {
+        let request = PeerRequest::Standing {
+            target: match_id,
+            player,
+        };
+        match self.parts.peers.ask(owner, &request, ANSWERED_WITHIN).await {
+            Ok(PeerAnswer::Standing(standing)) => Some(standing),
+            Ok(_) | Err(_) => None,
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! How a match ended, for players who come back to it later. Available as long as the match's record is kept.
+//!
+//! The result and the reason are for those who played. Others are only told the status.
+
+use std::time::Duration;
+
+use rookery_protocol::client::{PayloadCodec, PayloadOut};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::{MatchId, PlayerId};
+use rookery_runtime::wasm::Manifest;
+use rookery_store::{MatchRow, MatchStatus, StoreError};
+
+use super::Hub;
+
+/// Players are told of the end a moment before the match's row has it. The row is read this often, with this pause.
+const LOOKS: usize = 4;
+const LOOK_AGAIN: Duration = Duration::from_millis(150);
+
+/// How a match ended.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Ending {
+    pub status: MatchStatus,
+    /// The result, as in `match.ended`. None for a player who was not in the match, or if the module is not stored any
+    /// more.
+    pub result: Option<PayloadOut>,
+    /// The reason, as in `match.failed`, for players who were in the match.
+    pub reason: Option<String>,
+}
+
+impl Ending {
+    /// The refusal of a join. Details must be valid in both encodings, so a binary result is written in base64.
+    pub fn refusal(&self) -> Refusal {
+        let refusal = Refusal::new(ErrorCode::MatchClosed, "the match is over").with("status", self.status.as_str());
+        let refusal = match &self.reason {
+            Some(reason) => refusal.with("reason", reason.as_str()),
+            None => refusal,
+        };
+        match self.result.as_ref().and_then(as_json) {
+            Some(result) => refusal.with("result", result),
+            None => refusal,
+        }
+    }
+}
+
+fn as_json(result: &PayloadOut) -> Option<serde_json::Value> {
+    use base64::Engine;
+    match result.codec {
+        PayloadCodec::Json if result.bytes.is_empty() => Some(serde_json::Value::Null),
+        PayloadCodec::Json => serde_json::from_slice(&result.bytes).ok(),
+        PayloadCodec::Binary => Some(base64::engine::general_purpose::STANDARD.encode(&result.bytes).into()),
+    }
+}
+
+impl Hub {
+    /// How the match ended, as far as this player may know. None if it is not over, or nothing is kept of it.
+    ///
+    /// # Errors
+    /// The store's.
+    pub async fn ending_of(&self, match_id: MatchId, player: PlayerId) -> Result<Option<Ending>, StoreError> {
+        match self.context().store().read_match(match_id).await? {
+            Some(row) if !row.status.is_live() => self.ending(&row, player).await.map(Some),
+            Some(_) | None => Ok(None),
+        }
+    }
+
+    /// The same for a match whose row was read and is over.
+    ///
+    /// # Errors
+    /// The store's.
+    pub async fn ending(&self, row: &MatchRow, player: PlayerId) -> Result<Ending, StoreError> {
+        let mut ending = Ending {
+            status: row.status,
+            result: None,
+            reason: None,
+        };
+        if !self.context().store().has_played(row.id, player).await? {
+            return Ok(ending);
+        }
+        match row.status {
+            MatchStatus::Ended => {
+                let module = self
+                    .context()
+                    .store()
+                    .find_module(&format!("{}@{}", row.module, row.digest))
+                    .await?;
+                let manifest = module.and_then(|module| serde_json::from_str::<Manifest>(&module.manifest).ok());
+                ending.result = manifest.map(|manifest| PayloadOut {
+                    codec: manifest.codec,
+                    bytes: row.outcome.clone().unwrap_or_default(),
+                });
+            }
+            MatchStatus::Failed => ending.reason.clone_from(&row.reason),
+            MatchStatus::Lost | MatchStatus::Starting | MatchStatus::Running => {}
+        }
+        Ok(ending)
+    }
+
+    /// Adds to the refusal of a join how the match ended, if that is recorded.
+    pub async fn with_ending(&self, match_id: MatchId, player: PlayerId, refusal: Refusal) -> Refusal {
+        for _ in 0..LOOKS {
+            match self.ending_of(match_id, player).await {
+                Ok(Some(ending)) => return ending.refusal(),
+                Ok(None) => tokio::time::sleep(LOOK_AGAIN).await,
+                Err(_) => break,
+            }
+        }
+        refusal
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_refused_join_says_how_the_match_ended() {
+        let details_of = |status, result, reason: Option<&str>| {
+            let reason = reason.map(str::to_owned);
+            let refusal = Ending { status, result, reason }.refusal();
+            assert_eq!(refusal.code, ErrorCode::MatchClosed);
+            serde_json::Value::from(refusal.details)
+        };
+        let result = |codec, bytes| {
+            let bytes = Bytes::from_static(bytes);
+            Some(PayloadOut { codec, bytes })
+        };
+        let won = result(PayloadCodec::Json, br#"{"won":1}"#);
+        assert_eq!(
+            details_of(MatchStatus::Ended, won, None),
+            json!({"status": "ended", "result": {"won": 1}})
+        );
+        let bytes = result(PayloadCodec::Binary, b"\x00\xff~");
+        assert_eq!(
+            details_of(MatchStatus::Ended, bytes, None),
+            json!({"status": "ended", "result": "AP9+"})
+        );
+        let nothing = result(PayloadCodec::Json, b"");
+        assert_eq!(
+            details_of(MatchStatus::Ended, nothing, None),
+            json!({"status": "ended", "result": null})
+        );
+        assert_eq!(
+            details_of(MatchStatus::Failed, None, Some("trap")),
+            json!({"status": "failed", "reason": "trap"})
+        );
+        assert_eq!(details_of(MatchStatus::Lost, None, None), json!({"status": "lost"}));
+    }
+}

@@ -1,0 +1,391 @@
+//! `match.quick`: finds a match that has room, or creates one.
+//!
+//! Calls that want the same kind of match wait in one queue on their node. One task serves the queue in rounds: it asks
+//! all nodes once which matches are open, assigns the calls to matches (`assignment`), has missing matches created, and
+//! starts the next round when the players have joined. So a crowd costs one listing for each round, and one new match
+//! for each that it fills. Between nodes the store prevents duplicates: under one queue's key it accepts one new match
+//! at a time that others can find.
+
+mod assignment;
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
+use rookery_hosting::create::CreateRequest;
+use rookery_hosting::list::LIST_MAX;
+use rookery_hosting::modules::{Published, unavailable};
+use rookery_protocol::client::{JoinRole, Payload};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::{ListQuery, WirePayload};
+use rookery_protocol::{Digest, MatchId, PlayerId};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
+
+use self::assignment::{Destination, assign, is_abandoned};
+use super::Hub;
+use crate::Session;
+use crate::link::{JoinOptions, SeatRequest};
+use crate::listener::Listener;
+
+/// How long a call is sent from match to match before it is refused. A thousand players at once are seated in a
+/// fraction of it.
+const SEARCH_WITHIN: Duration = Duration::from_secs(20);
+
+/// A call is refused after this many new matches that were closed or full when it joined them. A module may accept
+/// nobody from the start.
+const UNUSABLE_MATCHES_MAX: u32 = 10;
+
+/// The pause after the first such match. It doubles each time. Nodes of earlier versions send all their calls to every
+/// match that opens, and give up after two or three seconds.
+const FIRST_PAUSE: Duration = Duration::from_millis(10);
+
+/// How long the next round waits for players to join. Slower ones are missing in its list of matches, so a match may
+/// turn out to be full, and calls are assigned again.
+const ARRIVE_WITHIN: Duration = Duration::from_millis(500);
+
+/// How long other nodes may take to list their open matches. The whole queue waits for it.
+const LIST_WITHIN: Duration = Duration::from_secs(1);
+
+/// What a session wants to find or create.
+#[derive(Debug)]
+pub struct QuickPlayRequest {
+    pub module: String,
+    pub label: Vec<(String, String)>,
+    pub params: Payload,
+    pub ctx: WirePayload,
+}
+
+/// The queues of this node, by key. A queue exists while a task serves it.
+#[derive(Default)]
+pub(super) struct QuickQueues(Mutex<HashMap<String, Vec<QueuedCall>>>);
+
+impl QuickQueues {
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, Vec<QueuedCall>>> {
+        self.0.lock()
+    }
+}
+
+/// A call that waits in a queue. Their number is bounded by the requests that sessions may have in the background.
+struct QueuedCall {
+    session: Arc<Session>,
+    params: Payload,
+    /// Matches that refused the player for lack of room.
+    tried: HashSet<MatchId>,
+    answer: oneshot::Sender<Assignment>,
+}
+
+impl QueuedCall {
+    /// Dropped if the call has ended. The place in the match stays free for another player.
+    fn answer(self, answer: Assignment) {
+        let _ = self.answer.send(answer);
+    }
+}
+
+enum Assignment {
+    Join {
+        to: MatchId,
+        is_new: bool,
+        guard: JoinGuard,
+    },
+    /// The match could not be created, for a reason that concerns only the player who was to create it.
+    Retry,
+    Refused(Refusal),
+}
+
+/// Every call of a round holds a clone until it has joined. The round is over when all are dropped.
+type JoinGuard = mpsc::Sender<()>;
+
+/// What the calls in a queue have in common.
+struct Criteria {
+    key: String,
+    module: String,
+    name: String,
+    digest: Digest,
+    players_max: usize,
+    label: Vec<(String, String)>,
+}
+
+impl Hub {
+    /// Joins the match with most connected players that has room, or creates one. No match is created while others have
+    /// room, however many players call at once and on whichever nodes.
+    ///
+    /// # Errors
+    /// As [`Matches::create`](rookery_hosting::matches::Matches::create) and [`Hub::join`].
+    pub async fn quick(
+        self: &Arc<Self>,
+        session: &Arc<Session>,
+        id: Option<i64>,
+        request: QuickPlayRequest,
+    ) -> Result<(), Refusal> {
+        let published = self.matches().modules().resolve(&request.module).await?;
+        if !published.manifest.quick_play {
+            return Err(Refusal::new(
+                ErrorCode::Forbidden,
+                "matches of this module are not found by match.quick",
+            ));
+        }
+        let options = JoinOptions {
+            role: JoinRole::Player,
+            ctx: request.ctx,
+            moved_from: None,
+            returning: None,
+        };
+        let criteria = Arc::new(Criteria {
+            key: key_of(&published, &request.label),
+            module: request.module,
+            name: published.manifest.name.clone(),
+            digest: published.row.digest,
+            players_max: published.manifest.max_players as usize,
+            label: request.label,
+        });
+        let until = Instant::now() + SEARCH_WITHIN;
+        let (mut tried, mut unusable) = (HashSet::new(), 0);
+        while unusable < UNUSABLE_MATCHES_MAX && Instant::now() < until {
+            let (answer, answered) = oneshot::channel();
+            let call = QueuedCall {
+                session: Arc::clone(session),
+                params: request.params.clone(),
+                tried: tried.clone(),
+                answer,
+            };
+            self.enqueue(&criteria, call);
+            // The queue drops calls when the node stops, and those whose session is closed.
+            let Ok(answer) = answered.await else { break };
+            let (to, is_new, guard) = match answer {
+                Assignment::Join { to, is_new, guard } => (to, is_new, guard),
+                Assignment::Retry => continue,
+                Assignment::Refused(refusal) => return Err(refusal),
+            };
+            let joined = self.try_join(session, id, to, &options).await;
+            drop(guard);
+            match joined {
+                Err(refusal) if has_no_room(&refusal) => {
+                    tried.insert(to);
+                    if is_new {
+                        tokio::time::sleep(FIRST_PAUSE * (1 << unusable)).await;
+                        unusable += 1;
+                    }
+                }
+                joined => return joined,
+            }
+        }
+        Err(Refusal::new(ErrorCode::Unavailable, "no match could be found or made"))
+    }
+
+    /// Joins and waits for the result, so that another match can be tried if this one has no room.
+    async fn try_join(
+        self: &Arc<Self>,
+        session: &Arc<Session>,
+        id: Option<i64>,
+        match_id: MatchId,
+        options: &JoinOptions,
+    ) -> Result<(), Refusal> {
+        let (reply, joined) = oneshot::channel();
+        let session = Arc::clone(session);
+        self.join(
+            &match_id.to_string(),
+            SeatRequest {
+                session,
+                id,
+                options: options.clone(),
+                reply: Some(reply),
+            },
+        )
+        .await?;
+        // Without an answer the session is closed, and there is nobody to tell.
+        joined.await.map_or(Ok(()), |joined| joined.map(drop))
+    }
+
+    fn enqueue(self: &Arc<Self>, criteria: &Arc<Criteria>, call: QueuedCall) {
+        let mut queues = self.quick_queues.lock();
+        if let Some(queue) = queues.get_mut(&criteria.key) {
+            return queue.push(call);
+        }
+        queues.insert(criteria.key.clone(), vec![call]);
+        drop(queues);
+        let worker = QueueWorker {
+            hub: Arc::clone(self),
+            criteria: Arc::clone(criteria),
+        };
+        self.context().spawn(worker.run());
+    }
+
+    /// Creates a match for a group of calls, and sends them there.
+    async fn create_for_group(
+        self: Arc<Self>,
+        criteria: Arc<Criteria>,
+        new_match: NewMatch,
+        mut group: Vec<QueuedCall>,
+    ) {
+        let send_group = |group: Vec<QueuedCall>, to, is_new| {
+            for call in group {
+                let guard = new_match.guard.clone();
+                call.answer(Assignment::Join { to, is_new, guard });
+            }
+        };
+        for _ in 0..UNUSABLE_MATCHES_MAX {
+            let Some(first) = group.first() else { return };
+            let create = CreateRequest {
+                module: criteria.module.clone(),
+                params: first.params.clone(),
+                private: false,
+                name: None,
+                quick_key: new_match.key.clone(),
+            };
+            let refusal = match self.matches().create(first.session.player(), create).await {
+                Ok(match_id) => return send_group(group, match_id, true),
+                Err(refusal) => refusal,
+            };
+            let Some(existing) = existing(&refusal) else {
+                // A match without connected players is better than none.
+                if let Some(abandoned) = new_match.abandoned.first() {
+                    return send_group(group, *abandoned, false);
+                }
+                if is_about_the_creator(&refusal) {
+                    group.remove(0).answer(Assignment::Refused(refusal));
+                    return group.into_iter().for_each(|call| call.answer(Assignment::Retry));
+                }
+                let refuse = |call: QueuedCall| call.answer(Assignment::Refused(refusal.clone()));
+                return group.into_iter().for_each(refuse);
+            };
+            // Only its owner knows whether it has room. It may be missing in a list because it is new.
+            let is_tried = group.iter().any(|call| call.tried.contains(&existing));
+            if !is_tried && !new_match.abandoned.contains(&existing) {
+                return send_group(group, existing, false);
+            }
+            if let Err(error) = self.context().store().clear_quick_key(existing).await {
+                let refuse = |call: QueuedCall| call.answer(Assignment::Refused(unavailable(&error)));
+                return group.into_iter().for_each(refuse);
+            }
+        }
+        group.into_iter().for_each(|call| call.answer(Assignment::Retry));
+    }
+}
+
+/// How to create a match for a group.
+struct NewMatch {
+    /// The queue's key, if other players are to find the match.
+    key: Option<String>,
+    /// Open matches whose players have all lost their connection.
+    abandoned: Arc<[MatchId]>,
+    guard: JoinGuard,
+}
+
+/// The task that serves a queue.
+struct QueueWorker {
+    hub: Arc<Hub>,
+    criteria: Arc<Criteria>,
+}
+
+impl QueueWorker {
+    async fn run(self) {
+        while let Some(calls) = self.next() {
+            let (guard, mut arrived) = mpsc::channel(1);
+            self.serve(calls, guard).await;
+            // Nothing is ever sent. The channel closes when the last call of the round has joined.
+            let _ = tokio::time::timeout(ARRIVE_WITHIN, arrived.recv()).await;
+        }
+    }
+
+    /// Takes all calls from the queue. An empty queue is removed.
+    fn next(&self) -> Option<Vec<QueuedCall>> {
+        let mut queues = self.hub.quick_queues.lock();
+        let calls = std::mem::take(queues.get_mut(&self.criteria.key)?);
+        if calls.is_empty() {
+            queues.remove(&self.criteria.key);
+            return None;
+        }
+        Some(calls)
+    }
+
+    async fn serve(&self, mut calls: Vec<QueuedCall>, guard: JoinGuard) {
+        let query = ListQuery {
+            module: Some(self.criteria.name.clone()),
+            label: self.criteria.label.clone(),
+            after: None,
+            limit: LIST_MAX,
+            quick: Some(self.criteria.digest),
+        };
+        let mut open = self.hub.matches().gather(&query, LIST_WITHIN).await;
+        calls.retain(|call| !call.session.is_closed() && !call.session.outbox().is_closed_by_client());
+        open.retain(|listed| !calls.iter().any(|call| call.tried.contains(&listed.target)));
+        let abandoned = open.iter().filter(|listed| is_abandoned(listed));
+        let abandoned: Arc<[MatchId]> = abandoned.map(|listed| listed.target).collect();
+        let players: Vec<PlayerId> = calls.iter().map(|call| call.session.player()).collect();
+        let mut calls: Vec<Option<QueuedCall>> = calls.into_iter().map(Some).collect();
+        for group in assign(&players, &open, self.criteria.players_max) {
+            let group_calls = group.calls.iter().filter_map(|index| calls[*index].take());
+            let (group_calls, guard): (Vec<QueuedCall>, _) = (group_calls.collect(), guard.clone());
+            let key = match group.destination {
+                Destination::Existing(to) => {
+                    for call in group_calls {
+                        let guard = guard.clone();
+                        let is_new = false;
+                        call.answer(Assignment::Join { to, is_new, guard });
+                    }
+                    continue;
+                }
+                Destination::NewFull => None,
+                Destination::NewWithRoom => Some(self.criteria.key.clone()),
+            };
+            let new_match = NewMatch {
+                key,
+                abandoned: Arc::clone(&abandoned),
+                guard,
+            };
+            let (hub, criteria) = (Arc::clone(&self.hub), Arc::clone(&self.criteria));
+            self.hub
+                .context()
+                .spawn(hub.create_for_group(criteria, new_match, group_calls));
+        }
+    }
+}
+
+impl Drop for QueueWorker {
+    /// After a panic the queue must go: calls that were added to it would wait for ever. A worker that ended normally
+    /// has removed it already, and there may be a new one.
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.hub.quick_queues.lock().remove(&self.criteria.key);
+        }
+    }
+}
+
+/// The match that already has the key, if that is why a new one was refused.
+fn existing(refusal: &Refusal) -> Option<MatchId> {
+    refusal.details.get("quick")?.as_str()?.parse().ok()
+}
+
+/// Whether the match had no room for the player, so that another one may be tried.
+fn has_no_room(refusal: &Refusal) -> bool {
+    matches!(
+        refusal.code,
+        ErrorCode::MatchFull | ErrorCode::MatchClosed | ErrorCode::MatchNotFound
+    )
+}
+
+/// Whether another player may be able to create the match: the refusal is about the parameters of this one, or about
+/// how many matches they have created.
+fn is_about_the_creator(refusal: &Refusal) -> bool {
+    matches!(
+        refusal.code,
+        ErrorCode::MatchTooMany | ErrorCode::MatchRefused | ErrorCode::BadMessage
+    )
+}
+
+/// The key of the queue: equal for calls that may share a match. It leaves out the parameters with which each would
+/// create one, as they do not count for a match that exists either. All versions must compute the same key.
+fn key_of(published: &Published, label: &[(String, String)]) -> String {
+    let mut label = label.to_vec();
+    label.sort();
+    let mut hash = ring::digest::Context::new(&ring::digest::SHA256);
+    let label = serde_json::to_vec(&label).expect("pairs of strings");
+    for part in [published.row.digest.0.as_slice(), &label] {
+        hash.update(&(part.len() as u64).to_be_bytes());
+        hash.update(part);
+    }
+    let digest: [u8; 32] = hash.finish().as_ref().try_into().expect("SHA-256 is 32 bytes");
+    rookery_protocol::Digest(digest).to_string()
+}

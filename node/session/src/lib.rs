@@ -1,0 +1,395 @@
+//! A session: the logical connection of one player. It belongs to one socket, knows which matches it is in, and is how
+//! links and services reach the client.
+//!
+//! It has no rules of a match: those are the owner's. `requests` serves the client's requests, `link` has the gateway's
+//! end of each match, and `hub` has all sessions and links of the node.
+
+pub mod encoded;
+pub mod host;
+pub mod hub;
+pub mod link;
+pub mod listener;
+pub mod registry;
+mod requests;
+pub mod services;
+#[cfg(test)]
+mod simulation;
+
+pub use rookery_owner::player_search;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+
+use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
+use rookery_base::metrics::RateClass;
+use rookery_gateway::outbox::{Close, Outbox};
+use rookery_protocol::client::{Encoding, JoinRole, ServerMessage};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::output::Attachment;
+use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat, SessionId};
+
+use self::hub::Hub;
+use self::link::{MatchLink, SeatRequest};
+use self::listener::{Listener, Moved};
+
+/// The most matches from which the player was transferred that a session remembers, for inputs that the client had sent
+/// before it knew.
+const DEPARTED_MAX: usize = 8;
+
+/// A refusal of an input without a request number is pushed at most this often.
+const INPUT_REFUSAL_EVERY_MS: u64 = 1_000;
+
+/// A link, shared by the tasks that read sockets and the task that receives the owner's frames. Its lock is never held over an
+/// await.
+type SharedLink = Arc<Mutex<MatchLink<Session>>>;
+
+/// One player's logical connection.
+pub struct Session {
+    player: PlayerId,
+    name: String,
+    /// The sign-in to which the session belongs, as the tokens name it; none for players of an external issuer.
+    family: Option<Box<str>>,
+    attachment: Attachment,
+    /// The highest attachment number that an owner assigned to it, or its own first one.
+    number: AtomicU64,
+    encoding: Encoding,
+    outbox: Arc<Outbox>,
+    hub: Arc<Hub>,
+    matches: Mutex<BTreeMap<MatchId, JoinedMatch>>,
+    /// The names by which the client joined matches. It may use them in later requests too.
+    names: Mutex<BTreeMap<String, MatchId>>,
+    /// The matches from which the player was transferred last. Inputs for them that need no answer are dropped without
+    /// an error.
+    departed: Mutex<VecDeque<MatchId>>,
+    in_background: AtomicUsize,
+    /// When a refusal of an input without a request number was last pushed. 0 if never.
+    input_refused_ms: AtomicU64,
+    closed: AtomicBool,
+}
+
+/// A match in which this session has a seat, or has asked for one.
+#[derive(Clone)]
+struct JoinedMatch {
+    link: SharedLink,
+    seat: Option<Seat>,
+}
+
+impl std::fmt::Debug for Session {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Session")
+            .field("session", &self.attachment.session)
+            .field("player", &self.player)
+            .finish()
+    }
+}
+
+/// The owner of a match announces that a session's player was transferred to it.
+#[derive(Debug, Clone)]
+pub struct Arrival {
+    /// The match that they left.
+    pub from: MatchId,
+    pub to: MatchId,
+    pub owner: NodeLife,
+    pub epoch: u64,
+}
+
+/// The player whom a session belongs to, and its connection.
+#[derive(Debug, Clone)]
+pub struct Identity {
+    pub player: PlayerId,
+    pub name: String,
+    pub family: Option<String>,
+    pub attachment: Attachment,
+}
+
+impl Session {
+    pub fn new(identity: Identity, encoding: Encoding, outbox: Arc<Outbox>, hub: Arc<Hub>) -> Self {
+        Self {
+            player: identity.player,
+            name: identity.name,
+            family: identity.family.map(String::into_boxed_str),
+            number: AtomicU64::new(identity.attachment.number),
+            attachment: identity.attachment,
+            encoding,
+            outbox,
+            hub,
+            matches: Mutex::new(BTreeMap::new()),
+            names: Mutex::default(),
+            departed: Mutex::new(VecDeque::new()),
+            in_background: AtomicUsize::new(0),
+            input_refused_ms: AtomicU64::new(0),
+            closed: AtomicBool::new(false),
+        }
+    }
+
+    pub fn id(&self) -> SessionId {
+        self.attachment.session
+    }
+
+    /// The sign-in to which the session belongs.
+    pub fn family(&self) -> Option<&str> {
+        self.family.as_deref()
+    }
+
+    /// The player has signed out: the connection ends.
+    pub fn sign_out(&self) {
+        self.outbox.close(Close::SIGNED_OUT);
+    }
+
+    pub fn hub(&self) -> &Arc<Hub> {
+        &self.hub
+    }
+
+    pub fn outbox(&self) -> &Outbox {
+        &self.outbox
+    }
+
+    /// Notes that the session asks for a seat in a match. Returns false if it is in as many matches as it may be.
+    fn add_match(&self, match_id: MatchId, link: &SharedLink) -> bool {
+        let joined_max = self.hub.context().config().limits.matches_per_session as usize;
+        let mut matches = self.matches();
+        let count = matches.len();
+        match matches.get_mut(&match_id) {
+            // The match was over for this gateway and has a new link: the seat of the old one does not count any more.
+            Some(joined) if !Arc::ptr_eq(&joined.link, link) => {
+                *joined = JoinedMatch {
+                    link: Arc::clone(link),
+                    seat: None,
+                };
+            }
+            Some(_) => {}
+            None if count >= joined_max => return false,
+            None => {
+                matches.insert(
+                    match_id,
+                    JoinedMatch {
+                        link: Arc::clone(link),
+                        seat: None,
+                    },
+                );
+            }
+        }
+        true
+    }
+
+    fn matches(&self) -> MutexGuard<'_, BTreeMap<MatchId, JoinedMatch>> {
+        self.matches.lock()
+    }
+
+    /// Whether the session has a seat in a match.
+    pub fn is_seated(&self, match_id: MatchId) -> bool {
+        self.matches()
+            .get(&match_id)
+            .is_some_and(|joined| joined.seat.is_some())
+    }
+
+    /// Remembers the name by which the client joined a match.
+    pub fn remember_name(&self, name: &str, match_id: MatchId) {
+        let matches = self.matches();
+        let mut names = self.names.lock();
+        // Drops the names of matches in which the session is no more, so that there is at most one more name than there
+        // are matches.
+        names.retain(|_, called| matches.contains_key(called));
+        names.insert(name.to_owned(), match_id);
+    }
+
+    fn match_named(&self, name: &str) -> Option<MatchId> {
+        self.names.lock().get(name).copied()
+    }
+
+    fn joined_match(&self, match_id: &str) -> Option<(MatchId, JoinedMatch)> {
+        let match_id = match_id.parse().ok().or_else(|| self.match_named(match_id))?;
+        self.matches().get(&match_id).cloned().map(|joined| (match_id, joined))
+    }
+
+    fn departed(&self) -> MutexGuard<'_, VecDeque<MatchId>> {
+        self.departed.lock()
+    }
+
+    /// Whether the player was transferred from that match.
+    fn has_departed(&self, match_id: &str) -> bool {
+        let match_id = match_id.parse().ok().or_else(|| self.match_named(match_id));
+        match_id.is_some_and(|match_id| self.departed().contains(&match_id))
+    }
+
+    /// The owner of a match announces that the player was transferred to it. The session follows, with two exceptions:
+    /// it is in that match already or has asked for a seat, or it has a seat in the match they came from, which was
+    /// restored and does not know that they left.
+    pub fn player_arrived(self: &Arc<Self>, arrival: Arrival) {
+        let Arrival { from, to, owner, epoch } = arrival;
+        let (there, left) = {
+            let matches = self.matches();
+            (matches.contains_key(&to), matches.get(&from).cloned())
+        };
+        if there {
+            return;
+        }
+        let mut origin = from;
+        if let Some(JoinedMatch { link, .. }) = left {
+            let mut held = link.lock();
+            match held.stop_following(self) {
+                Some(known_as) => origin = known_as,
+                None => return,
+            }
+            drop(held);
+            self.forget_match(from);
+        }
+        let role = JoinRole::Player;
+        self.follow(Moved {
+            from: origin,
+            to,
+            owner,
+            epoch,
+            role,
+        });
+    }
+
+    /// Asks a link for a seat, unless the session is in as many matches as it may be.
+    ///
+    /// # Errors
+    /// Returns the request if the link is not in use any more. The caller must use another link.
+    #[allow(
+        clippy::result_large_err,
+        reason = "the request itself comes back, and only when a link was retired"
+    )]
+    pub fn request_seat(&self, link: &SharedLink, request: SeatRequest<Session>) -> Result<(), SeatRequest<Session>> {
+        let mut held = link.lock();
+        if held.is_retired() {
+            return Err(request);
+        }
+        if self.is_closed() {
+            return Ok(());
+        }
+        if self.add_match(held.match_id(), link) {
+            held.join(self.hub.context().now_ms(), request, &*self.hub);
+        } else {
+            let refusal = Refusal::new(
+                ErrorCode::MatchTooMany,
+                "the session is in as many matches as it may be",
+            );
+            request.refuse(held.match_id(), refusal);
+        }
+        Ok(())
+    }
+}
+
+/// Whether a join was refused because the match is over. A match that runs and accepts nobody refuses without a status.
+fn is_over(refusal: &Refusal) -> bool {
+    refusal.code == ErrorCode::MatchClosed && refusal.details.contains_key("status")
+}
+
+impl Listener for Session {
+    fn player(&self) -> PlayerId {
+        self.player
+    }
+
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn attachment(&self) -> &Attachment {
+        &self.attachment
+    }
+
+    fn number(&self) -> u64 {
+        self.number.load(Ordering::Relaxed)
+    }
+
+    fn take_number(&self, number: u64) {
+        self.number.fetch_max(number, Ordering::Relaxed);
+    }
+
+    fn encoding(&self) -> Encoding {
+        self.encoding
+    }
+
+    fn is_closed(&self) -> bool {
+        self.closed.load(Ordering::Acquire)
+    }
+
+    fn push(&self, frame: Bytes) {
+        self.outbox.push(frame);
+    }
+
+    fn push_latest(&self, match_id: MatchId, key: Arc<str>, frame: Bytes) {
+        self.outbox.push_latest(match_id, key, frame);
+    }
+
+    fn refuse_input(&self, id: Option<i64>, message: &str, retry_ms: u64) {
+        self.hub.context().metrics().rate_limited(RateClass::Inputs).inc();
+        let now_ms = self.hub.context().now_ms();
+        let last_ms = self.input_refused_ms.load(Ordering::Relaxed);
+        let due = last_ms == 0 || now_ms >= last_ms + INPUT_REFUSAL_EVERY_MS;
+        if id.is_none() && due {
+            self.input_refused_ms.store(now_ms.max(1), Ordering::Relaxed);
+        }
+        if id.is_some() || due {
+            self.refuse(
+                id,
+                Refusal::new(ErrorCode::RateLimited, message).with("retry_ms", retry_ms),
+            );
+        }
+    }
+
+    fn seated(&self, match_id: MatchId, seat: Seat) {
+        if let Some(joined) = self.matches().get_mut(&match_id) {
+            joined.seat = Some(seat);
+        }
+        self.hub.services().seated(self, match_id);
+    }
+
+    fn lose_seat(&self, match_id: MatchId) {
+        if let Some(joined) = self.matches().get_mut(&match_id) {
+            joined.seat = None;
+        }
+        self.hub.services().match_left(self, match_id);
+    }
+
+    fn forget_match(&self, match_id: MatchId) {
+        self.matches().remove(&match_id);
+        self.hub.services().match_left(self, match_id);
+    }
+
+    fn replaced(&self) {
+        if self.hub.member().draining().is_ordered() {
+            // The client was sent to another node and has found one. It would take the other message for the end.
+            return self.outbox.close(Close::GOING_AWAY);
+        }
+        self.send(None, &ServerMessage::SessionReplaced);
+        self.outbox.close(Close::REPLACED);
+    }
+
+    fn follow(self: &Arc<Self>, moved: Moved) {
+        let mut departed = self.departed();
+        if !departed.contains(&moved.from) {
+            if departed.len() >= DEPARTED_MAX {
+                departed.pop_front();
+            }
+            departed.push_back(moved.from);
+        }
+        drop(departed);
+        let (hub, session) = (Arc::clone(&self.hub), Arc::clone(self));
+        // In a task of its own: the caller holds the lock of one link, and this takes that of another.
+        self.hub.context().spawn(async move { hub.follow(session, moved) });
+    }
+
+    fn refuse_join(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, refusal: Refusal) {
+        if !is_over(&refusal) {
+            return self.refuse(id, refusal);
+        }
+        let (hub, session) = (Arc::clone(&self.hub), Arc::clone(self));
+        self.hub.context().spawn(async move {
+            let refusal = hub.with_ending(match_id, session.player, refusal).await;
+            session.refuse(id, refusal);
+        });
+    }
+
+    fn join_refused(&self, match_id: MatchId) {
+        let mut matches = self.matches();
+        if matches.get(&match_id).is_some_and(|joined| joined.seat.is_none()) {
+            matches.remove(&match_id);
+        }
+    }
+}

@@ -1,0 +1,259 @@
+//! Frames from the owner: their order, gaps between them, and what each item of them changes here.
+
+use rookery_protocol::NodeLife;
+use rookery_protocol::client::ServerMessage;
+use rookery_protocol::peer::{DownFrame, Item, UpBody};
+use rookery_runtime::matches::part::SEQ_PER_INCARNATION;
+
+use super::input_queue::Pace;
+use super::refusals::{not_joined, unavailable};
+use super::requests::{JoinOptions, Pending, PendingKind};
+use super::{MatchLink, RESEND_AFTER_MS, Route, Uplink};
+use crate::listener::{Listener, Moved};
+
+impl<L: Listener> MatchLink<L> {
+    /// Handles a frame from the owner.
+    pub fn receive_frame(&mut self, now_ms: u64, from: &NodeLife, frame: DownFrame, uplink: &impl Uplink) {
+        if frame.stream != self.stream || self.over {
+            return;
+        }
+        let mut is_new_owner = false;
+        // The next epoch of the same owner is that of a new backup. The owner has the inputs that it was sent.
+        let has_inputs =
+            matches!(&self.route, Route::Known { owner, epoch } if owner == from && epoch + 1 == frame.epoch);
+        let pace = (!has_inputs).then_some(Pace::FirstAhead);
+        match &self.route {
+            Route::Known { epoch, .. } | Route::Locating { epoch } if frame.epoch < *epoch => return,
+            Route::Known { owner, epoch } if owner == from && *epoch == frame.epoch => {}
+            Route::Known { .. } | Route::Locating { .. } => {
+                self.route = Route::Known {
+                    owner: from.clone(),
+                    epoch: frame.epoch,
+                };
+                is_new_owner = true;
+            }
+        }
+        if let Some(why) = &frame.waits {
+            return self.notify_paused(why);
+        }
+        if incarnation_of(frame.last) > incarnation_of(self.last) {
+            self.begin_incarnation();
+        }
+        let reset = frame.items.iter().any(|item| matches!(item, Item::Reset { .. }));
+        if frame.prev > self.last && !reset {
+            // A frame was lost in between.
+            if is_new_owner
+                || self
+                    .resuming_since_ms
+                    .is_none_or(|since_ms| now_ms >= since_ms + RESEND_AFTER_MS)
+            {
+                self.resuming_since_ms = Some(now_ms);
+                uplink.send(from, self.match_id, self.stream, UpBody::Resume { last: self.last });
+                // It may also have said that another connection took over a seat of ours.
+                self.report_seats(from, uplink);
+            }
+            if is_new_owner {
+                self.resend_with(now_ms, pace, uplink);
+            }
+            return;
+        }
+        self.resuming_since_ms = None;
+        if let Some(head) = frame.head {
+            // The stream starts, or starts again. Outputs are resent after a loss, but other answers are not: whether
+            // inputs without a number were applied may stay unknown.
+            for local in self.seats.values_mut() {
+                local
+                    .unnumbered
+                    .iter_mut()
+                    .for_each(|input| input.is_outcome_unknown = true);
+            }
+            self.head = Some(head);
+        }
+        for item in frame.items {
+            self.handle_item(now_ms, item, from, uplink);
+        }
+        self.last = self.last.max(frame.last);
+        if self.paused_for.take().is_some() && !reset {
+            self.notify_resumed();
+        }
+        if self.ending.is_some() && !self.has_followers() {
+            self.over = true;
+        }
+        if self.over {
+            // The owner may forget the match now.
+            uplink.send(from, self.match_id, self.stream, UpBody::Confirm { last: self.last });
+        } else if is_new_owner {
+            self.resend_with(now_ms, pace, uplink);
+        }
+    }
+
+    fn handle_item(&mut self, now_ms: u64, item: Item, from: &NodeLife, uplink: &impl Uplink) {
+        match item {
+            Item::Output(output) => {
+                if output.seq > self.last {
+                    self.last = output.seq;
+                    self.deliver(now_ms, &output, uplink);
+                }
+            }
+            Item::Ack { seat, n, seq } => self.acknowledged(now_ms, seat, n, seq, uplink),
+            Item::Applied { seat, id } => {
+                if let Some(local) = self.seats.get_mut(&seat)
+                    && let Some(index) = local.unnumbered.iter().position(|input| input.id == id)
+                {
+                    local.unnumbered.swap_remove(index);
+                    let applied = ServerMessage::MatchApplied {
+                        target: self.match_id,
+                        n: None,
+                        data: None,
+                    };
+                    local.session.send(Some(id), &applied);
+                }
+            }
+            Item::Failed { seat, n, id, reason } => {
+                if let Some(local) = self.seats.get_mut(&seat) {
+                    local.input_failed(n, id, &reason);
+                }
+            }
+            Item::Resend { seat, n } => self.input_missing(now_ms, seat, n, from, uplink),
+            Item::Refused { req, refusal } => {
+                if let Some(pending) = self.pending.remove(&req) {
+                    match &self.ending {
+                        Some(ending) => pending.end(self.match_id, ending),
+                        None => pending.refuse(self.match_id, self.last, refusal),
+                    }
+                }
+            }
+            Item::Contested { req, held } => {
+                // A connection that has closed must not take over the seat.
+                let is_there = |pending: &&mut Pending<L>| !pending.session.is_closed();
+                if let Some(pending) = self.pending.get_mut(&req).filter(is_there) {
+                    pending.contested = Some(held);
+                    pending.sent_at_ms = now_ms;
+                    self.send_pending(now_ms, req, &self.pending[&req], uplink);
+                }
+            }
+            Item::Moved { req, to, owner, epoch } => {
+                if let Some(pending) = self.pending.remove(&req)
+                    && let PendingKind::Join(JoinOptions {
+                        role,
+                        moved_from: Some(moved_from),
+                        ..
+                    }) = pending.kind
+                {
+                    pending.session.forget_match(self.match_id);
+                    let moved = Moved {
+                        from: moved_from,
+                        to,
+                        owner,
+                        epoch,
+                        role,
+                    };
+                    pending.session.follow(moved);
+                }
+            }
+            // Another connection may have the seat here by now. The answer is not about that one.
+            Item::Left { req, .. } if self.detaching.remove(&req).is_some() => {}
+            Item::Left { req, seat } => {
+                if let Some(pending) = self.pending.remove(&req) {
+                    pending.session.forget_match(self.match_id);
+                    pending
+                        .session
+                        .send(pending.id, &ServerMessage::MatchLeft { target: self.match_id });
+                }
+                if let Some(mut local) = self.seats.remove(&seat) {
+                    local.refuse_waiting(&not_joined());
+                }
+            }
+            Item::Replaced {
+                seat,
+                attachment,
+                is_resumed,
+            } => {
+                let replaced = self.seats.get(&seat).is_some_and(|local| local.number == attachment);
+                if replaced && let Some(local) = self.seats.remove(&seat) {
+                    match is_resumed {
+                        true => {
+                            local.session.forget_match(self.match_id);
+                            local.session.replaced();
+                        }
+                        false => self.seat_replaced(local),
+                    }
+                }
+            }
+            Item::Gone { seat, attachment } => {
+                let is_here = self.seats.get(&seat).is_some_and(|local| local.number == attachment);
+                if is_here {
+                    // The player may have been transferred without this gateway being told.
+                    self.follow_player(now_ms, seat, "restored", uplink);
+                }
+            }
+            Item::Reset {
+                seat,
+                seq,
+                n,
+                values,
+                players,
+            } => {
+                self.last = self.last.max(seq);
+                if let (Some(local), Some(head)) = (self.seats.get_mut(&seat), &self.head) {
+                    local.reset(self.match_id, head, seq, n, players, &values);
+                }
+            }
+            Item::Over(over) => self.end(&over),
+        }
+    }
+
+    /// The match was restored from an older state than it had announced. Acknowledgements since that state are void.
+    /// The clients resend their inputs, from the number that the following reset names.
+    pub(super) fn begin_incarnation(&mut self) {
+        // The reset that follows tells the players that the match runs again.
+        self.paused_for = None;
+        for local in self.seats.values_mut() {
+            for id in local.inputs.ids() {
+                local.session.refuse(Some(id), unavailable());
+            }
+            local.inputs.restart(0);
+            local.ack = None;
+            local.awaits_reset = true;
+        }
+    }
+
+    /// Tells the players that the match is paused, once for each reason.
+    pub fn notify_paused(&mut self, why: &str) {
+        if self.paused_for.as_deref() == Some(why) {
+            return;
+        }
+        self.paused_for = Some(why.to_owned());
+        let message = ServerMessage::MatchWaiting {
+            target: self.match_id,
+            why: why.to_owned(),
+        };
+        for local in self.seats.values() {
+            local.session.send(None, &message);
+        }
+    }
+
+    /// The match continues where it was, possibly without any output to send. Players who were told that it is paused
+    /// get an acknowledgement, which shows that it runs.
+    fn notify_resumed(&mut self) {
+        let (match_id, seq) = (self.match_id, self.last);
+        for local in self.seats.values_mut().filter(|local| !local.awaits_reset) {
+            // An acknowledgement that was held for an output does the same and is newer.
+            local.flush_ack(match_id);
+            let n = local.inputs.acked();
+            local.session.send(
+                None,
+                &ServerMessage::MatchAck {
+                    target: match_id,
+                    n,
+                    seq,
+                },
+            );
+        }
+    }
+}
+
+/// The incarnation of the match that a `seq` belongs to.
+pub(super) fn incarnation_of(seq: u64) -> u64 {
+    seq / SEQ_PER_INCARNATION
+}

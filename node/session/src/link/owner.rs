@@ -1,0 +1,109 @@
+//! The owner of the match: where it is, and what is resent when it changes or the connection to it was lost.
+
+use rookery_protocol::NodeLife;
+use rookery_protocol::peer::UpBody;
+
+use super::frames::incarnation_of;
+use super::input_queue::Pace;
+use super::{MatchLink, Route, Uplink};
+use crate::listener::Listener;
+
+impl<L: Listener> MatchLink<L> {
+    /// Starts a lookup if the route leads to `owner`, which is no member of the cluster any more and would never answer.
+    pub fn invalidate_route(&mut self, owner: &NodeLife, uplink: &impl Uplink) {
+        if let Route::Known { owner: known, epoch } = &self.route
+            && known == owner
+        {
+            self.route = Route::Locating { epoch: *epoch };
+            uplink.locate(self.match_id);
+        }
+    }
+
+    /// The owner does not have the match, or not any more: starts a lookup.
+    pub fn not_here(&mut self, from: &NodeLife, stream: u64, epoch: u64, uplink: &impl Uplink) {
+        if stream != self.stream {
+            return;
+        }
+        match &self.route {
+            Route::Known { owner, epoch: known } if owner == from && epoch <= *known => {
+                self.route = Route::Locating { epoch: *known };
+                uplink.locate(self.match_id);
+            }
+            Route::Known { .. } | Route::Locating { .. } => {}
+        }
+    }
+
+    /// The owner was found. What was not answered is resent to it, in order.
+    pub fn located(&mut self, now_ms: u64, owner: NodeLife, epoch: u64, incarnation: u64, uplink: &impl Uplink) {
+        if epoch < self.route.epoch() {
+            return;
+        }
+        if self.last > 0 && incarnation > incarnation_of(self.last) {
+            self.begin_incarnation();
+        }
+        self.route = Route::Known { owner, epoch };
+        self.resend_with(now_ms, Some(Pace::FirstAhead), uplink);
+    }
+
+    /// Resends everything that was not answered: the connection to the owner was lost.
+    pub fn resend(&mut self, now_ms: u64, uplink: &impl Uplink) {
+        self.resend_with(now_ms, Some(Pace::All), uplink);
+    }
+
+    /// Resends the requests that were not answered, and the inputs too if there is a pace for them.
+    pub(super) fn resend_with(&mut self, now_ms: u64, inputs: Option<Pace>, uplink: &impl Uplink) {
+        let Route::Known { owner, .. } = self.route.clone() else {
+            return;
+        };
+        let (match_id, stream) = (self.match_id, self.stream);
+        // The last confirmation is repeated with the next wake-up.
+        self.confirmed = 0;
+        self.report_seats(&owner, uplink);
+        for (req, pending) in &self.pending {
+            self.send_pending(now_ms, *req, pending, uplink);
+        }
+        for (req, detaching) in &self.detaching {
+            self.send_detaching(*req, detaching, uplink);
+        }
+        self.pending
+            .values_mut()
+            .for_each(|pending| pending.sent_at_ms = now_ms);
+        self.detaching
+            .values_mut()
+            .for_each(|detaching| detaching.sent_at_ms = now_ms);
+        let Some(pace) = inputs else { return };
+        for (seat, local) in &mut self.seats {
+            local.resend_inputs(now_ms, pace, *seat, (match_id, stream), &owner, uplink);
+        }
+    }
+
+    /// A new connection to the owner is in use. A request for missing outputs, or its answer, may have been lost with
+    /// the old connection. It is repeated at once and not after the usual timeout: the owner's ring of recent outputs
+    /// may not reach back that far in a busy match.
+    pub fn connected(&mut self, now_ms: u64, uplink: &impl Uplink) {
+        if let Route::Known { owner, .. } = &self.route {
+            self.report_seats(owner, uplink);
+        }
+        if let (Route::Known { owner, .. }, Some(_)) = (&self.route, self.resuming_since_ms) {
+            self.resuming_since_ms = Some(now_ms);
+            uplink.send(owner, self.match_id, self.stream, UpBody::Resume { last: self.last });
+        }
+    }
+
+    /// Tells the owner which seats have their connection here. An owner that had taken this node for dead attaches them
+    /// again.
+    pub(super) fn report_seats(&self, owner: &NodeLife, uplink: &impl Uplink) {
+        if !self.seats.is_empty() {
+            let here = self.seats.iter().map(|(seat, local)| (*seat, local.number));
+            let players = self
+                .seats
+                .values()
+                .map(|local| (local.session.player(), local.session.attachment().session));
+            let body = UpBody::Here {
+                seats: here.collect(),
+                players: players.collect(),
+            };
+            uplink.send(owner, self.match_id, self.stream, body);
+        }
+    }
+}

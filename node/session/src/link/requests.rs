@@ -1,0 +1,381 @@
+//! Joins, leaves and detaches. Each waits for an answer of the owner, is resent until then, and times out after
+//! [`HOLD_MS`]. A connection also follows its player here when they are transferred to another match: that is a join
+//! without a timeout.
+
+use std::sync::Arc;
+
+use rookery_protocol::client::{JoinRole, ResumedMatch, Role, ServerMessage};
+use rookery_protocol::error::Refusal;
+use rookery_protocol::output::Attachment;
+use rookery_protocol::peer::{Asked, JoinRequest, Returning, UpBody, WirePayload};
+use rookery_protocol::{MatchId, Seat, SessionId};
+use tokio::sync::oneshot;
+
+use super::refusals::{closed, not_joined, unavailable};
+use super::{HOLD_MS, MatchLink, RESEND_AFTER_MS, Route, Uplink};
+use crate::listener::Listener;
+
+/// A join or a leave that the owner has not answered.
+pub(super) struct Pending<L> {
+    pub(super) session: Arc<L>,
+    pub(super) id: Option<i64>,
+    pub(super) asked_at_ms: u64,
+    pub(super) until_ms: u64,
+    pub(super) sent_at_ms: u64,
+    pub(super) kind: PendingKind,
+    pub(super) reply: Option<JoinReply>,
+    /// The attachment number of the player's other connection that has the seat, as the owner named it. This join still
+    /// wants the seat.
+    pub(super) contested: Option<u64>,
+    /// The reason in the `match.kicked` that the client gets if it follows its player and they are in no match.
+    pub(super) kick_reason: &'static str,
+}
+
+impl<L: Listener> Pending<L> {
+    /// The match from which the player was transferred, for a connection that follows them.
+    pub(super) fn moved_from(&self) -> Option<MatchId> {
+        match &self.kind {
+            PendingKind::Join(options) => options.moved_from,
+            PendingKind::Leave { .. } => None,
+        }
+    }
+
+    /// What the client has of the match, if it was in it before.
+    pub(super) fn returning(&self) -> Option<Returning> {
+        match &self.kind {
+            PendingKind::Join(options) => options.returning,
+            PendingKind::Leave { .. } => None,
+        }
+    }
+
+    fn keeps_seat(&self) -> bool {
+        self.returning().is_some_and(|returning| returning.keeps_seat)
+    }
+
+    /// Answers a connection that follows its player when the match has ended and its owner does not know where they
+    /// are.
+    pub(super) fn end(self, match_id: MatchId, ending: &ServerMessage) {
+        self.session.forget_match(match_id);
+        if let Some(from) = self.moved_from().filter(|from| *from != match_id) {
+            // The client still takes its player to be in the match that they came from.
+            let (seq, reason) = (0, self.kick_reason.to_owned());
+            let kicked = ServerMessage::MatchKicked {
+                target: from,
+                seq,
+                reason,
+            };
+            self.session.send(None, &kicked);
+        }
+        self.session.send(None, ending);
+    }
+
+    /// Answers a join that was refused.
+    pub(super) fn refuse(self, match_id: MatchId, seq: u64, refusal: Refusal) {
+        if let Some(from) = self.moved_from() {
+            // The player lost their seat there before this connection was attached to it.
+            self.session.forget_match(match_id);
+            let seq = if from == match_id { seq } else { 0 };
+            let (match_id, reason) = (from, self.kick_reason.to_owned());
+            self.session.send(
+                None,
+                &ServerMessage::MatchKicked {
+                    target: match_id,
+                    seq,
+                    reason,
+                },
+            );
+            return;
+        }
+        self.session.join_refused(match_id);
+        match self.reply {
+            // The receiver is gone when the session is closed.
+            Some(reply) => drop(reply.send(Err(refusal))),
+            None => self.session.refuse_join(match_id, self.id, refusal),
+        }
+    }
+}
+
+pub(super) enum PendingKind {
+    Join(JoinOptions),
+    Leave { seat: Seat, number: u64 },
+}
+
+/// How a session joins a match.
+#[derive(Debug, Clone)]
+pub struct JoinOptions {
+    pub role: JoinRole,
+    pub ctx: WirePayload,
+    /// The match from which the player was transferred to this one. They have a seat here already, or will in a moment.
+    pub moved_from: Option<MatchId>,
+    /// What the client has of the match, if it was in it before. A client that keeps its seat is not told of it by
+    /// `match.joined`: the caller tells it.
+    pub returning: Option<Returning>,
+}
+
+/// A session asks for a seat in a match.
+pub struct SeatRequest<L> {
+    pub session: Arc<L>,
+    pub id: Option<i64>,
+    pub options: JoinOptions,
+    /// Gets the result in place of the client, for a caller that tries another match after a refusal. The client is
+    /// told of a seat in any case.
+    pub reply: Option<JoinReply>,
+}
+
+impl<L: Listener> SeatRequest<L> {
+    /// Refuses the request.
+    pub fn refuse(self, match_id: MatchId, refusal: Refusal) {
+        match self.reply {
+            // The receiver is gone when the session is closed.
+            Some(reply) => drop(reply.send(Err(refusal))),
+            None => self.session.refuse_join(match_id, self.id, refusal),
+        }
+    }
+}
+
+/// The seat that the session got.
+pub(super) type JoinReply = oneshot::Sender<Result<ResumedMatch, Refusal>>;
+
+/// A seat whose socket was closed. The owner has not confirmed that it knows.
+pub(super) struct Detaching {
+    pub(super) session: SessionId,
+    pub(super) seat: Seat,
+    pub(super) attachment: u64,
+    pub(super) until_ms: u64,
+    pub(super) sent_at_ms: u64,
+}
+
+impl<L: Listener> MatchLink<L> {
+    /// Asks the owner for a seat.
+    pub fn join(&mut self, now_ms: u64, request: SeatRequest<L>, uplink: &impl Uplink) {
+        let asks_after_the_end = self.ending.is_some() && request.options.moved_from.is_none();
+        if self.over || asks_after_the_end {
+            request.session.join_refused(self.match_id);
+            return request.refuse(self.match_id, closed(self.ending.as_ref()));
+        }
+        let SeatRequest {
+            session,
+            id,
+            options,
+            reply,
+        } = request;
+        // If this were resent behind the join, it would take the seat from the session again.
+        self.detaching
+            .retain(|_, detaching| detaching.session != session.attachment().session);
+        let until_ms = match options.moved_from {
+            // The player is in some match, however long it takes to find out which.
+            Some(_) => u64::MAX,
+            None => now_ms + HOLD_MS,
+        };
+        self.add_pending(
+            Pending {
+                session,
+                id,
+                asked_at_ms: now_ms,
+                until_ms,
+                sent_at_ms: now_ms,
+                kind: PendingKind::Join(options),
+                reply,
+                contested: None,
+                kick_reason: "gone",
+            },
+            uplink,
+        );
+    }
+
+    /// Gives up the session's seat. Returns false if it has none here.
+    pub fn leave(&mut self, now_ms: u64, session: &Arc<L>, id: Option<i64>, uplink: &impl Uplink) -> bool {
+        let Some((seat, number)) = self.seat_of(session) else {
+            return false;
+        };
+        self.send_held_inputs(now_ms, seat, uplink);
+        let (session, until_ms) = (Arc::clone(session), now_ms + HOLD_MS);
+        self.add_pending(
+            Pending {
+                session,
+                id,
+                asked_at_ms: now_ms,
+                until_ms,
+                sent_at_ms: now_ms,
+                kind: PendingKind::Leave { seat, number },
+                reply: None,
+                contested: None,
+                kick_reason: "gone",
+            },
+            uplink,
+        );
+        true
+    }
+
+    /// The session's socket was closed. The owner keeps the seat for the grace period.
+    pub fn detach(&mut self, now_ms: u64, session: &L, uplink: &impl Uplink) {
+        self.pending.retain(|_, pending| {
+            matches!(pending.kind, PendingKind::Leave { .. }) || !std::ptr::eq(&*pending.session, session)
+        });
+        if let Some((seat, number)) = self.seat_of(session) {
+            self.send_held_inputs(now_ms, seat, uplink);
+            self.seats.remove(&seat);
+            self.add_detaching(now_ms, session.attachment().session, seat, number, uplink);
+        }
+    }
+
+    /// The player of this seat is being transferred to another match, or the match does not know the seat. Asks the
+    /// owner where the player is, so that the session can follow. If they are in no match the client is told that it
+    /// was removed for `kick_reason`.
+    pub(super) fn follow_player(&mut self, now_ms: u64, seat: Seat, kick_reason: &'static str, uplink: &impl Uplink) {
+        let Some(mut local) = self.seats.remove(&seat) else {
+            return;
+        };
+        local.flush_ack(self.match_id);
+        local.refuse_waiting(&not_joined());
+        let options = JoinOptions {
+            role: match local.role {
+                Role::Spectator => JoinRole::Spectator,
+                Role::Player | Role::Bot => JoinRole::Player,
+            },
+            ctx: WirePayload::Absent,
+            moved_from: Some(self.match_id),
+            returning: None,
+        };
+        let pending = Pending {
+            session: local.session,
+            id: None,
+            asked_at_ms: now_ms,
+            until_ms: u64::MAX,
+            sent_at_ms: now_ms,
+            kind: PendingKind::Join(options),
+            reply: None,
+            contested: None,
+            kick_reason,
+        };
+        self.add_pending(pending, uplink);
+    }
+
+    /// Stops asking where the session's player is, because it is known now. Returns the match that they left, as the
+    /// client knows it, or none if the session did not ask.
+    pub fn stop_following(&mut self, session: &L) -> Option<MatchId> {
+        let asks = |pending: &Pending<L>| pending.moved_from().is_some() && std::ptr::eq(&*pending.session, session);
+        let (req, from) = self
+            .pending
+            .iter()
+            .find(|(_, pending)| asks(pending))
+            .map(|(req, pending)| (*req, pending.moved_from()))?;
+        self.pending.remove(&req);
+        from
+    }
+
+    /// Stops asking for the seat that the session had before. Returns false if it has got it, or was refused.
+    pub fn stop_returning(&mut self, session: &L) -> bool {
+        let before = self.pending.len();
+        self.pending
+            .retain(|_, pending| !pending.keeps_seat() || !std::ptr::eq(&*pending.session, session));
+        self.pending.len() < before
+    }
+
+    pub(super) fn has_followers(&self) -> bool {
+        self.pending.values().any(|pending| pending.moved_from().is_some())
+    }
+
+    pub(super) fn is_following(&self, session: &Arc<L>) -> bool {
+        let mut pending = self.pending.values();
+        pending.any(|pending| pending.moved_from().is_some() && Arc::ptr_eq(&pending.session, session))
+    }
+
+    fn add_pending(&mut self, pending: Pending<L>, uplink: &impl Uplink) {
+        let req = self.next_req;
+        self.next_req += 1;
+        self.send_pending(pending.asked_at_ms, req, &pending, uplink);
+        self.pending.insert(req, pending);
+    }
+
+    pub(super) fn add_detaching(
+        &mut self,
+        now_ms: u64,
+        session: SessionId,
+        seat: Seat,
+        attachment: u64,
+        uplink: &impl Uplink,
+    ) {
+        let req = self.next_req;
+        self.next_req += 1;
+        let detaching = Detaching {
+            session,
+            seat,
+            attachment,
+            until_ms: now_ms + HOLD_MS,
+            sent_at_ms: now_ms,
+        };
+        self.send_detaching(req, &detaching, uplink);
+        self.detaching.insert(req, detaching);
+    }
+
+    pub(super) fn send_pending(&self, now_ms: u64, req: u64, pending: &Pending<L>, uplink: &impl Uplink) {
+        let Route::Known { owner, .. } = &self.route else {
+            return;
+        };
+        let session = &pending.session;
+        let body = match &pending.kind {
+            PendingKind::Join(options) => UpBody::Join(Box::new(JoinRequest {
+                req,
+                player: session.player(),
+                name: session.name().to_owned(),
+                role: options.role,
+                ctx: options.ctx.clone(),
+                attachment: Attachment {
+                    number: session.number(),
+                    ..session.attachment().clone()
+                },
+                is_following: options.moved_from.is_some(),
+                asked: Some(Asked {
+                    ago_ms: now_ms.saturating_sub(pending.asked_at_ms),
+                    over: pending.contested,
+                }),
+                returning: options.returning,
+            })),
+            PendingKind::Leave { seat, number } => UpBody::Leave {
+                req,
+                seat: *seat,
+                attachment: *number,
+            },
+        };
+        uplink.send(owner, self.match_id, self.stream, body);
+    }
+
+    pub(super) fn send_detaching(&self, req: u64, detaching: &Detaching, uplink: &impl Uplink) {
+        if let Route::Known { owner, .. } = &self.route {
+            let body = UpBody::Detach {
+                req,
+                seat: detaching.seat,
+                attachment: detaching.attachment,
+            };
+            uplink.send(owner, self.match_id, self.stream, body);
+        }
+    }
+
+    /// Refuses requests that timed out, and resends those without an answer.
+    pub(super) fn resend_pending(&mut self, now_ms: u64, uplink: &impl Uplink) {
+        for (_, pending) in self.pending.extract_if(.., |_, pending| now_ms >= pending.until_ms) {
+            pending.refuse(self.match_id, self.last, unavailable());
+        }
+        self.detaching.retain(|_, detaching| now_ms < detaching.until_ms);
+        let silent = |sent_at_ms: u64| now_ms >= sent_at_ms + RESEND_AFTER_MS;
+        for (req, pending) in self.pending.iter().filter(|(_, pending)| silent(pending.sent_at_ms)) {
+            self.send_pending(now_ms, *req, pending, uplink);
+        }
+        for (req, detaching) in self
+            .detaching
+            .iter()
+            .filter(|(_, detaching)| silent(detaching.sent_at_ms))
+        {
+            self.send_detaching(*req, detaching, uplink);
+        }
+        let again = self.pending.values_mut().map(|pending| &mut pending.sent_at_ms);
+        again
+            .chain(self.detaching.values_mut().map(|detaching| &mut detaching.sent_at_ms))
+            .for_each(|sent_at_ms| {
+                if silent(*sent_at_ms) {
+                    *sent_at_ms = now_ms;
+                }
+            });
+    }
+}

@@ -1,0 +1,265 @@
+//! The requests of a client: each goes to a link, to the hub or to the services.
+//!
+//! Requests are handled in order. Those that have to wait for the store or another node run in tasks of their own, so
+//! that inputs behind them are not delayed.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use rookery_base::metrics::RateClass;
+use rookery_base::traces::TARGET;
+use rookery_gateway::SessionHandle;
+use rookery_gateway::outbox::Close;
+use rookery_hosting::create::CreateRequest;
+use rookery_protocol::client::{Payload, Request, ServerMessage};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::Returning;
+use tracing::Instrument;
+
+use super::hub::Hub;
+use super::hub::quick::QuickPlayRequest;
+use super::link::{ClientInput, JoinOptions, SeatRequest};
+use super::listener::Listener;
+use super::{JoinedMatch, Session, is_over};
+
+/// The most requests of one session that run in the background at once.
+const BACKGROUND_MAX: usize = 64;
+
+impl SessionHandle for Session {
+    fn request(self: &Arc<Self>, id: Option<i64>, request: Request) {
+        if let Request::MatchSend {
+            target: match_id,
+            data,
+            n,
+        } = request
+        {
+            return self.match_send(id, &match_id, n, data);
+        }
+        let span = tracing::info_span!(target: TARGET, "request", kind = request.kind());
+        let _traced = span.entered();
+        match request {
+            Request::MatchSend {
+                target: match_id,
+                data,
+                n,
+            } => self.match_send(id, &match_id, n, data),
+            Request::SessionPing { t } => {
+                self.send(
+                    id,
+                    &ServerMessage::SessionPong {
+                        t,
+                        now: self.hub.context().unix_ms(),
+                    },
+                );
+            }
+            Request::SessionOpen(_) => {
+                self.refuse(
+                    id,
+                    Refusal::new(ErrorCode::BadMessage, "the session of this connection is open already"),
+                );
+            }
+            Request::SessionClose => {
+                self.leave_all();
+                self.send(id, &ServerMessage::SessionClosed);
+                self.outbox.close(Close::NORMAL);
+            }
+            Request::MatchLeave { target: match_id } => self.match_leave(id, &match_id),
+            Request::MatchJoin {
+                target: match_id,
+                ctx,
+                role,
+                since,
+            } => {
+                let options = JoinOptions {
+                    role,
+                    ctx: ctx.into(),
+                    moved_from: None,
+                    returning: since.map(|seq| Returning {
+                        seq,
+                        session: None,
+                        keeps_seat: false,
+                    }),
+                };
+                self.match_join(id, match_id, options);
+            }
+            Request::MatchCreate {
+                module,
+                params,
+                private,
+                name,
+            } => {
+                self.run_in_background(id, |hub, session| async move {
+                    let new_match = CreateRequest {
+                        module,
+                        params,
+                        private,
+                        name,
+                        quick_key: None,
+                    };
+                    let match_id = hub.matches().create(session.player(), new_match).await?;
+                    Ok(Some(ServerMessage::MatchCreated { target: match_id }))
+                });
+            }
+            Request::MatchQuick {
+                module,
+                label,
+                params,
+                ctx,
+            } => {
+                self.run_in_background(id, |hub, session| async move {
+                    hub.quick(
+                        &session,
+                        id,
+                        QuickPlayRequest {
+                            module,
+                            label,
+                            params,
+                            ctx: ctx.into(),
+                        },
+                    )
+                    .await?;
+                    Ok(None)
+                });
+            }
+            Request::MatchList {
+                module,
+                label,
+                limit,
+                cursor,
+            } => {
+                self.run_in_background(id, |hub, _| async move {
+                    let (matches, cursor) = hub.matches().list(module, label, limit, cursor).await?;
+                    Ok(Some(ServerMessage::MatchListed { matches, cursor }))
+                });
+            }
+            Request::Queue(_)
+            | Request::Party(_)
+            | Request::Channel(_)
+            | Request::Presence(_)
+            | Request::Storage(_)
+            | Request::World(_) => self.hub.services().request(self, id, request),
+        }
+    }
+
+    fn input_refused(self: &Arc<Self>, match_id: String, n: Option<u64>, retry_ms: u64) {
+        if n.is_none() {
+            return;
+        }
+        if let Some((_, joined)) = self.joined_match(&match_id) {
+            let mut link = joined.link.lock();
+            link.input_refused(self.hub.context().now_ms(), self, retry_ms);
+        }
+    }
+
+    fn socket_closed(&self) {
+        if self.closed.swap(true, Ordering::AcqRel) {
+            return;
+        }
+        let joined = std::mem::take(&mut *self.matches());
+        for (_, joined) in joined {
+            let mut link = joined.link.lock();
+            link.detach(self.hub.context().now_ms(), self, &*self.hub);
+        }
+        self.hub.session_closed(self);
+    }
+}
+
+impl Session {
+    fn match_send(self: &Arc<Self>, id: Option<i64>, match_id: &str, n: Option<u64>, data: Payload) {
+        match self.joined_match(match_id) {
+            Some((_, JoinedMatch { link, seat: Some(seat) })) => {
+                let mut link = link.lock();
+                link.send(
+                    self.hub.context().now_ms(),
+                    self,
+                    seat,
+                    ClientInput { id, n, data },
+                    &*self.hub,
+                );
+            }
+            Some((_, JoinedMatch { seat: None, .. })) | None => {
+                // The client cannot know yet that its player was transferred, and does not wait for an answer.
+                if id.is_some() || !self.has_departed(match_id) {
+                    self.refuse(id, not_joined());
+                }
+            }
+        }
+    }
+
+    fn match_join(self: &Arc<Self>, id: Option<i64>, match_id: String, options: JoinOptions) {
+        let mut request = SeatRequest {
+            session: Arc::clone(self),
+            id,
+            options,
+            reply: None,
+        };
+        if let Ok(match_id) = match_id.parse() {
+            match self.hub.join_known(match_id, request) {
+                Ok(()) => return,
+                Err(unknown) => request = unknown,
+            }
+        }
+        self.run_in_background(id, |hub, session| async move {
+            match (hub.join(&match_id, request).await, match_id.parse()) {
+                (Ok(()), _) => Ok(None),
+                (Err(refusal), Ok(match_id)) if is_over(&refusal) => {
+                    Err(hub.with_ending(match_id, session.player, refusal).await)
+                }
+                (Err(refusal), _) => Err(refusal),
+            }
+        });
+    }
+
+    fn match_leave(self: &Arc<Self>, id: Option<i64>, match_id: &str) {
+        let left = self.joined_match(match_id).is_some_and(|(_, joined)| {
+            let mut link = joined.link.lock();
+            link.leave(self.hub.context().now_ms(), self, id, &*self.hub)
+        });
+        if !left {
+            self.refuse(id, not_joined());
+        }
+    }
+
+    /// Gives up all seats.
+    fn leave_all(self: &Arc<Self>) {
+        let joined: Vec<JoinedMatch> = self.matches().values().cloned().collect();
+        for joined in joined {
+            let mut link = joined.link.lock();
+            link.leave(self.hub.context().now_ms(), self, None, &*self.hub);
+        }
+    }
+
+    /// Runs a request that waits for the store or another node in a task, and sends its answer. Refuses it if too many
+    /// are running.
+    pub fn run_in_background<F>(self: &Arc<Self>, id: Option<i64>, work: impl FnOnce(Arc<Hub>, Arc<Session>) -> F)
+    where
+        F: Future<Output = Result<Option<ServerMessage>, Refusal>> + Send + 'static,
+    {
+        if self.in_background.fetch_add(1, Ordering::AcqRel) >= BACKGROUND_MAX {
+            self.in_background.fetch_sub(1, Ordering::AcqRel);
+            self.hub.context().metrics().rate_limited(RateClass::Control).inc();
+            let refusal = Refusal::new(
+                ErrorCode::RateLimited,
+                "too many requests of this session are under way",
+            )
+            .with("retry_ms", 100);
+            return self.refuse(id, refusal);
+        }
+        let session = Arc::clone(self);
+        // Boxed where it is made: the state of some requests takes 60 KB, which would be copied with each step from here to the task.
+        let work = Box::pin(work(Arc::clone(&self.hub), Arc::clone(self)));
+        let answering = async move {
+            match work.await {
+                Ok(Some(answer)) => session.send(id, &answer),
+                Ok(None) => {}
+                Err(refusal) => session.refuse(id, refusal),
+            }
+            session.in_background.fetch_sub(1, Ordering::AcqRel);
+        };
+        self.hub.context().spawn(answering.in_current_span());
+    }
+}
+
+fn not_joined() -> Refusal {
+    Refusal::new(ErrorCode::MatchNotJoined, "this session has no seat in that match")
+}

@@ -1,0 +1,113 @@
+//! Reads the database's clock along with this node's own, and prevents that anybody loses a lease because the
+//! database's clock stepped. `clock_watch` decides when to trust it.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rookery_base::clock::boot_ms;
+
+use super::clock_watch::{ClockWatch, Reading};
+use super::sql::{Row, Sql, Transaction, args};
+use super::{Store, StoreError};
+
+/// A lease that never expires by the clock alone. Small enough that adding it to the time of day cannot overflow.
+pub(super) const ENDLESS_MS: u64 = 1 << 61;
+
+/// How long nothing expires after a step of the clock, so that everybody who is alive can renew first: members of
+/// parties and tickets are renewed every 5 s.
+pub(super) const EXPIRY_PAUSE: Duration = Duration::from_secs(10);
+
+/// How long nothing is deleted for its age after a step of the clock. Deleted rows do not come back, so operators get
+/// this long to correct a wrong clock.
+pub(super) const DELETION_PAUSE: Duration = Duration::from_secs(3_600);
+
+const NOW: Sql = Sql::both("select now_ms from clock");
+
+/// The database's clock as this node sees it.
+#[derive(Debug, Default)]
+pub(super) struct DatabaseClock {
+    watch: Mutex<ClockWatch>,
+}
+
+impl DatabaseClock {
+    /// Records a row with `now_ms` that was requested at `asked_ms` and has just arrived. True if the clock has stepped.
+    pub(super) fn read(&self, asked_ms: u64, row: &Row) -> Result<bool, StoreError> {
+        let reading = Reading {
+            asked_ms,
+            answered_ms: boot_ms(),
+            database_ms: row.get("now_ms")?,
+        };
+        let step = self.watch().read(reading);
+        if let Some(by_ms) = step {
+            tracing::warn!(
+                by_ms,
+                "the database's clock stepped: for some seconds nothing is taken over, until all nodes have renewed their leases"
+            );
+        }
+        Ok(step.is_some())
+    }
+
+    fn watch(&self) -> parking_lot::MutexGuard<'_, ClockWatch> {
+        self.watch.lock()
+    }
+}
+
+impl Store {
+    /// How often this node saw the database's clock step.
+    pub fn clock_steps_total(&self) -> u64 {
+        self.inner.clock.watch().steps()
+    }
+
+    /// The length of a node's lease for comparisons with the database's clock. While the clock cannot be trusted it is
+    /// endless, so that only superseded nodes lose their leases.
+    pub(super) fn effective_lease_ms(&self, lease_ms: u64) -> u64 {
+        if self.inner.clock.watch().is_steady_for(boot_ms(), lease_ms) {
+            lease_ms
+        } else {
+            ENDLESS_MS
+        }
+    }
+
+    /// Whether the database's clock was seen to step within this time.
+    pub(super) fn clock_stepped_within(&self, within: Duration) -> bool {
+        self.inner
+            .clock
+            .watch()
+            .stepped_within(boot_ms(), within.as_millis() as u64)
+    }
+
+    /// Records a row with `now_ms` that was requested at `asked_ms`. True if the clock has stepped.
+    pub(super) fn note_clock(&self, asked_ms: u64, row: &Row) -> Result<bool, StoreError> {
+        self.inner.clock.read(asked_ms, row)
+    }
+
+    /// Runs a writing transaction that takes or deletes something because its time is over. For `pause` after a step of the database's
+    /// clock it does nothing. If the clock is found to have stepped during the transaction, it is rolled back.
+    pub(super) async fn write_by_clock<T, F>(
+        &self,
+        operation: &'static str,
+        pause: Duration,
+        work: F,
+    ) -> Result<T, StoreError>
+    where
+        T: Default,
+        F: AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,
+    {
+        if self.clock_stepped_within(pause) {
+            return Ok(T::default());
+        }
+        let mut stepped = false;
+        let written = self
+            .write(operation, async |transaction| {
+                let value = work(transaction).await?;
+                let asked_ms = boot_ms();
+                let now = transaction.row(&NOW, args![]).await?;
+                let now = now.ok_or(StoreError::Damaged { column: "now_ms" })?;
+                stepped = self.note_clock(asked_ms, &now)?;
+                // An error, so that the transaction is rolled back.
+                if stepped { Err(StoreError::Busy) } else { Ok(value) }
+            })
+            .await;
+        if stepped { Ok(T::default()) } else { written }
+    }
+}

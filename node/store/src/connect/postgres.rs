@@ -1,0 +1,350 @@
+//! Opens PostgreSQL: reads `store.url`, negotiates TLS, finds out whether there is a pooler, and creates the connection pool.
+//!
+//! Error messages, and whether a retry may help, are in `connect/advice.rs`. The start-up packet contains nothing that
+//! poolers refuse; settings are sent once the connection is open.
+
+use std::path::Path;
+use std::time::Duration;
+
+use sqlx::postgres::{PgConnectOptions, PgPoolOptions, PgSslMode};
+use sqlx::{ConnectOptions, Connection, PgConnection, PgPool, Row};
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+use url::Url;
+
+use super::advice::{Advice, SECOND_CONNECTION, advice, is_about_encryption};
+use crate::error::{Outage, StoreError};
+use crate::sql::{Database, Server, Sessions, Sql, args, timeouts};
+use crate::{POSTGRES_DEADLINE, StoreOptions, migrate};
+
+/// A connection that was idle for longer is pinged before it is used, so that after a restart of the database the next
+/// caller gets a new connection instead of an error.
+const PROBE_AFTER_IDLE: Duration = Duration::from_secs(1);
+
+/// Makes PostgreSQL end what a paused process leaves behind: its statements, its waits for locks and its open
+/// transactions. Also closes its connection when the network has been silent.
+const SETTINGS: &str = concat!(
+    timeouts!("set", "2s", "3s"),
+    "set tcp_user_timeout = '5s';
+     set tcp_keepalives_idle = '5s';
+     set tcp_keepalives_interval = '2s';
+     set tcp_keepalives_count = 3;"
+);
+
+/// The first retries follow quickly, because most databases that do not answer are about to start.
+const RETRY_EVERY: Duration = Duration::from_millis(250);
+const RETRY_EVERY_MAX: Duration = Duration::from_secs(2);
+
+/// The timeout of each attempt to connect. Migrations may take all of the remaining time.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// How often two connections are compared to detect a pooler: some thirty round trips, once.
+const PROBES: u32 = 10;
+
+/// How often a node that waits for its database logs it.
+const LOG_EVERY: Duration = Duration::from_secs(15);
+
+/// A node counts as using connections if it renewed its row within this time.
+const NODE_ALIVE_MS: i64 = 30_000;
+
+/// At most one in this many connections may transfer a whole component.
+const LARGE_SHARE: u32 = 4;
+
+/// The parameters of a URL that sqlx knows.
+const PARAMETERS: &[&str] = &[
+    "sslmode",
+    "ssl-mode",
+    "sslrootcert",
+    "ssl-root-cert",
+    "ssl-ca",
+    "sslcert",
+    "ssl-cert",
+    "sslkey",
+    "ssl-key",
+    "statement-cache-capacity",
+    "host",
+    "hostaddr",
+    "port",
+    "dbname",
+    "user",
+    "password",
+    "application_name",
+    "options",
+];
+const MODE: &[&str] = &["sslmode", "ssl-mode"];
+const ROOTS: &[&str] = &["sslrootcert", "ssl-root-cert", "ssl-ca"];
+
+/// Opens and migrates the database. Retries until `until` as long as waiting may help.
+pub(super) async fn open(url: &str, options: &StoreOptions, until: Instant) -> Result<Database, StoreError> {
+    let target = Target::of_url(url)?;
+    let place = target.place();
+    let (mut pause, mut logged, mut last) = (RETRY_EVERY, None::<Instant>, None);
+    loop {
+        let cause = match tokio::time::timeout_at(until, attempt(&target, options)).await {
+            Ok(Ok(database)) => return Ok(database),
+            Ok(Err(StoreError::Unavailable { cause })) => cause,
+            Ok(Err(StoreError::Statement { cause })) => Outage::Database(cause),
+            Ok(Err(error)) => return Err(error),
+            Err(_) => last.take().unwrap_or(Outage::Late {
+                operation: "connecting",
+                deadline: options.reach_within,
+            }),
+        };
+        let Advice { remedy, retry_helps } = advice(&cause);
+        if !retry_helps || Instant::now() + pause >= until {
+            return Err(StoreError::Unreachable { place, remedy, cause });
+        }
+        if logged.is_none_or(|logged| logged.elapsed() >= LOG_EVERY) {
+            logged = Some(Instant::now());
+            let left_s = until.saturating_duration_since(Instant::now()).as_secs();
+            let error = &cause as &dyn std::error::Error;
+            tracing::warn!(%place, error, remedy, left_s, "waiting for the database");
+        }
+        tokio::time::sleep(pause).await;
+        pause = (pause * 2).min(RETRY_EVERY_MAX);
+        last = Some(cause);
+    }
+}
+
+async fn attempt(target: &Target, options: &StoreOptions) -> Result<Database, StoreError> {
+    let connecting = async {
+        let (options_used, first) = target.connect().await?;
+        let sessions = detect_pooler(first, &options_used).await?;
+        let pool = pool(options_used, sessions, options.connections).await?;
+        Ok::<_, StoreError>(Server {
+            pool,
+            sessions,
+            large: Semaphore::new((options.connections / LARGE_SHARE).max(1) as usize),
+        })
+    };
+    let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
+    let server = connected.map_err(|_| StoreError::late("connecting", CONNECT_TIMEOUT))??;
+    let is_dedicated = server.sessions == Sessions::Dedicated;
+    let database = Database::Postgres(server);
+    migrate::run(&database).await?;
+    if is_dedicated {
+        warn_of_too_few_connections(&database, options.connections).await;
+    }
+    Ok(database)
+}
+
+/// The server that `store.url` names.
+struct Target {
+    /// The connection options to try, the preferred ones first. Only `prefer` and `allow` have a second entry.
+    attempts: Vec<PgConnectOptions>,
+}
+
+impl Target {
+    fn of_url(url: &str) -> Result<Self, StoreError> {
+        // The URL is not repeated in the error, as it may contain a password.
+        let fault = |problem: String| StoreError::Url { problem };
+        let mut parsed = Url::parse(url).map_err(|error| {
+            fault(format!(
+                "not a valid URL ({error}), as in postgres://user:password@host:5432/rookery; characters such as / ? # @ and % in \
+                 the password are written %2F %3F %23 %40 and %25"
+            ))
+        })?;
+        // Unknown parameters are logged by name and dropped. sqlx would log their values, whatever they are.
+        let (known, unknown): (Vec<_>, Vec<_>) = parsed
+            .query_pairs()
+            .map(|(key, value)| (key.into_owned(), value.into_owned()))
+            .partition(|(key, _)| PARAMETERS.contains(&key.as_str()) || key.starts_with("options["));
+        for (key, _) in unknown {
+            tracing::warn!(key, "a parameter of store.url means nothing here, and is ignored");
+        }
+        let (roots, mut known): (Vec<_>, Vec<_>) =
+            known.into_iter().partition(|(key, _)| ROOTS.contains(&key.as_str()));
+        let roots = roots.into_iter().next_back().map(|(_, roots)| roots);
+        let mode = known.iter().rfind(|(key, _)| MODE.contains(&key.as_str()));
+        let mode = mode.map(|(_, mode)| mode.clone());
+        // As in libpq, `system` means the root certificates of this machine, and full verification unless another mode is set.
+        let is_system = roots.as_deref() == Some("system");
+        if let Some(roots) = roots.as_ref().filter(|_| !is_system) {
+            check_roots(roots).map_err(fault)?;
+            known.push((ROOTS[0].into(), roots.clone()));
+        }
+        parsed.query_pairs_mut().clear().extend_pairs(known);
+        let options = PgConnectOptions::from_url(&parsed).map_err(|error| {
+            fault(match &mode {
+                Some(mode) if mode.parse::<PgSslMode>().is_err() => {
+                    format!("sslmode={mode} is none of disable, allow, prefer, require, verify-ca and verify-full")
+                }
+                _ => format!("{error}, as in postgres://user:password@host:5432/rookery"),
+            })
+        })?;
+        // An IPv6 address has brackets in a URL, but not in a certificate.
+        let host = options.get_host().trim_matches(['[', ']']).to_owned();
+        let options = options
+            .host(&host)
+            .application_name("rookery")
+            // PostgreSQL's own default since version 12. PgBouncer refuses the parameter.
+            .extra_float_digits(None)
+            .disable_statement_logging();
+        let has_roots = (roots.is_some() && !is_system) || std::env::var_os("PGSSLROOTCERT").is_some();
+        let is_socket = options.get_socket().is_some() || host.starts_with('/');
+        let modes: &[PgSslMode] = match options.get_ssl_mode() {
+            // Unix sockets have no TLS, whatever the URL says; libpq behaves in the same way.
+            _ if is_socket => &[PgSslMode::Disable],
+            PgSslMode::Disable => &[PgSslMode::Disable],
+            PgSslMode::Allow => &[PgSslMode::Disable, PgSslMode::Require],
+            PgSslMode::Prefer if is_system && mode.is_none() => &[PgSslMode::VerifyFull],
+            PgSslMode::Prefer => &[PgSslMode::Prefer, PgSslMode::Disable],
+            // If an authority is named, the server's certificate is checked against it. sqlx would ignore it in this mode.
+            PgSslMode::Require if has_roots => &[PgSslMode::VerifyCa],
+            PgSslMode::Require => &[PgSslMode::Require],
+            PgSslMode::VerifyCa => &[PgSslMode::VerifyCa],
+            PgSslMode::VerifyFull => &[PgSslMode::VerifyFull],
+        };
+        Ok(Self {
+            attempts: modes.iter().map(|mode| options.clone().ssl_mode(*mode)).collect(),
+        })
+    }
+
+    fn place(&self) -> String {
+        let options = &self.attempts[0];
+        match options.get_socket() {
+            Some(socket) => socket.display().to_string(),
+            None if options.get_host().contains(':') => {
+                format!("postgres://[{}]:{}", options.get_host(), options.get_port())
+            }
+            None => format!("postgres://{}:{}", options.get_host(), options.get_port()),
+        }
+    }
+
+    /// Connects with the first options that the server accepts.
+    async fn connect(&self) -> Result<(PgConnectOptions, PgConnection), StoreError> {
+        let mut refusal = None;
+        for options in &self.attempts {
+            match PgConnection::connect_with(options).await {
+                Ok(connection) => {
+                    if let Some(error) = &refusal {
+                        let place = self.place();
+                        tracing::warn!(%place, %error, encrypted = encrypts(options), "the database takes connections in another way");
+                    }
+                    return Ok((options.clone(), connection));
+                }
+                // The server may accept the other mode. If it does not, the first refusal is the more helpful one.
+                Err(error) if is_about_encryption(&error) => refusal = refusal.or(Some(error)),
+                Err(error) => return Err(refusal.unwrap_or(error).into()),
+            }
+        }
+        Err(refusal.expect("there is a way at least").into())
+    }
+}
+
+fn encrypts(options: &PgConnectOptions) -> bool {
+    !matches!(options.get_ssl_mode(), PgSslMode::Disable | PgSslMode::Allow)
+}
+
+/// Checks that the file of root certificates can be used. sqlx names the file only in some errors.
+fn check_roots(roots: &str) -> Result<(), String> {
+    use rustls_pki_types::CertificateDer;
+    use rustls_pki_types::pem::PemObject;
+    if roots.trim_start().starts_with("-----BEGIN") {
+        return Ok(());
+    }
+    let pem = std::fs::read(Path::new(roots)).map_err(|error| format!("cannot read sslrootcert={roots}: {error}"))?;
+    match CertificateDer::pem_slice_iter(&pem).next() {
+        Some(Ok(_)) => Ok(()),
+        Some(Err(_)) | None => Err(format!("sslrootcert={roots} holds no certificate in PEM")),
+    }
+}
+
+/// Detects a pooler that assigns sessions for single transactions, by comparing the server processes that answer. While
+/// the second connection has an open transaction, the first one reaches another process than before, or the second one
+/// has its process. On a busy pooler one comparison may miss that, because other clients take and return sessions, too.
+/// Without such a pooler the processes never change.
+async fn detect_pooler(mut first: PgConnection, options: &PgConnectOptions) -> Result<Sessions, StoreError> {
+    let probing = async {
+        let mut second = PgConnection::connect_with(options).await?;
+        let before = process(&mut first, "select pg_backend_pid() as process").await?;
+        let mut is_pooled = false;
+        for _ in 0..PROBES {
+            let second_process = process(&mut second, "begin; select pg_backend_pid() as process").await?;
+            // If the second connection has the first one's process this query is skipped: there may be no other
+            // process, and it would wait forever.
+            is_pooled =
+                second_process == before || process(&mut first, "select pg_backend_pid() as process").await? != before;
+            sqlx::raw_sql("rollback").execute(&mut second).await?;
+            if is_pooled {
+                break;
+            }
+        }
+        // It does not matter whether the connections close properly.
+        let _ = second.close().await;
+        Ok::<_, StoreError>(if is_pooled {
+            Sessions::Pooled
+        } else {
+            Sessions::Dedicated
+        })
+    };
+    let probed = tokio::time::timeout(POSTGRES_DEADLINE, probing).await;
+    let _ = first.close().await;
+    // If a pooler has no second session, connecting waits for one until the timeout.
+    probed.map_err(|_| StoreError::late(SECOND_CONNECTION, POSTGRES_DEADLINE))?
+}
+
+/// The id of the server process that answers. Statements without arguments are sent as text, so nothing is prepared.
+async fn process(connection: &mut PgConnection, sql: &'static str) -> Result<i32, StoreError> {
+    let row = sqlx::raw_sql(sql).fetch_one(connection).await?;
+    Ok(row.try_get("process")?)
+}
+
+async fn pool(options: PgConnectOptions, sessions: Sessions, connections: u32) -> Result<PgPool, StoreError> {
+    let pool = PgPoolOptions::new()
+        .max_connections(connections)
+        .acquire_timeout(POSTGRES_DEADLINE)
+        .test_before_acquire(false)
+        .before_acquire(|connection, meta| {
+            Box::pin(async move {
+                if meta.idle_for > PROBE_AFTER_IDLE {
+                    connection.ping().await?;
+                }
+                Ok(true)
+            })
+        })
+        .after_connect(move |connection, _| {
+            Box::pin(async move {
+                if sessions == Sessions::Dedicated {
+                    sqlx::raw_sql(SETTINGS).execute(connection).await?;
+                }
+                Ok(())
+            })
+        })
+        .connect_with(options)
+        .await?;
+    if sessions == Sessions::Pooled {
+        tracing::info!("the database is behind a pooler that lends sessions for single transactions");
+    }
+    Ok(pool)
+}
+
+/// Warns if all nodes together may need more connections than the server allows. The node starts anyway, because
+/// connections are opened only when they are needed.
+async fn warn_of_too_few_connections(database: &Database, connections: u32) {
+    const COUNT: Sql = Sql {
+        sqlite: "select 0 as most, 0 as nodes",
+        postgres: "select current_setting('max_connections')::bigint
+                          - current_setting('superuser_reserved_connections')::bigint as most,
+                          (select count(*) from nodes where renewed_at > (select now_ms from clock) - $1) as nodes",
+    };
+    let Ok(rows) = database.rows(&COUNT, args![NODE_ALIVE_MS]).await else {
+        return;
+    };
+    let count = |column| rows.first().and_then(|row| row.unsigned(column).ok()).unwrap_or(0);
+    // This node is not counted yet, or is counted by its previous life.
+    let (most, nodes) = (count("most"), count("nodes").max(1));
+    let wanted = nodes * u64::from(connections);
+    if wanted > most {
+        tracing::warn!(
+            most,
+            nodes,
+            wanted,
+            "the nodes may want more connections than the database gives: lower store.connections, raise max_connections, or \
+             put a pooler in between"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,131 @@
+//! Leases: a name that one node at a time holds for a while, under an epoch that rises whenever the holder changes.
+//!
+//! A lease expires by the database's clock. The holder counts it from when it *sent* the request and stops before the
+//! end. Its writes carry the epoch, so that late ones are refused.
+
+use std::time::Duration;
+
+use rookery_base::clock::boot_ms;
+use rookery_protocol::{NodeLife, NodeName};
+
+use super::sql::{Row, Sql, args};
+use super::{Store, StoreError};
+
+/// The state of a lease in the database.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LeaseRow {
+    /// None if nobody holds the lease now.
+    pub holder: Option<NodeLife>,
+    /// The epoch of the current or last holder.
+    pub epoch: u64,
+    /// The remaining time of the holder's lease, by the database's clock.
+    pub left_ms: u64,
+}
+
+impl LeaseRow {
+    /// Whether this life of a node holds the lease.
+    pub fn is_held_by(&self, life: &NodeLife) -> bool {
+        self.holder.as_ref() == Some(life)
+    }
+}
+
+/// Acquires a lease that is free, expired, or already ours. The epoch rises if the holder changes or had let the lease expire.
+const ACQUIRE: Sql = Sql {
+    sqlite: "insert into leases (name, holder, holder_generation, epoch, until)
+             select $1, $2, $3, 1, now_ms + $4 from clock where true
+             on conflict (name) do update set
+                 epoch = case when leases.holder = excluded.holder
+                                   and leases.holder_generation = excluded.holder_generation
+                                   and leases.until > (select now_ms from clock)
+                              then leases.epoch else leases.epoch + 1 end,
+                 holder = excluded.holder, holder_generation = excluded.holder_generation, until = excluded.until
+             where leases.until = 0
+                or ($5 = 1 and (leases.until <= (select now_ms from clock)
+                                or leases.until > (select now_ms from clock) + $4))
+                or (leases.holder = excluded.holder and leases.holder_generation <= excluded.holder_generation)
+             returning name",
+    postgres: "insert into leases (name, holder, holder_generation, epoch, until)
+               select $1, $2, $3, 1, now_ms + $4 from clock
+               on conflict (name) do update set
+                   epoch = case when leases.holder = excluded.holder
+                                     and leases.holder_generation = excluded.holder_generation
+                                     and leases.until > (select now_ms from clock)
+                                then leases.epoch else leases.epoch + 1 end,
+                   holder = excluded.holder, holder_generation = excluded.holder_generation, until = excluded.until
+               where leases.until = 0
+                  or ($5 = 1 and (leases.until <= (select now_ms from clock)
+                                  or leases.until > (select now_ms from clock) + $4))
+                  or (leases.holder = excluded.holder and leases.holder_generation <= excluded.holder_generation)
+               returning name",
+};
+
+const READ: Sql = Sql::both(
+    "select holder, holder_generation, epoch, until - c.now_ms as left_ms, c.now_ms from clock c, leases where name = $1",
+);
+
+const RELEASE: Sql = Sql::both(
+    "update leases set until = 0 where name = $1 and holder = $2 and holder_generation = $3 and epoch = $4
+     returning name",
+);
+
+impl Store {
+    /// Acquires or renews a lease for this long, and returns its state afterwards, whoever holds it. A name must always be used with
+    /// the same length: a longer remaining time means that the lease is from before the clock was set back.
+    pub async fn acquire_lease(&self, name: &str, life: &NodeLife, ttl_ms: u64) -> Result<LeaseRow, StoreError> {
+        loop {
+            // It does no harm if two nodes hold the lease at once. The check only avoids that it changes hands whenever
+            // the clock steps.
+            let is_trusted = !self.clock_stepped_within(Duration::from_millis(ttl_ms));
+            let mut stepped = false;
+            let acquired = self
+                .write("acquire_lease", async |transaction| {
+                    let trusted = i64::from(is_trusted);
+                    let args = args![name, life.name.as_str(), life.generation, ttl_ms, trusted];
+                    transaction.rows(&ACQUIRE, args).await?;
+                    let asked_ms = boot_ms();
+                    let row = transaction.row(&READ, args![name]).await?;
+                    let row = row.ok_or(StoreError::Damaged { column: "leases" })?;
+                    stepped = self.note_clock(asked_ms, &row)? && is_trusted;
+                    // An error, so that the transaction is rolled back.
+                    if stepped {
+                        Err(StoreError::Busy)
+                    } else {
+                        lease_row(&row)
+                    }
+                })
+                .await;
+            if !stepped {
+                return acquired;
+            }
+        }
+    }
+
+    /// The state of a lease. None if nobody ever acquired it.
+    pub async fn read_lease(&self, name: &str) -> Result<Option<LeaseRow>, StoreError> {
+        let rows = self.read("read_lease", &READ, args![name]).await?;
+        rows.first().map(lease_row).transpose()
+    }
+
+    /// Releases a lease before it expires. False if it was no longer held under that epoch.
+    pub async fn release_lease(&self, name: &str, life: &NodeLife, epoch: u64) -> Result<bool, StoreError> {
+        let args = args![name, life.name.as_str(), life.generation, epoch];
+        self.write("release_lease", async |transaction| {
+            Ok(transaction.row(&RELEASE, args).await?.is_some())
+        })
+        .await
+    }
+}
+
+fn lease_row(row: &Row) -> Result<LeaseRow, StoreError> {
+    let left_ms = row.get::<i64>("left_ms")?.max(0) as u64;
+    let name: NodeName = row.parse("holder")?;
+    let holder = (left_ms > 0).then_some(NodeLife {
+        name,
+        generation: row.unsigned("holder_generation")?,
+    });
+    Ok(LeaseRow {
+        holder,
+        epoch: row.unsigned("epoch")?,
+        left_ms,
+    })
+}

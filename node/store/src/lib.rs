@@ -1,0 +1,403 @@
+//! The database: nodes, matches, modules, players, names, values, and everything else that is durable. One [`Store`] for SQLite and
+//! PostgreSQL. The queries are in `store/` by subject, both dialects side by side, and one test suite runs against both.
+//!
+//! The store is never used on the message path and makes no decisions about the game. Leases expire by the database's clock. Frequent
+//! writes go through one bounded queue and are grouped into transactions (`store/batch.rs`). Ownership changes are compare-and-swaps
+//! that may be repeated: a repeat gets the answer of the first attempt (`store/matches.rs`).
+//!
+//! Every operation has a timeout. After a timeout it is unknown whether the operation happened, so all writes here may be repeated.
+
+mod batch;
+mod by_clock;
+mod chat;
+mod claims;
+mod clock_watch;
+mod connect;
+mod content;
+mod effects;
+mod error;
+mod leases;
+mod matches;
+mod migrate;
+mod modules;
+mod names;
+mod nodes;
+mod pairs;
+mod parties;
+mod players;
+mod recordings;
+mod records;
+mod saves;
+mod sql;
+mod succession;
+mod text;
+mod tickets;
+mod values;
+mod zones;
+
+use std::future::Future;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tracing::Instrument;
+
+pub use self::chat::{ChannelView, ChatSweep, NewLine, WrittenLine};
+pub use self::claims::AccountClaim;
+pub use self::content::{ContentHead, ContentOutcome, ContentPage, ContentRow, ContentWrite, cost as content_cost};
+pub use self::effects::{EffectId, Fenced};
+pub use self::error::{Outage, StoreError};
+pub use self::leases::LeaseRow;
+pub use self::matches::{
+    Cas, Configuration, CreateMatchError, Created, Durability, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus,
+    NewMatch, Pin,
+};
+pub use self::modules::{
+    ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, StoredModule, StoredSignature,
+};
+pub use self::names::ClaimError;
+pub use self::nodes::{NodeLife, NodeRow, Registration};
+pub use self::parties::{LeftParty, PartyMember, PartyOutcome, PartyRow};
+pub use self::players::{
+    Account, AccountOutcome, CredentialKind, CredentialRow, NewAccount, NewCredential, NewFamily, OnExisting, Player,
+    Revocations, Rotation, ShownToken,
+};
+pub use self::records::{RECORD_PLAYERS_MAX, RecordQuery, RecordRow};
+pub use self::saves::{Save, Saved};
+pub use self::succession::Swap;
+pub use self::text::is_storable;
+pub use self::tickets::{
+    Claim, Claimed, DepthRow, FormedPlayer, NewTicket, NewTickets, PoolRow, QueueOutcome, SweepOutcome, TicketRow,
+    TicketStatus,
+};
+pub use self::values::{Expect, Scan, ValueKey, ValueRow, ValueWrite, WriteOutcome};
+pub use self::zones::ZoneRow;
+
+use rookery_base::clock::boot_ms;
+use rookery_base::traces::TARGET;
+
+use self::by_clock::DatabaseClock;
+use self::sql::{Database, Sql, Transaction, args};
+
+/// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
+pub const BUILD: u64 = 4;
+
+/// How often the database is pinged: the age of the last answer while the store counts as up.
+const PING_EVERY: Duration = Duration::from_secs(1);
+
+/// The timeout of a ping. It is short, so that `/readyz` follows an outage within three seconds.
+const PING_DEADLINE: Duration = Duration::from_secs(2);
+
+/// The timeout of an operation on PostgreSQL: the server's own `statement_timeout` of 2 s, plus the round trip.
+const POSTGRES_DEADLINE: Duration = Duration::from_secs(3);
+
+/// On SQLite a writer may wait for another process for the whole busy timeout of 5 s.
+const SQLITE_DEADLINE: Duration = Duration::from_secs(6);
+
+/// The timeout of the few operations that transfer a whole component.
+const LARGE_DEADLINE: Duration = Duration::from_secs(30);
+
+/// Is called with the name and duration of each operation. The names are a closed set: [`OPERATIONS`].
+pub type Observe = Arc<dyn Fn(&'static str, Duration) + Send + Sync>;
+
+/// All operation names, so that a metric can have all its series from the start.
+pub const OPERATIONS: &[&str] = &[
+    "acquire_lease",
+    "append_line",
+    "batch",
+    "claim_name",
+    "claim_tickets",
+    "clear_quick_key",
+    "count_matches",
+    "count_unleased",
+    "create_match",
+    "create_party",
+    "finish_match",
+    "forget_node",
+    "join_party",
+    "join_queue",
+    "keep_recording",
+    "last_lines",
+    "leave_party",
+    "leave_queue",
+    "list_matches",
+    "list_modules",
+    "list_nodes",
+    "list_records",
+    "list_zones",
+    "lose_matches",
+    "note_players",
+    "open_account",
+    "pin_match",
+    "ping",
+    "put_module",
+    "read_content",
+    "read_lease",
+    "read_lines",
+    "read_match",
+    "read_module",
+    "read_parties",
+    "read_player",
+    "read_pool",
+    "read_recording",
+    "read_save",
+    "read_tickets",
+    "read_values",
+    "reassign_matches",
+    "register_node",
+    "release_lease",
+    "release_name",
+    "release_node",
+    "remove_module",
+    "renew_node",
+    "revoke_tokens",
+    "rotate_token",
+    "save_matches",
+    "see_parties",
+    "see_tickets",
+    "set_running",
+    "start_family",
+    "swap_owner",
+    "sweep",
+    "sweep_parties",
+    "sweep_tickets",
+    "take_over",
+    "use_tickets",
+    "write_content",
+    "write_value",
+];
+
+/// Options for opening a store.
+#[derive(Clone)]
+pub struct StoreOptions {
+    pub observe: Option<Observe>,
+    /// How long an unreachable or busy database is retried before opening fails. A node must report the failure and exit within 10 s.
+    pub reach_within: Duration,
+    /// The maximum number of connections to PostgreSQL.
+    pub connections: u32,
+}
+
+impl Default for StoreOptions {
+    fn default() -> Self {
+        Self {
+            observe: None,
+            reach_within: Duration::from_secs(8),
+            connections: 8,
+        }
+    }
+}
+
+/// A handle to the database. Cheap to clone, usable from any task.
+#[derive(Clone)]
+pub struct Store {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    database: Arc<Database>,
+    batch: batch::Queue,
+    observe: Option<Observe>,
+    refused_total: AtomicU64,
+    clock: Arc<DatabaseClock>,
+    up: watch::Receiver<bool>,
+    closing: CancellationToken,
+    tasks: TaskTracker,
+}
+
+impl Drop for Inner {
+    fn drop(&mut self) {
+        self.closing.cancel();
+    }
+}
+
+impl Store {
+    /// Opens `sqlite://<path>` or `postgres://…` and migrates the database. Any number of processes may do this at the same time.
+    pub async fn open(url: &str, options: StoreOptions) -> Result<Self, StoreError> {
+        let database = Arc::new(connect::open(url, &options).await?);
+        let closing = CancellationToken::new();
+        let tasks = TaskTracker::new();
+        let batch = batch::start(database.clone(), options.observe.clone(), closing.clone(), &tasks);
+        let (set_up, up) = watch::channel(true);
+        let clock = Arc::new(DatabaseClock::default());
+        // The first reading of the database's clock; without one it is not trusted. If it fails, the next ping makes up for it.
+        let _ = ping(&database, &clock, options.observe.as_ref()).await;
+        tasks.spawn(watch_database(
+            database.clone(),
+            Arc::clone(&clock),
+            options.observe.clone(),
+            set_up,
+            closing.clone(),
+        ));
+        tasks.close();
+        Ok(Self {
+            inner: Arc::new(Inner {
+                database,
+                batch,
+                observe: options.observe,
+                refused_total: AtomicU64::new(0),
+                clock,
+                up,
+                closing,
+                tasks,
+            }),
+        })
+    }
+
+    /// Checks whether the database answers.
+    pub async fn ping(&self) -> Result<(), StoreError> {
+        ping(&self.inner.database, &self.inner.clock, self.inner.observe.as_ref()).await
+    }
+
+    /// Whether the last ping, at most a few seconds ago, was answered.
+    pub fn up(&self) -> watch::Receiver<bool> {
+        self.inner.up.clone()
+    }
+
+    /// How many writes were refused because the queue was full.
+    pub fn refused_total(&self) -> u64 {
+        self.inner.refused_total.load(Ordering::Relaxed)
+    }
+
+    /// Whether a write that was not answered can never take effect after a later one. SQLite has one writing connection. With PostgreSQL
+    /// a commit may still be on its way over a connection that was given up.
+    pub fn keeps_order(&self) -> bool {
+        matches!(*self.inner.database, Database::Sqlite { .. })
+    }
+
+    /// Writes what is still queued and closes all connections. Later calls fail with `Unavailable`.
+    pub async fn close(&self) {
+        self.inner.closing.cancel();
+        self.inner.tasks.wait().await;
+        self.inner.database.close().await;
+    }
+
+    fn deadline(&self) -> Duration {
+        deadline(&self.inner.database)
+    }
+
+    /// Runs one operation with its timeout, and reports its name and duration to the observer. `work` should be boxed: a statement's state
+    /// takes up to 20 KB, and all that wait for it would have that size, and be copied with it.
+    async fn timed<T>(
+        &self,
+        operation: &'static str,
+        deadline: Duration,
+        work: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        if self.inner.closing.is_cancelled() {
+            return Err(StoreError::closed());
+        }
+        timed(self.inner.observe.as_ref(), operation, deadline, work).await
+    }
+
+    /// Runs one reading statement.
+    async fn read(&self, operation: &'static str, sql: &Sql, args: Vec<sql::Arg>) -> Result<Vec<sql::Row>, StoreError> {
+        if text::finds_nothing(&self.inner.database, &args) {
+            return Ok(Vec::new());
+        }
+        let rows = Box::pin(self.inner.database.rows(sql, args));
+        self.timed(operation, self.deadline(), rows).await
+    }
+
+    /// Runs one writing transaction of its own, for writes that are not frequent enough to be grouped.
+    async fn write<T, F>(&self, operation: &'static str, work: F) -> Result<T, StoreError>
+    where
+        F: AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,
+    {
+        let transaction = Box::pin(transact(&self.inner.database, work));
+        self.timed(operation, self.deadline(), transaction).await
+    }
+}
+
+/// Runs `work` in a transaction: everything or nothing is written.
+async fn transact<T, F>(database: &Database, work: F) -> Result<T, StoreError>
+where
+    F: AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,
+{
+    let mut transaction = database.begin().await?;
+    match work(&mut transaction).await {
+        Ok(value) => {
+            transaction.commit().await?;
+            Ok(value)
+        }
+        Err(error) => {
+            // If the connection is lost no rollback can be sent; dropping the transaction has the same effect.
+            if error.is_unavailable() {
+                drop(transaction);
+            } else {
+                transaction.rollback().await;
+            }
+            Err(error)
+        }
+    }
+}
+
+fn deadline(database: &Database) -> Duration {
+    match database {
+        Database::Sqlite { .. } => SQLITE_DEADLINE,
+        Database::Postgres(_) => POSTGRES_DEADLINE,
+    }
+}
+
+async fn timed<T>(
+    observe: Option<&Observe>,
+    operation: &'static str,
+    deadline: Duration,
+    work: impl Future<Output = Result<T, StoreError>>,
+) -> Result<T, StoreError> {
+    let asked = Instant::now();
+    // Pings belong to no request, so they are not traced.
+    let span = match operation {
+        "ping" => tracing::Span::none(),
+        _ => tracing::info_span!(target: TARGET, "store", operation),
+    };
+    let work = work.instrument(span);
+    let result = match tokio::time::timeout(deadline, work).await {
+        Ok(result) => result,
+        Err(_) => Err(StoreError::late(operation, deadline)),
+    };
+    if let Some(observe) = observe {
+        observe(operation, asked.elapsed());
+    }
+    result
+}
+
+async fn ping(database: &Database, clock: &DatabaseClock, observe: Option<&Observe>) -> Result<(), StoreError> {
+    const PING: Sql = Sql::both("select min_build, now_ms from meta, clock");
+    let asked_ms = boot_ms();
+    let rows = timed(observe, "ping", PING_DEADLINE, database.rows(&PING, args![])).await?;
+    if let Some(row) = rows.first() {
+        clock.read(asked_ms, row)?;
+    }
+    Ok(())
+}
+
+/// Keeps `up` current and logs when it changes.
+async fn watch_database(
+    database: Arc<Database>,
+    clock: Arc<DatabaseClock>,
+    observe: Option<Observe>,
+    up: watch::Sender<bool>,
+    closing: CancellationToken,
+) {
+    loop {
+        tokio::select! {
+            () = closing.cancelled() => return,
+            () = tokio::time::sleep(PING_EVERY) => {}
+        }
+        let answered = ping(&database, &clock, observe.as_ref()).await;
+        let changed = up.send_if_modified(|up| std::mem::replace(up, answered.is_ok()) != answered.is_ok());
+        match answered {
+            Ok(()) if changed => tracing::info!("store is back"),
+            Err(error) if changed => {
+                tracing::warn!(error = &error as &dyn std::error::Error, "store does not answer")
+            }
+            Ok(()) | Err(_) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

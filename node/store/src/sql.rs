@@ -1,0 +1,470 @@
+//! The layer between our statements and the two databases: a statement in both dialects, arguments, rows, and a
+//! transaction that is safe to drop at any point.
+//!
+//! The statements themselves are in the files of their subjects. Both databases accept `$1`, so one text often serves
+//! both. A transaction that is dropped half way never returns to the pool: PostgreSQL's connection is closed (so the
+//! server rolls back), SQLite's is rolled back before the next writer gets it.
+
+use std::sync::Arc;
+
+use serde::{Serialize, Serializer};
+use sqlx::pool::PoolConnection;
+use sqlx::postgres::{PgArguments, PgRow};
+use sqlx::query::Query;
+use sqlx::sqlite::{SqliteArguments, SqliteRow};
+use sqlx::{Arguments, Decode, PgPool, Postgres, Row as _, Sqlite, SqliteConnection, SqlitePool, Type};
+use tokio::sync::{Mutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
+
+use super::{StoreError, transact};
+
+/// An open database.
+pub(super) enum Database {
+    /// All writes use one connection, so that this process's writers wait in our fair queue and not in SQLite's busy
+    /// handler, which sleeps. Readers never wait for it.
+    Sqlite {
+        write: Arc<Mutex<SqliteConnection>>,
+        read: SqlitePool,
+    },
+    Postgres(Server),
+}
+
+/// A PostgreSQL server, or a pooler in front of one.
+pub(super) struct Server {
+    pub(super) pool: PgPool,
+    pub(super) sessions: Sessions,
+    /// Limits how many connections may transfer a whole component at a time.
+    pub(super) large: Semaphore,
+}
+
+/// Whether a connection keeps its session on the server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sessions {
+    /// A connection keeps its session, with its settings and prepared statements.
+    Dedicated,
+    /// A pooler assigns any session to a connection for one transaction at a time. Other clients see what is left behind in a session.
+    /// So everything runs in transactions, which set their own timeouts and prepare statements without names.
+    Pooled,
+}
+
+/// The server's timeouts, for a session (`set`) or a transaction (`set local`).
+macro_rules! timeouts {
+    ($set:literal, $statement:literal, $idle:literal) => {
+        concat!(
+            $set,
+            " statement_timeout = '",
+            $statement,
+            "'; ",
+            $set,
+            " lock_timeout = '1500ms'; ",
+            $set,
+            " idle_in_transaction_session_timeout = '",
+            $idle,
+            "'; "
+        )
+    };
+}
+pub(super) use timeouts;
+
+const BEGIN_POOLED: &str = concat!("begin; ", timeouts!("set local", "2s", "3s"));
+
+/// For statements that transfer a whole component: the server counts the time to send an answer as part of the
+/// statement, and the time to receive a statement as idle.
+const LONG_TIMEOUTS: Sql = Sql {
+    sqlite: "select 1",
+    postgres: timeouts!("set local", "30s", "30s"),
+};
+
+const NORMAL_TIMEOUTS: Sql = Sql {
+    sqlite: "select 1",
+    postgres: timeouts!("set local", "2s", "3s"),
+};
+
+/// One statement in both dialects.
+#[derive(Clone, Copy)]
+pub(super) struct Sql {
+    pub(super) sqlite: &'static str,
+    pub(super) postgres: &'static str,
+}
+
+impl Sql {
+    /// A statement that is the same in both dialects.
+    pub(super) const fn both(text: &'static str) -> Self {
+        Self {
+            sqlite: text,
+            postgres: text,
+        }
+    }
+}
+
+/// A bound argument. Null values keep their type, because PostgreSQL needs it.
+#[derive(Debug, Clone)]
+pub(super) enum Arg {
+    Int(Option<i64>),
+    Text(Option<String>),
+    Blob(Option<Vec<u8>>),
+}
+
+impl Arg {
+    /// A JSON array, for a statement that handles many rows.
+    pub(super) fn list(items: impl IntoIterator<Item: Serialize>) -> Self {
+        let mut text = serde_json::Serializer::new(Vec::new());
+        text.collect_seq(items).expect("plain values");
+        String::from_utf8(text.into_inner()).expect("JSON is UTF-8").into()
+    }
+}
+
+macro_rules! arg_from {
+    ($($type:ty => |$value:ident| $arg:expr;)*) => {
+        $(impl From<$type> for Arg {
+            fn from($value: $type) -> Self {
+                $arg
+            }
+        })*
+    };
+}
+
+arg_from! {
+    i64 => |value| Self::Int(Some(value));
+    // Our unsigned numbers stay below 2^63 (generations are milliseconds, epochs are counters). A seed is stored by its bits.
+    u64 => |value| Self::Int(Some(value as i64));
+    u32 => |value| Self::Int(Some(value.into()));
+    Option<i64> => |value| Self::Int(value);
+    Option<u64> => |value| Self::Int(value.map(|value| value as i64));
+    String => |value| Self::Text(Some(value));
+    &str => |value| Self::Text(Some(value.to_owned()));
+    Option<String> => |value| Self::Text(value);
+    Option<&str> => |value| Self::Text(value.map(str::to_owned));
+    Vec<u8> => |value| Self::Blob(Some(value));
+    Option<Vec<u8>> => |value| Self::Blob(value);
+}
+
+/// The arguments of a statement, each converted by its `From`.
+macro_rules! args {
+    ($($value:expr),* $(,)?) => { vec![$($crate::sql::Arg::from($value)),*] };
+}
+pub(super) use args;
+
+/// One row of a result.
+pub(super) enum Row {
+    Sqlite(SqliteRow),
+    Postgres(PgRow),
+}
+
+impl Row {
+    /// The value of a column. It is a bug or a damaged database if the column is missing or of another type.
+    pub(super) fn get<T>(&self, column: &str) -> Result<T, StoreError>
+    where
+        T: for<'r> Decode<'r, Sqlite> + Type<Sqlite> + for<'r> Decode<'r, Postgres> + Type<Postgres>,
+    {
+        match self {
+            Self::Sqlite(row) => row.try_get(column),
+            Self::Postgres(row) => row.try_get(column),
+        }
+        .map_err(StoreError::from)
+    }
+
+    /// A text column, parsed as one of our types.
+    pub(super) fn parse<T: std::str::FromStr>(&self, column: &'static str) -> Result<T, StoreError> {
+        self.get::<String>(column)?
+            .parse()
+            .map_err(|_| StoreError::Damaged { column })
+    }
+
+    /// A text column that may be null, parsed as one of our types.
+    pub(super) fn parse_opt<T: std::str::FromStr>(&self, column: &'static str) -> Result<Option<T>, StoreError> {
+        match self.get::<Option<String>>(column)? {
+            None => Ok(None),
+            Some(text) => text.parse().map(Some).map_err(|_| StoreError::Damaged { column }),
+        }
+    }
+
+    /// An unsigned number.
+    pub(super) fn unsigned(&self, column: &str) -> Result<u64, StoreError> {
+        Ok(self.get::<i64>(column)? as u64)
+    }
+}
+
+fn sqlite_arguments(args: Vec<Arg>) -> Result<SqliteArguments, StoreError> {
+    let mut bound = SqliteArguments::default();
+    for arg in args {
+        match arg {
+            Arg::Int(value) => bound.add(value),
+            Arg::Text(value) => bound.add(value),
+            Arg::Blob(value) => bound.add(value),
+        }
+        .map_err(sqlx::Error::Encode)?;
+    }
+    Ok(bound)
+}
+
+fn postgres_arguments(args: Vec<Arg>) -> Result<PgArguments, StoreError> {
+    let mut bound = PgArguments::default();
+    for arg in args {
+        match arg {
+            Arg::Int(value) => bound.add(value),
+            Arg::Text(value) => bound.add(value),
+            Arg::Blob(value) => bound.add(value),
+        }
+        .map_err(sqlx::Error::Encode)?;
+    }
+    Ok(bound)
+}
+
+/// A PostgreSQL connection that returns to the pool only if its last exchange was completed.
+struct Checkout {
+    connection: Option<PoolConnection<Postgres>>,
+    sessions: Sessions,
+}
+
+impl Checkout {
+    async fn of(server: &Server) -> Result<Self, StoreError> {
+        Ok(Self {
+            connection: Some(server.pool.acquire().await?),
+            sessions: server.sessions,
+        })
+    }
+
+    fn connection(&mut self) -> &mut sqlx::PgConnection {
+        self.connection.as_mut().expect("held until given back")
+    }
+
+    fn query(&self, sql: &'static str, args: PgArguments) -> Query<'static, Postgres, PgArguments> {
+        // A statement that is not persistent is prepared without a name.
+        sqlx::query_with(sql, args).persistent(self.sessions == Sessions::Dedicated)
+    }
+
+    async fn rows(&mut self, sql: &'static str, args: PgArguments) -> Result<Vec<PgRow>, sqlx::Error> {
+        self.query(sql, args).fetch_all(self.connection()).await
+    }
+
+    fn complete(mut self) {
+        self.connection = None;
+    }
+}
+
+impl Drop for Checkout {
+    fn drop(&mut self) {
+        // An answer may still be on its way. Waiting for it could take as long as the failure that made us give up, and
+        // would block a place in the pool. So the socket is closed, and the server rolls back.
+        if let Some(connection) = self.connection.take() {
+            drop(connection.detach());
+        }
+    }
+}
+
+/// SQLite's writing connection. It is rolled back if it is dropped within a transaction.
+struct Writer {
+    guard: Option<OwnedMutexGuard<SqliteConnection>>,
+    open: bool,
+}
+
+impl Writer {
+    fn connection(&mut self) -> &mut SqliteConnection {
+        self.guard.as_mut().expect("held until dropped")
+    }
+}
+
+impl Drop for Writer {
+    fn drop(&mut self) {
+        let Some(mut guard) = self.guard.take().filter(|_| self.open) else {
+            return;
+        };
+        // The next writer waits for the guard, and so for the rollback. Without a runtime the process is ending, and
+        // SQLite rolls back by itself.
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            runtime.spawn(async move {
+                if let Err(error) = sqlx::raw_sql("rollback").execute(&mut *guard).await {
+                    // If the commit had succeeded after all, there is nothing to roll back.
+                    tracing::debug!(%error, "rollback of a dropped transaction");
+                }
+            });
+        }
+    }
+}
+
+enum Exchange {
+    Sqlite(Writer),
+    Postgres(Checkout),
+}
+
+/// A writing transaction. Dropping it without [`commit`](Self::commit) rolls it back.
+pub(super) struct Transaction(Exchange);
+
+impl Transaction {
+    /// Runs a statement and returns its rows.
+    pub(super) async fn rows(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+        match &mut self.0 {
+            Exchange::Sqlite(writer) => {
+                let query = sqlx::query_with(sql.sqlite, sqlite_arguments(args)?);
+                let rows = query.fetch_all(writer.connection()).await?;
+                Ok(rows.into_iter().map(Row::Sqlite).collect())
+            }
+            Exchange::Postgres(checkout) => {
+                let rows = checkout.rows(sql.postgres, postgres_arguments(args)?).await?;
+                Ok(rows.into_iter().map(Row::Postgres).collect())
+            }
+        }
+    }
+
+    /// Runs a statement and returns how many rows it has changed.
+    pub(super) async fn change(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<u64, StoreError> {
+        Ok(match &mut self.0 {
+            Exchange::Sqlite(writer) => {
+                let query = sqlx::query_with(sql.sqlite, sqlite_arguments(args)?);
+                query.execute(writer.connection()).await?.rows_affected()
+            }
+            Exchange::Postgres(checkout) => {
+                let query = checkout.query(sql.postgres, postgres_arguments(args)?);
+                query.execute(checkout.connection()).await?.rows_affected()
+            }
+        })
+    }
+
+    /// Runs a statement and returns its first row.
+    pub(super) async fn row(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<Option<Row>, StoreError> {
+        Ok(self.rows(sql, args).await?.into_iter().next())
+    }
+
+    /// Runs several statements without arguments in this transaction.
+    pub(super) async fn script(&mut self, sql: &Sql) -> Result<(), StoreError> {
+        match &mut self.0 {
+            Exchange::Sqlite(writer) => sqlx::raw_sql(sql.sqlite)
+                .execute(writer.connection())
+                .await
+                .map(|_| ())?,
+            Exchange::Postgres(checkout) => sqlx::raw_sql(sql.postgres)
+                .execute(checkout.connection())
+                .await
+                .map(|_| ())?,
+        }
+        Ok(())
+    }
+
+    /// Runs a statement that transfers a whole component. Only this statement gets the long timeouts, so that a process
+    /// that is paused later in its transaction blocks others no longer than usual.
+    pub(super) async fn large_rows(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+        self.script(&LONG_TIMEOUTS).await?;
+        let rows = self.rows(sql, args).await?;
+        self.script(&NORMAL_TIMEOUTS).await?;
+        Ok(rows)
+    }
+
+    /// Commits the transaction. If this fails, it is unknown whether the writes happened.
+    pub(super) async fn commit(mut self) -> Result<(), StoreError> {
+        match &mut self.0 {
+            Exchange::Sqlite(writer) => {
+                sqlx::raw_sql("commit").execute(writer.connection()).await?;
+                writer.open = false;
+            }
+            Exchange::Postgres(checkout) => {
+                sqlx::raw_sql("commit").execute(checkout.connection()).await?;
+            }
+        }
+        if let Exchange::Postgres(checkout) = self.0 {
+            checkout.complete();
+        }
+        Ok(())
+    }
+
+    /// Rolls the transaction back and keeps the connection.
+    pub(super) async fn rollback(mut self) {
+        let undone = match &mut self.0 {
+            Exchange::Sqlite(writer) => {
+                let undone = sqlx::raw_sql("rollback").execute(writer.connection()).await.map(|_| ());
+                writer.open = undone.is_err();
+                undone
+            }
+            Exchange::Postgres(checkout) => sqlx::raw_sql("rollback")
+                .execute(checkout.connection())
+                .await
+                .map(|_| ()),
+        };
+        if let (Ok(()), Exchange::Postgres(checkout)) = (undone, self.0) {
+            checkout.complete();
+        }
+    }
+}
+
+impl Database {
+    /// Begins a writing transaction. On SQLite it has the write lock from the start.
+    pub(super) async fn begin(&self) -> Result<Transaction, StoreError> {
+        match self {
+            Self::Sqlite { write, .. } => {
+                let guard = write.clone().lock_owned().await;
+                let mut writer = Writer {
+                    guard: Some(guard),
+                    open: true,
+                };
+                if let Err(error) = sqlx::raw_sql("begin immediate").execute(writer.connection()).await {
+                    writer.open = false;
+                    return Err(error.into());
+                }
+                Ok(Transaction(Exchange::Sqlite(writer)))
+            }
+            Self::Postgres(server) => {
+                let mut checkout = Checkout::of(server).await?;
+                let begin = match server.sessions {
+                    Sessions::Dedicated => "begin",
+                    Sessions::Pooled => BEGIN_POOLED,
+                };
+                sqlx::raw_sql(begin).execute(checkout.connection()).await?;
+                Ok(Transaction(Exchange::Postgres(checkout)))
+            }
+        }
+    }
+
+    /// Runs one reading statement outside of a transaction.
+    pub(super) async fn rows(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+        match self {
+            Self::Sqlite { read, .. } => {
+                let query = sqlx::query_with(sql.sqlite, sqlite_arguments(args)?);
+                let rows = query.fetch_all(read).await?;
+                Ok(rows.into_iter().map(Row::Sqlite).collect())
+            }
+            Self::Postgres(server) if server.sessions == Sessions::Pooled => {
+                transact(self, async |transaction| transaction.rows(sql, args).await).await
+            }
+            Self::Postgres(server) => {
+                let mut checkout = Checkout::of(server).await?;
+                match checkout.rows(sql.postgres, postgres_arguments(args)?).await {
+                    Ok(rows) => {
+                        checkout.complete();
+                        Ok(rows.into_iter().map(Row::Postgres).collect())
+                    }
+                    Err(error) => {
+                        // After a refused statement the exchange is complete, as after an answered one.
+                        if matches!(error, sqlx::Error::Database(_)) {
+                            checkout.complete();
+                        }
+                        Err(error.into())
+                    }
+                }
+            }
+        }
+    }
+
+    /// Waits until another connection may transfer a whole component. On SQLite components are read from the disk and nobody waits.
+    pub(super) async fn large_permit(&self) -> Option<SemaphorePermit<'_>> {
+        match self {
+            Self::Sqlite { .. } => None,
+            Self::Postgres(server) => server.large.acquire().await.ok(),
+        }
+    }
+
+    /// Runs one reading statement whose result contains a whole component.
+    pub(super) async fn large_rows(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+        match self {
+            // A transaction would block the only writer.
+            Self::Sqlite { .. } => self.rows(sql, args).await,
+            Self::Postgres(_) => transact(self, async |transaction| transaction.large_rows(sql, args).await).await,
+        }
+    }
+
+    /// Closes all connections.
+    pub(super) async fn close(&self) {
+        match self {
+            Self::Sqlite { read, .. } => read.close().await,
+            Self::Postgres(server) => server.pool.close().await,
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! The nodes of a project: real processes, so that one can be killed. Each that ends is started again.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use parking_lot::Mutex;
+use rookery_base::log::LogFormat;
+use rookery_server::SHARED_CODE_DIR;
+use tempfile::TempDir;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+use super::board::SharedBoard;
+use crate::local::process::{self, Log, NodeProcess, Report};
+use crate::local::{self, Ports};
+use crate::operator::OpsClient;
+use crate::script::engines_dir;
+use crate::secret;
+
+/// Long enough to see that matches go on without it.
+const RESTART_AFTER: Duration = Duration::from_secs(6);
+
+/// Every version is published, and a match outlasts a tick that keeps throwing.
+const LIMITS: [(&str, &str); 2] = [
+    ("ROOKERY_LIMITS__MODULE_VERSIONS", "100000"),
+    ("ROOKERY_LIMITS__MATCH_FAILURES", "10000"),
+];
+
+pub(super) struct Nodes {
+    pub(super) ports: Vec<Ports>,
+    config: PathBuf,
+    secret: String,
+    log: Log,
+    reports: mpsc::Sender<Report>,
+    /// With whether each is ready.
+    running: Mutex<BTreeMap<u16, (NodeProcess, bool)>>,
+    directory: TempDir,
+}
+
+impl Nodes {
+    pub(super) fn start(
+        ports: Vec<Ports>,
+        config: Option<PathBuf>,
+        level: String,
+        board: SharedBoard,
+    ) -> anyhow::Result<(Self, mpsc::Receiver<Report>)> {
+        let directory = tempfile::Builder::new()
+            .prefix("rookery-dev-")
+            .tempdir()
+            .context("no temporary directory")?;
+        let empty = directory.path().join("rookery.toml");
+        std::fs::write(&empty, "")?;
+        let (reports, inbox) = mpsc::channel(process::REPORTS_MAX);
+        let nodes = Self {
+            ports,
+            config: config.unwrap_or(empty),
+            secret: secret::fresh(),
+            log: Log {
+                level,
+                format: LogFormat::Json,
+                print: Arc::new(move |node, line| board.lock().hear(node, line)),
+            },
+            reports,
+            running: Mutex::default(),
+            directory,
+        };
+        for index in 0..nodes.ports.len() as u16 {
+            let data = nodes.directory.path().join(process::name(index));
+            std::fs::create_dir(&data)?;
+            // This process compiles the engine before it publishes, so no node has to.
+            if let Some(engines) = engines_dir().filter(|dir| std::fs::create_dir_all(dir).is_ok()) {
+                std::os::unix::fs::symlink(engines, data.join(SHARED_CODE_DIR))?;
+            }
+            nodes.start_one(index)?;
+        }
+        Ok((nodes, inbox))
+    }
+
+    fn start_one(&self, index: u16) -> anyhow::Result<()> {
+        let mut environment = local::environment(&self.ports, index, &self.secret, self.directory.path());
+        environment.push(("ROOKERY_NODE__PLAYGROUND", "true".into()));
+        environment.extend(LIMITS.map(|(key, value)| (key, value.to_owned())));
+        let process = NodeProcess::start(index, &self.config, &environment, &self.log, self.reports.clone())?;
+        self.running.lock().insert(index, (process, false));
+        Ok(())
+    }
+
+    /// Returns only if a node ends before it is ready.
+    pub(super) async fn supervise(&self, mut inbox: mpsc::Receiver<Report>) -> anyhow::Result<()> {
+        let mut resting = JoinSet::new();
+        loop {
+            tokio::select! {
+                Some(index) = resting.join_next() => self.start_one(index?)?,
+                Some(report) = inbox.recv() => match report {
+                    Report::Ready { index } => drop(self.running.lock().entry(index).and_modify(|(_, is_ready)| *is_ready = true)),
+                    Report::Exited { index, status } => {
+                        if self.running.lock().remove(&index).is_some_and(|(_, was_ready)| !was_ready) {
+                            bail!("{} does not start ({status})", process::name(index));
+                        }
+                        resting.spawn(async move {
+                            tokio::time::sleep(RESTART_AFTER).await;
+                            index
+                        });
+                    }
+                },
+            }
+        }
+    }
+
+    /// The indices of those that are ready.
+    pub(super) fn ready(&self) -> Vec<u16> {
+        let running = self.running.lock();
+        running
+            .iter()
+            .filter(|(_, (_, is_ready))| *is_ready)
+            .map(|(index, _)| *index)
+            .collect()
+    }
+
+    pub(super) fn ops(&self) -> anyhow::Result<OpsClient> {
+        let index = *self.ready().first().context("no node is ready")?;
+        Ok(self.ports[usize::from(index)].ops_client())
+    }
+
+    /// Returns whether all worlds are online.
+    pub(super) async fn wait_for_worlds(&self) -> anyhow::Result<bool> {
+        local::wait_for_worlds(self.ops()?).await
+    }
+
+    /// Returns whether the node was ready.
+    pub(super) fn kill(&self, index: u16) -> bool {
+        let running = self.running.lock();
+        running
+            .get(&index)
+            .filter(|(_, is_ready)| *is_ready)
+            .map(|(process, _)| process.kill())
+            .is_some()
+    }
+
+    pub(super) async fn end(&self) {
+        let running = std::mem::take(&mut *self.running.lock());
+        process::end_all(running.into_values().map(|(process, _)| process).collect()).await;
+    }
+}

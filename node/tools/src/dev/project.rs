@@ -1,0 +1,125 @@
+//! `rookery dev` for a script: nodes, a web server, and a build after each change of a file.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::process::{ExitCode, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use tokio::net::TcpListener;
+
+use super::board::SharedBoard;
+use super::builder::Builder;
+use super::nodes::Nodes;
+use super::view;
+use crate::console::say;
+use crate::local::{Ports, Stop, check_free};
+use crate::script::Script;
+use crate::script::site::Site;
+
+/// How often the files are checked, and how long an editor then has to finish writing them.
+const CHECK_EVERY: Duration = Duration::from_millis(40);
+
+/// The configuration that a project may have.
+const WORLD: &str = "world.toml";
+
+#[derive(Debug)]
+pub struct Options {
+    pub script: Script,
+    pub nodes: u16,
+    /// The first node's client port; 0 for any free ones.
+    pub port: u16,
+    pub config: Option<PathBuf>,
+    pub log_level: String,
+    pub opens_browser: bool,
+}
+
+/// Runs until a signal ends it, or a node does not start.
+pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
+    let Options { script, port, .. } = options;
+    let file = script.root.join(&script.file);
+    anyhow::ensure!(file.is_file(), "there is no file {}", file.display());
+    let mut stop = Stop::listen()?;
+    let web_port = if port == 0 { 0 } else { port + 3 };
+    let web = TcpListener::bind((Ipv4Addr::LOCALHOST, web_port)).await;
+    let web = web.with_context(|| format!("port {web_port} is taken; choose another first port with --port"))?;
+    let ports = match port {
+        0 => Ports::any(options.nodes)?,
+        first => (0..options.nodes).map(|index| Ports::of(first, index)).collect(),
+    };
+    ports.iter().try_for_each(|ports| check_free(*ports))?;
+    let view_at = match Site::exists(&script) {
+        true => web.local_addr()?,
+        // The node's playground.
+        false => SocketAddr::from((Ipv4Addr::LOCALHOST, ports[0].client)),
+    };
+    let config = options
+        .config
+        .or_else(|| Some(script.root.join(WORLD)).filter(|file| file.is_file()));
+    let board = SharedBoard::default();
+    let (nodes, reports) = Nodes::start(ports, config, options.log_level, Arc::clone(&board))?;
+    let nodes = Arc::new(nodes);
+    let routes = view::routes(Arc::clone(&board), Arc::clone(&nodes))?;
+    let builder = Builder::new(script, Arc::clone(&nodes), Arc::clone(&board))?;
+    let announce = async || {
+        if board.lock().module.is_some() && !nodes.wait_for_worlds().await? {
+            say("a world is not online yet; `rookery status` says why");
+        }
+        let Ports { client, peer, ops } = nodes.ports[0];
+        say(format!(
+            "rookery ready node=node-1 client=127.0.0.1:{client} peer=127.0.0.1:{peer} ops=127.0.0.1:{ops}"
+        ));
+        let url = format!("http://{view_at}/dev");
+        say(format!("open {url}\nwatching {} and what it imports", file.display()));
+        if options.opens_browser {
+            open(&url);
+        }
+        Ok(())
+    };
+    let ended = tokio::select! {
+        () = stop.signalled() => Ok(()),
+        ended = nodes.supervise(reports) => ended,
+        ended = axum::serve(web, routes) => ended.context("the web server ended"),
+        ended = watch(builder, &nodes, announce) => ended,
+    };
+    nodes.end().await;
+    ended.map(|()| ExitCode::SUCCESS)
+}
+
+/// Builds when the nodes are ready, announces that, and builds again after each change.
+async fn watch(
+    mut builder: Builder,
+    nodes: &Nodes,
+    announce: impl AsyncFnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let mut announce = Some(announce);
+    loop {
+        let needed = if announce.is_some() { nodes.ports.len() } else { 1 };
+        let has_work = nodes.ready().len() >= needed && builder.has_work();
+        tokio::time::sleep(CHECK_EVERY).await;
+        if has_work {
+            let building = tokio::task::spawn_blocking(move || {
+                builder.update();
+                builder
+            });
+            builder = building.await?;
+            if let Some(announce) = announce.take() {
+                announce().await?;
+            }
+        }
+    }
+}
+
+/// Without a desktop the printed URL has to do.
+fn open(url: &str) {
+    let program = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
+    let mut command = tokio::process::Command::new(program);
+    let _ = command
+        .arg(url)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .process_group(0)
+        .spawn();
+}

@@ -1,0 +1,47 @@
+//! Puts a new version of a module under its running matches.
+
+use std::time::Instant;
+
+use rookery_admin::ops::view::{MatchPage, MatchView, Published, UpgradeRequest, Upgraded};
+
+use crate::operator::{OpsClient, segment};
+
+/// Publishes a component and upgrades all matches of its module, whose name it returns. `tell` gets lines, and whether they are errors.
+pub(super) fn release(
+    client: &OpsClient,
+    component: &[u8],
+    began: Instant,
+    tell: impl Fn(String, bool),
+) -> anyhow::Result<String> {
+    let Published {
+        name, version, digest, ..
+    } = client.publish(component, None)?;
+    let mut upgraded = 0;
+    for game_match in matches_of(client, &name)?.iter().filter(|found| found.digest != digest) {
+        let path = format!("/v1/matches/{}/upgrade", game_match.id);
+        let to = Some(digest.to_string());
+        match client.post::<Upgraded>(&path, UpgradeRequest { to }) {
+            Ok(_) => upgraded += 1,
+            Err(error) => tell(format!("match {} stays as it is: {error}", game_match.id), true),
+        }
+    }
+    let took_ms = began.elapsed().as_millis();
+    tell(
+        format!("{name} {version} {digest} is live; {upgraded} matches upgraded in {took_ms} ms"),
+        false,
+    );
+    Ok(name)
+}
+
+/// All live matches of a module.
+pub(super) fn matches_of(client: &OpsClient, module: &str) -> anyhow::Result<Vec<MatchView>> {
+    let (mut matches, mut after) = (Vec::new(), String::new());
+    loop {
+        let page: MatchPage = client.get(&format!("/v1/matches?limit=100&module={}{after}", segment(module)))?;
+        matches.extend(page.matches);
+        match page.cursor {
+            Some(cursor) => after = format!("&cursor={}", segment(&cursor)),
+            None => return Ok(matches),
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! The programs behind the commands: the demo, the development server, the building of scripts, and the client of the operators'
+//! interface. `rookery-cli` parses the command line and calls them.
+
+pub mod console;
+pub mod demo;
+pub mod dev;
+mod local;
+pub mod operator;
+pub mod script;
+pub mod secret;

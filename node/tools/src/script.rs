@@ -1,0 +1,153 @@
+//! A project in TypeScript or JavaScript, as the commands see it: its match logic as a component, its tests, its web page (`site`), and the
+//! types for its editor (`types`).
+
+pub mod site;
+pub mod types;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use rookery_config::text;
+use rookery_runtime::wasm::preinit::Budget;
+use rookery_runtime::wasm::{Engine, EngineConfig};
+use rookery_script::{ENGINE, Project, is_script};
+
+/// What the match logic of a project may be called.
+const ENTRIES: [&str; 2] = ["match.ts", "match.js"];
+
+/// For the top level of a script. It leaves a match half of its memory.
+const EVALUATION: Budget = Budget {
+    cpu: Duration::from_secs(5),
+    memory_bytes: 32 << 20,
+};
+
+/// For all tests together.
+const TESTS: Budget = Budget {
+    cpu: Duration::from_secs(120),
+    memory_bytes: 512 << 20,
+};
+
+/// The file with the match logic, in its project's directory.
+#[derive(Debug, Clone)]
+pub struct Script {
+    pub root: PathBuf,
+    pub file: String,
+}
+
+impl Script {
+    /// The script that a path names, or that its directory has. A crate has none, whatever lies beside its sources.
+    pub fn at(path: &Path) -> Option<Self> {
+        let (root, file) = if path.is_dir() {
+            let file = ENTRIES.into_iter().find(|file| path.join(file).is_file());
+            (path, file.filter(|_| !path.join("Cargo.toml").exists())?)
+        } else {
+            let root = path.parent().filter(|root| !root.as_os_str().is_empty());
+            (
+                root.unwrap_or(Path::new(".")),
+                path.file_name().filter(|_| is_script(path))?.to_str()?,
+            )
+        };
+        Some(Self {
+            root: root.into(),
+            file: file.into(),
+        })
+    }
+
+    /// For one build. Afterwards it knows which files that depended on.
+    pub fn sources(&self) -> Project {
+        sources(&self.root)
+    }
+
+    /// What the script logs while it is evaluated goes to stderr.
+    pub fn component(&self, engine: &Engine, sources: &mut Project) -> anyhow::Result<Vec<u8>> {
+        let bundle = sources.match_logic(&self.file)?;
+        Ok(engine.preinit(ENGINE, &bundle, EVALUATION, |line| eprintln!("{line}"))?)
+    }
+}
+
+fn sources(root: &Path) -> Project {
+    Project::new(root, |path| text::read(path).map_err(|error| error.to_string()))
+}
+
+/// Where this user's compiled engines are kept; none without a home.
+pub fn engines_dir() -> Option<PathBuf> {
+    let variable = |name| {
+        std::env::var_os(name)
+            .map(PathBuf::from)
+            .filter(|path| path.is_absolute())
+    };
+    let cache = variable("XDG_CACHE_HOME").or_else(|| Some(variable("HOME")?.join(".cache")))?;
+    Some(cache.join("rookery/engines"))
+}
+
+/// For commands. It compiles the engine of scripts once for each user.
+pub fn engine() -> anyhow::Result<Engine> {
+    Ok(Engine::new(EngineConfig {
+        cache_dir: None,
+        shared_cache_dir: engines_dir(),
+    })?)
+}
+
+/// The component in a file, or the one that a script makes.
+pub fn read_module(path: &Path) -> anyhow::Result<Vec<u8>> {
+    match Script::at(path) {
+        Some(script) => script.component(&engine()?, &mut script.sources()),
+        None => std::fs::read(path).with_context(|| format!("cannot read {}", path.display())),
+    }
+}
+
+/// Runs the tests in a file, or in all `*.test.ts` and `*.test.js` below a directory, and fails unless they pass.
+pub fn test(path: &Path, print: fn(&str)) -> anyhow::Result<()> {
+    let (root, files) = match Script::at(path).filter(|_| !path.is_dir()) {
+        Some(Script { root, file }) => (root, vec![file]),
+        None => {
+            let mut files = files_below(path)?;
+            files.retain(|file| file.ends_with(".test.ts") || file.ends_with(".test.js"));
+            (path.to_owned(), files)
+        }
+    };
+    if files.is_empty() {
+        bail!(
+            "there is no file *.test.ts below {}; the tests of a crate run by `cargo test`",
+            path.display()
+        );
+    }
+    engine()?.preinit(ENGINE, &sources(&root).tests(&files)?, TESTS, print)?;
+    Ok(())
+}
+
+/// Relative paths in order, without what is hidden or installed. Links to directories are not followed.
+fn files_below(root: &Path) -> anyhow::Result<Vec<String>> {
+    let (mut files, mut waiting) = (Vec::new(), vec![String::new()]);
+    while let Some(dir) = waiting.pop() {
+        let path = root.join(&dir);
+        for entry in path
+            .read_dir()
+            .with_context(|| format!("cannot read {}", path.display()))?
+        {
+            let entry = entry?;
+            match entry
+                .file_name()
+                .to_str()
+                .filter(|name| !name.starts_with('.') && *name != "node_modules")
+            {
+                Some(name) if entry.file_type()?.is_dir() => waiting.push(format!("{dir}{name}/")),
+                Some(name) if entry.path().is_file() => files.push(format!("{dir}{name}")),
+                Some(_) | None => {}
+            }
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+/// Writes a file with its directories, unless it is so already: editors watch it.
+pub fn write(path: &Path, bytes: impl AsRef<[u8]>) -> anyhow::Result<()> {
+    if std::fs::read(path).is_ok_and(|there| there == bytes.as_ref()) {
+        return Ok(());
+    }
+    let parent = path.parent().unwrap_or(path);
+    std::fs::create_dir_all(parent).with_context(|| format!("cannot make {}", parent.display()))?;
+    std::fs::write(path, bytes).with_context(|| format!("cannot write {}", path.display()))
+}

@@ -1,0 +1,94 @@
+//! What an editor needs to know a project's imports, without anything installed: the sources of both SDKs in `.rookery`, and a
+//! `tsconfig.json` that names them. Builds use the sources in this binary, never these.
+
+use serde_json::json;
+
+use super::{Script, write};
+
+pub const DIR: &str = ".rookery";
+
+/// Where `rookery dev` and `rookery node` take clients by default.
+pub const LOCAL_SERVER: &str = "http://127.0.0.1:7700";
+
+const OWN_CONFIG: &str = "{ \"extends\": \"./.rookery/tsconfig.json\" }\n";
+
+macro_rules! client {
+    ($($name:literal),*) => { &[$(($name, include_str!(concat!("../../../../clients/typescript/src/", $name)))),*] };
+}
+
+const CLIENT: &[(&str, &str)] = client!(
+    "account.ts",
+    "channel.ts",
+    "driver.ts",
+    "errors.ts",
+    "events.ts",
+    "frames.ts",
+    "index.ts",
+    "link.ts",
+    "match.ts",
+    "msgpack.ts",
+    "party.ts",
+    "places.ts",
+    "presence.ts",
+    "protocol.ts",
+    "refusal.ts",
+    "requester.ts",
+    "rookery.ts",
+    "seat.ts",
+    "session.ts",
+    "storage.ts",
+    "tickets.ts"
+);
+
+/// The values of the module `rookery/game`. `server` is an expression.
+pub fn game_values(name: &str, server: &str) -> String {
+    format!(
+        "export const name = {};\nexport const server = {server};\n",
+        json!(name)
+    )
+}
+
+/// Writes the types of a project whose module has this name. A `tsconfig.json` that is there stays.
+pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()> {
+    let dir = script.root.join(DIR);
+    for (folder, files) in [("sdk", rookery_script::SDK), ("client", CLIENT)] {
+        for (file, text) in files {
+            // The author's compiler may be of any version, with any options.
+            write(&dir.join(folder).join(file), format!("// @ts-nocheck\n{text}"))?;
+        }
+    }
+    let game = format!(
+        "// Written by `rookery dev`.\nimport type {{ TypesOf }} from \"./sdk/rookery.d.ts\";\nimport type Logic from {};\n\n\
+         /** What the match and its clients say to each other. */\nexport type Types = TypesOf<Logic>;\n{}",
+        json!(format!("../{}", script.file)),
+        game_values(name, &json!(server).to_string())
+    );
+    write(&dir.join("game.ts"), game)?;
+    let config = json!({
+        "compilerOptions": {
+            "target": "es2023", "module": "preserve", "moduleResolution": "bundler", "lib": ["esnext", "dom", "dom.iterable"], "types": [],
+            "strict": true, "noEmit": true, "allowJs": true, "allowImportingTsExtensions": true, "isolatedModules": true,
+            "paths": {
+                "rookery": ["./sdk/rookery.d.ts"], "rookery/testing": ["./sdk/testing.ts"], "rookery/game": ["./game.ts"],
+                "@rookery/client": ["./client/index.ts"],
+            },
+        },
+        "exclude": ["../dist", "../node_modules"],
+    });
+    write(&dir.join("tsconfig.json"), format!("{config:#}\n"))?;
+    let own = script.root.join("tsconfig.json");
+    if own.exists() { Ok(()) } else { write(&own, OWN_CONFIG) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_file_of_the_client_is_embedded() {
+        let sources = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients/typescript/src");
+        let mut files = super::super::files_below(sources.as_ref()).unwrap();
+        files.retain(|file| file != "react.ts");
+        assert_eq!(files, CLIENT.iter().map(|(file, _)| *file).collect::<Vec<_>>());
+    }
+}
