@@ -18,22 +18,23 @@ mod task;
 #[cfg(test)]
 mod tests;
 
+use rookery_config::{LeaseTimes, Timing};
 use rookery_protocol::{NodeLife, NodeName};
 
 pub use self::task::Leader;
 
-/// The length of a lease. If the leader is killed, another one leads within [`TTL_MS`] + [`LOOK_EVERY_MS`], below 10 s.
-pub const TTL_MS: u64 = 6_000;
+/// The default length of a lease. If the leader is killed, another one leads within [`TTL_MS`] + [`LOOK_EVERY_MS`], below 10 s.
+pub const TTL_MS: u64 = Timing::DEFAULT.leader.lasts_ms;
 
 /// How often the leader renews. Two attempts may fail before it has to stop.
-pub const RENEW_EVERY_MS: u64 = 1_500;
+pub const RENEW_EVERY_MS: u64 = Timing::DEFAULT.leader.renew_every_ms;
 
 /// How often the other nodes read who leads.
 pub const LOOK_EVERY_MS: u64 = 1_000;
 
 /// The leader stops this long before its lease ends, to cover work that it began just before and clocks that run at
 /// different speeds.
-pub const MARGIN_MS: u64 = 1_000;
+pub const MARGIN_MS: u64 = Timing::DEFAULT.leader.margin_ms;
 
 /// A request without an answer is repeated after this time. The store answers or times out sooner.
 const LOST_AFTER_MS: u64 = 10_000;
@@ -92,6 +93,7 @@ enum Request {
 #[derive(Debug)]
 pub struct Candidacy {
     me: NodeLife,
+    times: LeaseTimes,
     /// Added to the end of another node's lease, so that the candidates do not all ask at once.
     jitter_ms: u64,
     eligible: bool,
@@ -107,8 +109,14 @@ pub struct Candidacy {
 impl Candidacy {
     /// A node that may not lead yet.
     pub fn new(me: NodeLife, jitter_ms: u64) -> Self {
+        Self::with_times(me, jitter_ms, Timing::DEFAULT.leader)
+    }
+
+    /// A node that may not lead yet, with other times than the default ones.
+    pub fn with_times(me: NodeLife, jitter_ms: u64, times: LeaseTimes) -> Self {
         Self {
             me,
+            times,
             jitter_ms,
             eligible: false,
             resigned: false,
@@ -203,7 +211,7 @@ impl Candidacy {
         };
         // No lease is granted for longer than [`TTL_MS`]: this one was acquired before the database's clock was set
         // back, by a leader that has not renewed since. It counts as free.
-        if lease.left_ms > TTL_MS {
+        if lease.left_ms > self.times.lasts_ms {
             lease.holder = None;
         }
         self.named = lease
@@ -221,9 +229,9 @@ impl Candidacy {
                 }
                 self.term = Some(Term {
                     epoch: lease.epoch,
-                    until_ms: asked_ms + TTL_MS - MARGIN_MS,
+                    until_ms: asked_ms + self.times.lasts_ms - self.times.margin_ms,
                 });
-                self.ask_at_ms = asked_ms + RENEW_EVERY_MS;
+                self.ask_at_ms = asked_ms + self.times.renew_every_ms;
             }
             // This node holds a lease that it does not know of, because an answer was lost. Renewing it tells its exact
             // state.

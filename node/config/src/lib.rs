@@ -1,7 +1,7 @@
 //! Configuration: a file, then the environment, then flags, read into [`Config`]. All faults are reported at once.
 //!
 //! It holds what an operator wants, not the state of the running node: no socket is bound and no directory created here. No key is
-//! silently ignored: an unknown one is an error, and one without an effect in this build gives a warning.
+//! silently ignored: an unknown one is an error.
 
 mod faults;
 mod key_source;
@@ -15,6 +15,7 @@ mod setting;
 pub mod signature;
 mod tables;
 pub mod text;
+mod timing;
 mod units;
 mod urls;
 mod variables;
@@ -34,10 +35,11 @@ pub use rules::{CONTENT_BYTES_MAX, MODULE_BYTES_MAX, SECRET_BYTES_MIN};
 pub use sections::{
     AdvertiseSection, AuthSection, ClusterSection, Config, DrainSection, LimitsSection, ListenSection, MatchesSection,
     ModulesSection, NodeSection, OpsSection, Profile, QueuesSection, Registration, Service, StoreSection,
-    TelemetrySection, TlsSection, WorldsSection,
+    TelemetrySection, Timers, TlsSection, WorldsSection,
 };
 pub use setting::KeyDoc;
 pub use tables::{Create, Module, Queue, Skill, World, Zone};
+pub use timing::{LeaseTimes, Timing};
 pub use units::{Rate, Secret, Size, parse_duration, print_duration};
 pub use urls::mask;
 
@@ -94,7 +96,8 @@ impl Config {
     }
 
     /// Parses the text of a configuration file without checking rules. Files that it names are not read.
-    pub(crate) fn of_text(text: &str) -> Result<Self, Faults> {
+    #[doc(hidden)]
+    pub fn of_text(text: &str) -> Result<Self, Faults> {
         let mut faults = Faults::default();
         let raw = Raw::from_text(text, &Source::File(None), &mut faults);
         let config = Self::read(raw, "", &mut faults).unwrap_or_default();

@@ -9,8 +9,7 @@ A TOML file (`rookery node --config FILE`), then the environment, then flags; la
 The variable of a key is its path in capitals, with a double underscore for each dot: `cluster.seeds` is
 `ROOKERY_CLUSTER__SEEDS=a:7701,b:7701`. An empty variable counts as not set. An unknown key, in file or environment, is an error.
 
-`rookery config check` reports all faults at once; `rookery config print` shows the effective configuration. Keys that this
-version accepts and does not act on yet are named by both, and in the node's log.
+`rookery config check` reports all faults at once; `rookery config print` shows the effective configuration.
 
 This page is what `rookery config reference` prints.
 ";

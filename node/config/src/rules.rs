@@ -172,6 +172,10 @@ fn check_cluster(config: &Config, faults: &mut Faults) {
             format!("`{name}` is not a cluster name: 1 to 64 printable characters without spaces"),
         );
     }
+    if cluster.timing == crate::Timers::Short {
+        let problem = "`short` is for tests: every node needs it, and a slow database then pauses matches";
+        faults.warn(&Source::Rule, "cluster.timing", problem);
+    }
     if cluster.poll_interval.is_zero() {
         faults.rule("cluster.poll_interval", "must be longer than 0");
     }

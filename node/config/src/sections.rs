@@ -109,6 +109,17 @@ section! {
         /// How soon silence becomes suspicion: `default` (gossip every 500 ms, phi 12) suits clouds, `lan` (200 ms, phi 12) one quiet
         /// network.
         profile: Profile = Profile::Default,
+        /// For tests of failures: `short` makes a node's lease 5 s instead of 10, that of a replicated match 20 s instead of 15 minutes,
+        /// and the other leases shorter too. All nodes must have the same value, or a match can have two owners.
+        timing: Timers = Timers::Default,
+    }
+}
+
+words! {
+    /// The length of leases and time-outs: see [`Timing`](crate::Timing).
+    Timers {
+        Default = "default",
+        Short = "short",
     }
 }
 

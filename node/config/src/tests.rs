@@ -48,6 +48,7 @@ fn with_nothing_set_a_node_runs_alone_on_loopback_with_the_documented_defaults()
         ("cluster.seeds", "[]"),
         ("cluster.poll_interval", "\"10s\""),
         ("cluster.profile", "\"default\""),
+        ("cluster.timing", "\"default\""),
         ("listen.client", "\"127.0.0.1:7700\""),
         ("listen.ops", "\"127.0.0.1:7702\""),
         ("listen.origins", "[\"*\"]"),
@@ -471,7 +472,7 @@ fn certificates_that_peers_would_refuse_are_faults() {
     assert_eq!(good.certificate_files().unwrap().key, path("key"));
     for name in ["ca", "cert", "key"] {
         let clean = std::fs::read_to_string(path(name)).unwrap();
-        for (form, bytes) in text::tests::as_saved(&clean) {
+        for (form, bytes) in text::as_saved(&clean) {
             std::fs::write(path(name), bytes).unwrap();
             let loaded = load(&file("n0", "key", &secret), &[], &[]);
             assert!(loaded.is_ok(), "{name} as {form}: {}", loaded.unwrap_err());
@@ -560,9 +561,9 @@ fn configurations_and_secrets_are_read_as_editors_save_them() {
         "# Zoë's\n[cluster]\nname = \"zoe\"\nsecret_file = \"{0}\"\n[ops]\ntoken_file = \"{0}\"\n",
         secret.display()
     );
-    for (form, bytes) in text::tests::as_saved(&text) {
+    for (form, bytes) in text::as_saved(&text) {
         std::fs::write(&file, bytes).unwrap();
-        for (secret_form, bytes) in text::tests::as_saved(&format!("{SECRET}\n")) {
+        for (secret_form, bytes) in text::as_saved(&format!("{SECRET}\n")) {
             std::fs::write(&secret, bytes).unwrap();
             let config = Config::load(Sources {
                 file: Some(file.clone()),

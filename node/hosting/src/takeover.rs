@@ -32,13 +32,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rookery_base::clock::boot_ms;
 use rookery_gossip::MemberState;
+use rookery_owner::lease::{Effect, Input, Lease};
 use rookery_protocol::MatchId;
+use rookery_store::{MatchRow, StoreError};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-use rookery_base::clock::boot_ms;
-use rookery_store::{MatchRow, StoreError};
-use rookery_owner::lease::{Effect, Input, LEASE_MS, Lease, PAIR_LEASE_MS};
 
 use self::last_saves::LastSaves;
 use crate::matches::Matches;
@@ -52,10 +52,6 @@ const MISSING_EVERY: u64 = 5;
 /// In every how many rounds a node looks for matches of nodes that never returned.
 const ABANDONED_EVERY: u64 = 5;
 
-/// When the matches without a lease of a missing node are marked as lost: if the node is not a member of the cluster,
-/// and has not renewed its row for this long. A node that is alive and cannot reach the database is still a member.
-const ABANDONED_AFTER_MS: u64 = 3 * LEASE_MS;
-
 /// Matches taken over in one round. The others are left for the next round, or for another node.
 const TAKEN_AT_ONCE: u64 = 64;
 
@@ -68,7 +64,7 @@ const LAST_SAVES_WITHIN: Duration = Duration::from_millis(2_500);
 /// Renews the node's row, and with it the lease on the node's matches, until the node stops. `superseded` is called if
 /// another life of the node is registered.
 pub async fn keep_lease(matches: Arc<Matches>, asked_ms: u64, superseded: impl Fn()) {
-    let mut lease = Lease::new(asked_ms);
+    let mut lease = Lease::with_times(asked_ms, matches.context.config().timing().node);
     matches.fence.open_until(lease.until_ms());
     matches.context.spawn(pause::task::run(Arc::clone(&matches)));
     let mut input = Input::Wake;
@@ -218,7 +214,8 @@ async fn retake(matches: &Arc<Matches>, missing: &mut BTreeMap<MatchId, u64>) ->
 
 /// Frees the matches of which neither the owner nor the backup can be alive.
 async fn dissolve_dead_pairs(matches: &Matches) -> Result<(), StoreError> {
-    let lost = matches.context.store().dissolve_dead_pairs(PAIR_LEASE_MS).await?;
+    let lease_ms = matches.context.config().timing().pair_lease_ms;
+    let lost = matches.context.store().dissolve_dead_pairs(lease_ms).await?;
     if !lost.is_empty() {
         matches.context.metrics().matches_lost.inc_by(lost.len() as u64);
         tracing::warn!(
@@ -231,11 +228,12 @@ async fn dissolve_dead_pairs(matches: &Matches) -> Result<(), StoreError> {
 
 async fn take_over(matches: &Arc<Matches>) -> Result<Vec<MatchRow>, StoreError> {
     dissolve_dead_pairs(matches).await?;
-    let unleased = matches.context.store().count_unleased(LEASE_MS).await?;
+    let lease_ms = matches.context.config().timing().node.lasts_ms;
+    let unleased = matches.context.store().count_unleased(lease_ms).await?;
     if unleased == 0 {
         return Ok(Vec::new());
     }
-    let lost = matches.context.store().lose_unleased(LEASE_MS).await?;
+    let lost = matches.context.store().lose_unleased(lease_ms).await?;
     if !lost.is_empty() {
         matches.context.metrics().matches_lost.inc_by(lost.len() as u64);
         tracing::warn!(matches = lost.len(), "named matches were lost with their node");
@@ -245,7 +243,7 @@ async fn take_over(matches: &Arc<Matches>) -> Result<Vec<MatchRow>, StoreError> 
     matches
         .context
         .store()
-        .take_over_unleased(matches.context.local(), LEASE_MS, share as u32)
+        .take_over_unleased(matches.context.local(), lease_ms, share as u32)
         .await
 }
 
@@ -263,7 +261,7 @@ async fn lose_abandoned(matches: &Arc<Matches>) {
     match matches
         .context
         .store()
-        .lose_abandoned(&present, ABANDONED_AFTER_MS)
+        .lose_abandoned(&present, matches.context.config().timing().abandoned_after_ms())
         .await
     {
         Ok(lost) if lost.is_empty() => {}

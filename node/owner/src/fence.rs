@@ -4,10 +4,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use rookery_ownership::lease::Moment;
 use rookery_base::clock::boot_ms;
-
-use super::lease::{LEASE_MS, PAIR_LEASE_MS};
+use rookery_config::Timing;
+use rookery_ownership::lease::Moment;
 
 /// The end of a fence that is closed for good.
 const SEALED: u64 = 0;
@@ -40,18 +39,25 @@ impl Holds {
 #[derive(Debug, Clone)]
 pub struct Fence {
     until_ms: Arc<AtomicU64>,
+    /// How much longer the lease holds for matches with a backup.
+    pairs_longer_ms: u64,
 }
 
 impl Default for Fence {
-    /// A fence that is closed until it is opened.
     fn default() -> Self {
-        Self {
-            until_ms: Arc::new(AtomicU64::new(UNOPENED)),
-        }
+        Self::new(&Timing::DEFAULT)
     }
 }
 
 impl Fence {
+    /// A fence that is closed until it is opened.
+    pub fn new(timing: &Timing) -> Self {
+        Self {
+            until_ms: Arc::new(AtomicU64::new(UNOPENED)),
+            pairs_longer_ms: timing.pair_lease_ms - timing.node.lasts_ms,
+        }
+    }
+
     /// Opens the fence until this time of [`boot_ms`], unless it was closed for good.
     pub fn open_until(&self, until_ms: u64) {
         let open = |before| (before != SEALED).then_some(until_ms.max(1));
@@ -74,7 +80,7 @@ impl Fence {
         match until_ms {
             SEALED | UNOPENED => Holds::ForNone,
             _ if now_ms < until_ms => Holds::ForAll,
-            _ if now_ms < until_ms + (PAIR_LEASE_MS - LEASE_MS) => Holds::ForPairs,
+            _ if now_ms < until_ms + self.pairs_longer_ms => Holds::ForPairs,
             _ => Holds::ForNone,
         }
     }

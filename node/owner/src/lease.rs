@@ -9,19 +9,20 @@
 
 #![deny(clippy::disallowed_methods)]
 
-/// How long a renewal holds, by the database's clock.
-pub const LEASE_MS: u64 = 10_000;
+use rookery_config::{LeaseTimes, Timing};
 
-/// The same for a match with a backup. The two play on without the database for this long, so a third node waits as
-/// long before it takes a match of which it has heard neither.
-pub const PAIR_LEASE_MS: u64 = 15 * 60_000;
+/// How long a renewal holds by default.
+pub const LEASE_MS: u64 = Timing::DEFAULT.node.lasts_ms;
+
+/// How long a renewal holds by default for a match with a backup.
+pub const PAIR_LEASE_MS: u64 = Timing::DEFAULT.pair_lease_ms;
 
 /// By how much the two clocks may differ over one lease, and how long data that was handed to the transport may take to
 /// leave.
-pub const MARGIN_MS: u64 = 750;
+pub const MARGIN_MS: u64 = Timing::DEFAULT.node.margin_ms;
 
-/// How often the lease is renewed. Three renewals may fail before it lapses.
-pub const RENEW_EVERY_MS: u64 = 2_500;
+/// How often the lease is renewed by default.
+pub const RENEW_EVERY_MS: u64 = Timing::DEFAULT.node.renew_every_ms;
 
 /// The pause between two requests while the store does not answer.
 const RETRY_MS: u64 = 500;
@@ -61,6 +62,7 @@ pub enum Effect {
 /// The state machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lease {
+    times: LeaseTimes,
     until_ms: u64,
     /// A renewal or a check is in progress.
     is_asking: bool,
@@ -72,11 +74,17 @@ pub struct Lease {
 impl Lease {
     /// A lease that was requested at this time: registering a node begins it.
     pub fn new(asked_ms: u64) -> Self {
+        Self::with_times(asked_ms, Timing::DEFAULT.node)
+    }
+
+    /// A lease like that of [`Lease::new`], with other times than the default ones.
+    pub fn with_times(asked_ms: u64, times: LeaseTimes) -> Self {
         Self {
-            until_ms: until(asked_ms),
+            times,
+            until_ms: until(times, asked_ms),
             is_asking: false,
             is_doubted: false,
-            next_ask_ms: asked_ms + RENEW_EVERY_MS,
+            next_ask_ms: asked_ms + times.renew_every_ms,
         }
     }
 
@@ -96,7 +104,7 @@ impl Lease {
             Input::Wake => {
                 if !self.is_asking && now_ms >= self.next_ask_ms {
                     self.is_asking = true;
-                    self.next_ask_ms = now_ms + RENEW_EVERY_MS;
+                    self.next_ask_ms = now_ms + self.times.renew_every_ms;
                     out.push(Effect::Renew { asked_ms: now_ms });
                 }
             }
@@ -106,7 +114,7 @@ impl Lease {
             }
             Input::Renewed { asked_ms } => {
                 self.is_asking = false;
-                self.until_ms = self.until_ms.max(until(asked_ms));
+                self.until_ms = self.until_ms.max(until(self.times, asked_ms));
                 out.push(Effect::Open {
                     until_ms: self.until_ms,
                 });
@@ -115,8 +123,8 @@ impl Lease {
                 self.is_asking = false;
                 self.is_doubted = false;
                 // If the check took longer than the renewal holds, the next renewal is checked again.
-                if now_ms < until(asked_ms) {
-                    self.until_ms = until(asked_ms);
+                if now_ms < until(self.times, asked_ms) {
+                    self.until_ms = until(self.times, asked_ms);
                     out.push(Effect::Open {
                         until_ms: self.until_ms,
                     });
@@ -133,8 +141,8 @@ impl Lease {
     }
 }
 
-fn until(asked_ms: u64) -> u64 {
-    asked_ms + LEASE_MS - MARGIN_MS
+fn until(times: LeaseTimes, asked_ms: u64) -> u64 {
+    asked_ms + times.lasts_ms - times.margin_ms
 }
 
 #[cfg(test)]

@@ -7,28 +7,25 @@
 
 use std::sync::Arc;
 
-use tokio_util::task::TaskTracker;
-use rookery_config::Config;
-use rookery_cluster::context::NodeContext;
 use rookery_cluster::clocks::Clocks;
+use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::ClusterDirectory;
 use rookery_cluster::leader::Leader;
 use rookery_cluster::member::LocalMember;
 use rookery_cluster::peers::{AnswerPeers, Peers};
+use rookery_config::Config;
 use rookery_hosting::executor_host::{ExecutorHost, ExecutorHostParts};
 use rookery_hosting::mail::MailRouter;
 use rookery_hosting::matches::{Matches, MatchesParts};
 use rookery_hosting::modules::Modules;
+use rookery_hosting::recordings::Recordings;
+use rookery_hosting::records::Records;
+use rookery_hosting::replication::{Replicator, ReplicatorParts};
 use rookery_owner::executor::Callbacks;
 use rookery_owner::fence::Fence;
 use rookery_owner::lanes::Lanes;
 use rookery_owner::saver::{self, Saver};
 use rookery_owner::{Executor, capacity};
-use rookery_hosting::recordings::Recordings;
-use rookery_hosting::records::Records;
-use rookery_hosting::replication::{Replicator, ReplicatorParts};
-use rookery_session::hub::{Hub, HubParts};
-use rookery_session::registry::Sessions;
 use rookery_services::chat::{Chat, ChatParts};
 use rookery_services::content::Content;
 use rookery_services::dispatch::Services;
@@ -38,6 +35,9 @@ use rookery_services::party::Parties;
 use rookery_services::presence::Presence;
 use rookery_services::storage::PlayerStorage;
 use rookery_services::worlds::Worlds;
+use rookery_session::hub::{Hub, HubParts};
+use rookery_session::registry::Sessions;
+use tokio_util::task::TaskTracker;
 
 use super::peer_handler::{PeerHandler, Receivers};
 
@@ -76,7 +76,11 @@ pub(super) fn build(
 
     // Hosting: the matches, and the tasks that save and record them. The executor exists from here on, but its threads do not run yet.
     let threads = executor_threads(context.config());
-    let (executor, lanes, fence) = (Executor::new(threads), Lanes::new(threads), Fence::default());
+    let (executor, lanes, fence) = (
+        Executor::new(threads),
+        Lanes::new(threads),
+        Fence::new(&context.config().timing()),
+    );
     let (saver, saves) = Saver::new();
     let replicator = Replicator::new(ReplicatorParts {
         context: Arc::clone(context),

@@ -21,22 +21,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
+use rookery_base::metrics::QueueMetrics;
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::member::LocalMember;
+use rookery_cluster::peers::Peers;
+use rookery_config as config;
+use rookery_config::Timing;
 use rookery_gossip::Membership;
+use rookery_hosting::matches::Matches;
+use rookery_hosting::modules::unavailable;
 use rookery_protocol::client::{QueueMessage, QueueRequest, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{self, PlayersNews};
 use rookery_protocol::{MatchId, PlayerId, TicketId};
-use rookery_config as config;
-use rookery_cluster::context::NodeContext;
-use rookery_base::metrics::QueueMetrics;
-use rookery_store::{NewTicket, NewTickets, PartyRow, QueueOutcome};
-use rookery_cluster::member::LocalMember;
-use rookery_cluster::peers::Peers;
-use rookery_hosting::matches::Matches;
-use rookery_hosting::modules::unavailable;
 use rookery_session::Session;
 use rookery_session::listener::Listener;
 use rookery_session::registry::Sessions;
+use rookery_store::{NewTicket, NewTickets, PartyRow, QueueOutcome};
 
 use self::form::{Rules, Skill};
 use self::notifications::Notifications;
@@ -46,9 +47,6 @@ use crate::changes::Changes;
 
 /// The group of the nodes that serve queues. Changes of tickets are announced to it.
 pub const GROUP: &str = "tickets";
-
-/// How long a player counts as present after the last report. A player who closes their session is absent from then on.
-const SEEN_WITHIN_MS: u64 = 15_000;
 
 /// Players in one message to other nodes. 500 of them are 14 KB.
 const NEWS_MAX: usize = 500;
@@ -164,6 +162,10 @@ impl Matchmaker {
             }
         }
         matchmaker
+    }
+
+    fn timing(&self) -> Timing {
+        self.context.config().timing()
     }
 
     fn notifications(&self) -> MutexGuard<'_, Notifications> {
@@ -340,7 +342,12 @@ impl Matchmaker {
                 let (_, ticket) = own.ok_or_else(|| Refusal::new(ErrorCode::Internal, "the player has no ticket"))?;
                 let absent = match party {
                     // The party waits in any case. The list is only for information, so an error is ignored.
-                    Some(party) => self.context.store().absent_members(party, SEEN_WITHIN_MS).await,
+                    Some(party) => {
+                        self.context
+                            .store()
+                            .absent_members(party, self.timing().seen_within_ms)
+                            .await
+                    }
                     None => Ok(Vec::new()),
                 };
                 Ok(Entered {

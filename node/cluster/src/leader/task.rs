@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rookery_protocol::NodeName;
-use tokio::sync::Notify;
 use rookery_base::clock::boot_ms;
+use rookery_protocol::NodeName;
 use rookery_store::{LeaseRow, StoreError};
+use tokio::sync::Notify;
 
-use super::{Candidacy, Effect, Input, LeaseState, TTL_MS, Term};
+use super::{Candidacy, Effect, Input, LeaseState, Term};
 use crate::context::NodeContext;
 use crate::member::LocalMember;
 
@@ -39,11 +39,12 @@ pub struct Leader {
 
 impl Leader {
     pub fn start(context: &Arc<NodeContext>, member: &Arc<LocalMember>) -> Arc<Self> {
+        let times = context.config().timing().leader;
         let jitter_ms = rand::random::<u64>() % JITTER_MS_MAX;
         let leader = Arc::new(Self {
             context: Arc::clone(context),
             member: Arc::clone(member),
-            candidacy: Mutex::new(Candidacy::new(context.local().clone(), jitter_ms)),
+            candidacy: Mutex::new(Candidacy::with_times(context.local().clone(), jitter_ms, times)),
             wake: Notify::new(),
         });
         context.spawn(Arc::clone(&leader).run());
@@ -106,7 +107,8 @@ impl Leader {
             let store = leader.context.store();
             let (asked_ms, answer) = match effect {
                 Effect::Acquire { asked_ms } => {
-                    let row = store.acquire_lease(LEASE, leader.context.local(), TTL_MS).await;
+                    let lasts_ms = leader.context.config().timing().leader.lasts_ms;
+                    let row = store.acquire_lease(LEASE, leader.context.local(), lasts_ms).await;
                     (asked_ms, row.map(lease))
                 }
                 Effect::Look { asked_ms } => {

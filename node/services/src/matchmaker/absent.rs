@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rookery_protocol::PlayerId;
 
-use super::{Matchmaker, SEEN_WITHIN_MS};
+use super::Matchmaker;
 
 /// Players who leave within this time are written together.
 const GATHER_FOR: Duration = Duration::from_millis(20);
@@ -40,7 +40,12 @@ impl Matchmaker {
                 left.iter().copied().filter(is_absent).collect()
             };
             for players in absent.chunks(PLAYERS_MAX) {
-                if let Err(error) = self.context.store().miss_players(players, SEEN_WITHIN_MS).await {
+                if let Err(error) = self
+                    .context
+                    .store()
+                    .miss_players(players, self.timing().seen_within_ms)
+                    .await
+                {
                     // While the store is away nobody is matched, and after a long outage they have not been seen for long enough anyway.
                     tracing::debug!(
                         error = &error as &dyn std::error::Error,

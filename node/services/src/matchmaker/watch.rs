@@ -6,19 +6,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rookery_cluster::retry;
 use rookery_protocol::client::ServerMessage;
 use rookery_protocol::{PlayerId, TicketId};
-use tokio::time::Instant;
-use rookery_cluster::retry;
-use rookery_store::StoreError;
 use rookery_session::listener::Listener;
+use rookery_store::StoreError;
+use tokio::time::Instant;
 
 use super::Matchmaker;
 use super::notifications::Effect;
-
-/// How often players with tickets are reported as present, and their tickets read. A ticket is not matched when its player was not seen for
-/// 15 s; that is three times this, so that one report may fail.
-const REPORT_EVERY: Duration = Duration::from_secs(5);
 
 /// Players in one statement.
 const PLAYERS_MAX: usize = 1_000;
@@ -29,14 +25,15 @@ const GATHER_FOR: Duration = Duration::from_millis(20);
 impl Matchmaker {
     /// Runs until the node stops.
     pub(super) async fn watch(self: Arc<Self>) {
-        let mut report_at = Instant::now() + REPORT_EVERY;
+        let report_every = Duration::from_millis(self.timing().report_every_ms());
+        let mut report_at = Instant::now() + report_every;
         loop {
             tokio::select! {
                 () = self.changes.changed() => tokio::time::sleep(GATHER_FOR).await,
                 () = tokio::time::sleep_until(report_at) => {}
             }
             if Instant::now() >= report_at {
-                report_at = Instant::now() + REPORT_EVERY;
+                report_at = Instant::now() + report_every;
                 self.report_players().await;
             }
             let players = self.changes.take(PLAYERS_MAX);

@@ -8,20 +8,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use rookery_hosting::modules::Published;
 use rookery_protocol::PlayerId;
+use rookery_runtime::matches::part::Invitee;
+use rookery_store::{Claim, Claimed, FormedPlayer, PoolRow, StoreError};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
-use rookery_store::{Claim, Claimed, FormedPlayer, PoolRow, StoreError};
-use rookery_hosting::modules::Published;
-use rookery_runtime::matches::part::Invitee;
 
 use super::form::{Formed, Waiting, form};
 use super::property::{Properties, Query};
-use super::{Matchmaker, Queue, SEEN_WITHIN_MS};
-
-/// How long the lease lasts, and how often its holder renews it. When the holder dies, the queue waits this long at most.
-const LEASE_MS: u64 = 4_000;
-const RENEW_EVERY: Duration = Duration::from_millis(1_200);
+use super::{Matchmaker, Queue};
 
 /// How often another node tries to acquire the lease.
 const ASK_EVERY: Duration = Duration::from_millis(900);
@@ -103,7 +99,7 @@ impl Matchmaker {
             let lease = self
                 .context
                 .store()
-                .acquire_lease(&queue.lease(), self.context.local(), LEASE_MS)
+                .acquire_lease(&queue.lease(), self.context.local(), self.timing().former.lasts_ms)
                 .await?;
             let is_ours = lease.is_held_by(self.context.local());
             if is_ours && state.held_until.is_none() {
@@ -113,9 +109,11 @@ impl Matchmaker {
                     "this node forms the queue's matches"
                 );
             }
+            let lease = self.timing().former;
             // Counted from the request, so that it ends here before it ends in the store.
-            state.held_until = is_ours.then(|| now + Duration::from_millis(LEASE_MS));
-            state.ask_at = now + if is_ours { RENEW_EVERY } else { ASK_EVERY };
+            state.held_until = is_ours.then(|| now + Duration::from_millis(lease.lasts_ms - lease.margin_ms));
+            let renew_every = Duration::from_millis(lease.renew_every_ms);
+            state.ask_at = now + if is_ours { renew_every } else { ASK_EVERY };
         }
         if state.held_until.is_none_or(|until| Instant::now() >= until) {
             state.held_until = None;
@@ -176,7 +174,7 @@ impl Matchmaker {
         let rows = self
             .context
             .store()
-            .ticket_pool(&queue.name, SEEN_WITHIN_MS, POOL_MAX)
+            .ticket_pool(&queue.name, self.timing().seen_within_ms, POOL_MAX)
             .await?;
         if rows.is_empty() {
             return Ok(());

@@ -1,0 +1,118 @@
+//! The leases and time-outs on which all nodes of a cluster must agree. `cluster.timing` chooses the real ones or short ones for tests.
+
+use super::{Config, Timers};
+
+/// The times of one kind of lease, in milliseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LeaseTimes {
+    /// How long a renewal holds, by the database's clock.
+    pub lasts_ms: u64,
+    /// How often the holder renews it.
+    pub renew_every_ms: u64,
+    /// How long before its end the holder stops acting, to cover clocks that differ and work that is under way.
+    pub margin_ms: u64,
+}
+
+/// A cluster's leases and time-outs, in milliseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Timing {
+    /// The lease under which a node owns matches that have no backup.
+    pub node: LeaseTimes,
+    /// How long a node's lease holds for matches with a backup. The pair plays on without the database for this long, so a third
+    /// node waits as long before it takes a match of which it has heard neither.
+    pub pair_lease_ms: u64,
+    /// The leader's lease.
+    pub leader: LeaseTimes,
+    /// The lease of the node that forms the matches of a queue. When that node dies, the queue waits this long at most.
+    pub former: LeaseTimes,
+    /// How long the player of a ticket counts as present after their node last reported them.
+    pub seen_within_ms: u64,
+}
+
+impl Timing {
+    /// The values of a real cluster.
+    pub const DEFAULT: Self = Self {
+        // Three renewals may fail before it lapses.
+        node: lease(10_000, 2_500, 750),
+        pair_lease_ms: 15 * 60_000,
+        // Two renewals may fail, and a killed leader is replaced within 10 s.
+        leader: lease(6_000, 1_500, 1_000),
+        // The store's claim of tickets is what keeps them from being matched twice, so there is no margin.
+        former: lease(4_000, 1_200, 0),
+        seen_within_ms: 15_000,
+    };
+
+    /// The values for tests that wait for a lease to end. They are as short as a busy test machine allows: it can stall for a second.
+    pub const SHORT: Self = Self {
+        node: lease(5_000, 1_250, 375),
+        pair_lease_ms: 20_000,
+        leader: lease(4_000, 1_000, 500),
+        former: lease(3_000, 900, 0),
+        seen_within_ms: 6_000,
+    };
+
+    /// When the matches without a lease of a missing node are marked as lost: if the node is not a member of the cluster, and has not
+    /// renewed its row for this long. A node that is alive and cannot reach the database is still a member.
+    pub const fn abandoned_after_ms(&self) -> u64 {
+        3 * self.node.lasts_ms
+    }
+
+    /// How often players with tickets are reported as present. One report may fail.
+    pub const fn report_every_ms(&self) -> u64 {
+        self.seen_within_ms / 3
+    }
+}
+
+const fn lease(lasts_ms: u64, renew_every_ms: u64, margin_ms: u64) -> LeaseTimes {
+    LeaseTimes {
+        lasts_ms,
+        renew_every_ms,
+        margin_ms,
+    }
+}
+
+impl Config {
+    /// Returns the leases and time-outs that `cluster.timing` chooses.
+    pub fn timing(&self) -> Timing {
+        match self.cluster.timing {
+            Timers::Default => Timing::DEFAULT,
+            Timers::Short => Timing::SHORT,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Sources;
+
+    #[test]
+    fn every_lease_survives_two_failed_renewals() {
+        for timing in [Timing::DEFAULT, Timing::SHORT] {
+            for lease in [timing.node, timing.leader, timing.former] {
+                assert!(3 * lease.renew_every_ms + lease.margin_ms < lease.lasts_ms, "{lease:?}");
+            }
+            assert!(timing.pair_lease_ms > timing.node.lasts_ms);
+        }
+    }
+
+    #[test]
+    fn timers_are_short_only_on_request_and_with_a_warning() {
+        let load = |flags| {
+            Config::load_with_warnings(Sources {
+                flags,
+                ..Sources::default()
+            })
+            .unwrap()
+        };
+        let (default, warnings) = load(vec![]);
+        assert_eq!((default.timing(), warnings.len()), (Timing::DEFAULT, 0));
+        let (short, warnings) = load(vec![("cluster.timing", "short".into())]);
+        assert_eq!(short.timing(), Timing::SHORT);
+        assert!(
+            warnings
+                .iter()
+                .any(|warning| warning.to_string().contains("cluster.timing"))
+        );
+    }
+}
