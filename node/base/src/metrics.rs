@@ -582,4 +582,6 @@ fn as_gauge(count: u64) -> i64 {
 }
 
 #[cfg(test)]
+mod reference;
+#[cfg(test)]
 mod tests;

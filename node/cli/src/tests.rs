@@ -1,5 +1,7 @@
 use super::*;
 
+mod reference;
+
 /// Every command and subcommand, by its path.
 fn commands() -> Vec<(String, clap::Command)> {
     fn below(path: &str, command: &clap::Command, all: &mut Vec<(String, clap::Command)>) {
@@ -123,7 +125,7 @@ fn what_is_wrong_with_the_usage_or_the_configuration_exits_64() {
 
 #[test]
 fn a_new_secret_is_one_that_a_node_takes() {
-    let one = secret::fresh();
+    let one = rookery_tools::secret::fresh();
     assert!(one.len() >= rookery_config::SECRET_BYTES_MIN);
-    assert_ne!(one, secret::fresh());
+    assert_ne!(one, rookery_tools::secret::fresh());
 }
