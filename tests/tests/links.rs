@@ -18,7 +18,7 @@ fn files() -> BTreeSet<String> {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_str().unwrap().to_owned();
             if path.is_dir() {
-                if !name.starts_with('.') && !PASSED_OVER.contains(&name.as_str()) {
+                if (!name.starts_with('.') || name == ".config") && !PASSED_OVER.contains(&name.as_str()) {
                     folders.push(path);
                 }
             } else {

@@ -319,11 +319,9 @@ async fn who_said_goodbye_is_not_dialled_by_gossip_and_a_lone_seed_is_found_agai
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs ipv6"]
 async fn a_seed_on_ipv6_is_one_like_any_other() {
-    let Ok(socket) = std::net::UdpSocket::bind("[::1]:0") else {
-        // Loopback without IPv6: there is nothing to show.
-        return;
-    };
+    let socket = std::net::UdpSocket::bind("[::1]:0").expect("loopback has IPv6");
     let n0 = Node::start(
         "n0",
         NodeOptions {

@@ -122,8 +122,13 @@ impl FormatTime for NetworkTime {
 }
 
 /// Takes down answers and verdicts; and logs to the terminal, as much as `RUST_LOG` asks for or else what happens to members, if that is
-/// wanted.
+/// wanted. The first call of a process counts.
 pub(crate) fn begin(to_the_terminal: bool) {
+    static BEGUN: std::sync::Once = std::sync::Once::new();
+    BEGUN.call_once(|| subscribe(to_the_terminal));
+}
+
+fn subscribe(to_the_terminal: bool) {
     let verdicts = Targets::new().with_target(VERDICTS, LevelFilter::TRACE);
     let registry = tracing_subscriber::registry().with(Findings.with_filter(verdicts));
     if !to_the_terminal {

@@ -10,6 +10,7 @@ fn ms(ms: u64) -> Duration {
 }
 
 fn run(nodes: usize, steps: &[(Duration, Step)]) -> Outcome {
+    crate::log::begin(false);
     World::new(Plan::by_hand(nodes, steps)).run()
 }
 

@@ -1,5 +1,5 @@
-//! One suite for both databases. Each test runs on its own SQLite file, and in its own PostgreSQL schema if
-//! `ROOKERY_TEST_POSTGRES` names a server (scripts/with-postgres starts one).
+//! One suite for both databases. Each test runs on its own SQLite file, and in its own schema of the PostgreSQL server that
+//! `ROOKERY_TEST_POSTGRES` names (scripts/with-postgres starts one).
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -25,23 +25,17 @@ impl Place {
         }
     }
 
-    /// None if there is no server here. In CI that is a failure.
-    async fn postgres() -> Option<Self> {
-        let Ok(server) = std::env::var("ROOKERY_TEST_POSTGRES") else {
-            let message = "not run on PostgreSQL: start the tests by scripts/with-postgres";
-            assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "{message}");
-            eprintln!("{message}");
-            return None;
-        };
+    async fn postgres() -> Self {
+        let server = std::env::var("ROOKERY_TEST_POSTGRES").expect("start the tests by scripts/with-postgres");
         let schema = format!("t{:032x}", rand::random::<u128>());
         let pool = sqlx::PgPool::connect(&server).await.unwrap();
         let create = sqlx::AssertSqlSafe(format!("create schema {schema}"));
         sqlx::raw_sql(create).execute(&pool).await.unwrap();
         pool.close().await;
-        Some(Self {
+        Self {
             url: format!("{server}?options[search_path]={schema}"),
             _directory: None,
-        })
+        }
     }
 
     async fn open(&self) -> Store {
@@ -66,10 +60,9 @@ macro_rules! suite {
         }
         mod postgres {
             $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+            #[ignore = "needs PostgreSQL"]
             async fn $name() {
-                if let Some(place) = super::Place::postgres().await {
-                    super::$name(&place).await;
-                }
+                super::$name(&super::Place::postgres().await).await;
             })*
         }
     };

@@ -77,11 +77,9 @@ fn each_passes_the_check_that_publishing_makes() {
 /// The bytes of two builds may differ, because symbols are numbered by the path of the checkout. The behaviour must
 /// not.
 #[test]
+#[ignore = "needs rebuilt"]
 fn a_component_built_from_source_plays_as_the_committed_one() {
-    let Some(dir) = std::env::var_os(REBUILT).map(PathBuf::from) else {
-        println!("not compared with a fresh build: {REBUILT} is not set, scripts/build-modules --check makes one");
-        return;
-    };
+    let dir = PathBuf::from(std::env::var_os(REBUILT).expect("scripts/build-modules --check makes the directory"));
     let engine = Engine::new(EngineConfig::default()).unwrap();
     for (name, component) in BUNDLED.iter().chain([&HOSTILE]) {
         let rebuilt = std::fs::read(dir.join(format!("{name}.wasm"))).unwrap();

@@ -13,9 +13,10 @@ use crate::LOOK_EVERY;
 const FIRST: u16 = 10_240;
 
 /// How many ports are in a block. A port is given again only after all others were.
-const BLOCK: u16 = 1_024;
+const BLOCK: u16 = 512;
 
-const BLOCKS: u16 = 9;
+/// Nextest runs each test in a process of its own: there are more blocks than it runs tests at a time.
+const BLOCKS: u16 = 18;
 
 /// The ports that are this process's.
 #[derive(Debug)]
@@ -51,7 +52,7 @@ impl Block {
 }
 
 /// Returns consecutive ports of which nobody has one on any of this machine's addresses, neither for UDP nor for TCP. No other
-/// test of this process and no other test process is given one of them until some thousand more were asked for.
+/// test of this process and no other test process is given one of them until some hundred more were asked for.
 ///
 /// # Panics
 /// When there are not so many.

@@ -36,14 +36,13 @@ impl Builder {
         }
     }
 
-    /// Gives the cluster a database of its own on the server of `ROOKERY_TEST_POSTGRES`, dropped with the cluster. None, said
-    /// aloud, when there is no such server: `scripts/with-postgres` starts one.
+    /// Gives the cluster a database of its own on the server of `ROOKERY_TEST_POSTGRES`, dropped with the cluster.
     ///
     /// # Panics
-    /// In CI, where the server has to be there.
-    pub fn postgres(mut self) -> Option<Self> {
-        self.postgres = Some(postgres::server()?);
-        Some(self)
+    /// When there is no such server: mark the test as ignored, with the reason "needs PostgreSQL".
+    pub fn postgres(mut self) -> Self {
+        self.postgres = Some(postgres::server());
+        self
     }
 
     /// Sets a configuration key on every node.
@@ -55,6 +54,11 @@ impl Builder {
     /// No match is copied: what outlives its node does so by its saved state, as with modules that cannot be captured.
     pub fn without_backups(self) -> Self {
         self.set("node.without", "backups")
+    }
+
+    /// Shortens leases and time-outs (`Timing::SHORT`): a node's lease lasts 5 s instead of 10.
+    pub fn short_timing(self) -> Self {
+        self.set("cluster.timing", "short")
     }
 
     /// Sets a configuration key on one node.

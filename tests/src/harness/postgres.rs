@@ -7,18 +7,12 @@ use sqlx::Connection;
 /// Where the server is, as `postgres://user:password@host:port/database`.
 const SERVER: &str = "ROOKERY_TEST_POSTGRES";
 
-/// The server; none, said aloud, when the tests were not given one.
+/// Returns the server's URL.
 ///
 /// # Panics
-/// In CI, where it has to be there.
-pub(super) fn server() -> Option<String> {
-    let server = std::env::var(SERVER).ok();
-    if server.is_none() {
-        let message = "not run on PostgreSQL: start the tests by scripts/with-postgres";
-        assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "{message}");
-        eprintln!("{message}");
-    }
-    server
+/// When the tests were given none.
+pub(super) fn server() -> String {
+    std::env::var(SERVER).expect("start the tests by scripts/with-postgres")
 }
 
 /// A database that nobody else uses.

@@ -22,9 +22,7 @@ async fn give_share(cluster: &TestCluster, crowd: &Crowd, node: usize) {
 }
 
 async fn kill_nodes(profile: &str, kills: usize, limit_ms: u128) {
-    let Some(builder) = three_nodes().postgres() else {
-        return;
-    };
+    let builder = three_nodes().postgres();
     let mut cluster = builder.set("cluster.profile", profile).start().await;
     let matches = std::env::var("ROOKERY_CHAOS_MATCHES").map_or(300, |given| given.parse().expect("a number"));
     let mut crowd = Crowd::seat(&cluster, size(3, matches), 0, Resets::Never).await;
@@ -63,22 +61,23 @@ async fn kill_nodes(profile: &str, kills: usize, limit_ms: u128) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn killed_nodes_lose_nothing_on_a_lan() {
     kill_nodes("lan", size(3, 10), 3_000).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn killed_nodes_lose_nothing_by_default() {
     kill_nodes("default", size(1, 10), 8_000).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn an_owner_that_was_stopped_or_cut_off_is_never_heard_beside_the_next_one() {
     const OWNER: usize = 2;
     let relays = Relays::start(3).await;
-    let Some(builder) = three_nodes().postgres() else {
-        return;
-    };
+    let builder = three_nodes().postgres();
     let mut cluster = builder.on(&relays).start().await;
     let store = StoreLine::of(&mut cluster, OWNER).await;
     let mut crowd = Crowd::seat(&cluster, size(3, 30), 0, Resets::OfPlayersOn(OWNER)).await;
@@ -131,11 +130,9 @@ async fn an_owner_that_was_stopped_or_cut_off_is_never_heard_beside_the_next_one
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn matches_play_without_the_store_and_a_dead_nodes_matches_return_with_it() {
-    let Some(builder) = three_nodes().postgres() else {
-        return;
-    };
-    let cluster = builder.start().await;
+    let cluster = three_nodes().postgres().start().await;
     let mut crowd = Crowd::seat(&cluster, size(3, 100), 0, Resets::Never).await;
     give_share(&cluster, &crowd, 2).await;
     crowd.recovered(&cluster).await;

@@ -23,10 +23,7 @@ async fn move_to(cluster: &TestCluster, id: &str, node: usize) {
 }
 
 async fn move_around(mib: u64, moves: usize, limit_ms: u128) {
-    let Some(builder) = three_nodes().postgres() else {
-        return;
-    };
-    let cluster = builder.start().await;
+    let cluster = three_nodes().postgres().start().await;
     let crowd = Crowd::seat(&cluster, 1, mib, Resets::Never).await;
     let id = crowd.tables[0].id.clone();
     let mut owner = cluster.index_of(cluster.ops(0).match_view(&id).await["owner"].as_str().unwrap());
@@ -61,20 +58,21 @@ async fn move_around(mib: u64, moves: usize, limit_ms: u128) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_match_moves_while_it_is_played_and_keeps_its_state() {
     move_around(1, size(30, 1_000), 50).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_large_match_moves_while_it_is_played_and_keeps_its_state() {
     move_around(16, size(2, 1_000), 250).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_rolling_restart_drops_no_match_and_no_session() {
-    let Some(builder) = three_nodes().postgres() else {
-        return;
-    };
+    let builder = three_nodes().postgres();
     let mut cluster = builder.set("drain.deadline", size("8s", "25s")).start().await;
     let mut crowd = Crowd::seat(&cluster, size(3, 300), 0, Resets::Never).await;
     // clients/typescript/test/table.ts, which scripts/chaos has compiled.

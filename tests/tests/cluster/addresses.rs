@@ -66,15 +66,17 @@ async fn all_meet(network: &Namespaces, any: &str, addresses: [&str; 2]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs namespaces"]
 async fn nodes_on_all_addresses_of_a_closed_network_tell_each_other_where_they_are() {
-    let Some(network) = Namespaces::start(2) else { return };
+    let network = Namespaces::start(2);
     all_meet(&network, "0.0.0.0", ["10.77.0.1:7701", "10.77.0.2:7701"]).await;
     all_meet(&network, "[::]", ["10.77.0.1:7701", "10.77.0.2:7701"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs namespaces"]
 async fn nodes_on_machines_with_ipv6_alone_meet() {
-    let Some(network) = Namespaces::start(2) else { return };
+    let network = Namespaces::start(2);
     for machine in [0, 1] {
         for change in [
             "-4 address flush dev eth0",

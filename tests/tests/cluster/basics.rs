@@ -9,10 +9,9 @@ async fn players_on_two_nodes_hear_each_other_in_both_encodings() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn players_on_two_nodes_hear_each_other_on_postgresql() {
-    if let Some(builder) = TestCluster::builder(2).postgres() {
-        hear_each_other(builder).await;
-    }
+    hear_each_other(TestCluster::builder(2).postgres()).await;
 }
 
 async fn hear_each_other(builder: Builder) {

@@ -208,11 +208,15 @@ async fn check_requests(cluster: &TestCluster) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_request_of_chat_is_served_and_refused_in_both_encodings() {
-    let builder = || talkative(2).set("worlds.village.zones.square", "village");
-    check_requests(&builder().start().await).await;
-    if let Some(builder) = builder().postgres() {
-        check_requests(&builder.start().await).await;
-    }
+    let builder = talkative(2).set("worlds.village.zones.square", "village");
+    check_requests(&builder.start().await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn every_request_of_chat_is_served_and_refused_in_both_encodings_with_postgres() {
+    let builder = talkative(2).set("worlds.village.zones.square", "village");
+    check_requests(&builder.postgres().start().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -790,10 +794,10 @@ async fn every_member_hears_every_line_of_its_membership_once_and_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn every_member_hears_every_line_of_its_membership_once_and_in_order_with_postgres() {
-    if let Some(builder) = talkative(3).postgres() {
-        check_members(&builder.start().await, 300, 30, false).await;
-    }
+    let builder = talkative(3).postgres();
+    check_members(&builder.start().await, 300, 30, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -886,11 +890,11 @@ async fn check_full_speed(cluster: &TestCluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn two_nodes_at_full_speed_leave_no_hole() {
     check_full_speed(&talkative(3).start().await).await;
-    if let Some(builder) = talkative(3).postgres() {
-        check_full_speed(&builder.start().await).await;
-    }
+    let builder = talkative(3).postgres();
+    check_full_speed(&builder.start().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

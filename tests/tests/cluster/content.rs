@@ -129,10 +129,10 @@ async fn content_that_is_written_on_one_node_is_read_on_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn content_that_is_written_on_one_node_is_read_on_every_node_with_postgres() {
-    if let Some(builder) = small(TestCluster::builder(2)).postgres() {
-        check_basics(&builder.start().await).await;
-    }
+    let builder = small(TestCluster::builder(2)).postgres();
+    check_basics(&builder.start().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -245,8 +245,7 @@ async fn all_nodes_have_the_same_content_within_ten_seconds_of_cut_links() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn all_nodes_have_the_same_content_within_ten_seconds_of_cut_links_with_postgres() {
-    if let Some(builder) = faulty().postgres() {
-        check_healing(builder).await;
-    }
+    check_healing(faulty().postgres()).await;
 }

@@ -16,12 +16,6 @@ use sqlx::{Connection as _, PgConnection, Row as _};
 /// What cannot be mended by waiting is said sooner than a database that is away is given up.
 const SAID_WITHIN: Duration = Duration::from_secs(5);
 
-/// Says aloud what could not be tried, which in CI is a failure.
-fn not_tried(why: &str) {
-    assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "{why}");
-    eprintln!("not tried: {why}");
-}
-
 /// A PostgreSQL server of this test's own that takes encrypted connections only. It ends when its standard input does.
 struct Encrypted {
     child: Child,
@@ -32,7 +26,7 @@ struct Encrypted {
 
 impl Encrypted {
     /// Its certificate is for `name`, by an authority that this machine does not know.
-    fn start(dir: &Path, name: &str) -> Option<Self> {
+    fn start(dir: &Path, name: &str) -> Self {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::default();
         params.distinguished_name.push(rcgen::DnType::CommonName, "databases");
@@ -63,11 +57,8 @@ impl Encrypted {
             url: url.trim().to_owned(),
             authority: path,
         };
-        if server.url.is_empty() {
-            not_tried("no PostgreSQL of our own could be started");
-            return None;
-        }
-        Some(server)
+        assert!(!server.url.is_empty(), "no PostgreSQL of our own could be started");
+        server
     }
 }
 
@@ -85,11 +76,11 @@ struct Pooler {
 }
 
 impl Pooler {
-    async fn start(dir: &Path, server: &str, mode: &str, more: &str) -> Option<Self> {
-        let (credentials, place) = server.strip_prefix("postgres://")?.split_once('@')?;
-        let (user, password) = credentials.split_once(':')?;
-        let (address, database) = place.split_once('/')?;
-        let (host, port) = address.split_once(':')?;
+    async fn start(dir: &Path, server: &str, mode: &str, more: &str) -> Self {
+        let (credentials, place) = server.strip_prefix("postgres://").unwrap().split_once('@').unwrap();
+        let (user, password) = credentials.split_once(':').unwrap();
+        let (address, database) = place.split_once('/').unwrap();
+        let (host, port) = address.split_once(':').unwrap();
         let listen = free_ports(1)[0];
         let users = dir.join("users.txt");
         std::fs::write(&users, format!("\"{user}\" \"{password}\"\n")).unwrap();
@@ -107,13 +98,7 @@ impl Pooler {
             command.args(["-u", "nobody"]);
         }
         command.arg(&file).stdin(Stdio::null()).stderr(Stdio::null());
-        let child = match command.spawn() {
-            Ok(child) => child,
-            Err(error) => {
-                not_tried(&format!("pgbouncer could not be run ({error}); Debian has it"));
-                return None;
-            }
-        };
+        let child = command.spawn().expect("pgbouncer runs; Debian has it");
         let pooler = Self {
             child,
             url: format!("postgres://{credentials}@127.0.0.1:{listen}/{database}"),
@@ -122,7 +107,7 @@ impl Pooler {
             tokio::net::TcpStream::connect(("127.0.0.1", listen)).await.is_ok()
         })
         .await;
-        Some(pooler)
+        pooler
     }
 }
 
@@ -134,17 +119,14 @@ impl Drop for Pooler {
 }
 
 /// A database of this test's own on the tests' server, as its URL.
-async fn own_database() -> Option<String> {
-    let Ok(server) = std::env::var("ROOKERY_TEST_POSTGRES") else {
-        not_tried("start the tests by scripts/with-postgres");
-        return None;
-    };
+async fn own_database() -> String {
+    let server = std::env::var("ROOKERY_TEST_POSTGRES").expect("start the tests by scripts/with-postgres");
     let name = format!("t{:032x}", rand::random::<u128>());
     let mut connection = PgConnection::connect(&server).await.unwrap();
     let create = sqlx::AssertSqlSafe(format!("create database {name}"));
     sqlx::raw_sql(create).execute(&mut connection).await.unwrap();
     let (place, _) = server.rsplit_once('/').unwrap();
-    Some(format!("{place}/{name}"))
+    format!("{place}/{name}")
 }
 
 /// What a player and an author need of the database: an account, a publication, a match, and a value that is read again.
@@ -188,11 +170,10 @@ async fn refusal(dir: &Path, store_url: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_database_that_takes_encrypted_connections_only_is_used_in_every_way_that_encrypts() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(server) = Encrypted::start(dir.path(), "localhost") else {
-        return;
-    };
+    let server = Encrypted::start(dir.path(), "localhost");
     let named = server.url.replace("127.0.0.1", "localhost");
     let roots = format!("sslrootcert={}", server.authority.display());
     // What nobody configured encrypts, too.
@@ -224,10 +205,9 @@ async fn a_database_that_takes_encrypted_connections_only_is_used_in_every_way_t
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_database_without_tls_is_refused_at_once_where_tls_is_required() {
-    let Some(url) = own_database().await else {
-        return;
-    };
+    let url = own_database().await;
     let dir = tempfile::tempdir().unwrap();
     let said = refusal(dir.path(), &format!("{url}?sslmode=require")).await;
     assert!(
@@ -237,28 +217,22 @@ async fn a_database_without_tls_is_refused_at_once_where_tls_is_required() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL, pgbouncer"]
 async fn nodes_play_behind_a_pooler_that_keeps_sessions() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(url) = own_database().await else {
-        return;
-    };
-    let Some(pooler) = Pooler::start(dir.path(), &url, "session", "").await else {
-        return;
-    };
+    let url = own_database().await;
+    let pooler = Pooler::start(dir.path(), &url, "session", "").await;
     let cluster = TestCluster::builder(2).set("store.url", &pooler.url).start().await;
     check_play(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL, pgbouncer"]
 async fn nodes_play_behind_a_pooler_that_lends_sessions_and_leave_nothing_in_them() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(url) = own_database().await else {
-        return;
-    };
+    let url = own_database().await;
     // Fewer sessions than the nodes have connections.
-    let Some(pooler) = Pooler::start(dir.path(), &url, "transaction", "default_pool_size = 3").await else {
-        return;
-    };
+    let pooler = Pooler::start(dir.path(), &url, "transaction", "default_pool_size = 3").await;
     let cluster = TestCluster::builder(3).set("store.url", &pooler.url).start().await;
     check_play(&cluster).await;
 
@@ -286,21 +260,16 @@ fn plain(url: &str) -> sqlx::postgres::PgConnectOptions {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL, pgbouncer"]
 async fn a_pooler_without_transactions_or_with_too_few_sessions_is_refused_with_the_remedy() {
     let dir = tempfile::tempdir().unwrap();
-    let Some(url) = own_database().await else {
-        return;
-    };
-    let Some(pooler) = Pooler::start(dir.path(), &url, "statement", "").await else {
-        return;
-    };
+    let url = own_database().await;
+    let pooler = Pooler::start(dir.path(), &url, "statement", "").await;
     let said = refusal(dir.path(), &pooler.url).await;
     assert!(said.contains("pool_mode"), "{said}");
     drop(pooler);
 
-    let Some(pooler) = Pooler::start(dir.path(), &url, "session", "default_pool_size = 1").await else {
-        return;
-    };
+    let pooler = Pooler::start(dir.path(), &url, "session", "default_pool_size = 1").await;
     let mut spec = NodeSpec::new("crowded", dir.path());
     spec.set("store.url", &pooler.url);
     let mut node = spec.spawn();
@@ -313,10 +282,9 @@ async fn a_pooler_without_transactions_or_with_too_few_sessions_is_refused_with_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_node_that_is_told_to_waits_for_its_database() {
-    let Some(url) = own_database().await else {
-        return;
-    };
+    let url = own_database().await;
     let port = free_ports(1)[0];
     let (credentials, place) = url.split_once('@').unwrap();
     let (server, database) = place.split_once('/').unwrap();

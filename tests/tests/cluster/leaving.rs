@@ -217,10 +217,9 @@ async fn zones_of_a_node_that_drains_go_on_elsewhere_and_nobody_in_them_notices(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn zones_of_a_node_that_drains_go_on_elsewhere_and_nobody_in_them_notices_with_postgres() {
-    if let Some(builder) = TestCluster::builder(3).postgres() {
-        check_zones_leave(builder).await;
-    }
+    check_zones_leave(TestCluster::builder(3).postgres()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

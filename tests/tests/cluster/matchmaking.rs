@@ -44,10 +44,9 @@ async fn two_who_queue_on_different_nodes_meet() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn two_who_queue_on_different_nodes_meet_on_postgresql() {
-    if let Some(builder) = duels(2).postgres() {
-        meet(builder).await;
-    }
+    meet(duels(2).postgres()).await;
 }
 
 async fn meet(builder: Builder) {

@@ -245,10 +245,9 @@ async fn a_page_of_one_module_is_full_however_many_matches_others_have() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn status_shows_the_nodes_while_the_database_is_away() {
-    let Some(builder) = TestCluster::builder(2).postgres() else {
-        return;
-    };
+    let builder = TestCluster::builder(2).postgres();
     let cluster = builder.set("queues.duel.module", "duel").start().await;
     cluster.publish("duel").await;
     let status = async |json: bool| {

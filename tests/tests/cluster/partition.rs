@@ -6,8 +6,8 @@ use std::time::Duration;
 use rookery_tests::harness::{Client, Encoding, Network, Relays, TestCluster, eventually, ledger, until};
 use serde_json::{Value, json};
 
-/// Longer than a lease: an owner that could not renew it would have lost its match by then.
-const PAST_A_LEASE: Duration = Duration::from_secs(13);
+/// Longer than a short lease: an owner that could not renew it would have lost its match by then.
+const PAST_A_LEASE: Duration = Duration::from_secs(8);
 
 /// A ledger on the node with this index.
 async fn ledger_on(cluster: &TestCluster, player: &Client, index: usize) -> String {
@@ -41,7 +41,12 @@ async fn owner_and_epoch(cluster: &TestCluster, game_match: &str) -> (Value, Val
 #[tokio::test(flavor = "multi_thread")]
 async fn two_sides_that_share_the_store_play_on_and_take_nothing_from_each_other() {
     let relays = Relays::start(3).await;
-    let cluster = TestCluster::builder(3).without_backups().on(&relays).start().await;
+    let cluster = TestCluster::builder(3)
+        .without_backups()
+        .short_timing()
+        .on(&relays)
+        .start()
+        .await;
     cluster.ops(0).publish(ledger()).await;
     let ana = cluster.node(0).guest(Encoding::Json).await;
     let ben = cluster.node(2).guest(Encoding::MsgPack).await;

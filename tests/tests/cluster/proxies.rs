@@ -64,17 +64,18 @@ async fn behind(program: &str, path: &str, start: impl Fn(&Path, &Path) -> Comma
         .set("listen.trusted_proxies", "127.0.0.1")
         .start()
         .await;
-    if let Some((_balancer, listen)) = balance(&cluster, program, path, start).await {
-        counts_each_client(listen).await;
-    }
+    let (_balancer, listen) = balance(&cluster, program, path, start).await;
+    counts_each_client(listen).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs nginx"]
 async fn five_hundred_sign_ins_through_nginx_are_counted_by_player() {
     behind("nginx", "load-balancers/nginx.conf", nginx).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs haproxy"]
 async fn five_hundred_sign_ins_through_haproxy_are_counted_by_player() {
     behind("haproxy", "load-balancers/haproxy.cfg", haproxy).await;
 }
@@ -91,6 +92,7 @@ async fn node(dir: &tempfile::TempDir, settings: &[(&str, &str)]) -> NodeProcess
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs haproxy"]
 async fn a_proxy_that_passes_tcp_on_names_each_player_by_the_proxy_protocol() {
     for version in ["send-proxy", "send-proxy-v2"] {
         let dir = tempfile::tempdir().unwrap();
@@ -107,9 +109,7 @@ async fn a_proxy_that_passes_tcp_on_names_each_player_by_the_proxy_protocol() {
              server node {players} check {version}\n"
         );
         std::fs::write(&file, text).unwrap();
-        let Some(_balancer) = Balancer::start("haproxy", haproxy(&file, dir.path())) else {
-            return;
-        };
+        let _balancer = Balancer::start("haproxy", haproxy(&file, dir.path()));
         serves(listen).await;
         counts_each_client(listen).await;
         // Who comes from elsewhere is no proxy, and speaks HTTP at once.
@@ -118,14 +118,10 @@ async fn a_proxy_that_passes_tcp_on_names_each_player_by_the_proxy_protocol() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL, haproxy"]
 async fn players_come_in_through_haproxy_while_the_database_is_away() {
-    let Some(builder) = TestCluster::builder(3).postgres() else {
-        return;
-    };
-    let cluster = builder.start().await;
-    let Some((_balancer, listen)) = balance(&cluster, "haproxy", "load-balancers/haproxy.cfg", haproxy).await else {
-        return;
-    };
+    let cluster = TestCluster::builder(3).postgres().start().await;
+    let (_balancer, listen) = balance(&cluster, "haproxy", "load-balancers/haproxy.cfg", haproxy).await;
     let account = Account::guest(listen).await;
     let outage = cluster.take_store().await;
     for node in 0..3 {
@@ -159,6 +155,7 @@ async fn players_come_in_through_haproxy_while_the_database_is_away() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs nginx"]
 async fn nginx_takes_more_players_than_the_usual_limit_of_open_files_has_room_for() {
     let cluster = TestCluster::start(3).await;
     let with_usual_limit = |file: &Path, dir: &Path| {
@@ -172,9 +169,7 @@ async fn nginx_takes_more_players_than_the_usual_limit_of_open_files_has_room_fo
         shell
     };
     let path = "load-balancers/nginx.conf";
-    let Some((_balancer, listen)) = balance(&cluster, "nginx", path, with_usual_limit).await else {
-        return;
-    };
+    let (_balancer, listen) = balance(&cluster, "nginx", path, with_usual_limit).await;
     // Two files each for nginx.
     let mut players = Vec::new();
     for _ in 0..700 {

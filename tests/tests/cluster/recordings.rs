@@ -119,11 +119,9 @@ async fn the_recording_of_a_match_that_failed_for_good_is_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn the_recording_of_a_lost_match_outlives_its_node() {
-    let Some(builder) = TestCluster::builder(3).postgres() else {
-        return;
-    };
-    let mut cluster = builder.start().await;
+    let mut cluster = TestCluster::builder(3).postgres().start().await;
     cluster.publish("echo").await;
     let target = cluster.node(0).guest(Encoding::Json).await.create("echo").await;
     let view = cluster.ops(0).match_view(&target).await;

@@ -177,10 +177,10 @@ async fn matches_that_are_over_are_found_by_player_and_module_with_what_came_of_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn matches_that_are_over_are_found_by_player_and_module_with_what_came_of_them_with_postgres() {
-    if let Some(builder) = Builder::new(2).postgres() {
-        check_records(builder.start().await).await;
-    }
+    let builder = Builder::new(2).postgres();
+    check_records(builder.start().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -145,10 +145,9 @@ async fn two_thousand_calls_on_fifty_names_make_fifty_matches_on_sqlite() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn two_thousand_calls_on_fifty_names_make_fifty_matches_on_postgres() {
-    if let Some(builder) = builder().postgres() {
-        two_thousand_calls_on_fifty_names_make_fifty_matches(builder).await;
-    }
+    two_thousand_calls_on_fifty_names_make_fifty_matches(builder().postgres()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -157,10 +156,9 @@ async fn two_thousand_quick_calls_make_fifty_matches_on_sqlite() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn two_thousand_quick_calls_make_fifty_matches_on_postgres() {
-    if let Some(builder) = builder().postgres() {
-        two_thousand_quick_calls_for_fifty_labels_make_fifty_matches(builder).await;
-    }
+    two_thousand_quick_calls_for_fifty_labels_make_fifty_matches(builder().postgres()).await;
 }
 
 /// On which the store says `running` of a match after its deadline of 3 s, but does: each statement stays below the server's own 2 s.
@@ -172,11 +170,9 @@ const SLOW: &str = "
         when (old.status = 'starting' and new.status = 'running') execute function slow();";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_match_of_which_the_store_says_too_late_that_it_runs_is_played() {
-    let Some(builder) = TestCluster::builder(NODES).postgres() else {
-        return;
-    };
-    let cluster = builder.start().await;
+    let cluster = TestCluster::builder(NODES).postgres().start().await;
     publish(&cluster).await;
     let mut store = sqlx::PgConnection::connect(cluster.store_url()).await.unwrap();
     sqlx::raw_sql(SLOW).execute(&mut store).await.unwrap();

@@ -141,6 +141,19 @@ async fn a_match_that_loses_both_nodes_continues_from_its_save_or_is_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_match_that_loses_both_nodes_is_lost_when_the_pairs_lease_is_over_and_not_before() {
+    let mut cluster = TestCluster::builder(3).short_timing().start().await;
+    cluster.ops(0).publish(mirror()).await;
+    let (_, [owner, backup, _], ana) = played(&cluster, "mirror").await;
+    cluster.node_mut(owner).kill();
+    cluster.node_mut(backup).kill();
+    let killed = tokio::time::Instant::now();
+    ana.push_of("match.lost").await;
+    // The lease lasts 20 s from its last renewal, which was a node's lease of 5 s ago at most.
+    assert!(killed.elapsed() > Duration::from_secs(15), "{:?}", killed.elapsed());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_stored_match_with_a_backup_plays_without_the_store_for_longer_than_a_lease() {
     let cluster = TestCluster::start(3).await;
     cluster.ops(0).publish(ledger()).await;

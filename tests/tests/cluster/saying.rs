@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
-use rookery_tests::harness::{Client, Encoding, Network, Relays, TestCluster, courier, eventually, until_within};
+use rookery_tests::harness::{
+    Builder, Client, Encoding, Network, Relays, TestCluster, courier, eventually, until_within,
+};
 use serde_json::{Value, json};
 
 const BOTH: [Encoding; 2] = [Encoding::Json, Encoding::MsgPack];
@@ -109,10 +111,10 @@ async fn a_match_is_heard_in_rooms_and_in_its_own_channel_and_nowhere_else() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_match_is_heard_in_rooms_and_in_its_own_channel_and_nowhere_else_with_postgres() {
-    if let Some(builder) = TestCluster::builder(3).postgres() {
-        check_saying(&builder.start().await).await;
-    }
+    let builder = TestCluster::builder(3).postgres();
+    check_saying(&builder.start().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -154,48 +156,54 @@ async fn what_a_match_says_on_a_node_that_is_cut_off_is_heard_by_all_and_once() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_match_says_while_the_store_is_away_is_written_once_when_it_is_back() {
-    let mut builders = vec![TestCluster::builder(2)];
-    builders.extend(TestCluster::builder(2).postgres());
-    for builder in builders {
-        let cluster = builder.start().await;
-        cluster.ops(0).publish(courier()).await;
-        let ana = cluster.node(0).guest(Encoding::Json).await;
-        let ben = cluster.node(1).guest(Encoding::MsgPack).await;
-        let speaker = place(&cluster, &ana, 0, "speaker").await;
-        ana.join(&speaker).await.unwrap();
-        join(&ben, "room:all").await;
-        let outage = cluster.take_store().await;
-        say(&ana, &speaker, "room:all", "one").await;
-        let refused = ben
-            .ask("channel.send", json!({"channel": "room:all", "text": "?"}))
-            .await;
-        assert_eq!(refused.unwrap_err().code, "unavailable");
-        // Meanwhile it plays on.
-        let held = ana
-            .ask("match.send", json!({"match": speaker, "data": {"ask": true}}))
-            .await;
-        assert!(held.is_ok(), "{held:?}");
-        outage.end().await;
-        // The nodes find out one after the other.
-        for player in [&ana, &ben] {
-            eventually("the store is back", async || {
-                let history = player.ask("channel.history", json!({"channel": "room:all"})).await;
-                history.is_ok()
-            })
-            .await;
-        }
-        say(&ana, &speaker, "room:all", "two").await;
-        let mut said = Vec::new();
-        while said.len() < 2 {
-            let push = ben.push_of("channel.message").await;
-            if push["from"] == json!(format!("match:{speaker}")) {
-                said.push(push["text"].clone());
-            }
-        }
-        assert_eq!(said, ["one", "two"]);
-        let mut written = lines(&ben, "room:all").await;
-        // A line that was answered `unavailable` may have been written all the same.
-        written.retain(|text| text != "?");
-        assert_eq!(written, ["one", "two"]);
+    said_in_an_outage(TestCluster::builder(2)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn what_a_match_says_while_the_store_is_away_is_written_once_when_it_is_back_with_postgres() {
+    said_in_an_outage(TestCluster::builder(2).postgres()).await;
+}
+
+async fn said_in_an_outage(builder: Builder) {
+    let cluster = builder.start().await;
+    cluster.ops(0).publish(courier()).await;
+    let ana = cluster.node(0).guest(Encoding::Json).await;
+    let ben = cluster.node(1).guest(Encoding::MsgPack).await;
+    let speaker = place(&cluster, &ana, 0, "speaker").await;
+    ana.join(&speaker).await.unwrap();
+    join(&ben, "room:all").await;
+    let outage = cluster.take_store().await;
+    say(&ana, &speaker, "room:all", "one").await;
+    let refused = ben
+        .ask("channel.send", json!({"channel": "room:all", "text": "?"}))
+        .await;
+    assert_eq!(refused.unwrap_err().code, "unavailable");
+    // Meanwhile it plays on.
+    let held = ana
+        .ask("match.send", json!({"match": speaker, "data": {"ask": true}}))
+        .await;
+    assert!(held.is_ok(), "{held:?}");
+    outage.end().await;
+    // The nodes find out one after the other.
+    for player in [&ana, &ben] {
+        eventually("the store is back", async || {
+            let history = player.ask("channel.history", json!({"channel": "room:all"})).await;
+            history.is_ok()
+        })
+        .await;
     }
+    say(&ana, &speaker, "room:all", "two").await;
+    let mut said = Vec::new();
+    while said.len() < 2 {
+        let push = ben.push_of("channel.message").await;
+        if push["from"] == json!(format!("match:{speaker}")) {
+            said.push(push["text"].clone());
+        }
+    }
+    assert_eq!(said, ["one", "two"]);
+    let mut written = lines(&ben, "room:all").await;
+    // A line that was answered `unavailable` may have been written all the same.
+    written.retain(|text| text != "?");
+    assert_eq!(written, ["one", "two"]);
 }

@@ -8,6 +8,7 @@ use sqlx::Connection;
 
 /// Longer than a node's lease and two looks for matches whose owner has lost it.
 const A_LEASE_AND_MORE: Duration = Duration::from_secs(13);
+const A_SHORT_LEASE_AND_MORE: Duration = Duration::from_secs(8);
 
 /// Sets the clock of the cluster's database an hour ahead of the time of day.
 async fn step_forward(cluster: &TestCluster) {
@@ -47,7 +48,7 @@ async fn zones(cluster: &TestCluster) -> Vec<String> {
         .collect()
 }
 
-async fn nobody_loses_anything(cluster: TestCluster) {
+async fn nobody_loses_anything(cluster: TestCluster, a_lease_and_more: Duration) {
     let nodes = cluster.nodes().len();
     cluster.publish("echo").await;
     cluster.ops(0).publish(counter()).await;
@@ -72,12 +73,12 @@ async fn nobody_loses_anything(cluster: TestCluster) {
     let hall = matches[3].clone();
     ana.join(&hall).await.unwrap();
     // The nodes have known the clock for longer than a lease, as they mostly have.
-    tokio::time::sleep(A_LEASE_AND_MORE).await;
+    tokio::time::sleep(a_lease_and_more).await;
     let before = owners(&cluster, &matches).await;
     assert!(before.iter().all(|owner| owner[1] == "running"), "{before:?}");
 
     step_forward(&cluster).await;
-    tokio::time::sleep(A_LEASE_AND_MORE).await;
+    tokio::time::sleep(a_lease_and_more).await;
     assert_eq!(owners(&cluster, &matches).await, before);
     ana.send(&hall, 1, json!("all: still here")).await;
     assert_eq!(ana.push_of("match.data").await["data"], "all: still here");
@@ -94,16 +95,18 @@ async fn nobody_loses_anything(cluster: TestCluster) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_alone_takes_nothing_from_itself_when_the_clock_steps() {
     let builder = TestCluster::builder(1)
+        .short_timing()
         .set("worlds.w.zones.one", "counter")
         .set("worlds.w.zones.two", "counter");
-    nobody_loses_anything(builder.start().await).await;
+    nobody_loses_anything(builder.start().await, A_SHORT_LEASE_AND_MORE).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn every_match_and_zone_stays_where_it_is_when_the_databases_clock_steps() {
     let builder = TestCluster::builder(2)
         .set("worlds.w.zones.one", "counter")
         .set("worlds.w.zones.two", "counter");
-    let Some(builder) = builder.postgres() else { return };
-    nobody_loses_anything(builder.start().await).await;
+    let builder = builder.postgres();
+    nobody_loses_anything(builder.start().await, A_LEASE_AND_MORE).await;
 }

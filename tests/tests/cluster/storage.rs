@@ -202,13 +202,12 @@ async fn a_players_values_are_the_same_on_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_players_values_are_the_same_on_every_node_with_postgres() {
-    if let Some(builder) = limited().postgres() {
-        let cluster = builder.start().await;
-        check_values(&cluster).await;
-        check_modules_values(&cluster).await;
-        check_order(&cluster).await;
-    }
+    let cluster = limited().postgres().start().await;
+    check_values(&cluster).await;
+    check_modules_values(&cluster).await;
+    check_order(&cluster).await;
 }
 
 /// The courier's next answer about what it keeps, or why it does not.
@@ -284,10 +283,10 @@ async fn what_a_match_wrote_for_a_player_is_read_over_the_socket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn what_a_match_wrote_for_a_player_is_read_over_the_socket_with_postgres() {
-    if let Some(builder) = TestCluster::builder(2).postgres() {
-        check_what_a_match_wrote(&builder.start().await).await;
-    }
+    let builder = TestCluster::builder(2).postgres();
+    check_what_a_match_wrote(&builder.start().await).await;
 }
 
 /// Without the store, values are `unavailable` and play goes on; with it again all is as it was. `reads`: they are served meanwhile.
@@ -355,8 +354,8 @@ async fn without_the_store_values_are_unavailable_and_with_it_again_they_are_as_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn without_the_store_values_are_unavailable_and_with_it_again_they_are_as_they_were_with_postgres() {
-    if let Some(builder) = TestCluster::builder(2).postgres() {
-        check_outage(&builder.start().await, false).await;
-    }
+    let builder = TestCluster::builder(2).postgres();
+    check_outage(&builder.start().await, false).await;
 }

@@ -321,11 +321,9 @@ async fn pushes_until(player: &Client, game_match: &str, fits: impl Fn(&Value) -
 
 /// PostgreSQL: a process that stands still can hold SQLite's file, and with it everybody else.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn an_owner_that_stood_still_past_its_lease_is_not_heard_again() {
-    let Some(builder) = TestCluster::builder(3).without_backups().postgres() else {
-        return;
-    };
-    let cluster = builder.start().await;
+    let cluster = TestCluster::builder(3).without_backups().postgres().start().await;
     let mut cluster = cluster;
     cluster.ops(0).publish(ledger()).await;
     // One on each of the other nodes, and one on the node that will stand still.

@@ -275,11 +275,10 @@ async fn agreed(cluster: &TestCluster, nodes: &[usize]) -> Option<String> {
 
 /// Two candidates, of which one or the other stands still for a second or for twenty, while zones end: every gap is filled once.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn no_zone_is_placed_twice_while_leaders_stand_still() {
     // A process that stands still may hold the file of an embedded database.
-    let Some(builder) = TestCluster::builder(3).postgres() else {
-        return;
-    };
+    let builder = TestCluster::builder(3).postgres();
     const COUNT: usize = 6;
     let seed: u64 = std::env::var("ROOKERY_SEED")
         .ok()

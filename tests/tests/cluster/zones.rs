@@ -433,11 +433,10 @@ async fn a_node_that_joins_gets_its_share_and_a_zone_goes_on_as_if_nothing_had_h
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn nothing_is_heard_of_an_owner_that_stood_still_when_it_runs_again() {
     // A process that stands still may hold the file of an embedded database.
-    let Some(builder) = TestCluster::builder(3).without_backups().postgres() else {
-        return;
-    };
+    let builder = TestCluster::builder(3).without_backups().postgres();
     let mut cluster = thirty_zones(builder).await;
     let chronicle = Chronicle::default();
     let stopped = 1;

@@ -49,41 +49,45 @@ async fn place(cluster: &TestCluster, player: &Client, module: &str, index: usiz
 #[derive(Clone, Copy)]
 enum Backups {
     /// Both: a match moves as a copy, and the node that it left becomes its backup.
-    OnBoth,
+    Both,
     /// Not the released one: a match moves by its saved state, and has no backup.
-    OnOne,
+    Ours,
     /// Not the released one, but a third node, which is of this version.
-    OnOneAndAThird,
+    OursAndAThird,
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_match_moves_to_the_other_version_and_back_and_its_players_miss_nothing() {
-    move_between_versions("ledger", Backups::OnBoth).await;
+    move_between_versions("ledger", Backups::Both).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_script_moves_to_the_other_version_and_back_and_its_players_miss_nothing() {
-    move_between_versions("tally", Backups::OnBoth).await;
+    move_between_versions("tally", Backups::Both).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_match_moves_by_its_saved_state_to_and_from_a_released_node_without_backups() {
-    move_between_versions("ledger", Backups::OnOne).await;
+    move_between_versions("ledger", Backups::Ours).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_match_gives_up_its_backup_on_a_released_node_without_backups_and_has_one_again_on_this_version() {
-    move_between_versions("ledger", Backups::OnOneAndAThird).await;
+    move_between_versions("ledger", Backups::OursAndAThird).await;
 }
 
 async fn move_between_versions(module: &str, backups: Backups) {
     const ROUNDS: u64 = 8;
     const INPUTS: u64 = 25;
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let builder = match backups {
-        Backups::OnBoth => TestCluster::builder(2),
-        Backups::OnOne => TestCluster::builder(2).set_on(THEN, "node.without", "backups"),
-        Backups::OnOneAndAThird => TestCluster::builder(3).set_on(THEN, "node.without", "backups"),
+        Backups::Both => TestCluster::builder(2),
+        Backups::Ours => TestCluster::builder(2).set_on(THEN, "node.without", "backups"),
+        Backups::OursAndAThird => TestCluster::builder(3).set_on(THEN, "node.without", "backups"),
     };
     let cluster = both(&released, builder).await;
     cluster.ops(THEN).publish(&released.component(module)).await;
@@ -119,9 +123,9 @@ async fn move_between_versions(module: &str, backups: Backups) {
             let (moved, ()) = tokio::join!(moving, playing);
             assert_eq!(moved["owner"], to, "round {round}");
             let backup = match backups {
-                Backups::OnBoth => Some(1 - cluster.index_of(to)),
-                Backups::OnOne => None,
-                Backups::OnOneAndAThird => (cluster.index_of(to) == NOW).then_some(2),
+                Backups::Both => Some(1 - cluster.index_of(to)),
+                Backups::Ours => None,
+                Backups::OursAndAThird => (cluster.index_of(to) == NOW).then_some(2),
             };
             let backup = backup.map(|index| cluster.node(index).name());
             eventually("its backup is the node that can be one, if there is any", async || {
@@ -165,8 +169,9 @@ async fn move_between_versions(module: &str, backups: Backups) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn players_on_nodes_of_both_versions_talk_travel_and_are_matched() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let cluster = both(&released, TestCluster::builder(2)).await;
     for (here, there) in [(THEN, NOW), (NOW, THEN)] {
         let ana = cluster.node(here).guest(Encoding::Json).await;
@@ -287,9 +292,10 @@ async fn next_output(player: &Client) -> Value {
 /// Both versions take copies in format 2, which differs from format 1 in the recent outputs of a snapshot. Those from before the move
 /// reach the last owner only in two snapshots, one written by each version.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_replicated_match_continues_on_its_backup_of_the_other_version_with_its_recent_outputs() {
     const INPUTS: u64 = 20;
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     for (dies, stays) in [(THEN, NOW), (NOW, THEN)] {
         // The third node confirms the death.
         let builder = TestCluster::builder(3).program_on(THEN, &released.program());
@@ -330,9 +336,10 @@ async fn a_replicated_match_continues_on_its_backup_of_the_other_version_with_it
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_player_on_the_other_version_is_told_who_is_there_when_a_match_goes_on_from_its_save() {
     const SAVES: &str = r#"rookery_match_saves_total{outcome="written"}"#;
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let builder = TestCluster::builder(2).program_on(THEN, &released.program());
     let mut cluster = builder.without_backups().start().await;
     cluster.ops(THEN).publish(&released.component("ledger")).await;
@@ -360,8 +367,9 @@ async fn a_player_on_the_other_version_is_told_who_is_there_when_a_match_goes_on
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn status_gives_the_version_of_each_node_whichever_version_asks_and_answers() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let then = released.program();
     let cluster = TestCluster::builder(2).program_on(THEN, &then).start().await;
     let programs = [(THEN, then.as_path()), (NOW, rookery_binary())];
@@ -498,9 +506,10 @@ async fn asked(client: &Client, kind: &str, fields: Value) -> Option<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn nodes_are_upgraded_one_after_the_other_while_players_lose_no_input_and_no_line() {
     const PLAYERS: usize = 9;
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let mut builder = TestCluster::builder(3)
         .set("worlds.town.zones.mill", "counter")
         .set("drain.deadline", "15s");

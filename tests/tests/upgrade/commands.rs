@@ -129,8 +129,9 @@ async fn refusal(program: &Path, command: &[String], words: &[String]) -> Option
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn every_command_and_option_of_the_released_version_is_understood() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let then = released.program();
     let (mut open, mut lines) = (vec![Vec::<String>::new()], Vec::new());
     while let Some(command) = open.pop() {
@@ -189,8 +190,9 @@ const ORDERS: [&str; 22] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn what_commands_print_for_scripts_has_every_field_that_it_had() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let then = released.program();
     let answers = async |node: &Path, command: &Path| {
         let dir = tempfile::tempdir().expect("a directory");

@@ -87,8 +87,9 @@ fn is_named(reference: &str, key: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn every_key_of_the_released_version_is_taken_and_has_its_effect() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let dir = tempfile::tempdir().expect("a directory");
     write_files(dir.path());
     let then = released.program();

@@ -212,19 +212,18 @@ async fn check_kept(empty: Builder, kept: &Kept, folder: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_sqlite_database_of_the_released_version_is_all_there_and_can_go_back() {
-    if let Some(released) = Released::find() {
-        check(TestCluster::builder(1), released).await;
-    }
+    let released = Released::find();
+    check(TestCluster::builder(1), released).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL, released"]
 async fn a_postgresql_database_of_the_released_version_is_all_there_and_can_go_back() {
-    if let Some(released) = Released::find()
-        && let Some(builder) = TestCluster::builder(1).postgres()
-    {
-        check(builder, released).await;
-    }
+    let released = Released::find();
+    let builder = TestCluster::builder(1).postgres();
+    check(builder, released).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -235,31 +234,30 @@ async fn every_kept_sqlite_database_is_all_there() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn every_kept_postgresql_database_is_all_there() {
-    let Some(empty) = TestCluster::builder(0).postgres() else {
-        return;
-    };
+    let empty = TestCluster::builder(0).postgres();
     for kept in Kept::all() {
         check_kept(empty.clone(), &kept, "postgres").await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_sqlite_database_of_the_released_version_can_be_kept() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let kept = Kept::to_write();
     keep(TestCluster::builder(1), &released, &kept, "sqlite").await;
     check_kept(TestCluster::builder(0), &kept, "sqlite").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL, released"]
 async fn a_postgresql_database_of_the_released_version_can_be_kept() {
-    if let Some(released) = Released::find()
-        && let Some(builder) = TestCluster::builder(1).postgres()
-        && let Some(empty) = TestCluster::builder(0).postgres()
-    {
-        let kept = Kept::to_write();
-        keep(builder, &released, &kept, "postgres").await;
-        check_kept(empty, &kept, "postgres").await;
-    }
+    let released = Released::find();
+    let builder = TestCluster::builder(1).postgres();
+    let empty = TestCluster::builder(0).postgres();
+    let kept = Kept::to_write();
+    keep(builder, &released, &kept, "postgres").await;
+    check_kept(empty, &kept, "postgres").await;
 }

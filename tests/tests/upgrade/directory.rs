@@ -109,8 +109,9 @@ async fn check_kept(kept: &Kept) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_node_without_any_configuration_finds_what_the_released_version_left_in_its_directory() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let dir = tempfile::tempdir().expect("a directory");
     let beside = leave(&released, dir.path()).await;
     assert_all_is_found(dir.path(), &beside).await;
@@ -124,8 +125,9 @@ async fn a_node_without_any_configuration_finds_what_is_in_every_kept_directory(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_directory_of_the_released_version_can_be_kept() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let (dir, kept) = (tempfile::tempdir().expect("a directory"), Kept::to_write());
     let data = dir.path().join(NODE);
     kept.write_json("directory/beside.json", &leave(&released, dir.path()).await);

@@ -39,8 +39,9 @@ async fn node(name: &str, released: &Released, is_released: bool, dir: &std::pat
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn what_clients_and_operators_of_the_released_version_say_is_answered_as_it_was() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     for encoding in [Encoding::Json, Encoding::MsgPack] {
         let dirs = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
         let said = async |is_released: bool| {
@@ -76,8 +77,9 @@ fn settled(heard: &Value) -> Value {
 
 /// The frames that the released version kept as golden ones: each request with all of its fields, in bytes.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn each_field_of_a_request_of_the_released_version_is_read_as_it_was() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let golden = released.source("protocol/tests/golden/requests.msgpack.txt");
     let frames: Vec<BTreeMap<String, Tree>> = golden.lines().map(frame).collect();
     let answers = async |is_released: bool| {
@@ -139,8 +141,9 @@ async fn ask(socket: &mut Socket, id: i64, mut frame: BTreeMap<String, Tree>) ->
 
 /// Says what to add to the conversation after a release.
 #[test]
+#[ignore = "needs released"]
 fn the_conversation_has_every_request_and_route_of_the_released_version() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let golden = released.source("protocol/tests/golden/requests.msgpack.txt");
     let requests = golden
         .lines()

@@ -36,8 +36,9 @@ fn without_values(sample: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn every_metric_of_the_released_version_is_there_with_its_labels() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let seen = async |is_released: bool| {
         let dir = tempfile::tempdir().expect("a directory");
         let mut spec = NodeSpec::new("rook", dir.path());

@@ -35,8 +35,9 @@ async fn recorded(released: &Released, node: &NodeProcess, target: &str, file: &
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn what_the_released_version_recorded_is_replayed_to_the_same_state() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let dir = tempfile::tempdir().expect("a directory");
     let kept = Kept::to_write();
     let cluster = TestCluster::builder(1).program_on(0, &released.program()).start().await;

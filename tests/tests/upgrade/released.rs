@@ -1,11 +1,9 @@
 //! The released version: its program, its sources with the components of then, and how commands of both versions are run.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::Once;
 
-/// The directory that `scripts/test upgrade` made: `rookery`, and `source` with the repository as it was released.
+/// The directory that `scripts/released` made: `rookery`, and `source` with the repository as it was released.
 const VARIABLE: &str = "ROOKERY_RELEASED";
 
 /// The script behind the component `tally`.
@@ -17,19 +15,10 @@ pub(super) struct Released {
 }
 
 impl Released {
-    /// None, said aloud once, when the tests were not given one.
-    pub(super) fn find() -> Option<Self> {
-        static SAID: Once = Once::new();
-        let dir = std::env::var_os(VARIABLE);
-        if dir.is_none() {
-            // Not by `eprintln!`, which nobody sees of a test that passes.
-            SAID.call_once(|| {
-                let message =
-                    "skipped: nothing was compared with the released version; `scripts/test upgrade` builds it";
-                let _ = writeln!(std::io::stderr(), "{message}");
-            });
-        }
-        Some(Self { dir: dir?.into() })
+    /// Panics when the tests were not given one: mark the test as ignored, with the reason "needs released".
+    pub(super) fn find() -> Self {
+        let dir = std::env::var_os(VARIABLE).expect("`scripts/test upgrade` builds the released version");
+        Self { dir: dir.into() }
     }
 
     pub(super) fn program(&self) -> PathBuf {

@@ -9,8 +9,9 @@ use super::released::{Released, printed};
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/guests/movers/match.ts");
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn the_released_version_plays_a_script_and_this_one_replays_that() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let cluster = TestCluster::builder(1).program_on(0, &released.program()).start().await;
     let ops = format!("http://{}", cluster.node(0).ops_address());
     printed(rookery_binary(), &["module", "publish", SCRIPT, "--ops", &ops]).await;
@@ -32,8 +33,9 @@ async fn the_released_version_plays_a_script_and_this_one_replays_that() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_project_of_the_released_version_passes_its_tests_and_is_built() {
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let dir = tempfile::tempdir().expect("a directory");
     for template in ["realtime", "turn-based", "zone"] {
         let path = dir.path().join(template);

@@ -36,11 +36,12 @@ async fn meet(first: (&Path, &str), second: (&Path, &str)) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
 async fn a_secret_in_a_file_with_a_mark_is_the_one_that_it_was_and_the_one_without() {
     let marked = format!("\u{feff}{SECRET}\r\n");
     let now = rookery_binary();
     meet((now, &marked), (now, SECRET)).await;
-    let Some(released) = Released::find() else { return };
+    let released = Released::find();
     let then = released.program();
     meet((&then, &marked), (now, &marked)).await;
     meet((&then, SECRET), (now, SECRET)).await;

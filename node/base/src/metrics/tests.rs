@@ -138,27 +138,20 @@ fn gauges_that_are_read_are_read_on_every_scrape() {
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn promtool_has_nothing_to_say_about_the_text() {
     let metrics = Metrics::new();
     metrics.module("duel").event(Duration::from_micros(3));
     metrics.queue("duel");
     metrics.store_operation("create_match", Duration::from_millis(2));
     let text = metrics.render();
-    let spawned = Command::new("promtool")
+    let mut promtool = Command::new("promtool")
         .args(["check", "metrics"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        .spawn();
-    let mut promtool = match spawned {
-        Ok(promtool) => promtool,
-        Err(error) => {
-            let absent = format!("promtool (Debian's package prometheus) does not run here: {error}");
-            assert!(std::env::var_os("CI").is_none_or(|ci| ci != "true"), "{absent}");
-            eprintln!("not checked: {absent}");
-            return;
-        }
-    };
+        .spawn()
+        .expect("promtool runs; Debian's package prometheus has it");
     promtool.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
     let output = promtool.wait_with_output().unwrap();
     let said = [output.stdout, output.stderr].concat();

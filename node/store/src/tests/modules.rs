@@ -156,12 +156,11 @@ async fn a_version_goes_when_no_live_match_uses_it_and_its_name_means_another(pl
 
 /// PostgreSQL only. The transfer takes twice as long as the server allows for other statements.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn a_large_component_goes_over_a_slow_link_both_ways_while_others_are_served() {
     const BYTES: usize = 12_000_000;
     const BYTES_PER_S: u32 = 3_000_000;
-    let Some(place) = Place::postgres().await else {
-        return;
-    };
+    let place = Place::postgres().await;
     let proxy = super::proxy::Proxy::to(&place.url, Some(BYTES_PER_S)).await;
     // There are as many connections as there are fetches, but one must stay free for other operations.
     let options = StoreOptions {

@@ -193,10 +193,9 @@ async fn a_url_that_is_none_is_refused() {
 
 /// PostgreSQL only, as SQLite has no network that could fail.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn a_silent_server_is_noticed_and_found_again() {
-    let Some(place) = Place::postgres().await else {
-        return;
-    };
+    let place = Place::postgres().await;
     let proxy = Proxy::to(&place.url, None).await;
     let store = Store::open(&proxy.url, StoreOptions::default()).await.unwrap();
     store.create_match(new_match()).await.unwrap();

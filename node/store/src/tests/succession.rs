@@ -539,8 +539,9 @@ mod overlapping {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "needs PostgreSQL"]
     async fn a_renewal_waits_for_a_take_over_and_then_sees_what_was_taken() {
-        let Some(place) = Place::postgres().await else { return };
+        let place = Place::postgres().await;
         let store = place.open().await;
         let (a, id) = lapsed(&store).await;
         let b = life(&store, "b").await;
@@ -559,8 +560,9 @@ mod overlapping {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "needs PostgreSQL"]
     async fn nothing_is_taken_from_a_node_that_is_renewing_its_lease() {
-        let Some(place) = Place::postgres().await else { return };
+        let place = Place::postgres().await;
         let store = place.open().await;
         let (a, id) = lapsed(&store).await;
         let b = life(&store, "b").await;

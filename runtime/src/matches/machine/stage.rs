@@ -16,7 +16,14 @@ use crate::wasm::{Engine, EngineConfig, Failure, Module};
 /// One engine for all tests, which run in parallel as matches do.
 pub(super) fn engine() -> &'static Engine {
     static ENGINE: OnceLock<Engine> = OnceLock::new();
-    ENGINE.get_or_init(|| Engine::new(EngineConfig::default()).unwrap())
+    ENGINE.get_or_init(|| {
+        // Under nextest each test is a process, and would compile the engine of scripts for seconds. It is kept by its digest.
+        let config = EngineConfig {
+            cache_dir: None,
+            shared_cache_dir: Some(std::env::current_exe().unwrap().with_file_name("shared-code")),
+        };
+        Engine::new(config).unwrap()
+    })
 }
 
 pub(super) fn module(guest: &Guest) -> Module {

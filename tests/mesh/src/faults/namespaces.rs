@@ -19,9 +19,6 @@ const PORT: u16 = 7_701;
 /// Namespaces of tests are named by this, their process, and a number.
 const PREFIX: &str = "rookery-test-";
 
-/// Set where a test that needs namespaces must not be passed over.
-const DEMANDED: &str = "ROOKERY_NAMESPACES";
-
 /// Namespaces for the nodes of one cluster. Dropping it deletes them; processes in it should have ended by then.
 #[derive(Debug)]
 pub struct Namespaces {
@@ -40,19 +37,12 @@ struct Broken {
 }
 
 impl Namespaces {
-    /// Makes namespaces for that many nodes. None, said aloud, where that cannot be done.
+    /// Makes namespaces for that many nodes.
     ///
     /// # Panics
-    /// When it cannot be done and `ROOKERY_NAMESPACES` is set, as `scripts/test` does where it has seen that it can.
-    pub fn start(nodes: usize) -> Option<Self> {
-        match Self::try_start(nodes) {
-            Ok(namespaces) => Some(namespaces),
-            Err(why) if std::env::var_os(DEMANDED).is_some() => panic!("no network namespaces: {why}"),
-            Err(why) => {
-                eprintln!("NOT RUN, for there are no network namespaces: {why}");
-                None
-            }
-        }
+    /// When it cannot be done: mark the test as ignored, with the reason "needs namespaces".
+    pub fn start(nodes: usize) -> Self {
+        Self::try_start(nodes).unwrap_or_else(|why| panic!("no network namespaces: {why}"))
     }
 
     fn try_start(count: usize) -> Result<Self, String> {

@@ -61,9 +61,8 @@ async fn relays_break_what_they_say() {
 }
 
 #[tokio::test]
+#[ignore = "needs namespaces"]
 async fn namespaces_break_what_they_say() {
-    let Some(namespaces) = Namespaces::start(3) else {
-        return;
-    };
+    let namespaces = Namespaces::start(3);
     check(&namespaces).await;
 }

@@ -247,19 +247,17 @@ mod measured {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "needs namespaces"]
     async fn two_sides_on_two_switches_heal_and_leave_nothing() {
         let (times, lasts) = scale();
-        let Some(namespaces) = Namespaces::start(NODES) else {
-            return;
-        };
+        let namespaces = Namespaces::start(NODES);
         falls_apart_and_heals(&namespaces, Pace::Default, times, lasts).await;
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    #[ignore = "needs namespaces"]
     async fn a_node_whose_link_was_down_is_a_member_again_within_five_seconds() {
-        let Some(namespaces) = Namespaces::start(3) else {
-            return;
-        };
+        let namespaces = Namespaces::start(3);
         let cluster = MeshCluster::start_on(&namespaces, Pace::Default).await;
         // The first node has no seeds: nothing but the roll call of the dead finds the others for it.
         namespaces.link_down(0);

@@ -76,10 +76,9 @@ async fn no_ticket_is_lost_and_none_matched_twice_while_nodes_die() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn no_ticket_is_lost_on_postgresql_while_nodes_die() {
-    if let Some(builder) = crowded().postgres() {
-        tickets_outlive_nodes(builder).await;
-    }
+    tickets_outlive_nodes(crowded().postgres()).await;
 }
 
 /// What all players together have seen.

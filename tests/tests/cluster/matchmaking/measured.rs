@@ -28,10 +28,9 @@ async fn a_crowd_on_three_nodes_is_matched_within_a_second_and_a_half_each_ticke
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_crowd_on_three_nodes_is_matched_as_fast_on_postgresql() {
-    if let Some(builder) = crowded().postgres() {
-        crowd_is_matched(builder).await;
-    }
+    crowd_is_matched(crowded().postgres()).await;
 }
 
 async fn crowd_is_matched(builder: Builder) {

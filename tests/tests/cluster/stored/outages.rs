@@ -64,11 +64,9 @@ async fn a_dead_node_does_not_make_the_others_ask_the_store_without_a_pause() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_match_that_is_refused_with_a_text_that_no_database_keeps_ends_as_failed() {
-    let Some(builder) = TestCluster::builder(1).postgres() else {
-        return;
-    };
-    let cluster = builder.start().await;
+    let cluster = TestCluster::builder(1).postgres().start().await;
     cluster.publish("duel").await;
     let ana = cluster.node(0).guest(Encoding::Json).await;
     let refused = ana.create_with(json!({"module": "duel", "params": {"\0": 1}})).await;
@@ -115,11 +113,9 @@ const STANDS_STILL_AFTER: std::ops::Range<Duration> = Duration::from_secs(5)..Du
 const OUTAGE: Duration = Duration::from_secs(15);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn players_and_operators_hear_that_stored_matches_wait_for_the_store_and_that_they_go_on() {
-    let Some(builder) = TestCluster::builder(2).without_backups().postgres() else {
-        return;
-    };
-    let cluster = builder.start().await;
+    let cluster = TestCluster::builder(2).without_backups().postgres().start().await;
     cluster.ops(0).publish(ledger()).await;
     let ana = cluster.node(0).guest(Encoding::Json).await;
     let ben = cluster.node(1).guest(Encoding::MsgPack).await;
@@ -175,10 +171,9 @@ async fn players_and_operators_hear_that_stored_matches_wait_for_the_store_and_t
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_node_that_stops_while_the_store_is_away_saves_its_last_states_when_it_is_back() {
-    let Some(builder) = TestCluster::builder(1).postgres() else {
-        return;
-    };
+    let builder = TestCluster::builder(1).postgres();
     let mut cluster = builder.set("drain.deadline", "25s").start().await;
     cluster.ops(0).publish(ledger()).await;
     let ana = cluster.node(0).guest(Encoding::Json).await;

@@ -5,8 +5,8 @@ use std::process::Command;
 
 use super::super::IncludeRing;
 use super::{
-    Applied, COMMITTED, Candidate, HostPart, LastState, Match, Path, PathBuf, Play, Stage, candidate, candidates,
-    check, random_events, random_script, read,
+    Applied, COMMITTED, Candidate, HostPart, LastState, Match, Path, Play, Stage, candidate, candidates, check,
+    random_events, random_script, read,
 };
 use crate::wasm::Image;
 use crate::wasm::module::digest_of;
@@ -22,6 +22,9 @@ const PLAYED: &str = "played";
 
 #[test]
 fn a_match_goes_on_in_a_new_process_as_if_nothing_had_happened() {
+    if let Some(dir) = std::env::var_os(HANDED_OVER) {
+        return go_on_in_the_new_process(Path::new(&dir));
+    }
     for (index, candidate) in candidates().iter().enumerate() {
         let Candidate { language, module, .. } = candidate;
         // Matches that cannot be captured continue by `save` and `load`, which another test covers. The committed
@@ -40,7 +43,11 @@ fn a_match_goes_on_in_a_new_process_as_if_nothing_had_happened() {
         hand_over(candidate, &mut play, &rest, dir.path());
         let module = module_path!().split_once("::").unwrap().1;
         let output = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", &format!("{module}::the_new_process"), "--nocapture"])
+            .args([
+                "--exact",
+                &format!("{module}::a_match_goes_on_in_a_new_process_as_if_nothing_had_happened"),
+                "--nocapture",
+            ])
             .env(HANDED_OVER, dir.path())
             .output()
             .unwrap();
@@ -68,12 +75,8 @@ fn hand_over(candidate: &Candidate, play: &mut Play<'_>, rest: &str, dir: &Path)
     }
 }
 
-/// The other half of the test above, in a process of its own. Without the environment variable there is nothing to do.
-#[test]
-fn the_new_process() {
-    let Some(dir) = std::env::var_os(HANDED_OVER).map(PathBuf::from) else {
-        return;
-    };
+/// The other half of the test above, in a process of its own.
+fn go_on_in_the_new_process(dir: &Path) {
     let left = |file: &str| read(&dir.join(file));
     let Candidate { module, .. } = candidate(left(COMPONENT));
     let part = HostPart::decode(&left(PART)).unwrap();
