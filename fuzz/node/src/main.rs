@@ -4,9 +4,9 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use rookery_fuzzing as fuzzing;
 use rookery_fuzz::target::{DECODED_WITHIN, Memory};
 use rookery_fuzz::{Shape, Target};
+use rookery_fuzzing as fuzzing;
 
 /// Longer inputs bring time and no edges.
 const LEN_MAX: usize = 8 << 10;

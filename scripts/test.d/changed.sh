@@ -1,0 +1,80 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# Chooses the steps and tests of `scripts/test -p` and `scripts/test --changed`.
+
+# select_crate CRATE FILTER: CRATE may lack the prefix `rookery-`.
+select_crate() {
+    local crate=rookery-${1#rookery-}
+    git grep --untracked -qx "name = \"$crate\"" -- '*Cargo.toml' || refuse "no crate $crate; ARCHITECTURE.md lists them"
+    packages=(-p "$crate" -p rookery-features)
+    [ -z "$2" ] || selection="test($2)"
+    case $crate in
+        rookery-tests | rookery-mesh-tests) steps=(cluster) ;;
+        *) steps=(unit) ;;
+    esac
+}
+
+# crate_of FILE: the crate in whose directory a file lies, if any.
+crate_of() {
+    local dir=$1
+    while dir=$(dirname "$dir") && [ "$dir" != . ]; do
+        [ ! -f "$dir/Cargo.toml" ] || { sed -n '0,/^name = /s/^name = "\(.*\)"/\1/p' "$dir/Cargo.toml" && return; }
+    done
+}
+
+# select_changed COMMIT: a changed crate is tested with all crates that depend on it, and if the server is one of them, with the steps
+# that run it. A file that is not known here selects everything.
+select_changed() {
+    local files file crate changed=() tested=()
+    files=$(git diff --name-only --no-renames "$1" -- && git ls-files --others --exclude-standard) || refuse "cannot compare with $1"
+    while read -r file; do
+        case $file in
+            '') ;;
+            # Pages: the tests of their links, and those that generate or read one.
+            docs/* | *.md | llms.txt)
+                steps+=(unit cluster client table)
+                tested+=(rookery-protocol rookery-config rookery-base rookery-cli rookery-sdk)
+                ;;&
+            docs/* | llms.txt) ;;
+            migrations/*) changed+=(rookery-store) ;;
+            node/assets/*) changed+=(rookery-admin rookery-tools) ;;
+            clients/typescript/*) steps+=(client) changed+=(rookery-tools) ;;
+            examples/* | tests/guests/* | wasm-sdk/*) steps+=(guests rebuilt) changed+=(rookery-sdk rookery-runtime) ;;
+            script/*) steps+=(scripts) changed+=(rookery-script) ;;
+            deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
+            tests/browser/*) steps+=(browser) ;;
+            scripts/bench*) steps+=(shell bench) ;;
+            *)
+                crate=$(crate_of "$file")
+                if [ -n "$crate" ] && [[ $file != *Cargo.toml ]]; then
+                    changed+=("$crate")
+                elif [[ $file != *.md ]]; then
+                    echo "everything depends on $file"
+                    steps=("${everything[@]}")
+                    return
+                fi
+                ;;
+        esac
+    done <<< "$files"
+    for crate in "${changed[@]}"; do
+        steps+=(fmt clippy docs)
+        mapfile -t -O ${#tested[@]} tested < <(
+            cargo tree --locked --workspace --invert "$crate" --edges normal,dev --prune rookery-features --prefix none | cut -d ' ' -f 1
+        )
+    done
+    selection='binary(links) | binary(floors) | test(deploy::)'
+    for crate in $(printf '%s\n' "${tested[@]}" | sort -u); do
+        selection+=" | package($crate)"
+        case $crate in
+            rookery) steps+=(cluster upgrade "${playing[@]}") selection+=' | package(rookery-tests)' ;;
+            rookery-tests) steps+=(cluster upgrade measured) ;;
+            rookery-mesh-tests) steps+=(cluster measured) ;;
+            rookery-fuzz*) steps+=(unit fuzz) ;;
+            rookery-gossip) steps+=(unit sim) ;;
+            *) steps+=(unit) ;;
+        esac
+    done
+    [ ${#steps[@]} -gt 0 ] || { echo "nothing differs from $1" && exit; }
+    mapfile -t steps < <(printf '%s\n' "${steps[@]}" | sort -u)
+    echo "steps: ${steps[*]}"
+    echo "tests: $selection"
+}

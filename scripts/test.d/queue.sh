@@ -1,0 +1,101 @@
+# shellcheck shell=bash disable=SC2154
+# Builds the Rust tests of scripts/test once, and runs them with cargo-nextest. .config/nextest.toml has their order and their groups.
+
+processes='(package(rookery-tests) | package(rookery-mesh-tests))'
+many_seeds='test(=every_seed_keeps_every_promise)'
+# The tests of each step.
+declare -A tests_of=(
+    [unit]="not $processes"
+    [cluster]="$processes - binary(upgrade) - test(measured)"
+    [measured]="$processes & test(measured)"
+    [upgrade]='binary(upgrade)'
+    [rebuilt]='package(rookery-runtime) & (test(examples) | test(conformance))'
+)
+
+build() {
+    if asked "${queued[@]}" sim; then
+        echo 'building the tests'
+        cargo nextest list --locked "${packages[@]}" --cargo-quiet --list-type binaries-only --message-format json > "$bin/tests.json" || return
+        cargo metadata --locked --format-version 1 --no-deps > "$bin/packages.json" || return
+    fi
+    if asked cluster upgrade rebuilt measured bench "${playing[@]}"; then
+        echo 'building the server'
+        cargo build --locked --quiet --bins -p rookery -p rookery-tests -p rookery-mesh-tests -p rookery-component -p rookery-features || return
+        cp --remove-destination "$target"/debug/{rookery,mesh_node,floor,machine,componentize} "$bin/" || return
+    fi
+}
+
+# Builds what the tests compare with, and the packages. Each of these leaves a core idle for most of its time, so they run side by side.
+build_the_rest() {
+    local job jobs=() status=0
+    ! asked rebuilt || { quietly=yes timed modules build_guests & jobs+=($!); }
+    ! asked packages || { quietly=yes timed package scripts/package --debug & jobs+=($!); }
+    ! asked upgrade || { quietly=yes timed released scripts/released & jobs+=($!); }
+    for job in "${jobs[@]}"; do wait "$job" || status=1; done
+    return $status
+}
+
+# The example modules from source, and the conformance match in the languages whose compilers are here.
+build_guests() {
+    local languages language
+    export COMPONENTIZE=$bin/componentize
+    scripts/build-modules --check "$target/modules" && read -ra languages < <(scripts/languages --found) || return
+    for language in c assemblyscript; do
+        [[ " ${languages[*]} " == *" $language "* ]] || remark "the conformance match was not rebuilt in $language: scripts/languages fetches its compiler"
+    done
+    rm -rf "$target/languages"
+    scripts/languages --build "$target/languages" "${languages[@]}"
+}
+
+# A test that needs more than Rust is marked `#[ignore = "needs A, B"]`, so that a plain `cargo test` reports it as skipped. This prints
+# the needs that this run does not meet. PostgreSQL is always met, by scripts/with-postgres.
+unmet_needs() {
+    local program
+    for program in promtool nginx haproxy pgbouncer; do command -v $program > /dev/null || echo $program; done
+    { command -v ip > /dev/null && unshare --net true 2> /dev/null; } || echo namespaces
+    grep -qs '^0\{31\}1 ' /proc/net/if_inet6 || echo ipv6
+    asked rebuilt || echo rebuilt
+}
+
+# tests_that_need NEED: their filterset.
+tests_that_need() {
+    git grep -h -A 1 -E "^ *#\[ignore = \"needs .*\b$1\b" -- '*.rs' | sed -nE 's/.*fn (\w+).*/test(\/(^|::)\1$\/) | /p' | tr -d '\n'
+    echo 'none()'
+}
+
+# nextest NAME FILTERSET: runs these tests from what `build` has built. It calls no cargo, so other steps can compile meanwhile.
+nextest() {
+    local name=$1 filter="($2) & ($selection)" need lacking count status
+    local built=(--binaries-metadata "$bin/tests.json" --cargo-metadata "$bin/packages.json" --run-ignored all --profile "$name")
+    for need in $(unmet_needs); do
+        lacking=$(tests_that_need "$need")
+        count=$(cargo nextest list "${built[@]}" --message-format oneline -E "($filter) & ($lacking)" | wc -l)
+        [ "$count" -gt 0 ] || continue
+        filter="($filter) - ($lacking)"
+        remark "tests skipped for lack of $need: $count"
+        echo "$count skipped" >> "$logs/counts"
+        # CI has everything that can be installed. What the kernel offers is not up to it.
+        [ "${CI:-}" != true ] || [[ $need =~ namespaces|ipv6|rebuilt ]] || return 1
+    done
+    rm -f "$target/nextest/$name/junit.xml"
+    ROOKERY_BIN=$bin/rookery ROOKERY_MESH_NODE=$bin/mesh_node scripts/with-postgres cargo nextest run "${built[@]}" -E "$filter"
+    status=$?
+    cp "$target/nextest/$name/junit.xml" "$logs/$name.xml"
+    return $status
+}
+
+run_queue() {
+    local step filter='none()' rebuilt
+    for step in "${queued[@]}"; do ! asked "$step" || filter+=" | (${tests_of[$step]})"; done
+    ! asked sim || filter="($filter) - $many_seeds"
+    ! asked upgrade || ROOKERY_RELEASED=$(dirname "$(scripts/released)")
+    if asked rebuilt; then
+        rebuilt=$(printf '%s:' "$target"/languages/*.wasm)
+        export ROOKERY_REBUILT_MODULES=$target/modules ROOKERY_CONFORMANCE=${rebuilt%:}
+    fi
+    export ROOKERY_RELEASED
+    nextest queue "$filter"
+}
+
+# The mesh in virtual time, a process for each seed.
+step_sim() { ROOKERY_SIM_SEEDS=2000 nextest sim "$many_seeds"; }

@@ -1,0 +1,58 @@
+# shellcheck shell=bash disable=SC2154
+# Times the steps of scripts/test, keeps their logs, and sums them up. Steps run in several processes, so all of it goes through files.
+
+# timed NAME COMMAND...: runs a step and notes its time and outcome. With `quietly` set, its output is shown only if it fails.
+timed() {
+    local name=$1 began=$SECONDS outcome=ok
+    shift
+    if [ -n "${quietly:-}" ]; then
+        "$@" > "$logs/$name.log" 2>&1 || { outcome=FAILED && printf '\n== %s\n%s\n' "$name" "$(tail -n 200 "$logs/$name.log")"; }
+    else
+        printf '\n== %s\n' "$name"
+        "$@" 2>&1 | tee "$logs/$name.log" || outcome=FAILED
+    fi
+    printf '%-12s %5d s  from %5d s  %s\n' "$name" $((SECONDS - began)) $began $outcome | tee -a "$logs/steps" | sed 's/^/-- /'
+    [ $outcome = ok ]
+}
+
+# counted COMMAND...: runs tests that are not in the queue, and notes the counts in their closing lines.
+counted() {
+    local said status
+    said=$(mktemp)
+    "$@" 2>&1 | tee "$said"
+    status=$?
+    sed -E 's/^(#|ℹ) (pass|fail) ([0-9]+)$/\3 \2ed/; s/^(#|ℹ) skipped ([0-9]+)$/\2 skipped/; s/([0-9]+) ignored/\1 skipped/' "$said" |
+        grep -aoE '[0-9]+ (passed|failed|skipped)' >> "$logs/counts"
+    rm "$said"
+    return $status
+}
+
+# remark TEXT: says at the end of the run what was not checked, and why.
+remark() { echo "$*" | tee -a "$logs/remarks"; }
+
+# The tests that nextest ran, one a line: seconds, outcome, name.
+nextest_results() {
+    cat "$logs"/*.xml 2> /dev/null | awk -F '"' '
+        function done() { if (name) print time, outcome, name; name = "" }
+        /^ *<testcase / { done(); name = $4 " " $2; time = $8; outcome = "passed" }
+        /^ *<flaky(Failure|Error)/ { outcome = "flaky" }
+        /^ *<(failure|error)[ >\/]/ { outcome = "failed" }
+        END { done() }'
+}
+
+report() {
+    touch "$logs/counts" "$logs/remarks"
+    nextest_results > "$logs/tests"
+    if [ -s "$logs/tests" ]; then
+        printf '\n== slowest tests (all are in %s)\n' "$logs/tests"
+        sort -rn "$logs/tests" | head -n 15 | awk '{ printf "%7.1f s  %s %s\n", $1, $3, $4 }'
+    fi
+    printf '\n== steps\n'
+    sort -k 5,5n "$logs/steps"
+    printf '\n== %d min %d s; logs are in %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$logs"
+    cat "$logs/remarks"
+    awk '$2 == "flaky" { print "passed only when repeated:", $3, $4 } $2 == "failed" { print "failed:", $3, $4 }' "$logs/tests"
+    awk '{ print 1, $2 == "flaky" ? "passed" : $2 }' "$logs/tests" | cat - "$logs/counts" |
+        awk '{ sum[$2] += $1 } END { printf "%d passed, %d failed, %d skipped\n", sum["passed"], sum["failed"], sum["skipped"]; exit sum["failed"] > 0 }' &&
+        ! grep -q FAILED "$logs/steps"
+}

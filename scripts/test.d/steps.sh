@@ -1,0 +1,69 @@
+# shellcheck shell=bash disable=SC2154
+# The steps of scripts/test that are not Rust tests of the workspace.
+
+step_fmt() {
+    cargo fmt --all --check && cargo fmt --all --check --manifest-path examples/Cargo.toml
+}
+
+# Every shell script but those that are older than this check.
+step_shell() {
+    local older='^(examples/languages/|script/engine/build|scripts/(browser-test|build-modules|fuzz|fuzz-rustc|languages|package|package-test|readme-table|templates-test|wasm-clang|wasm-target|with-postgres)$)'
+    git grep --untracked -lIE '^(#!/.*[/ ](ba)?sh$|# shellcheck shell=)' -- . ':!*.md' ':!fuzz/corpus' | grep -vE "$older" | xargs shellcheck --external-sources
+}
+
+step_licences() {
+    cargo fetch --locked --quiet && cargo deny --offline check licenses
+}
+
+step_clippy() {
+    cargo clippy --locked --quiet --workspace --all-targets -- -D warnings
+}
+
+# The documentation, and the examples in it, which nextest does not run.
+step_docs() {
+    RUSTDOCFLAGS='-D warnings -A rustdoc::private_intra_doc_links' cargo doc --locked --quiet --workspace --no-deps &&
+        counted cargo test --locked --quiet --workspace --doc
+}
+
+# The rules of the example matches, played natively on the SDK's mock host.
+step_guests() {
+    CARGO_TARGET_DIR=$target/guests counted cargo test --locked --quiet --manifest-path examples/Cargo.toml
+}
+
+# Linter and types of what scripts are made of, with the client's tools; and the committed engine is what its sources make. The types of
+# the templates are checked where they are projects, in the step `packages`.
+step_scripts() {
+    local tools=clients/typescript/node_modules/.bin
+    $tools/tsc -p script || return
+    $tools/biome ci --error-on-warnings --config-path script/lint.jsonc \
+        script examples/languages/typescript tests/guests/movers tests/packages deploy/packages || return
+    script/engine/build "$target/engine.wasm" || return
+    cmp -s "$target/engine.wasm" script/engine/engine.wasm ||
+        remark 'the engine of scripts differs when it is built here: by another compiler, or script/engine/build is due'
+}
+
+# Types, linter and tests of the TypeScript client, which also plays on real nodes.
+step_client() {
+    npm --prefix clients/typescript run check && ROOKERY_BIN=$bin/rookery counted npm --prefix clients/typescript test
+}
+
+step_browser() { counted scripts/browser-test --binary "$bin/rookery"; }
+
+step_table() { counted scripts/readme-table --binary "$bin/rookery"; }
+
+# From `rookery new` to a match that is played, for each template.
+step_templates() { counted scripts/templates-test --binary "$bin/rookery"; }
+
+step_packages() {
+    scripts/package-test | tee "$logs/packages.out" || return
+    counted tail -n 1 "$logs/packages.out" > /dev/null
+}
+
+# The same match in Rust, C, AssemblyScript, JavaScript and Python.
+step_languages() { counted scripts/languages; }
+
+# Every decoder of others' bytes for 20 s, from the kept corpus. Four share two cores: half the work, in half the time.
+step_fuzz() { scripts/fuzz --seconds 20 --jobs 4; }
+
+# The ratios to a bare relay, which other machines share. It fails at twice a limit: less may be the machine's.
+step_bench() { scripts/bench --ci --binaries "$bin"; }
