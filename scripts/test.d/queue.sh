@@ -15,7 +15,7 @@ declare -A tests_of=(
 build() {
     if asked "${queued[@]}" sim; then
         echo 'building the tests'
-        cargo nextest list --locked "${packages[@]}" --cargo-quiet --list-type binaries-only --message-format json > "$bin/tests.json" || return
+        cargo nextest list --locked "${packages[@]}" --list-type binaries-only --message-format json > "$bin/tests.json" || return
         cargo metadata --locked --format-version 1 --no-deps > "$bin/packages.json" || return
     fi
     if asked cluster upgrade rebuilt measured bench "${playing[@]}"; then
