@@ -307,7 +307,8 @@ async fn thirty_zones_run_once_each_whichever_node_is_killed() {
                     .filter(|owner| *owner == cluster.node(index).name())
                     .count()
             };
-            (0..3).all(|index| (9..=11).contains(&has(index)))
+            // Exactly: with 9 and 11 a move is still due, and the kill could come in the middle of it.
+            (0..3).all(|index| has(index) == ZONES / 3)
         })
         .await;
         // Each has run for a while, so that there is something to lose.
