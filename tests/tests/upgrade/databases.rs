@@ -55,7 +55,7 @@ const OF_THE_MOMENT: &[&str] = &[
 
 const GONE_WITHIN: Duration = Duration::from_secs(40);
 
-/// What is kept beside the dump of a database.
+/// The settings, tokens and answers that are kept beside the dump of a database.
 #[derive(Serialize, Deserialize)]
 struct Beside {
     /// When the node had stopped.
@@ -64,7 +64,7 @@ struct Beside {
     settings: BTreeMap<String, String>,
     /// The tokens and ids that the scripts name.
     told: BTreeMap<String, Value>,
-    /// What the release answered to `seen.txt` before it stopped.
+    /// The answers that the release gave to `seen.txt` before it stopped.
     seen: Vec<Said>,
 }
 

@@ -18,7 +18,7 @@ const NODE: &str = "rook";
 
 const GONE_WITHIN: Duration = Duration::from_secs(40);
 
-/// What is known of a data directory.
+/// The facts that are kept with a data directory.
 #[derive(Serialize, Deserialize)]
 struct Beside {
     /// When the node had stopped.
@@ -27,7 +27,7 @@ struct Beside {
     access_token: String,
     /// The id of a match that failed.
     failed: String,
-    /// What the release printed when it replayed that match.
+    /// The output of the release when it replayed that match.
     replayed: String,
 }
 

@@ -1,4 +1,4 @@
-//! What the released version or an earlier one recorded is played to the same state by this one, and says the same on the way.
+//! Recordings of the released version and of earlier ones replay to the same state in this one, with the same outputs.
 
 use rookery_tests::harness::{Client, Encoding, NodeProcess, TestCluster, rookery_binary, until};
 use serde_json::{Value, json};
