@@ -3,6 +3,7 @@
 //! Only account calls wait for the store. [`Accounts::authenticate`] waits at most once for each player of an external
 //! issuer, and never for a token of this cluster.
 
+mod admission;
 mod claim;
 
 use std::collections::HashMap;
@@ -22,6 +23,7 @@ use rookery_store::{
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+pub use self::admission::Admission;
 use super::error::{AuthError, KeyError, TokenError};
 use super::external::{ExternalOptions, Subject};
 use super::issuer::{Issuer, RefreshIntervals};
@@ -208,12 +210,12 @@ impl Accounts {
         self.unless_revoked(self.tokens.check_access(token, unix_s())?)
     }
 
-    /// Makes a resume token.
+    /// Makes a resume token for a player who has just shown an access token.
     pub fn resume_token(&self, token: &ResumeToken) -> String {
         self.tokens.resume(token, unix_s())
     }
 
-    /// Checks a resume token and returns its content. Never waits.
+    /// Checks a resume token and returns its content. Never waits. Whether it opens a session is for [`Accounts::admit_session`].
     pub fn verify_resume(&self, token: &str) -> Result<ResumeToken, TokenError> {
         let token = self.tokens.check_resume(token, unix_s())?;
         self.unless_revoked(token.identity.clone())?;

@@ -19,7 +19,7 @@ mod password;
 mod revoked;
 mod token;
 
-pub use self::accounts::{Accounts, AuthOptions, IssuedTokens, OpenError, Policy};
+pub use self::accounts::{Accounts, Admission, AuthOptions, IssuedTokens, OpenError, Policy};
 pub use self::error::{AuthError, KeyError, TokenError};
 pub use self::external::ExternalOptions;
 pub use self::http::routes;

@@ -20,7 +20,7 @@ use super::key::{TokenKeys, derive, random};
 /// How long an access token is valid. Clients refresh it before.
 pub const ACCESS_LIFETIME: Duration = Duration::from_secs(60 * 60);
 
-/// How long a session may be resumed by its resume token alone.
+/// How long a resume token is valid. Each one earns the next, so `accounts/admission.rs` bounds the chain.
 pub(super) const RESUME_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// How long a refresh token is valid if it is not used.
@@ -74,6 +74,9 @@ struct ResumeClaims {
     att: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     node: Option<NodeName>,
+    /// When the player last showed a valid access token. Tokens of earlier versions lack it, and count from `iat`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    auth_time: Option<u64>,
     #[serde(flatten)]
     access: AccessClaims,
 }
@@ -156,25 +159,38 @@ impl Tokens {
         claims.into_identity(now_s)
     }
 
-    /// Makes a resume token that is valid from now (Unix seconds).
+    /// Makes a resume token that is valid from now (Unix seconds), for a player who has just shown an access token.
     pub fn resume(&self, token: &ResumeToken, now_s: u64) -> String {
+        self.resume_since(token, now_s, now_s)
+    }
+
+    /// Makes a resume token that is valid from now, for a player who last showed an access token at `authenticated_s`.
+    pub(super) fn resume_since(&self, token: &ResumeToken, authenticated_s: u64, now_s: u64) -> String {
         self.resume.issue(&ResumeClaims {
             sid: token.session,
             att: token.attachment,
             node: token.node.clone(),
+            auth_time: Some(authenticated_s),
             access: AccessClaims::new(&token.identity, now_s, RESUME_LIFETIME),
         })
     }
 
     /// Checks a resume token and returns its content.
     pub fn check_resume(&self, token: &str, now_s: u64) -> Result<ResumeToken, TokenError> {
+        self.check_resume_since(token, now_s).map(|(token, _)| token)
+    }
+
+    /// Checks a resume token. Returns its content, and when its player last showed an access token.
+    pub(super) fn check_resume_since(&self, token: &str, now_s: u64) -> Result<(ResumeToken, u64), TokenError> {
         let claims: ResumeClaims = self.resume.check(token, &self.validation)?;
-        Ok(ResumeToken {
+        let authenticated_s = claims.auth_time.unwrap_or(claims.access.iat);
+        let token = ResumeToken {
             session: claims.sid,
             identity: claims.access.into_identity(now_s)?,
             attachment: claims.att,
             node: claims.node,
-        })
+        };
+        Ok((token, authenticated_s))
     }
 
     /// The next refresh token. It is computed and not random, so that a client that lost the answer can ask again and

@@ -143,6 +143,10 @@ metrics! {
         "rookery_issuer_key_failures_total",
         "Times that another issuer's keys (auth.key) could not be had.",
     );
+    pub sign_ins_expired: IntCounter = counter(
+        "rookery_sign_ins_expired_total",
+        "Connections closed because their player had to show a valid token again (auth.reauthenticate_after).",
+    );
     pub tls_certificate_expiry: IntGauge = gauge(
         "rookery_tls_certificate_expiry_timestamp_seconds",
         "Until when the certificate counts that players are shown (tls.cert), in Unix seconds; 0 without one.",

@@ -41,7 +41,7 @@ pub use setting::KeyDoc;
 pub use tables::{Create, Module, Queue, Skill, World, Zone};
 pub use timing::{LeaseTimes, Timing};
 pub use units::{Rate, Secret, Size, parse_duration, print_duration};
-pub use urls::mask;
+pub use urls::{mask, parse_store_url};
 
 use raw::Raw;
 use reachable::reachable;

@@ -8,7 +8,7 @@ use rookery_gossip::{CertificateError, CertificateFiles};
 
 use super::faults::{Faults, Source};
 use super::key_source::KeySource;
-use super::sections::{Config, Registration};
+use super::sections::{AuthSection, Config, Registration};
 use super::setting::list_items;
 use super::tables::{Queue, World};
 use super::units::{Secret, print_duration};
@@ -35,18 +35,11 @@ pub(super) fn normalize(config: &mut Config) {
     }
     let origins = config.listen.origins.iter().flat_map(|text| list_items(text, true));
     config.listen.origins = origins.map(urls::normalize_origin).collect();
-    let urls = [
-        &mut config.store.url,
-        &mut config.advertise.client,
-        &mut config.telemetry.otlp,
-    ];
+    let urls = [&mut config.advertise.client, &mut config.telemetry.otlp];
     for url in urls.into_iter().flatten() {
         *url = urls::normalize(url);
     }
-    // Other programs write the URL of a SQLite file without the slashes.
-    if let Some(path) = config.store.url.as_ref().and_then(|url| url.strip_prefix("sqlite:")) {
-        config.store.url = Some(format!("sqlite://{}", path.strip_prefix("//").unwrap_or(path)));
-    }
+    config.store.url = config.store.url.as_deref().map(urls::normalize_store);
 }
 
 /// Reads secret files into the keys that they stand for.
@@ -318,7 +311,15 @@ fn check_files(config: &Config, faults: &mut Faults) {
         ("auth.key", config.auth.key.is_some()),
         ("auth.issuer", config.auth.issuer.is_some()),
         ("auth.audience", config.auth.audience.is_some()),
+        (
+            "auth.reauthenticate_after",
+            config.auth.reauthenticate_after != AuthSection::default().reauthenticate_after,
+        ),
     ];
+    // Tokens count in seconds, and no sign-in lasts longer than a refresh token.
+    if !(Duration::from_secs(2)..=WAIT_MAX).contains(&config.auth.reauthenticate_after) {
+        faults.rule("auth.reauthenticate_after", "must be 2s to 30d");
+    }
     for (key, _) in only_external.iter().filter(|(_, is_set)| *is_set && !is_external) {
         faults.rule(key, "has an effect only when `auth.registration` is `external`");
     }

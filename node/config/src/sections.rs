@@ -220,6 +220,9 @@ section! {
         issuer: Option<String> = None,
         /// The `aud` that the other issuer's tokens must carry.
         audience: Option<String> = None,
+        /// How long a player may play and resume after last showing a valid token of the other issuer. Then the connection is closed, and
+        /// the client needs a valid token again; it keeps its seats. Lower it to lock out sooner those whom the issuer refuses. For `external`.
+        reauthenticate_after: Duration = Duration::from_secs(86_400),
     }
 }
 

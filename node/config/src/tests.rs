@@ -277,6 +277,10 @@ fn rules_over_several_keys_name_the_key_to_change() {
             "auth.key: needed, because `auth.registration` is `external`",
         ),
         ("[auth]\nissuer = \"x\"", "auth.issuer: has an effect only when"),
+        (
+            "[auth]\nreauthenticate_after = \"1h\"",
+            "auth.reauthenticate_after: has an effect only when",
+        ),
         ("[limits]\nmodule = \"1GiB\"", "limits.module: must be at most 256 MiB"),
         (
             "[limits]\nmodule_versions = 0",

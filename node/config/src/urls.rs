@@ -25,6 +25,21 @@ pub(super) fn normalize(url: &str) -> String {
     }
 }
 
+/// As [`normalize`], for a database. Other programs write the URL of a SQLite file without the slashes.
+pub(super) fn normalize_store(url: &str) -> String {
+    let url = normalize(url);
+    match url.strip_prefix("sqlite:") {
+        Some(path) => format!("sqlite://{}", path.strip_prefix("//").unwrap_or(path)),
+        None => url,
+    }
+}
+
+/// Reads the URL of a database as `store.url` is read. The error says what is wrong, and nothing that may be secret.
+pub fn parse_store_url(text: &str) -> Result<String, String> {
+    let url = normalize_store(text);
+    check_store(&url).map(|()| url)
+}
+
 /// Removes the quotation marks that `docker run --env-file` leaves around a value.
 pub(super) fn unquoted(text: &str) -> &str {
     let within = |mark: char| {

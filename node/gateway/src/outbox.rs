@@ -93,6 +93,10 @@ impl Close {
         code: 1008,
         reason: "signed_out",
     };
+    pub const SIGN_IN_EXPIRED: Self = Self {
+        code: 1008,
+        reason: "sign_in_expired",
+    };
     pub const SLOW_CONSUMER: Self = Self {
         code: 1008,
         reason: "slow_consumer",

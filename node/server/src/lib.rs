@@ -242,6 +242,7 @@ impl Node {
         }
         let host = Arc::new(Host::new(Arc::clone(&parts.hub), accounts.clone(), settings.heartbeat));
         context.spawn(Arc::clone(&host).close_signed_out());
+        context.spawn(Arc::clone(&host).close_expired());
         let mut routes = rookery_auth::routes(accounts);
         if config.node.demo_page {
             routes = routes

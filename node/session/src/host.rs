@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
-use rookery_auth::{self as auth, Accounts, ResumeToken};
+use rookery_auth::{Accounts, Admission, ResumeToken};
 use rookery_base::metrics::ResumedFrom;
+use rookery_gateway::outbox::Close;
 use rookery_gateway::{SessionHost, SocketInfo};
 use rookery_owner::player_search::PlayerLocation;
 use rookery_protocol::client::{GoneMatch, ResumedMatch, ServerMessage, SessionOpen};
@@ -29,6 +30,9 @@ const FOUND_WITHIN: Duration = Duration::from_secs(1);
 
 /// How often the sessions are searched for players who have signed out.
 const SIGN_OUTS_EVERY: Duration = Duration::from_millis(500);
+
+/// How often the sessions are searched for sign-ins that have expired, at the least.
+const EXPIRIES_EVERY: Duration = Duration::from_secs(10);
 
 /// The most matches of one `session.open` that are looked up. It is the number of matches in which a session may be by default.
 const LOOKED_FOR_MAX: usize = 64;
@@ -59,6 +63,21 @@ impl Host {
             }
             // All sessions are looked at, so a crowd that signs out is dealt with in one go.
             tokio::time::sleep(SIGN_OUTS_EVERY).await;
+        }
+    }
+
+    /// Closes the connections of players who have to show a valid access token again. Their seats are kept as after any lost connection.
+    /// Runs until the node stops.
+    pub async fn close_expired(self: Arc<Self>) {
+        let context = self.hub.context();
+        let every = EXPIRIES_EVERY.min(context.config().auth.reauthenticate_after / 10);
+        loop {
+            tokio::time::sleep(every).await;
+            let expired = self.hub.sessions().expired(context.unix_ms() / 1_000);
+            for session in expired.iter().filter(|session| session.outbox().is_open()) {
+                session.outbox().close(Close::SIGN_IN_EXPIRED);
+                context.metrics().sign_ins_expired.inc();
+            }
         }
     }
 
@@ -139,27 +158,14 @@ impl Host {
         }
     }
 
-    /// Authenticates the player. A valid resume token suffices when the access token has expired.
-    async fn identify(&self, open: &SessionOpen) -> Result<(auth::Identity, Option<ResumeToken>), Refusal> {
-        let resumed = open
-            .resume
-            .as_ref()
-            .map(|resume| self.accounts.verify_resume(&resume.token))
-            .transpose();
-        let authenticated = match &open.token {
-            Some(token) => self.accounts.authenticate(token).await,
-            None => Err(auth::TokenError::Malformed.into()),
-        };
-        match (authenticated, resumed) {
-            (Ok(identity), Ok(resumed)) => {
-                let same = resumed.filter(|resumed| resumed.identity.player == identity.player);
-                Ok((identity, same))
-            }
-            // With a valid access token, an invalid resume token only means that a new session begins.
-            (Ok(identity), Err(_)) => Ok((identity, None)),
-            (Err(_), Ok(Some(resumed))) => Ok((resumed.identity.clone(), Some(resumed))),
-            (Err(error), _) => Err(error.refusal()),
-        }
+    /// Authenticates the player. A resume token stands in for an expired access token, for a bounded time.
+    async fn identify(&self, open: &SessionOpen) -> Result<Admission, Refusal> {
+        let resume_token = open.resume.as_ref().map(|resume| resume.token.as_str());
+        let external_for = self.hub.context().config().auth.reauthenticate_after;
+        let admitted = self
+            .accounts
+            .admit_session(open.token.as_deref(), resume_token, external_for);
+        admitted.await.map_err(|error| error.refusal())
     }
 }
 
@@ -167,7 +173,8 @@ impl SessionHost for Host {
     type Session = Session;
 
     async fn open(&self, open: SessionOpen, socket: SocketInfo) -> Result<(Arc<Session>, ServerMessage), Refusal> {
-        let (identity, resumed) = self.identify(&open).await?;
+        let admission = self.identify(&open).await?;
+        let Admission { identity, resumed, .. } = &admission;
         let hub = &self.hub;
         let number = resumed
             .as_ref()
@@ -179,12 +186,15 @@ impl SessionHost for Host {
             node: hub.context().local().name.clone(),
             generation: hub.context().local().generation,
         };
-        let resume_token = self.accounts.resume_token(&ResumeToken {
-            session: attachment.session,
-            identity: identity.clone(),
-            attachment: number,
-            node: Some(attachment.node.clone()),
-        });
+        let resume_token = self.accounts.next_resume_token(
+            &admission,
+            &ResumeToken {
+                session: attachment.session,
+                identity: identity.clone(),
+                attachment: number,
+                node: Some(attachment.node.clone()),
+            },
+        );
         let session = Session::new(
             Identity {
                 player: identity.player,
@@ -196,16 +206,16 @@ impl SessionHost for Host {
             socket.outbox,
             Arc::clone(hub),
         );
-        let session = Arc::new(session);
+        let session = Arc::new(session.signed_in_until(admission.until_s));
         let resume = open.resume.unwrap_or_default();
         hub.session_opened(&session, resume.channels);
         // The player may have signed out after the token was checked, and before the session could be found.
-        if self.accounts.is_revoked(&identity) {
+        if self.accounts.is_revoked(identity) {
             session.sign_out();
         }
         let before = resumed.as_ref().map(|resumed| resumed.session);
         let (matches, gone) = self.matches_of(&session, before, resume.matches).await;
-        if let Some(resumed) = &resumed {
+        if let Some(resumed) = resumed {
             self.resumed(resumed);
         }
         let opened = ServerMessage::SessionOpened {

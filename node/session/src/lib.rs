@@ -51,6 +51,8 @@ pub struct Session {
     name: String,
     /// The sign-in to which the session belongs, as the tokens name it; none for players of an external issuer.
     family: Option<Box<str>>,
+    /// When the player has to show a valid access token again, in Unix seconds.
+    signed_in_until_s: u64,
     attachment: Attachment,
     /// The highest attachment number that an owner assigned to it, or its own first one.
     number: AtomicU64,
@@ -110,6 +112,7 @@ impl Session {
             player: identity.player,
             name: identity.name,
             family: identity.family.map(String::into_boxed_str),
+            signed_in_until_s: u64::MAX,
             number: AtomicU64::new(identity.attachment.number),
             attachment: identity.attachment,
             encoding,
@@ -122,6 +125,12 @@ impl Session {
             input_refused_ms: AtomicU64::new(0),
             closed: AtomicBool::new(false),
         }
+    }
+
+    /// Sets when the session's sign-in expires, in Unix seconds.
+    fn signed_in_until(mut self, until_s: u64) -> Self {
+        self.signed_in_until_s = until_s;
+        self
     }
 
     pub fn id(&self) -> SessionId {

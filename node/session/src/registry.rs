@@ -51,6 +51,16 @@ impl Sessions {
         fitting.cloned().collect()
     }
 
+    /// The sessions whose sign-in has expired at this time, in Unix seconds.
+    pub(super) fn expired(&self, now_s: u64) -> Vec<Arc<Session>> {
+        let index = self.0.lock();
+        let sessions = index.by_id.values();
+        sessions
+            .filter(|session| now_s >= session.signed_in_until_s)
+            .cloned()
+            .collect()
+    }
+
     /// The session with this id, if its socket is on this node.
     pub fn get(&self, id: SessionId) -> Option<Arc<Session>> {
         self.0.lock().by_id.get(&id).cloned()

@@ -23,7 +23,13 @@ impl Tokens {
 
     /// Returns a resume token that is valid for an hour from `issued_s`.
     pub fn resume(&self, player: PlayerId, issued_s: u64) -> String {
+        self.resume_for(player, issued_s, 3_600)
+    }
+
+    /// Returns a resume token that is valid for so long from `issued_s`. It lacks the time of sign-in, as those of release 0.1.0 do.
+    pub fn resume_for(&self, player: PlayerId, issued_s: u64, valid_s: u64) -> String {
         let mut claims = claims(player, issued_s);
+        claims["exp"] = json!(issued_s + valid_s);
         claims["sid"] = json!(SessionId::from_u128(1));
         claims["att"] = json!(1);
         self.sign(b"resume", &claims)

@@ -242,6 +242,9 @@ pub(super) fn renewed(token: &str, purpose: &str, secret: &[u8], kept_at_ms: u64
         let then = claims[time].as_i64().expect("a time in seconds");
         claims[time] = (then + age_ms(kept_at_ms) / 1_000).into();
     }
+    if let Some(then) = claims["auth_time"].as_i64() {
+        claims["auth_time"] = (then + age_ms(kept_at_ms) / 1_000).into();
+    }
     signed(&format!(
         "{header}.{}",
         BASE64_URL_SAFE_NO_PAD.encode(claims.to_string())

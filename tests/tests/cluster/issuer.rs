@@ -1,0 +1,125 @@
+//! Players of an external issuer: whom the issuer refuses is out after a bounded time, and the others play on.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
+use rookery_client::{Event, Rookery, TokenSource};
+use rookery_protocol::PlayerId;
+use rookery_tests::harness::{Builder, Client, Encoding, TestCluster, Tokens, Trouble};
+use serde_json::{Value, json};
+
+const SECRET: &str = "a secret that the test signs old tokens with";
+
+struct Issuer {
+    key: EncodingKey,
+    published: tempfile::NamedTempFile,
+}
+
+impl Issuer {
+    fn new() -> Self {
+        let pair = rcgen::KeyPair::generate().unwrap();
+        let published = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(published.path(), pair.public_key_pem()).unwrap();
+        let key = EncodingKey::from_ec_der(&pair.serialize_der());
+        Self { key, published }
+    }
+
+    fn cluster(&self, nodes: usize) -> Builder {
+        TestCluster::builder(nodes)
+            .set("cluster.secret", SECRET)
+            .set("auth.registration", "external")
+            .set("auth.issuer", "https://id.example")
+            .set("auth.key", self.published.path().display())
+    }
+
+    /// A token that nodes accept for so many more seconds. They allow a minute for the issuer's clock.
+    fn token(&self, accepted_s: u64) -> String {
+        let claims = json!({"iss": "https://id.example", "sub": "ana", "exp": unix_s() + accepted_s - 60});
+        jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &self.key).unwrap()
+    }
+}
+
+fn unix_s() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs()
+}
+
+async fn resume(cluster: &TestCluster, node: usize, token: &Value) -> Result<Client, Trouble> {
+    let open = json!({"resume": {"token": token}});
+    Client::try_open_with(cluster.node(node).client_address(), Encoding::Json, open).await
+}
+
+fn code(opened: Result<Client, Trouble>) -> String {
+    match opened {
+        Err(Trouble::Refused(refused)) => refused.code,
+        other => format!("{other:?}"),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_resume_token_of_the_released_version_opens_and_its_successors_end_a_day_after_it_was_issued() {
+    let issuer = Issuer::new();
+    let cluster = issuer.cluster(1).start().await;
+    let (issued_s, began) = (unix_s() - 86_400 + 4, Instant::now());
+    let released = Tokens::of_cluster(SECRET.as_bytes()).resume_for(PlayerId::from_u128(7), issued_s, 86_400);
+    let mut session = resume(&cluster, 0, &released.into()).await.expect("the token is valid");
+    session = resume(&cluster, 0, &session.opened()["resume_token"]).await.unwrap();
+    tokio::time::sleep_until((began + Duration::from_secs(4)).into()).await;
+    let token = &session.opened()["resume_token"];
+    assert_eq!(code(resume(&cluster, 0, token).await), "unauthenticated");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_player_without_a_new_token_loses_the_connection_and_resumes_on_no_node() {
+    let issuer = Issuer::new();
+    let cluster = issuer.cluster(2).set("auth.reauthenticate_after", "4s").start().await;
+    let open = json!({"token": issuer.token(60)});
+    let first = Client::open_with(cluster.node(0).client_address(), Encoding::Json, open).await;
+    let second = resume(&cluster, 1, &first.opened()["resume_token"]).await.unwrap();
+    let closed = second.closed().await;
+    assert_eq!((closed.code, &*closed.reason), (Some(1008), "sign_in_expired"));
+    assert_eq!(cluster.ops(1).metric("rookery_sign_ins_expired_total").await, Some(1.0));
+    for (node, session) in [(0, &second), (1, &second), (1, &first)] {
+        let token = &session.opened()["resume_token"];
+        assert_eq!(code(resume(&cluster, node, token).await), "unauthenticated");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_gets_new_tokens_plays_on_and_misses_nothing() {
+    let issuer = Arc::new(Issuer::new());
+    let cluster = issuer.cluster(1).set("auth.reauthenticate_after", "4s").start().await;
+    cluster.publish("echo").await;
+    let asked = Arc::new(AtomicUsize::new(0));
+    let tokens: TokenSource = Arc::new({
+        let asked = Arc::clone(&asked);
+        move || {
+            // The first token has expired when the sign-in does.
+            let token = issuer.token(if asked.fetch_add(1, Ordering::Relaxed) == 0 {
+                2
+            } else {
+                600
+            });
+            Box::pin(async { Ok(token) })
+        }
+    });
+    let url = format!("http://{}", cluster.node(0).client_address());
+    let game = Rookery::connect(url).tokens(tokens).await.unwrap();
+    let seat = game
+        .join(&game.create("echo", json!({})).await.unwrap(), ())
+        .await
+        .unwrap();
+    for number in 1..=60 {
+        seat.submit(json!({"all": number})).await.unwrap().await.unwrap();
+        loop {
+            match seat.next().await.expect("the match goes on") {
+                Event::Data { data, .. } => break assert_eq!(data.json()["all"], number),
+                Event::Reset { .. } | Event::Over(_) => panic!("something is missing before {number}"),
+                Event::Seated(_) | Event::Value { .. } | Event::Players(_) | Event::Waiting(_) | Event::Moved(_) => {}
+            }
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    assert_eq!(asked.load(Ordering::Relaxed), 2);
+}
