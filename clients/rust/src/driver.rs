@@ -16,6 +16,7 @@ use crate::error::{Code, Error};
 use crate::machine::{CallId, Effect, Input, LinkState, MatchEvent, Message, Places, SeatId, Session, SocketId, Time};
 use crate::mailbox::Mailbox;
 use crate::matches::{Match, Table};
+use crate::probes::Probes;
 use crate::socket::{BROKEN, Socket, SocketEvent, SocketEvents};
 use crate::tap::{Tap, Tapped};
 
@@ -51,6 +52,7 @@ struct Driver {
     last_call: u64,
     socket: Option<(SocketId, Socket)>,
     sockets: JoinSet<()>,
+    probes: Probes,
     /// So many of the sockets were left open for a test, and do not end.
     half_open: usize,
     /// Who waits for the goodbye.
@@ -88,6 +90,7 @@ pub(crate) fn start(options: Options) -> Handle {
         last_call: 0,
         socket: None,
         sockets: JoinSet::new(),
+        probes: Probes::default(),
         half_open: 0,
         closing: Vec::new(),
         tap: options.tap,
@@ -128,6 +131,7 @@ impl Driver {
                 Some(renewed) = self.renewals.join_next(), if !self.renewals.is_empty() => {
                     self.renewed(renewed.unwrap_or_else(|_| Err(Error::new(Code::Network, "nobody renewed the token"))));
                 }
+                Some(url) = self.probes.reached() => self.inputs.push_back(Input::Reached { url }),
                 Some(_) = self.sockets.join_next() => {}
                 () = &mut sleep, if sleeps_until.is_some() => {
                     if sleeps_until.take() == wake_at {
@@ -244,6 +248,7 @@ impl Driver {
         for effect in self.session.step(now, input) {
             self.perform(effect);
         }
+        self.probes.keep(self.session.probes(), self.encoding);
     }
 
     fn perform(&mut self, effect: Effect) {
@@ -251,7 +256,15 @@ impl Driver {
             Effect::Connect { socket, url } => {
                 self.tap(Tapped::Opening);
                 self.status.send_modify(|status| status.url.clone_from(&url));
-                let opened = Socket::open(socket, url, self.encoding, self.frames.clone(), &mut self.sockets);
+                let probe = self.probes.take(&url);
+                let opened = Socket::open(
+                    socket,
+                    url,
+                    probe,
+                    self.encoding,
+                    self.frames.clone(),
+                    &mut self.sockets,
+                );
                 self.socket = Some((socket, opened));
             }
             Effect::Say { socket, message } => {

@@ -32,6 +32,7 @@ pub mod machine;
 mod mailbox;
 mod matches;
 mod payload;
+mod probes;
 mod rookery;
 mod socket;
 mod tap;

@@ -8,6 +8,7 @@ mod calls;
 mod event;
 mod follow;
 mod link;
+mod lookout;
 mod message;
 mod places;
 mod seat;

@@ -53,10 +53,11 @@ pub(crate) struct Socket {
 }
 
 impl Socket {
-    /// Opens a socket to the origin `url`, as one of `tasks`.
+    /// Opens a socket to the origin `url`, as one of `tasks`, or uses `probe`, which is open already.
     pub(crate) fn open(
         id: SocketId,
         url: String,
+        probe: Option<Connection>,
         encoding: Encoding,
         events: SocketEvents,
         tasks: &mut JoinSet<()>,
@@ -66,7 +67,7 @@ impl Socket {
         let thaw = Arc::clone(&frozen);
         let (_dropped, dropped) = oneshot::channel();
         let task = tasks.spawn(async move {
-            let mut run = std::pin::pin!(run(id, url, encoding, frames, events));
+            let mut run = std::pin::pin!(run(id, url, probe, encoding, frames, events));
             tokio::select! {
                 biased;
                 // The socket stays open, and nobody reads it.
@@ -99,11 +100,21 @@ impl Socket {
     }
 }
 
-async fn run(id: SocketId, url: String, encoding: Encoding, mut frames: mpsc::Receiver<Bytes>, events: SocketEvents) {
+async fn run(
+    id: SocketId,
+    url: String,
+    probe: Option<Connection>,
+    encoding: Encoding,
+    mut frames: mpsc::Receiver<Bytes>,
+    events: SocketEvents,
+) {
     // Nothing is sent before the socket is open, so this waits for the end of the other side.
-    let connected = tokio::select! {
-        connected = connect(&url, encoding) => connected,
-        _ = frames.recv() => return,
+    let connected = match probe {
+        Some(socket) => Ok(socket),
+        None => tokio::select! {
+            connected = connect(&url, encoding) => connected,
+            _ = frames.recv() => return,
+        },
     };
     let socket = match connected {
         Ok(socket) => socket,
@@ -172,11 +183,14 @@ fn closed(error: &tungstenite::Error) -> SocketEvent {
     SocketEvent::Closed { code, reason }
 }
 
-trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+/// An open WebSocket.
+pub(crate) type Connection = WebSocketStream<Box<dyn Stream>>;
+
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 #[derive(Debug, thiserror::Error)]
-enum ConnectError {
+pub(crate) enum ConnectError {
     #[error(transparent)]
     Io(#[from] io::Error),
     #[error("{0} has no host")]
@@ -185,7 +199,7 @@ enum ConnectError {
     WebSocket(#[from] tungstenite::Error),
 }
 
-async fn connect(origin: &str, encoding: Encoding) -> Result<WebSocketStream<Box<dyn Stream>>, ConnectError> {
+pub(crate) async fn connect(origin: &str, encoding: Encoding) -> Result<Connection, ConnectError> {
     let bad_url = || ConnectError::Url(origin.to_owned());
     let url = Url::parse(origin).map_err(|_| bad_url())?;
     let (host, port) = (

@@ -3,6 +3,7 @@
 mod machine {
     mod conversation;
     mod golden;
+    mod lookout;
     mod model_server;
     mod places;
     mod session;

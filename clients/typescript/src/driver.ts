@@ -48,6 +48,8 @@ export class Driver {
   #calls = new Map<number, Waiting>();
   #lastCall = 0;
   #socket: SocketLike | null = null;
+  /** The sockets of `session.probes` by their URLs. One that has failed stays, so that it is not opened again. */
+  #probes = new Map<string, { socket: SocketLike | null; isOpen: boolean }>();
   #timer: ReturnType<typeof setTimeout> | undefined;
   // What a handler asks for while effects are carried out waits for its turn: inputs leave in the order of their numbers.
   #inputs: Input[] = [];
@@ -64,6 +66,7 @@ export class Driver {
     this.#isBusy = true;
     for (let next = this.#inputs.shift(); next; next = this.#inputs.shift()) {
       for (const effect of this.session.step(performance.now(), next)) this.#perform(effect);
+      this.#probe();
     }
     this.#isBusy = false;
     clearTimeout(this.#timer);
@@ -133,29 +136,72 @@ export class Driver {
   #connect(number: number, url: string): void {
     this.#close();
     const closed = (code: number, reason: string) => this.feed({ type: "closed", socket: number, code, reason });
-    let socket: SocketLike;
+    const connected = () => this.feed({ type: "connected", socket: number });
+    // A probe that is open is used: behind a load balancer another socket might reach the silent node again.
+    const probe = this.#probes.get(url);
+    let socket = probe?.isOpen ? probe.socket : null;
+    if (socket) {
+      this.#probes.delete(url);
+      connected();
+    }
     try {
-      socket = new this.hooks.WebSocket(`${url.replace(/^http/, "ws")}/v1/ws`, `rookery.v1.${this.hooks.encoding}`);
+      socket ??= this.#open(url);
     } catch (error) {
       return closed(1006, String(error));
     }
     this.#socket = socket;
-    socket.binaryType = "arraybuffer";
-    socket.onopen = () => this.feed({ type: "connected", socket: number });
+    socket.onopen = connected;
     socket.onclose = (event: { code: number; reason: string }) => closed(event.code, event.reason);
-    socket.onerror = IGNORE;
     socket.onmessage = (event: { data: string | ArrayBuffer }) => {
       const message = readFrame(typeof event.data === "string" ? event.data : new Uint8Array(event.data));
       this.feed({ type: "heard", socket: number, message });
     };
   }
 
-  #close(): void {
-    const socket = this.#socket;
-    if (!socket) return;
-    this.#socket = null;
-    // `ws` reports an error when a socket is closed that was never open.
-    socket.onopen = socket.onclose = socket.onmessage = IGNORE;
-    socket.close();
+  /** Opens the probes that the session wants, and closes the others. */
+  #probe(): void {
+    const wanted = this.session.probes;
+    for (const [url, { socket }] of this.#probes) {
+      if (wanted.includes(url)) continue;
+      this.#probes.delete(url);
+      close(socket);
+    }
+    for (const url of wanted) {
+      if (this.#probes.has(url)) continue;
+      const probe = { socket: null as SocketLike | null, isOpen: false };
+      this.#probes.set(url, probe);
+      try {
+        probe.socket = this.#open(url);
+      } catch {
+        // The page may not connect there, so that node is not reached.
+        continue;
+      }
+      probe.socket.onopen = () => {
+        probe.isOpen = true;
+        this.feed({ type: "reached", url });
+      };
+      probe.socket.onclose = () => {
+        probe.isOpen = false;
+      };
+    }
   }
+
+  #open(url: string): SocketLike {
+    const socket = new this.hooks.WebSocket(`${url.replace(/^http/, "ws")}/v1/ws`, `rookery.v1.${this.hooks.encoding}`);
+    socket.binaryType = "arraybuffer";
+    // `ws` reports an error when a socket is closed that was never open.
+    socket.onerror = IGNORE;
+    return socket;
+  }
+
+  #close(): void {
+    close(this.#socket);
+    this.#socket = null;
+  }
+}
+
+function close(socket: SocketLike | null): void {
+  if (!socket) return;
+  socket.onopen = socket.onclose = socket.onmessage = IGNORE;
+  socket.close();
 }

@@ -1,6 +1,7 @@
 // Which socket the session has, whether its other end still lives, and when to try another one. Pure: it is told the time and what
 // happened, and says what to do next. It knows nothing of what is said over the socket.
 
+import { Lookout } from "./lookout.js";
 import type { Places } from "./places.js";
 
 /**
@@ -9,7 +10,8 @@ import type { Places } from "./places.js";
  */
 export type Phase = "stopped" | "waiting" | "connecting" | "renewing" | "open";
 
-export type LinkDuty = "connect" | "ping" | "dead";
+/** `dead`: nobody answers. `move`: the connection is silent, and the node that is now the current place answers. */
+export type LinkDuty = "connect" | "ping" | "dead" | "move";
 
 // A node that takes longer than this is overloaded, stopped or unreachable, and another one will be faster.
 const CONNECT_MS = 6000;
@@ -27,6 +29,7 @@ export class Link {
   /** The number of the current socket. What is heard of others is old. */
   socket = 0;
   heartbeatMs = 15_000;
+  readonly lookout: Lookout;
   #dueAt = Number.POSITIVE_INFINITY;
   #attempts = 0;
   #pings = 0;
@@ -39,10 +42,11 @@ export class Link {
     seed: number,
   ) {
     this.#seed = seed >>> 0;
+    this.lookout = new Lookout(places);
   }
 
-  get nextWake(): number {
-    return this.#dueAt;
+  nextWake(isSeated: boolean): number {
+    return Math.min(this.#dueAt, this.lookout.nextWake(isSeated));
   }
 
   /** Something is wanted of the server: the first attempt is made at once. */
@@ -84,6 +88,7 @@ export class Link {
   /** The server said something, so it lives. */
   heard(now: number): void {
     if (this.phase !== "open") return;
+    this.lookout.heard(now);
     this.#pings = 0;
     this.#everyMs = this.heartbeatMs / 6;
     this.#dueAt = now + this.heartbeatMs / 3;
@@ -91,6 +96,7 @@ export class Link {
 
   /** Something was asked on the open connection, and an answer is due: silence now tells more than it does at rest. */
   asked(now: number): void {
+    this.lookout.asked(now);
     if (this.phase === "open" && this.#pings === 0) this.#dueAt = Math.min(this.#dueAt, now + this.#everyMs);
   }
 
@@ -124,7 +130,14 @@ export class Link {
   }
 
   /** Returns what is due now. */
-  wake(now: number): LinkDuty | null {
+  wake(now: number, isSeated: boolean): LinkDuty | null {
+    const early = this.lookout.wake(now, isSeated);
+    const duty = early === "move" ? early : (this.#due(now) ?? early);
+    if (duty === "ping") this.lookout.pinged(now, this.#chance());
+    return duty;
+  }
+
+  #due(now: number): LinkDuty | null {
     if (now < this.#dueAt) return null;
     const isLate = now > this.#dueAt + LATE_MS;
     switch (this.phase) {
@@ -145,6 +158,7 @@ export class Link {
   }
 
   #enter(phase: Phase, dueAt: number): void {
+    this.lookout.stop();
     this.phase = phase;
     this.#dueAt = dueAt;
   }

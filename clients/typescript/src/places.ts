@@ -23,6 +23,11 @@ export class Places {
     return [...new Set([...this.#order.slice(this.#at), ...this.#order])];
   }
 
+  /** Every node that is known, in the order in which they are tried after the current one. */
+  get upcoming(): string[] {
+    return [...new Set([...this.#order.slice(this.#at + 1), ...this.#order])];
+  }
+
   /**
    * The cluster's nodes are these now. The current one stays the current one. `chance`, from 0 to 1, decides which comes next: the players
    * of a node that dies are to spread over the others.
@@ -37,6 +42,11 @@ export class Places {
   /** The current node does not answer: the next one is tried. */
   next(): void {
     this.#at = (this.#at + 1) % this.#order.length;
+  }
+
+  /** The next attempt is at this one of the known nodes. */
+  prefer(node: string): void {
+    this.#at = Math.max(0, this.#order.indexOf(node));
   }
 
   /** The current node goes away, and `nodes` take its clients. */

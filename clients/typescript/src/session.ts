@@ -18,6 +18,8 @@ export type Input =
   /** The account is not valid any more. */
   | { type: "signed_out"; refusal: Reason }
   | { type: "connected"; socket: number }
+  /** A socket to one of `probes` has opened. */
+  | { type: "reached"; url: string }
   | { type: "heard"; socket: number; message: Message }
   | { type: "closed"; socket: number; code: number; reason: string }
   | { type: "request"; call: number; message: Message }
@@ -88,7 +90,12 @@ export class Session implements SeatHost {
   nextWake(): number {
     const seats = [...this.#seats.values()].map((seat) => seat.nextWake);
     const calls = [...this.#calls.values()].map((call) => call.dueAt);
-    return Math.min(this.#link.nextWake, this.#openAgainAt, ...seats, ...calls);
+    return Math.min(this.#link.nextWake(seats.length > 0), this.#openAgainAt, ...seats, ...calls);
+  }
+
+  /** The URLs to which sockets are wanted beside the session's, while that one is silent. It changes only in `step`. */
+  get probes(): readonly string[] {
+    return this.#link.lookout.probes;
   }
 
   // What a seat asks for.
@@ -137,6 +144,8 @@ export class Session implements SeatHost {
         return this.#stop(input.refusal);
       case "connected":
         return input.socket === this.#link.socket ? this.#open() : undefined;
+      case "reached":
+        return this.#link.lookout.reached(this.now, input.url);
       case "heard":
         return input.socket === this.#link.socket ? this.#hear(input.message) : undefined;
       case "closed":
@@ -161,10 +170,14 @@ export class Session implements SeatHost {
   // The connection.
 
   #wake(): void {
-    const duty = this.#link.wake(this.now);
+    const duty = this.#link.wake(this.now, this.#seats.size > 0);
     if (duty === "connect") this.#effects.push({ do: "connect", socket: this.#link.connecting(this.now), url: this.#link.places.current });
     else if (duty === "ping") this.#say({ type: "session.ping" });
-    else if (duty === "dead") {
+    else if (duty === "move") {
+      this.#lose();
+      this.#link.retry(this.now);
+      return this.#wake();
+    } else if (duty === "dead") {
       // Nobody answers there: another node is more likely to.
       if (this.#link.phase === "open") this.#link.places.next();
       this.#lose();

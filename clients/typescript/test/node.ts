@@ -47,8 +47,8 @@ export class RealNode {
     return found.owner;
   }
 
-  kill(): void {
-    this.process.kill("SIGKILL");
+  kill(signal: NodeJS.Signals = "SIGKILL"): void {
+    this.process.kill(signal);
   }
 }
 

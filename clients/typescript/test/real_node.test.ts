@@ -179,6 +179,36 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
     await assert.rejects(ana.login("nobody", "password"), (error: RookeryError) => error.code === "unauthenticated");
   });
 
+  test("a player whose node falls silent goes on elsewhere, on the socket that found the other node", async (t) => {
+    const silent = await RealNode.start(BINARY, folder, "three", node);
+    t.after(() => silent.kill());
+    const maker = client(node.url, "json");
+    await maker.guest("Mia");
+    let id = await maker.create("echo");
+    while ((await node.ownerOf(id)) === silent.name) {
+      await new Promise((resolve) => setTimeout(resolve, 100));
+      id = await maker.create("echo");
+    }
+    let opened = 0;
+    class Counted extends WebSocket {
+      constructor(url: string, protocol: string) {
+        super(url, protocol);
+        this.on("open", () => opened++);
+      }
+    }
+    const ana = new Rookery(silent.url, { WebSocket: Counted });
+    games.push(ana);
+    await ana.guest("Ana");
+    const seat = await ana.join(id);
+    silent.kill("SIGSTOP");
+    const since = performance.now();
+    await seat.send({ all: 1 });
+    // Without a probe that is answered the client waits for 10 s.
+    assert.ok(performance.now() - since < 8000, `after ${performance.now() - since} ms`);
+    assert.notEqual(ana.node, silent.name);
+    assert.equal(opened, 2);
+  });
+
   // The last one: it kills a node.
   test("when the node that they are connected to is killed, players go on elsewhere and nothing is lost or doubled", async () => {
     const watcher = client(node.url, "json");

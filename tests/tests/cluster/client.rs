@@ -59,3 +59,23 @@ async fn a_client_plays_on_through_cut_sockets_and_the_death_of_its_node() {
     assert_ne!(ana.status().node, cluster.node(dies).name());
     assert_eq!(theirs.players()[&mine.seat()].name, "Ana");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_leaves_a_node_that_falls_silent_before_it_would_give_the_connection_up() {
+    let mut cluster = TestCluster::start(3).await;
+    cluster.publish("echo").await;
+    let ben = guest(cluster.node(0), Encoding::Json, "Ben").await;
+    let id = ben.create("echo", json!({})).await.unwrap();
+    let owner = cluster.ops(0).match_view(&id).await["owner"].clone();
+    let stops = (1..3).find(|node| owner != cluster.node(*node).name()).unwrap();
+    let ana = guest(cluster.node(stops), Encoding::Json, "Ana").await;
+    let mine = ana.join(&id, ()).await.unwrap();
+
+    cluster.node_mut(stops).stop();
+    let since = std::time::Instant::now();
+    mine.submit(json!({"all": 1})).await.unwrap().await.unwrap();
+    // Without a probe that is answered the client waits for 10 s.
+    assert!(since.elapsed().as_secs() < 8, "{:?}", since.elapsed());
+    assert_eq!(numbers(&mine, 1).await, [1]);
+    assert_ne!(ana.status().node, cluster.node(stops).name());
+}

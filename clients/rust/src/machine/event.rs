@@ -42,6 +42,11 @@ pub enum Input {
     },
     /// The socket has opened.
     Connected(SocketId),
+    /// A socket to one of [`Session::probes`](super::Session::probes) has opened.
+    Reached {
+        /// The node's URL.
+        url: String,
+    },
     /// A message arrived on the socket.
     Heard(SocketId, Message),
     /// The socket closed, or failed to open.

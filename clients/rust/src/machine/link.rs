@@ -3,7 +3,8 @@
 
 #![deny(clippy::disallowed_methods)]
 
-use super::{Places, SocketId, Time, is_due};
+use super::lookout::{Alarm, Lookout, Stake};
+use super::{Places, SocketId, Time, earlier, is_due};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
@@ -25,6 +26,8 @@ pub(super) enum Duty {
     Ping,
     /// Nobody answers.
     GiveUp,
+    /// The connection is silent, and the node that is now the current place answers.
+    Move,
 }
 
 // A node that takes longer than this is overloaded, stopped or unreachable, and another one will be faster.
@@ -42,6 +45,7 @@ const LATE_MS: Time = 1200;
 pub(super) struct Link {
     pub(super) places: Places,
     pub(super) phase: Phase,
+    pub(super) lookout: Lookout,
     /// The current socket. What is heard of others is old.
     pub(super) socket: SocketId,
     heartbeat_ms: Time,
@@ -60,6 +64,7 @@ impl Link {
         Self {
             places,
             phase: Phase::Stopped,
+            lookout: Lookout::default(),
             socket: SocketId(0),
             heartbeat_ms: 15_000,
             due_at: None,
@@ -71,8 +76,8 @@ impl Link {
         }
     }
 
-    pub(super) fn next_wake(&self) -> Option<Time> {
-        self.due_at
+    pub(super) fn next_wake(&self, stake: Stake) -> Option<Time> {
+        earlier(self.due_at, self.lookout.next_wake(stake))
     }
 
     /// Something is wanted of the server: the first attempt is made at once.
@@ -117,6 +122,7 @@ impl Link {
     /// The server said something, so it lives.
     pub(super) fn heard(&mut self, now: Time) {
         if self.phase == Phase::Open {
+            self.lookout.heard(now);
             self.pings = 0;
             self.ping_every_ms = self.heartbeat_ms / 6;
             self.due_at = Some(now + self.heartbeat_ms / 3);
@@ -125,6 +131,7 @@ impl Link {
 
     /// Something was asked on the open connection, and an answer is due: silence now tells more than it does at rest.
     pub(super) fn asked(&mut self, now: Time) {
+        self.lookout.asked(now);
         if self.phase == Phase::Open && self.pings == 0 {
             self.advance(now + self.ping_every_ms);
         }
@@ -186,7 +193,23 @@ impl Link {
     }
 
     /// Returns what is due now.
-    pub(super) fn wake(&mut self, now: Time) -> Option<Duty> {
+    pub(super) fn wake(&mut self, now: Time, stake: Stake) -> Option<Duty> {
+        let duty = match self.lookout.wake(now, stake, &self.places) {
+            Some(Alarm::Move(url)) => {
+                self.prefer(&url);
+                Some(Duty::Move)
+            }
+            Some(Alarm::Ping) => self.due(now).or(Some(Duty::Ping)),
+            None => self.due(now),
+        };
+        if duty == Some(Duty::Ping) {
+            let chance = self.chance();
+            self.lookout.pinged(now, chance);
+        }
+        duty
+    }
+
+    fn due(&mut self, now: Time) -> Option<Duty> {
         if !is_due(self.due_at, now) {
             return None;
         }
@@ -212,6 +235,7 @@ impl Link {
     }
 
     fn enter(&mut self, phase: Phase, due_at: Option<Time>) {
+        self.lookout.stop();
         self.phase = phase;
         self.due_at = due_at;
     }

@@ -43,6 +43,11 @@ impl Places {
         unique(self.order[self.at..].iter().chain(&self.order).cloned())
     }
 
+    /// Returns every known node, in the order in which they are tried after the current one.
+    pub(super) fn upcoming(&self) -> Vec<String> {
+        unique(self.order[self.at + 1..].iter().chain(&self.order).cloned())
+    }
+
     pub(super) fn len(&self) -> usize {
         self.all().len()
     }

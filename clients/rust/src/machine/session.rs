@@ -12,6 +12,7 @@ use rookery_protocol::client::Tree;
 use super::calls::Calls;
 use super::follow::Follow;
 use super::link::{Duty, Link, Phase};
+use super::lookout::Stake;
 use super::message::int;
 use super::seat::Seat;
 use super::wire::{Asked, Wire};
@@ -74,7 +75,7 @@ impl Session {
     /// Returns when [`Input::Wake`] is due if nothing else comes first.
     pub fn next_wake(&self) -> Option<Time> {
         let seats = self.seats.values().filter_map(Seat::next_wake).min();
-        let link = earlier(self.wire.link.next_wake(), self.wire.open_again_at);
+        let link = earlier(self.wire.link.next_wake(self.stake()), self.wire.open_again_at);
         earlier(link, earlier(seats, self.calls.next_wake()))
     }
 
@@ -86,6 +87,21 @@ impl Session {
     /// Returns the nodes that are known.
     pub fn places(&self) -> &Places {
         &self.wire.link.places
+    }
+
+    /// Returns the URLs to which sockets are wanted beside the session's, while that one is silent. Nothing is said on them: the driver
+    /// reports [`Input::Reached`] when one opens, and closes it when it is not listed any more. A driver that opens none notices a
+    /// vanished host after 10 to 13 s instead of 3 to 4.
+    pub fn probes(&self) -> &[String] {
+        &self.wire.link.lookout.probes
+    }
+
+    fn stake(&self) -> Stake {
+        if self.seats.is_empty() {
+            Stake::Idle
+        } else {
+            Stake::Seated
+        }
     }
 
     fn take(&mut self, input: Input) {
@@ -112,6 +128,7 @@ impl Session {
             Input::Token(token) => self.renewed(token),
             Input::SignedOut(error) => self.stop(error),
             Input::Prefer { url } => self.wire.link.prefer(&url),
+            Input::Reached { url } => self.wire.link.lookout.reached(now, url),
             Input::Connected(on) if on == socket => self.open(),
             Input::Heard(on, message) if on == socket => self.hear(message),
             Input::Closed {
@@ -164,13 +181,19 @@ impl Session {
     // The connection.
 
     fn wake(&mut self) {
-        match self.wire.link.wake(self.wire.now) {
+        let stake = self.stake();
+        match self.wire.link.wake(self.wire.now, stake) {
             Some(Duty::Connect) => {
                 let socket = self.wire.link.connecting(self.wire.now);
                 let url = self.places().current().to_owned();
                 self.wire.push(Effect::Connect { socket, url });
             }
             Some(Duty::Ping) => self.wire.say(Message::new("session.ping")),
+            Some(Duty::Move) => {
+                self.lose(0);
+                self.wire.link.retry(self.wire.now);
+                return self.wake();
+            }
             Some(Duty::GiveUp) => {
                 self.wire.link.avoid();
                 self.lose(0);

@@ -1,0 +1,126 @@
+//! Finds out early that the node of an open connection is gone, as when its host has vanished and nothing closes the socket.
+//!
+//! Silence alone proves little: the client's own network may be slow or away. So when a ping has no answer, sockets to other nodes are
+//! opened beside the silent one, and the session moves only if one of them opens while the silence lasts. Without that proof the slower
+//! rule of `link.rs` decides. `clients/typescript/src/lookout.ts` has the same rules.
+
+#![deny(clippy::disallowed_methods)]
+
+use super::{Places, Time, earlier, is_due};
+
+// The silence after which a ping is sent: while the player has a seat to lose, and while an answer is due.
+const SEATED_MS: Time = 2000;
+const ASKED_MS: Time = 1000;
+// How long a ping may take before other nodes are tried, unless answers were slow of late.
+const PATIENCE_MS: Time = 1250;
+const SLOW_FOR_MS: Time = 60_000;
+// A node may have told an address that only other nodes reach, so one more is tried after each pause.
+const PROBE_EVERY_MS: Time = 750;
+const PROBES_MAX: usize = 4;
+// When a process or a network comes back, what waited on the old socket arrives together with the probe's answer.
+const CONFIRM_MS: Time = 250;
+
+/// Whether the session has a seat in a match.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stake {
+    Seated,
+    Idle,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Alarm {
+    Ping,
+    /// The connection is silent, and the node at this URL answers.
+    Move(String),
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Lookout {
+    /// The URLs to which the driver holds sockets beside the session's, on which nothing is said.
+    pub(super) probes: Vec<String>,
+    heard_at: Option<Time>,
+    asked_at: Option<Time>,
+    pinged_at: Option<Time>,
+    due_at: Option<Time>,
+    reached: Option<String>,
+    slow_ms: Time,
+    slow_until: Time,
+}
+
+impl Lookout {
+    pub(super) fn next_wake(&self, stake: Stake) -> Option<Time> {
+        if self.pinged_at.is_some() {
+            return self.due_at;
+        }
+        let seated = self.heard_at.filter(|_| stake == Stake::Seated);
+        earlier(seated.map(|at| at + SEATED_MS), self.asked_at.map(|at| at + ASKED_MS))
+    }
+
+    /// The open connection carried a message.
+    pub(super) fn heard(&mut self, now: Time) {
+        self.note_ping_time(now);
+        self.stop();
+        self.heard_at = Some(now);
+    }
+
+    pub(super) fn asked(&mut self, now: Time) {
+        if self.heard_at.is_some() {
+            self.asked_at.get_or_insert(now);
+        }
+    }
+
+    /// A ping was sent. `chance`, from 0 to 1, keeps the players of one node from all probing at once.
+    pub(super) fn pinged(&mut self, now: Time, chance: f64) {
+        if self.pinged_at.is_none() {
+            let slow_ms = if now < self.slow_until { self.slow_ms } else { 0 };
+            self.pinged_at = Some(now);
+            self.due_at = Some(now + PATIENCE_MS.max(2 * slow_ms) + (chance * CONFIRM_MS as f64) as Time);
+        }
+    }
+
+    /// The probe to this URL has opened.
+    pub(super) fn reached(&mut self, now: Time, url: String) {
+        if self.reached.is_none() && self.probes.contains(&url) {
+            self.reached = Some(url);
+            self.due_at = Some(now + CONFIRM_MS);
+        }
+    }
+
+    /// There is no open connection.
+    pub(super) fn stop(&mut self) {
+        *self = Self {
+            slow_ms: self.slow_ms,
+            slow_until: self.slow_until,
+            ..Self::default()
+        };
+    }
+
+    /// Returns what is due now.
+    pub(super) fn wake(&mut self, now: Time, stake: Stake, places: &Places) -> Option<Alarm> {
+        if !is_due(self.next_wake(stake), now) {
+            return None;
+        }
+        if self.pinged_at.is_none() {
+            return Some(Alarm::Ping);
+        }
+        if let Some(url) = self.reached.take() {
+            // A frame that is too large for a slow link would be cut off on every connection. So each move makes the next one wait longer.
+            self.note_ping_time(now);
+            return Some(Alarm::Move(url));
+        }
+        let next = places.upcoming().into_iter().take(PROBES_MAX).nth(self.probes.len());
+        self.due_at = next.is_some().then_some(now + PROBE_EVERY_MS);
+        self.probes.extend(next);
+        None
+    }
+
+    /// Remembers how long the ping took, unless a much slower one is still remembered.
+    fn note_ping_time(&mut self, now: Time) {
+        let Some(took_ms) = self.pinged_at.map(|at| now.saturating_sub(at)) else {
+            return;
+        };
+        if now >= self.slow_until || 2 * took_ms >= self.slow_ms {
+            (self.slow_ms, self.slow_until) = (took_ms, now + SLOW_FOR_MS);
+        }
+    }
+}

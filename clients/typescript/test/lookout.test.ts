@@ -1,0 +1,126 @@
+// A silent connection, over a network with delays: the session leaves a vanished host soon, and no other.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Conversation, JOINED } from "./conversation.js";
+
+const [ONE, TWO, THREE] = ["http://one.test", "http://two.test", "http://three.test"];
+const NEVER = Number.POSITIVE_INFINITY;
+
+interface Network {
+  /** When the answer to a ping arrives that is sent now. */
+  pong(now: number): number;
+  /** When a socket opens that is begun now. */
+  opens(now: number, url: string): number;
+  /** When a timer runs that is due then. */
+  timer?(dueAt: number): number;
+}
+
+function seated(): Conversation {
+  const talk = new Conversation();
+  talk.open({ nodes: [ONE, TWO, THREE] });
+  talk.ask({ type: "match.join", match: "m" });
+  talk.answer("match.join", JOINED);
+  return talk;
+}
+
+/** Plays for so long, or until the session leaves its socket. Of what is due at one moment, the old socket's comes last. */
+function play(talk: Conversation, ms: number, network: Network): { leftAfter: number | null; pings: number; probes: number } {
+  const since = talk.now;
+  const pongs: number[] = [];
+  const opening = new Map<string, number>();
+  let [pings, probes] = [0, 0];
+  while (talk.heard.at(-1) !== "retrying") {
+    for (const _ of talk.said.splice(0).filter(({ type }) => type === "session.ping")) {
+      pings += 1;
+      pongs.push(Math.max(network.pong(talk.now), pongs.at(-1) ?? 0));
+    }
+    if (!talk.session.probes.length) opening.clear();
+    for (const url of talk.session.probes.filter((url) => !opening.has(url))) {
+      probes += 1;
+      opening.set(url, network.opens(talk.now, url));
+    }
+    const wakeAt = (network.timer ?? ((at) => at))(talk.session.nextWake());
+    const [url, opensAt] = [...opening].sort((a, b) => a[1] - b[1])[0] ?? ["", NEVER];
+    talk.now = Math.max(talk.now, Math.min(wakeAt, opensAt, pongs[0] ?? NEVER));
+    if (talk.now > since + ms) return { leftAfter: null, pings, probes };
+    if (talk.now >= wakeAt) talk.step({ type: "wake" });
+    else if (talk.now >= opensAt) {
+      opening.set(url, NEVER);
+      talk.step({ type: "reached", url });
+    } else {
+      pongs.shift();
+      talk.push({ type: "session.pong", id: 0, now: 0 });
+    }
+  }
+  return { leftAfter: talk.now - since, pings, probes };
+}
+
+/** The node of the session is gone, and only this URL leads to another. */
+const only = (alive: string): Network => ({ pong: () => NEVER, opens: (now, url) => (url === alive ? now + 100 : NEVER) });
+const vanished: Network = { pong: () => NEVER, opens: (now, url) => (url === ONE ? NEVER : now + 100) };
+
+test("a seated player leaves a vanished host within 4 s, and within 3 s of an input", () => {
+  const quiet = seated();
+  assert.ok((play(quiet, 20_000, vanished).leftAfter ?? NEVER) <= 4000);
+  assert.notEqual(quiet.url, ONE);
+  assert.deepEqual(quiet.session.probes, []);
+  const busy = seated();
+  busy.send("a");
+  assert.ok((play(busy, 20_000, vanished).leftAfter ?? NEVER) <= 3000);
+});
+
+test("the session goes where a socket opened, also if that is the load balancer or the last of the nodes", () => {
+  for (const alive of [ONE, TWO, THREE]) {
+    const talk = seated();
+    assert.ok((play(talk, 20_000, only(alive)).leftAfter ?? NEVER) <= 5500, alive);
+    assert.equal(talk.url, alive);
+  }
+});
+
+test("a session without a seat pings every 5 s, and leaves a vanished host within 7 s", () => {
+  const talk = new Conversation();
+  talk.open({ nodes: [ONE, TWO] });
+  const healthy = play(talk, 60_000, { pong: (now) => now, opens: () => NEVER });
+  assert.deepEqual(healthy, { leftAfter: null, pings: 12, probes: 0 });
+  assert.ok((play(talk, 20_000, vanished).leftAfter ?? NEVER) <= 7000);
+});
+
+test("a slow link keeps its connection, and soon opens no more probes", () => {
+  for (const trip of [600, 1500, 3000, 6000]) {
+    const played = play(seated(), 600_000, { pong: (now) => now + trip, opens: (now) => now + 2 * trip });
+    assert.equal(played.leftAfter, null, `${trip} ms`);
+    assert.ok(played.probes <= 3, `${played.probes} probes at ${trip} ms`);
+  }
+});
+
+test("a network that stalls, or a page that pauses, keeps its connection whenever it begins", () => {
+  for (let from = 1000; from < 9000; from += 37) {
+    const after = (ms: number) => (at: number) => (at >= from && at < from + ms ? from + ms : at);
+    const stall = after(7000);
+    const stalled = { pong: (now: number) => stall(now + 50), opens: (now: number) => stall(now + 100) };
+    assert.equal(play(seated(), 60_000, stalled).leftAfter, null, `a stall from ${from}`);
+    const pause = after(300_000);
+    const paused = { pong: (now: number) => pause(now + 50), opens: (now: number) => pause(now + 100), timer: pause };
+    assert.equal(play(seated(), 600_000, paused).leftAfter, null, `a pause from ${from}`);
+  }
+});
+
+test("a tab whose timers are throttled keeps its connection", () => {
+  for (const every of [1000, 60_000]) {
+    const timer = (at: number) => Math.ceil(at / every) * every;
+    const played = play(seated(), 3_600_000, { pong: (now) => now + 300, opens: (now) => now + 600, timer });
+    assert.deepEqual([played.leftAfter, played.probes], [null, 0]);
+  }
+});
+
+test("a frame that takes 8 s on every connection arrives after two moves", () => {
+  const talk = seated();
+  let moves = 0;
+  for (; moves < 9; moves++) {
+    const arrivesAt = talk.now + 8000;
+    if (play(talk, 20_000, { pong: (now) => Math.max(now, arrivesAt), opens: (now) => now + 100 }).leftAfter === null) break;
+    talk.open({ nodes: [ONE, TWO, THREE], resumed: true, matches: [{ match: "m", seat: 1, seq: 10, n: 0, codec: "json" }] });
+  }
+  assert.ok(moves <= 2, `${moves} moves`);
+});
