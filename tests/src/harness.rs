@@ -19,6 +19,7 @@ pub use client::{Account, Client, Refused, Trouble};
 pub use cluster::{Builder, Outage, TestCluster};
 pub use modules::{bundled, counter, courier, hostile, ledger, lobby, mirror};
 pub use ops::Ops;
+pub use postgres::Database;
 pub use process::{NodeProcess, NodeSpec};
 pub use rookery_mesh_tests::faults::{self, Namespaces, Network, Relays, Weather};
 pub use rookery_mesh_tests::{PATIENCE, eventually, free_ports, until, until_within};

@@ -9,6 +9,7 @@ mod cluster {
     mod chat;
     mod client;
     mod content;
+    mod copying;
     mod creating;
     mod databases;
     mod delivery;
@@ -18,6 +19,7 @@ mod cluster {
     mod drain;
     mod hostile;
     mod intruders;
+    mod issuer;
     mod leaving;
     mod lives;
     mod matchmaking;

@@ -20,6 +20,7 @@ mod node;
 mod records;
 mod replay;
 mod secret;
+mod store;
 mod table;
 mod test;
 
@@ -54,6 +55,7 @@ enum Command {
     Node(node::Node),
     Secret(secret::Secret),
     Config(config::Config),
+    Store(store::Store),
     Status(mesh::Status),
     Drain(drain::Drain),
     Health(health::Health),
@@ -78,6 +80,7 @@ impl Command {
             Self::Node(command) => command.run(),
             Self::Secret(command) => command.run(),
             Self::Config(command) => command.run(),
+            Self::Store(command) => command.run(),
             Self::Status(command) => command.run(),
             Self::Drain(command) => command.run(),
             Self::Health(command) => command.run(),
@@ -168,6 +171,7 @@ fn exit_code(error: &anyhow::Error) -> u8 {
         || error.is::<new::BadArgument>()
         || error.is::<call::BadStep>()
         || error.is::<call::BadUrl>()
+        || error.is::<store::BadUrl>()
         || error.is::<rookery_load::BadUrl>()
         || error.is::<rookery_server::NameTaken>();
     if is_usage { EXIT_USAGE } else { 1 }

@@ -26,13 +26,20 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Reading connections to a SQLite file. Each is a thread.
 const SQLITE_READERS: u32 = 4;
 
-/// Opens and migrates the database. While it cannot be reached, this is retried until `reach_within` has passed.
-pub(super) async fn open(url: &str, options: &StoreOptions) -> Result<Database, StoreError> {
+/// What opening a database does to its tables.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Schema {
+    Migrate,
+    Leave,
+}
+
+/// Opens the database. While it cannot be reached, this is retried until `reach_within` has passed.
+pub(super) async fn open(url: &str, options: &StoreOptions, schema: Schema) -> Result<Database, StoreError> {
     let until = Instant::now() + options.reach_within;
     let (scheme, rest) = url.split_once("://").unwrap_or_default();
     match scheme.to_ascii_lowercase().as_str() {
-        "sqlite" => open_sqlite(rest, until).await,
-        "postgres" | "postgresql" => postgres::open(url, options, until).await,
+        "sqlite" => open_sqlite(rest, schema, until).await,
+        "postgres" | "postgresql" => postgres::open(url, options, schema, until).await,
         // The URL is not repeated in the error, as it may contain a password.
         _ => Err(StoreError::Url {
             problem: "must begin with sqlite:// or postgres://".into(),
@@ -40,7 +47,7 @@ pub(super) async fn open(url: &str, options: &StoreOptions) -> Result<Database, 
     }
 }
 
-async fn open_sqlite(path: &str, until: Instant) -> Result<Database, StoreError> {
+async fn open_sqlite(path: &str, schema: Schema, until: Instant) -> Result<Database, StoreError> {
     if path.is_empty() || path.contains('?') || path == ":memory:" {
         return Err(StoreError::Url {
             problem: "sqlite:// takes the path of a file and nothing else, as in sqlite://rookery-data/rookery.db"
@@ -87,7 +94,9 @@ async fn open_sqlite(path: &str, until: Instant) -> Result<Database, StoreError>
             write: Arc::new(Mutex::new(write)),
             read,
         };
-        migrate::run(&database).await?;
+        if schema == Schema::Migrate {
+            migrate::run(&database).await?;
+        }
         Ok(database)
     };
     let opened = match tokio::time::timeout_at(until, opening).await {

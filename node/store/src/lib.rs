@@ -14,6 +14,7 @@ mod claims;
 mod clock_watch;
 mod connect;
 mod content;
+pub mod copy;
 mod effects;
 mod error;
 mod leases;
@@ -216,7 +217,7 @@ impl Drop for Inner {
 impl Store {
     /// Opens `sqlite://<path>` or `postgres://…` and migrates the database. Any number of processes may do this at the same time.
     pub async fn open(url: &str, options: StoreOptions) -> Result<Self, StoreError> {
-        let database = Arc::new(connect::open(url, &options).await?);
+        let database = Arc::new(connect::open(url, &options, connect::Schema::Migrate).await?);
         let closing = CancellationToken::new();
         let tasks = TaskTracker::new();
         let batch = batch::start(database.clone(), options.observe.clone(), closing.clone(), &tasks);

@@ -57,7 +57,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
 
 /// On PostgreSQL, nodes that start at the same time wait here for each other, for longer than a statement may usually
 /// take. On SQLite the writer already has the lock.
-const LOCK: Sql = Sql {
+pub(super) const LOCK: Sql = Sql {
     sqlite: "select 1",
     postgres: "set local statement_timeout = '30s'; set local lock_timeout = '30s'; \
                select pg_advisory_xact_lock(hashtextextended('rookery migrations', 0))",

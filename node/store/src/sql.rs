@@ -290,7 +290,21 @@ enum Exchange {
 /// A writing transaction. Dropping it without [`commit`](Self::commit) rolls it back.
 pub(super) struct Transaction(Exchange);
 
+/// The connection of a transaction.
+pub(super) enum RawConnection<'a> {
+    Sqlite(&'a mut SqliteConnection),
+    Postgres(&'a mut sqlx::PgConnection),
+}
+
 impl Transaction {
+    /// The connection, for statements whose text is made at run time. They must not be prepared under a name: there may be a pooler.
+    pub(super) fn connection(&mut self) -> RawConnection<'_> {
+        match &mut self.0 {
+            Exchange::Sqlite(writer) => RawConnection::Sqlite(writer.connection()),
+            Exchange::Postgres(checkout) => RawConnection::Postgres(checkout.connection()),
+        }
+    }
+
     /// Runs a statement and returns its rows.
     pub(super) async fn rows(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
         match &mut self.0 {

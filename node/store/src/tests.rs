@@ -76,6 +76,7 @@ suite! {
 
 mod chat;
 mod content;
+mod copy;
 mod matches;
 mod modules;
 mod opening;

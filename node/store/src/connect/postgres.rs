@@ -12,6 +12,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use url::Url;
 
+use super::Schema;
 use super::advice::{Advice, SECOND_CONNECTION, advice, is_about_encryption};
 use crate::error::{Outage, StoreError};
 use crate::sql::{Database, Server, Sessions, Sql, args, timeouts};
@@ -74,13 +75,18 @@ const PARAMETERS: &[&str] = &[
 const MODE: &[&str] = &["sslmode", "ssl-mode"];
 const ROOTS: &[&str] = &["sslrootcert", "ssl-root-cert", "ssl-ca"];
 
-/// Opens and migrates the database. Retries until `until` as long as waiting may help.
-pub(super) async fn open(url: &str, options: &StoreOptions, until: Instant) -> Result<Database, StoreError> {
+/// Opens the database. Retries until `until` as long as waiting may help.
+pub(super) async fn open(
+    url: &str,
+    options: &StoreOptions,
+    schema: Schema,
+    until: Instant,
+) -> Result<Database, StoreError> {
     let target = Target::of_url(url)?;
     let place = target.place();
     let (mut pause, mut logged, mut last) = (RETRY_EVERY, None::<Instant>, None);
     loop {
-        let cause = match tokio::time::timeout_at(until, attempt(&target, options)).await {
+        let cause = match tokio::time::timeout_at(until, attempt(&target, options, schema)).await {
             Ok(Ok(database)) => return Ok(database),
             Ok(Err(StoreError::Unavailable { cause })) => cause,
             Ok(Err(StoreError::Statement { cause })) => Outage::Database(cause),
@@ -106,7 +112,7 @@ pub(super) async fn open(url: &str, options: &StoreOptions, until: Instant) -> R
     }
 }
 
-async fn attempt(target: &Target, options: &StoreOptions) -> Result<Database, StoreError> {
+async fn attempt(target: &Target, options: &StoreOptions, schema: Schema) -> Result<Database, StoreError> {
     let connecting = async {
         let (options_used, first) = target.connect().await?;
         let sessions = detect_pooler(first, &options_used).await?;
@@ -121,6 +127,9 @@ async fn attempt(target: &Target, options: &StoreOptions) -> Result<Database, St
     let server = connected.map_err(|_| StoreError::late("connecting", CONNECT_TIMEOUT))??;
     let is_dedicated = server.sessions == Sessions::Dedicated;
     let database = Database::Postgres(server);
+    if schema == Schema::Leave {
+        return Ok(database);
+    }
     migrate::run(&database).await?;
     if is_dedicated {
         warn_of_too_few_connections(&database, options.connections).await;
