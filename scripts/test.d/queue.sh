@@ -54,6 +54,7 @@ unmet_needs() {
     for program in promtool nginx haproxy pgbouncer; do command -v $program > /dev/null || echo $program; done
     { command -v ip > /dev/null && unshare --net true 2> /dev/null; } || echo namespaces
     grep -qs '^0\{31\}1 ' /proc/net/if_inet6 || echo ipv6
+    [ "$(id -u)" = 0 ] || echo root
     asked rebuilt || echo rebuilt
 }
 

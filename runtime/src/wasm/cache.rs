@@ -1,11 +1,13 @@
 //! A cache of compiled code on disk, so that a restart need not compile again. Code that is missing, damaged or from
 //! another build is compiled again and replaced.
 //!
-//! Invariant: only bytes with a valid checksum are given to wasmtime. The checksum protects against accidents, not
-//! against attackers: whoever can write into the data directory can also replace the configuration and the database.
+//! Invariant: wasmtime gets only bytes with a valid checksum, which protects against accidents, from a file and a directory that no
+//! other user can have written (`cache/directory.rs`). It runs them as native code, outside of any sandbox.
+
+mod directory;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::io::Write;
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
@@ -13,12 +15,13 @@ use rookery_protocol::Digest;
 use tracing::{debug, warn};
 use wasmtime::component::Component;
 
+use self::directory::Directory;
 use super::accessor;
 
 /// A directory of `.cwasm` files.
 #[derive(Debug)]
 pub struct Cache {
-    dir: PathBuf,
+    dir: Directory,
     /// A hash of the engine's version, its settings, the processor and the accessor's version. It is part of the file
     /// names, so code of another build is not found.
     build: u64,
@@ -30,7 +33,7 @@ impl Cache {
         engine.precompile_compatibility_hash().hash(&mut hasher);
         accessor::VERSION.hash(&mut hasher);
         Cache {
-            dir,
+            dir: Directory::new(dir),
             build: hasher.finish(),
         }
     }
@@ -54,8 +57,15 @@ impl Cache {
 
     /// The compiled code, if it is cached and intact.
     fn load<C: Code>(&self, engine: &wasmtime::Engine, digest: Digest) -> Option<C> {
-        let path = self.path(digest);
-        let bytes = std::fs::read(&path).ok()?;
+        let name = self.name(digest);
+        let path = self.dir.path().join(&name);
+        let mut bytes = Vec::new();
+        if let Err(error) = self.dir.open(&name).and_then(|mut file| file.read_to_end(&mut bytes)) {
+            if error.kind() != io::ErrorKind::NotFound {
+                warn!(path = %path.display(), error = %error, "compiled module is not loaded, compiling it again");
+            }
+            return None;
+        }
         let Some(code) = verified(&bytes) else {
             warn!(path = %path.display(), "compiled module is damaged, compiling it again");
             return None;
@@ -69,17 +79,17 @@ impl Cache {
         }
     }
 
-    /// Whether there is a file for this component, intact or not.
+    /// Whether there is a file for this component that may be loaded, intact or not.
     pub(super) fn has(&self, digest: Digest) -> bool {
-        self.path(digest).is_file()
+        self.dir.open(&self.name(digest)).is_ok()
     }
 
     /// Stores compiled code. A failure only costs the next start a compilation, so it is logged and ignored.
     fn store(&self, digest: Digest, code: &impl Code) {
-        let path = self.path(digest);
+        let path = self.dir.path().join(self.name(digest));
         let written = code
             .to_cache()
-            .map_err(std::io::Error::other)
+            .map_err(io::Error::other)
             .and_then(|code| self.write(&path, &code));
         if let Err(error) = written {
             warn!(path = %path.display(), error = %error, "compiled module not kept");
@@ -87,17 +97,17 @@ impl Cache {
     }
 
     /// Several processes may share the directory. The last rename wins, and all of them write the same.
-    fn write(&self, path: &Path, code: &[u8]) -> std::io::Result<()> {
-        std::fs::create_dir_all(&self.dir)?;
-        let mut file = tempfile::NamedTempFile::new_in(&self.dir)?;
+    fn write(&self, path: &Path, code: &[u8]) -> io::Result<()> {
+        self.dir.create()?;
+        let mut file = tempfile::NamedTempFile::new_in(self.dir.path())?;
         file.write_all(digest(&SHA256, code).as_ref())?;
         file.write_all(code)?;
         file.persist(path)?;
         Ok(())
     }
 
-    fn path(&self, digest: Digest) -> PathBuf {
-        self.dir.join(format!("{digest}-{:016x}.cwasm", self.build))
+    fn name(&self, digest: Digest) -> String {
+        format!("{digest}-{:016x}.cwasm", self.build)
     }
 }
 

@@ -265,6 +265,59 @@ fn compiled_code_is_kept_and_damage_is_noticed() {
     });
 }
 
+/// Puts the code of the module `other` into a cache under the name of `kept`, changes that file and its directory, and returns the module
+/// that a new engine and one that was running make of `kept`.
+fn loaded_after(change: impl Fn(&std::path::Path, &std::path::Path)) -> [String; 2] {
+    [true, false].map(|is_new| {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = |name: &str| {
+            let cache_dir = Some(dir.path().join(name));
+            Engine::new(EngineConfig {
+                cache_dir,
+                ..EngineConfig::default()
+            })
+            .unwrap()
+        };
+        let [kept, other] = ["kept", "other"].map(|name| {
+            engine(name).compile(&Guest::new(name).component()).unwrap();
+            let mut files = std::fs::read_dir(dir.path().join(name)).unwrap();
+            files.next().unwrap().unwrap().path()
+        });
+        std::fs::rename(other, &kept).unwrap();
+        let running = engine("kept");
+        change(&kept, kept.parent().unwrap());
+        let engine = if is_new { engine("kept") } else { running };
+        let module = engine.compile(&Guest::new("kept").component()).unwrap();
+        module.manifest().name.clone()
+    })
+}
+
+#[test]
+fn code_that_other_users_may_write_is_not_loaded() {
+    use std::os::unix::fs::PermissionsExt;
+    let chmod = |path: &std::path::Path, mode| std::fs::set_permissions(path, PermissionsExt::from_mode(mode)).unwrap();
+    assert_eq!(loaded_after(|file, _| chmod(file, 0o644)), ["other"; 2]);
+    for mode in [0o660, 0o606] {
+        assert_eq!(loaded_after(|file, _| chmod(file, mode)), ["kept"; 2]);
+    }
+    for mode in [0o775, 0o757, 0o1777] {
+        assert_eq!(loaded_after(|_, directory| chmod(directory, mode)), ["kept"; 2]);
+    }
+    let link = |file: &std::path::Path, directory: &std::path::Path| {
+        std::fs::rename(file, directory.with_file_name("elsewhere")).unwrap();
+        std::os::unix::fs::symlink("../elsewhere", file).unwrap();
+    };
+    assert_eq!(loaded_after(link), ["kept"; 2]);
+}
+
+#[test]
+#[ignore = "needs root"]
+fn code_that_belongs_to_another_user_is_not_loaded() {
+    let give = |path: &std::path::Path| std::os::unix::fs::chown(path, Some(61_234), None).unwrap();
+    assert_eq!(loaded_after(|file, _| give(file)), ["kept"; 2]);
+    assert_eq!(loaded_after(|_, directory| give(directory)), ["kept"; 2]);
+}
+
 #[test]
 fn a_directory_that_cannot_be_written_costs_only_the_cache() {
     let file = tempfile::NamedTempFile::new().unwrap();
