@@ -34,7 +34,7 @@ enum StoreCommand {
 /// Copy the database into an empty one, as from SQLite to PostgreSQL, and compare the two. Stop all nodes first.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Example:\n  PGPASSWORD=secret rookery store copy --config rookery.toml --to postgres://rookery@db.example.net/rookery"
+    after_help = "Example:\n  rookery store copy --config rookery.toml --to postgres://rookery@db.example.net/rookery"
 )]
 struct CopyStore {
     /// The target, written like `store.url`: a database without tables. It gets everything or nothing.
