@@ -8,6 +8,9 @@
 //! From its first request on, the row may name it as an owner without a backup, and a third node may claim the match
 //! when such an owner's lease is over. So it requests and acknowledges only under that lease from then on.
 //!
+//! In an exchange the owner keeps a copy that ends where it stopped. So the backup requests one only if it has exactly
+//! that, and takes no further records from then on.
+//!
 //! A node that has nothing of a match reads the row before it acknowledges anything. It may have forgotten that it
 //! owned the match since the sender did.
 
@@ -96,6 +99,10 @@ pub struct Backup<N, R, I> {
     is_owner_gone: bool,
     /// The last event before the owner hands the match over.
     yielded_at: Option<u64>,
+    /// The last event of the copy that the owner keeps for an exchange.
+    offered_at: Option<u64>,
+    /// The row may name the previous owner as the backup, since that was requested.
+    is_exchanging: bool,
     /// The row may name this node as the owner, since that was requested.
     may_own: bool,
     is_promoted: bool,
@@ -118,9 +125,22 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
             asks_since_ms: Some(now_ms),
             is_owner_gone: false,
             yielded_at: None,
+            offered_at: None,
+            is_exchanging: false,
             may_own: false,
             is_promoted: false,
             again_ms: now_ms,
+        }
+    }
+
+    /// For an owner that offers an exchange: its match after event `at` is the copy of the next owner, under the next epoch.
+    pub fn for_exchange(now_ms: u64, me: N, next: N, epoch: u64, at: u64, image: I) -> Self {
+        Self {
+            image: Some(image),
+            image_at: at,
+            has: Some(at),
+            asks_since_ms: None,
+            ..Self::new(now_ms, me, next, epoch)
         }
     }
 
@@ -160,7 +180,11 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
     fn should_take_over(&self) -> bool {
         let is_handed_over = self.yielded_at.is_some_and(|last| self.has >= Some(last));
         let has_copy = !self.is_promoted && self.asks_since_ms.is_none() && self.has.is_some();
-        has_copy && (self.is_owner_gone || is_handed_over)
+        has_copy && (self.is_owner_gone || is_handed_over || self.may_exchange())
+    }
+
+    fn may_exchange(&self) -> bool {
+        self.is_exchanging || self.offered_at.is_some() && self.offered_at == self.has
     }
 
     /// Takes one input, changes the state, and says what to do.
@@ -193,7 +217,9 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
             if moment.holds_alone() {
                 self.may_own = true;
                 let from = self.place();
-                let to = from.next(self.me.clone(), None);
+                let exchanges = self.may_exchange() && !self.is_owner_gone;
+                self.is_exchanging |= exchanges;
+                let to = from.next(self.me.clone(), exchanges.then(|| self.owner.clone()));
                 out.push(Effect::Swap(Swap { from, to }));
             }
         }
@@ -208,6 +234,12 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
         }
     }
 
+    /// Whether a swap of this machine leads to this configuration.
+    fn may_have_requested(&self, configuration: &Configuration<N>) -> bool {
+        let is_next = |backup| *configuration == self.place().next(self.me.clone(), backup);
+        is_next(None) || self.is_exchanging && is_next(Some(self.owner.clone()))
+    }
+
     fn receive(&mut self, moment: Moment, from: N, message: ToBackup<R, I>, out: &mut Vec<Effect<N, R, I>>) {
         let ToBackup { epoch, body } = message;
         if epoch > self.epoch {
@@ -220,6 +252,7 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
             return;
         }
         match body {
+            Body::Image { .. } | Body::Append(_) if self.is_exchanging && !is_broken(Break::AppendWhileExchanging) => {}
             Body::Image { at, image } => self.take_image(at, image),
             Body::Append(batch) => {
                 let Some(has) = self.has else { return };
@@ -238,6 +271,7 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
                 }
             }
             Body::Yield { last } => self.yielded_at = Some(last),
+            Body::Exchange { last } => self.offered_at = Some(last),
         }
         self.acknowledge(moment, from, epoch, out);
     }
@@ -288,7 +322,7 @@ impl<N: Clone + PartialEq, R, I> Backup<N, R, I> {
             self.again_ms = moment.now_ms + UNNAMED_AGAIN_MS;
         } else if *current == self.place() {
             self.again_ms = self.again_ms.min(moment.now_ms + AGAIN_MS);
-        } else if !self.is_promoted && *current == self.place().next(self.me.clone(), None) {
+        } else if !self.is_promoted && self.may_have_requested(current) {
             self.is_promoted = true;
             let before = std::mem::replace(&mut self.owner, self.me.clone());
             let epoch = std::mem::replace(&mut self.epoch, current.epoch);

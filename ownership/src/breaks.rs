@@ -12,6 +12,14 @@ pub(crate) enum Break {
     TakeOverOnSuspicion,
     /// A backup that may own the match acknowledges although its lease is over. Breaks `one_owner_is_heard`.
     AcknowledgeWithoutLease,
+    /// A node marks a match as lost because it does not hear its owner. Breaks `no_healthy_match_is_written_off`.
+    VerdictWithoutWitness,
+    /// A copy that waits to be rebuilt counts as a missing match. Breaks `no_healthy_match_is_written_off`.
+    RetakeWhileRebuilding,
+    /// One witness is enough to end the lease of a pair. Breaks `given_up_holds_no_lease`.
+    GiveUpWithoutMajority,
+    /// A backup that has requested an exchange takes further records. Breaks `released_is_kept`.
+    AppendWhileExchanging,
 }
 
 #[cfg(test)]

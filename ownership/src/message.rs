@@ -23,6 +23,11 @@ pub enum Body<R, I> {
     Yield {
         last: u64,
     },
+    /// The owner has stopped before the event after `last`, and keeps the match as it is then as a copy under the next
+    /// epoch: the backup shall take over, with the owner as its backup.
+    Exchange {
+        last: u64,
+    },
 }
 
 /// Records of the events `after + 1 ..= up_to`.

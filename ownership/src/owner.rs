@@ -52,6 +52,8 @@ pub enum Input<N, R> {
     Refresh,
     /// The match shall move to this node.
     Move(N),
+    /// This node shall become the backup in place of one that works. Ignored while anything else changes.
+    Replace(N),
     /// The time of [`Owner::next_wake_ms`] was reached, or the lease holds again.
     Wake,
 }
@@ -72,6 +74,12 @@ pub enum Effect<N, R> {
     },
     /// Tell the backup to take over.
     Yield {
+        to: N,
+        epoch: u64,
+        last: u64,
+    },
+    /// Keep the match as it is now, as the copy of `to` under the epoch after this one. Then tell `to` to take over.
+    Exchange {
         to: N,
         epoch: u64,
         last: u64,
@@ -228,6 +236,7 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
             Input::Reconnected(node) => self.check_followers(now_ms, Some(&node), out),
             Input::Refresh => self.refresh(out),
             Input::Move(to) => self.start_move(to, out),
+            Input::Replace(node) => self.replace(now_ms, node, out),
             Input::Wake => self.check_followers(now_ms, None, out),
         }
         if !self.is_stopped {
@@ -266,11 +275,16 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
                     append(follower, now_ms, &self.log, after, out);
                 }
             }
-            Answer::Refused if now_ms >= self.read_ms => {
-                self.read_ms = now_ms + READ_AGAIN_MS;
-                out.push(Effect::ReadRow);
+            Answer::Refused => {
+                // A node that has no room for a new copy refuses it, too.
+                if follower.has.is_none() {
+                    follower.give_up();
+                }
+                if now_ms >= self.read_ms {
+                    self.read_ms = now_ms + READ_AGAIN_MS;
+                    out.push(Effect::ReadRow);
+                }
             }
-            Answer::Refused => {}
         }
     }
 

@@ -16,7 +16,7 @@ use self::steps::Steps;
 use crate::breaks::{self, Break};
 use crate::testing::invariants::Broken;
 
-/// Two events, and two faults of any kind: 1,549,699 states. `of_kind` is in the order of [`state::Fault`].
+/// Two events, and two faults of any kind: 725,263 states. `of_kind` is in the order of [`state::Fault`].
 const SHALLOW: Bounds = Bounds {
     events: 2,
     faults: 2,
@@ -112,4 +112,9 @@ fn an_owner_that_releases_early_is_found() {
 #[test]
 fn a_backup_that_acknowledges_without_its_lease_is_found() {
     assert_eq!(broken_by(Break::AcknowledgeWithoutLease), Some(Broken::OneOwnerIsHeard));
+}
+
+#[test]
+fn a_backup_that_takes_records_during_an_exchange_is_found() {
+    assert_eq!(broken_by(Break::AppendWhileExchanging), Some(Broken::ReleasedIsKept));
 }

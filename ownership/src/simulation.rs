@@ -52,9 +52,10 @@ fn whatever_fails_no_invariant_breaks() {
         all.claimed += counts.claimed;
         all.lost += counts.lost;
         all.moved += counts.moved;
+        all.claimed_early += counts.claimed_early;
     }
     println!("{all:?}");
-    let is_hard = all.taken_over.min(all.claimed).min(all.lost).min(all.moved) > 100;
+    let is_hard = all.taken_over.min(all.claimed).min(all.lost).min(all.moved) > 100 && all.claimed_early > 50;
     assert!(is_hard || count < SEEDS, "the seeds are too easy: {all:?}");
 }
 
@@ -76,4 +77,28 @@ fn an_owner_that_releases_early_is_found() {
 #[test]
 fn taking_over_on_suspicion_is_found() {
     assert_eq!(first_broken(Break::TakeOverOnSuspicion), Some(Broken::OneOwnerIsHeard));
+}
+
+#[test]
+fn a_verdict_without_the_database_as_witness_is_found() {
+    assert_eq!(
+        first_broken(Break::VerdictWithoutWitness),
+        Some(Broken::NoHealthyMatchIsWrittenOff)
+    );
+}
+
+#[test]
+fn a_copy_that_is_thrown_away_while_it_waits_is_found() {
+    assert_eq!(
+        first_broken(Break::RetakeWhileRebuilding),
+        Some(Broken::NoHealthyMatchIsWrittenOff)
+    );
+}
+
+#[test]
+fn a_pair_that_is_given_up_by_a_minority_is_found() {
+    assert_eq!(
+        first_broken(Break::GiveUpWithoutMajority),
+        Some(Broken::GivenUpHoldsNoLease)
+    );
 }

@@ -55,6 +55,10 @@ pub(crate) struct Host {
     pub(crate) released: u64,
     pub(crate) is_compiled: bool,
     pub(crate) keeps: Keeps,
+    /// A take-over waits for [`Host::rebuilt`].
+    pub(crate) is_slow: bool,
+    /// The configuration of a match that was taken over and does not run yet.
+    pub(crate) rebuilding: Option<Configuration<Life>>,
 }
 
 impl Host {
@@ -67,6 +71,8 @@ impl Host {
             released: 0,
             is_compiled: true,
             keeps: Keeps::Backup,
+            is_slow: false,
+            rebuilding: None,
         }
     }
 
@@ -74,6 +80,7 @@ impl Host {
     pub(crate) fn start(&mut self, configuration: Configuration<Life>, game: Rc<Game>) {
         self.owner = Some(Owner::new(configuration, game.events(), self.keeps));
         self.released = game.events();
+        self.rebuilding = None;
         self.game = game;
     }
 
@@ -81,7 +88,9 @@ impl Host {
     /// has died before the row named it.
     pub(crate) fn has_part(&self, row: &Row<Life>) -> bool {
         let epoch = row.configuration.epoch;
-        self.owner.is_some() || self.backup.as_ref().is_some_and(|backup| backup.epoch() <= epoch)
+        self.owner.is_some()
+            || self.rebuilding.is_some()
+            || self.backup.as_ref().is_some_and(|backup| backup.epoch() <= epoch)
     }
 
     /// Executes events in one pass, if the match may.
@@ -114,6 +123,13 @@ impl Host {
                     tell(to, epoch, Body::Image { at, image });
                 }
                 owner::Effect::Yield { to, epoch, last } => tell(to, epoch, Body::Yield { last }),
+                owner::Effect::Exchange { to, epoch, last } => {
+                    assert_eq!(last, self.game.events(), "the copy is of this moment");
+                    tell(to, epoch, Body::Exchange { last });
+                    let image = Rc::clone(&self.game);
+                    self.backup = Some(Backup::for_exchange(moment.now_ms, self.me, to, epoch + 1, last, image));
+                    self.step_backup(moment, backup::Input::Ready, out);
+                }
                 owner::Effect::Release { up_to } => {
                     let after = self.released;
                     if up_to > after {
@@ -164,12 +180,22 @@ impl Host {
             batch.records.iter().for_each(|record| game.apply(*record));
         }
         assert_eq!(promoted.executed, game.events());
-        self.owner = Some(Owner::new(promoted.configuration, promoted.executed, self.keeps));
+        (self.owner, self.rebuilding) = (None, Some(promoted.configuration));
         (self.game, self.released) = (game, 0);
         out.push(Act::TookOver {
             incarnation: promoted.incarnation,
         });
-        self.step_owner(moment, owner::Input::Wake, out);
+        if !self.is_slow {
+            self.rebuilt(moment, out);
+        }
+    }
+
+    /// The copy that was taken over has become a match.
+    pub(crate) fn rebuilt(&mut self, moment: Moment, out: &mut Vec<Act>) {
+        if let Some(configuration) = self.rebuilding.take() {
+            self.owner = Some(Owner::new(configuration, self.game.events(), self.keeps));
+            self.step_owner(moment, owner::Input::Wake, out);
+        }
     }
 
     /// Takes a message of an owner.
@@ -190,6 +216,7 @@ impl Host {
     /// The row was read, in answer to whatever was requested at `asked_ms`.
     pub(crate) fn read(&mut self, moment: Moment, asked_ms: u64, row: &Row<Life>, out: &mut Vec<Act>) {
         let Configuration { epoch, owner, backup } = row.configuration;
+        self.rebuilding.take_if(|ours| row.is_over || epoch > ours.epoch);
         if !row.is_over && epoch == FIRST_EPOCH && backup == Some(self.me) {
             self.open_backup(moment, owner, epoch, out);
         }

@@ -61,6 +61,35 @@ impl<N: Clone + PartialEq> Watch<N> {
         self.nodes = watched.collect();
     }
 
+    /// This life's witnesses have given it up (see [`quorum`](crate::quorum)), by the last reading: its leases are over.
+    pub fn given_up(&mut self, node: &N) {
+        if let Some(watched) = self.nodes.iter_mut().find(|watched| watched.node == *node) {
+            watched.silent_ms = self.terms.paired_ms + self.terms.margin_ms;
+        }
+    }
+
+    /// What this node may request for a match without a lease and without a backup, whose owner it takes for dead. Its own view is no proof:
+    /// the owner must have missed two renewals, too.
+    pub fn verdict(&self, row: &Row<N>) -> Option<Claim<N>> {
+        let Configuration { owner, backup, .. } = &row.configuration;
+        if row.is_over || backup.is_some() || self.read_ms.is_none() {
+            return None;
+        }
+        let mut claim = Claim {
+            from: row.configuration.clone(),
+            to: None,
+            silent: Vec::new(),
+        };
+        if is_broken(Break::VerdictWithoutWitness) {
+            return Some(claim);
+        }
+        let watched = self.nodes.iter().find(|watched| watched.node == *owner);
+        claim.silent.push((owner.clone(), watched.map(|watched| watched.stamp)));
+        watched
+            .is_none_or(|watched| watched.silent_ms >= self.terms.alone_ms * 3 / 5)
+            .then_some(claim)
+    }
+
     /// What this node may request for a match that it neither owns nor has a copy of, by the row as it was read after
     /// the last [`Watch::read`]. A copy under a later epoch than the row's does not count: its owner has died before the
     /// row named it. None while the owner or the backup may be alive.

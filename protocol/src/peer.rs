@@ -386,6 +386,48 @@ pub enum PeerRequest {
     WhoIs { name: String },
     /// Which modules the receiver has compiled.
     Compiled,
+    /// The sender cannot renew its lease, and asks a witness to vouch for it. `renewal` is the number of its last one.
+    Vouch { life: NodeLife, renewal: u64 },
+    /// What the receiver has of matches, backups and sessions.
+    Holdings,
+    /// Give some of them to other nodes. Answered when that is done, as far as it was possible.
+    Shed { orders: Vec<Shed> },
+}
+
+/// The answer to [`PeerRequest::Holdings`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Holdings {
+    pub matches: u64,
+    pub sessions: u64,
+    /// How many of its matches have their backup on each other node.
+    pub backups: Vec<(NodeName, u64)>,
+    pub zone: Option<String>,
+    /// Whether it takes more matches and copies.
+    pub has_room: bool,
+    /// Whether it takes players.
+    pub is_ready: bool,
+    /// Its `cluster.rebalance`.
+    pub rebalances: bool,
+}
+
+/// One order of [`PeerRequest::Shed`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Shed {
+    Matches {
+        to: NodeName,
+        count: u64,
+    },
+    /// Matches of the receiver that have their backup on `from` get one on `to`.
+    Backups {
+        from: NodeName,
+        to: NodeName,
+        count: u64,
+    },
+    Sessions {
+        to: NodeName,
+        count: u64,
+    },
 }
 
 /// Why a match goes to another node while both live.
@@ -459,6 +501,13 @@ pub struct ListQuery {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum PeerAnswer {
     Done,
+    Holdings(Holdings),
+    /// How much of an order to shed was carried out.
+    Shed {
+        matches: u64,
+        backups: u64,
+        sessions: u64,
+    },
     Refused(Refusal),
     /// The receiver does not run the match.
     NotHere,
@@ -535,6 +584,12 @@ pub struct NodeSummary {
     /// Why the node is not ready, if it is not.
     #[serde(default)]
     pub why: Option<String>,
+    /// What the other nodes together lack to take over its matches, if anything.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub others_lack: Option<String>,
+    /// Matches that it took over and has no room to run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub awaiting_room: Option<u64>,
     /// The time by the node's wall clock when it answered, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unix_ms: Option<u64>,

@@ -2,6 +2,7 @@
 //! that suits CI. `scripts/chaos` runs them at full size, and makes a report of the times.
 
 mod chaos {
+    mod balance;
     mod crowd;
     mod faults;
     mod report;

@@ -6,6 +6,7 @@ mod cluster {
     mod bad_input;
     mod basics;
     mod call;
+    mod capacity;
     mod chat;
     mod client;
     mod content;
@@ -27,6 +28,8 @@ mod cluster {
     mod open_files;
     mod operators;
     mod partition;
+    mod placed;
+    mod placement;
     mod presence;
     mod proxies;
     mod publishing;
@@ -43,6 +46,7 @@ mod cluster {
     mod starting;
     mod steps;
     mod storage;
+    mod store_faults;
     mod stored;
     mod tls;
     mod torn;
@@ -52,6 +56,7 @@ mod cluster {
     mod views;
     mod village;
     mod wire;
+    mod witness;
     mod worlds;
     mod zones;
 }

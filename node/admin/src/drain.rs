@@ -39,7 +39,7 @@ pub struct Facts {
     pub movable: Vec<MatchId>,
     /// How many of them are being moved.
     pub moving: usize,
-    /// How many matches of other nodes have their backup here.
+    /// How many matches of other nodes have their backup here, or wait here as copies for a node with room.
     pub backed_up: usize,
     /// Whether another node accepts players.
     pub has_others: bool,

@@ -1,5 +1,6 @@
 //! Carries out operators' requests for the whole cluster, on whichever node they arrive: asks the node concerned, or the store.
 
+mod silent;
 mod views;
 
 use std::collections::BTreeMap;
@@ -12,7 +13,7 @@ use rookery_cluster::clocks::Clocks;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::draining::DEADLINE_MAX;
 use rookery_cluster::leader::Leader;
-use rookery_cluster::member::{LocalMember, life_of, node_id};
+use rookery_cluster::member::{LocalMember, life_of};
 use rookery_cluster::peers::Peers;
 use rookery_config::Service;
 use rookery_gossip::{JoinPeerError, MemberState};
@@ -21,7 +22,7 @@ use rookery_hosting::modules::{Publication, unavailable};
 use rookery_hosting::recordings;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{self, MoveCause, PeerAnswer, PeerRequest};
-use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
+use rookery_protocol::{Digest, MatchId, NodeName, PlayerId};
 use rookery_runtime::wasm::Manifest;
 use rookery_services::content::Item;
 use rookery_services::dispatch::Services;
@@ -31,12 +32,14 @@ use rookery_store::{ContentWrite, MatchRow, RecordQuery, RecordRow};
 use self::views::{
     in_ms, record_view, refused_view, saved_view, source_view, suspicion_view, view_of_peer, view_of_row,
 };
+use crate::balance::task::Balancer;
 use crate::ops::Operations;
 use crate::ops::content::PutContent;
 use crate::ops::view::{
     ClusterView, ContentCollection, ContentEntry, ContentPage, ContentPageRequest, ContentSummary, DrainOrdered,
     DrainRequest, KickRequest, LocalView, MatchPage, MatchView, ModuleView, ModulesView, MoveRequest, Moved, NodeView,
-    PageRequest, Published, QueuesView, RecordPage, RecordRequest, RecordView, UpgradeRequest, Upgraded, WorldsView,
+    PageRequest, Published, QueuesView, Rebalanced, RecordPage, RecordRequest, RecordView, UpgradeRequest, Upgraded,
+    WorldsView,
 };
 
 /// The timeout of a request to the node concerned.
@@ -56,6 +59,7 @@ pub struct OperatorParts {
     pub matches: Arc<Matches>,
     pub hub: Arc<Hub>,
     pub services: Arc<Services>,
+    pub balancer: Arc<Balancer>,
 }
 
 /// Carries out operators' requests.
@@ -88,34 +92,6 @@ impl Operator {
             .cluster()
             .broadcast(MODULES_GROUP, &Bytes::from(module.to_owned()));
         self.parts.services.worlds.published();
-    }
-
-    /// Declares a node dead that will not return, so that nobody waits for its leases to expire.
-    ///
-    /// # Errors
-    /// `node.not_found`, `forbidden` for a node that is alive, `unavailable`.
-    async fn forget(&self, name: &NodeName) -> Result<(), Refusal> {
-        let OperatorParts {
-            context, member, hub, ..
-        } = &self.parts;
-        if member.is_alive(name) {
-            let message = format!("node {name} is alive: drain it, or stop it first");
-            return Err(Refusal::new(ErrorCode::Forbidden, message));
-        }
-        let forgotten = context.store().forget_node(name).await;
-        let Some(generation) = forgotten.map_err(|error| unavailable(&error))? else {
-            let message = format!("no node has ever been called {name}");
-            return Err(Refusal::new(ErrorCode::NodeNotFound, message));
-        };
-        tracing::warn!(%name, generation, "a node was counted as dead by an operator");
-        hub.node_gone(NodeLife {
-            name: name.clone(),
-            generation,
-        });
-        if let Some(node) = node_id(name) {
-            context.cluster().forget(&node).await;
-        }
-        Ok(())
     }
 
     /// Sends a request to the owner of a live match.
@@ -169,7 +145,7 @@ impl Operations for Operator {
         );
         let asked = self.parts.peers.ask_all_within(&PeerRequest::Summary, VIEW_TIMEOUT);
         let report = tokio::time::timeout(VIEW_TIMEOUT, self.parts.context.cluster().report());
-        let (answers, report) = tokio::join!(asked, report);
+        let (answers, report, silent) = tokio::join!(asked, report, self.silent_nodes());
         for (name, answer) in answers {
             note(name, answer);
         }
@@ -198,6 +174,11 @@ impl Operations for Operator {
                     without_backup: summary
                         .and_then(|summary| summary.without_backup)
                         .filter(|count| *count > 0),
+                    awaiting_room: summary
+                        .and_then(|summary| summary.awaiting_room)
+                        .filter(|count| *count > 0),
+                    others_lack: summary.and_then(|summary| summary.others_lack.clone()),
+                    zone: member.facts.get(rookery_cluster::facts::ZONE).cloned(),
                     rtt_ms: member.rtt.map(|rtt| rtt.as_secs_f64() * 1_000.0),
                     clock_ahead_ms: name
                         .parse::<NodeName>()
@@ -232,6 +213,7 @@ impl Operations for Operator {
             players: summaries.values().map(|summary| summary.players_counted).sum(),
             nodes,
             local,
+            silent,
             sources: self
                 .parts
                 .context
@@ -280,6 +262,7 @@ impl Operations for Operator {
                 matches.extend(views.into_iter().map(view_of_peer));
             }
         }
+        matches.extend(self.stranded_matches(after, limit).await);
         matches.sort_by_key(|view| view.id);
         matches.dedup_by_key(|view| view.id);
         matches.truncate(limit as usize);
@@ -304,7 +287,12 @@ impl Operations for Operator {
                 return Ok(view_of_peer(*view));
             }
             // The match may have ended meanwhile.
-            return Ok(view_of_row(self.row(target).await?));
+            let row = self.row(target).await?;
+            let waits = row.status.is_live() && !self.parts.member.is_member(&row.configuration.owner);
+            return Ok(MatchView {
+                waits: waits.then(|| "owner".into()),
+                ..view_of_row(row)
+            });
         }
         let players = self.parts.context.store().players_of(&[row.id]).await;
         let players = players.map_err(|error| unavailable(&error))?.remove(&row.id);
@@ -409,6 +397,10 @@ impl Operations for Operator {
             digest: to,
             from: row.digest,
         })
+    }
+
+    async fn rebalance(&self) -> Result<Rebalanced, Refusal> {
+        self.parts.balancer.round().await
     }
 
     async fn forget_node(&self, name: &str) -> Result<(), Refusal> {

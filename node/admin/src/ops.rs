@@ -74,6 +74,11 @@ pub trait Operations: Send + Sync + 'static {
         target: &str,
         request: UpgradeRequest,
     ) -> impl Future<Output = Result<Upgraded, Refusal>> + Send;
+    /// Carries out one round of evening out matches, backups and sessions.
+    fn rebalance(&self) -> impl Future<Output = Result<view::Rebalanced, Refusal>> + Send {
+        async { Ok(view::Rebalanced::default()) }
+    }
+
     /// Declares a node dead that will not return.
     fn forget_node(&self, name: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     fn modules(&self) -> impl Future<Output = Result<ModulesView, Refusal>> + Send;
@@ -121,6 +126,7 @@ pub fn router<O: Operations>(operations: Arc<O>, metrics: Arc<Metrics>, token: O
     let guarded = Router::new()
         .route("/v1/cluster", get(cluster::<O>))
         .route("/v1/cluster/join", post(join_peer::<O>))
+        .route("/v1/cluster/rebalance", post(rebalance::<O>))
         .route("/v1/matches", get(matches::<O>))
         .route("/v1/matches/{target}", get(match_view::<O>))
         .route("/v1/matches/{target}/recording", get(recording::<O>))
@@ -292,6 +298,10 @@ fn render(metrics: &Metrics) -> Response {
 
 async fn cluster<O: Operations>(State(node): Node<O>) -> Answer<ClusterView> {
     Ok(Json(node.cluster().await?))
+}
+
+async fn rebalance<O: Operations>(State(node): Node<O>) -> Answer<view::Rebalanced> {
+    Ok(Json(node.rebalance().await?))
 }
 
 async fn drain<O: Operations>(

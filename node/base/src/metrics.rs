@@ -306,6 +306,23 @@ metrics! {
         "rookery_matches_without_backup",
         "Zones, replicated and stored matches of this node of which no other node has a copy.",
     );
+    pub nodes_silent: IntGauge = gauge("rookery_nodes_silent", "Nodes with live matches that are not heard and do not renew their rows.");
+    pub matches_stranded: IntGauge = gauge(
+        "rookery_matches_stranded",
+        "Matches of the cluster that wait because their owner, and their backup if they have one, are silent.",
+    );
+    pub matches_awaiting_room: IntGauge = gauge(
+        "rookery_matches_awaiting_room",
+        "Matches that this node took over and keeps as copies, because no node has room to run them.",
+    );
+    pub cut_off: IntGauge = gauge("rookery_cut_off", "1 while this node hears none of the nodes that the database shows alive, and takes no players.");
+    pub memory_limit: IntGauge = gauge("rookery_memory_limit_bytes", "The memory that this node plans with (limits.memory); 0 if none is known.");
+    pub memory_planned: IntGauge = gauge(
+        "rookery_memory_planned_bytes",
+        "The memory that this node uses, and would need on top to take over the matches of the owner of which it has most.",
+    );
+    pub irreplaceable: IntGauge = gauge("rookery_irreplaceable", "1 while the other nodes together lack the room to take over this node's matches.");
+    pub sessions_sent_on: IntCounter = counter("rookery_sessions_sent_on_total", "Sessions that were asked to move to a node that has fewer.");
     pub replication_bytes: IntCounter = counter("rookery_replication_bytes_total", "Snapshots and records that were sent to backups.");
     pub ownership_conflicts: IntCounter = counter(
         "rookery_ownership_conflicts_total",

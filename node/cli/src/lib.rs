@@ -17,6 +17,7 @@ mod mesh;
 mod module;
 mod new;
 mod node;
+mod rebalance;
 mod records;
 mod replay;
 mod secret;
@@ -58,6 +59,7 @@ enum Command {
     Store(store::Store),
     Status(mesh::Status),
     Drain(drain::Drain),
+    Rebalance(rebalance::Rebalance),
     Health(health::Health),
     Join(mesh::Join),
     Module(module::Module),
@@ -83,6 +85,7 @@ impl Command {
             Self::Store(command) => command.run(),
             Self::Status(command) => command.run(),
             Self::Drain(command) => command.run(),
+            Self::Rebalance(command) => command.run(),
             Self::Health(command) => command.run(),
             Self::Join(command) => command.run(),
             Self::Module(command) => command.run(),

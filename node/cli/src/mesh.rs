@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use rookery_admin::ops::view::{
-    ClusterView, JoinPeerRequest, LocalView, NodeView, QueueView, QueuesView, RefusedView, SourceView,
+    ClusterView, JoinPeerRequest, LocalView, NodeView, QueueView, QueuesView, RefusedView, SilentView, SourceView,
 };
 use rookery_cluster::clocks::APART_MS;
 use rookery_protocol::error::Refusal;
@@ -61,6 +61,8 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
     let mut problems: Vec<String> = cluster.nodes.iter().filter_map(problem).collect();
     problems.extend(cluster.nodes.iter().filter_map(clock_line));
     problems.extend(cluster.nodes.iter().filter_map(backup_line));
+    problems.extend(cluster.nodes.iter().flat_map(room_lines));
+    problems.extend(silent_lines(&cluster.silent));
     if !problems.is_empty() {
         parts.push(problems.join("\n"));
     }
@@ -106,11 +108,57 @@ fn backup_line(node: &NodeView) -> Option<String> {
     ))
 }
 
+/// What a node has no room for, and whether the others would have room for its matches.
+fn room_lines(node: &NodeView) -> impl Iterator<Item = String> {
+    let name = &node.name;
+    let waiting = node
+        .awaiting_room
+        .map(|count| format!("{name}: {count} matches that it took over wait for room; add a node or memory"));
+    let lacking = node.others_lack.as_ref().map(|what| {
+        format!("{name}: the cluster would not survive its death, the other nodes lack {what} for its matches")
+    });
+    waiting.into_iter().chain(lacking)
+}
+
+fn silent_lines(silent: &[SilentView]) -> Vec<String> {
+    let line = |node: &SilentView| {
+        let SilentView {
+            name,
+            silent_ms,
+            stranded,
+            left_ms,
+            ..
+        } = node;
+        match stranded {
+            0 => format!("{name}: silent for {}", short(*silent_ms)),
+            _ => format!(
+                "{name}: silent for {}, {stranded} matches wait for it, for {} more",
+                short(*silent_ms),
+                short(*left_ms)
+            ),
+        }
+    };
+    let remedy = silent
+        .iter()
+        .any(|node| node.stranded > 0)
+        .then(|| "if these nodes are dead, `rookery node forget --silent` ends the wait".to_owned());
+    silent.iter().map(line).chain(remedy).collect()
+}
+
 /// The table of nodes. Without `verbose` it has 80 columns, as long as names have at most 24 characters.
 fn nodes_table(nodes: &[NodeView], verbose: bool) -> String {
     let mut header = vec!["NODE", "STATE", "FOR", "VERSION", "SESSIONS", "MATCHES", "RTT MS"];
     if verbose {
-        header.extend(["HEARD", "KEYS", "WIRE", "CLOCK MS", "GENERATION", "CLIENT", "PEER"]);
+        header.extend([
+            "HEARD",
+            "KEYS",
+            "WIRE",
+            "CLOCK MS",
+            "GENERATION",
+            "CLIENT",
+            "PEER",
+            "ZONE",
+        ]);
     }
     let row = |node: &NodeView| {
         // Counts that the node did not report are unknown, not 0.
@@ -133,6 +181,7 @@ fn nodes_table(nodes: &[NodeView], verbose: bool) -> String {
                 node.generation.to_string(),
                 node.client.clone(),
                 node.peer.clone(),
+                or_dash(node.zone.as_deref()),
             ]);
         }
         row

@@ -1,7 +1,9 @@
 //! `rookery node`: runs a node in this process, from the configuration to the exit code. The node itself is in `rookery_server`.
 
+mod forget;
 mod reload;
 
+use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -12,8 +14,7 @@ use rookery_base::traces::Traces;
 use rookery_config::{Config, Sources};
 use rookery_server::Addresses;
 use rookery_tools::console::ready_line;
-use rookery_tools::operator::{OpsOptions, pretty, segment};
-use serde_json::{Value, json};
+
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
@@ -68,30 +69,7 @@ pub(super) struct Node {
 
 #[derive(Debug, Subcommand)]
 enum NodeCommand {
-    Forget(Forget),
-}
-
-/// Count a node that will not return as dead, so that nobody waits for its leases to end.
-#[derive(Debug, Args)]
-#[command(after_help = "Example:\n  rookery node forget rook-3 --ops http://127.0.0.1:7702")]
-struct Forget {
-    /// The node's name.
-    name: String,
-    #[command(flatten)]
-    ops: OpsOptions,
-}
-
-impl Forget {
-    fn run(self) -> anyhow::Result<ExitCode> {
-        let path = format!("/v1/nodes/{}/forget", segment(&self.name));
-        let answer: Value = self.ops.client()?.post(&path, json!({}))?;
-        say(if self.ops.json {
-            pretty(&answer)
-        } else {
-            format!("{} counts as dead; what it held goes on elsewhere", self.name)
-        });
-        Ok(ExitCode::SUCCESS)
-    }
+    Forget(forget::Forget),
 }
 
 impl Node {
@@ -119,6 +97,12 @@ impl Node {
         runtime.shutdown_timeout(BLOCKED_TASKS_TIMEOUT);
         // Dropped last, so that the node's end is traced, too.
         drop(traces);
+        if let Err(error) = &ended
+            && error.is::<rookery_server::DatabaseWentBack>()
+        {
+            tracing::error!("{error}; this node starts again from what is in it");
+            return Err(anyhow::Error::new(start_again()).context(format!("{error}; start this node again")));
+        }
         ended.map(|()| ExitCode::SUCCESS)
     }
 
@@ -136,6 +120,16 @@ impl Node {
             flags: given.collect(),
             ..Sources::of_process(self.file.config.clone())
         }
+    }
+}
+
+/// Replaces this process by a new one with the same arguments. Returns only if that fails.
+fn start_again() -> std::io::Error {
+    match std::env::current_exe() {
+        Ok(program) => std::process::Command::new(program)
+            .args(std::env::args_os().skip(1))
+            .exec(),
+        Err(error) => error,
     }
 }
 

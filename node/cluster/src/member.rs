@@ -6,23 +6,34 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use rookery_gossip::{Member, MemberState, NodeId, Peer};
 use rookery_protocol::{NodeLife, NodeName};
 
 use super::draining::Draining;
+use super::roll::{Roll, Standing};
 use crate::context::NodeContext;
+
+/// How often a node checks whether it trusts its view again.
+const TRUSTED_POLL: Duration = Duration::from_millis(50);
 
 /// This node as a member of its cluster.
 pub struct LocalMember {
     pub(super) context: Arc<NodeContext>,
     joined: AtomicBool,
     draining: Draining,
+    pub(super) roll: Roll,
+    /// What the node still does before it joins.
+    pub(super) preparing: Mutex<Option<String>>,
 }
 
 impl LocalMember {
     pub fn new(context: Arc<NodeContext>) -> Self {
         Self {
+            roll: Roll::new(&context.config().timing()),
+            preparing: Mutex::default(),
             context,
             joined: AtomicBool::new(false),
             draining: Draining::default(),
@@ -32,6 +43,11 @@ impl LocalMember {
     /// Marks this node as joined: another node answered, or none did within the time that the start allows.
     pub fn set_joined(&self) {
         self.joined.store(true, Ordering::Release);
+    }
+
+    /// Says what this node does before it joins, for those who ask why it is not ready.
+    pub fn set_preparing(&self, what: Option<String>) {
+        *self.preparing.lock() = what;
     }
 
     pub fn is_joined(&self) -> bool {
@@ -62,10 +78,23 @@ impl LocalMember {
         urls
     }
 
+    /// The URLs of the nodes that this node does not hear, and that renew their rows.
+    pub fn unheard_urls(&self) -> Vec<String> {
+        let members = self.context.cluster().members().borrow().clone();
+        let renews = |member: &&Member| life_of(&member.peer).is_some_and(|life| !self.may_have_stopped(&life));
+        let unheard = members
+            .iter()
+            .filter(|member| member.state == MemberState::Dead)
+            .filter(renews);
+        unheard.filter_map(|member| member.facts.get("ep").cloned()).collect()
+    }
+
     /// Whether this node is a ready member of its cluster: only then may it be given matches and cluster-wide duties.
     pub fn is_ready(&self) -> bool {
         let own = self.find(&self.context.local().name);
-        self.is_joined() && own.is_some_and(|member| member.state == MemberState::Ready)
+        self.is_joined()
+            && own.is_some_and(|member| member.state == MemberState::Ready)
+            && self.standing() != Standing::CutOff
     }
 
     /// Whether a node of this name is a member that is reachable, or may be (it is only suspected to be down).
@@ -95,15 +124,19 @@ impl LocalMember {
     }
 
     /// Whether this life of a node is still gone once this node trusts its own view. A node that is cut off sees all
-    /// others as dead. It waits here until it reaches them again, which takes some seconds at most.
+    /// others as dead. It waits here until it reaches them again, or the store shows that they have stopped.
     pub async fn stays_gone(&self, life: &NodeLife) -> bool {
-        let mut isolation = self.context.cluster().isolation();
-        if !*isolation.borrow() {
+        if self.trusts_view() {
             return true;
         }
-        // The channel closes only when the mesh stops, and this node with it.
-        let trusted = isolation.wait_for(|isolated| !isolated).await.is_ok();
-        trusted && !self.is_member(life)
+        loop {
+            tokio::time::sleep(TRUSTED_POLL).await;
+            if self.is_member(life) {
+                return false;
+            } else if self.trusts_view() {
+                return true;
+            }
+        }
     }
 
     /// The member of this name, in whichever life it is.
@@ -114,7 +147,7 @@ impl LocalMember {
 }
 
 /// Whether a member in this state may answer requests: it is alive, or only suspected to be down.
-fn may_answer(state: MemberState) -> bool {
+pub(super) fn may_answer(state: MemberState) -> bool {
     match state {
         MemberState::Joining | MemberState::Ready | MemberState::Draining | MemberState::Suspect => true,
         MemberState::Leaving | MemberState::Dead => false,

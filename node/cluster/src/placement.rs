@@ -1,5 +1,5 @@
 //! Chooses the node for a new match: the less loaded one of two random ready nodes. Nodes without capacity are left out
-//! unless all are full.
+//! unless all are full. Also chooses the node for a backup.
 //!
 //! Pure: the caller passes the candidates and the random numbers. Two random choices keep the load nearly as even as
 //! exact knowledge of all loads would, without sending everything to the one node that looked empty a second ago
@@ -15,6 +15,8 @@ pub struct Candidate {
     pub node: NodeLife,
     /// Matches owned, as last reported.
     pub load: u64,
+    /// See [`Headroom::pressure`](crate::facts::Headroom::pressure). It counts before the number of matches.
+    pub pressure: u64,
     /// Whether it accepts more matches.
     pub has_room: bool,
 }
@@ -38,7 +40,29 @@ pub fn choose(candidates: &[Candidate], draws: (u64, u64)) -> Option<&Candidate>
         first
     };
     let (first, second) = (candidates[first as usize], candidates[second as usize]);
-    Some(if second.load < first.load { second } else { first })
+    Some(if (second.pressure, second.load) < (first.pressure, first.load) {
+        second
+    } else {
+        first
+    })
+}
+
+/// What speaks for a node as the backup of a match. Of two values the greater is better, and earlier fields count first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Fitness {
+    pub is_in_other_zone: bool,
+    /// The players of a match that has lost its backup wait while the next one compiles.
+    pub has_module: bool,
+    /// It could run the match, and not only keep its copy.
+    pub has_room: bool,
+}
+
+/// Picks one of the fittest nodes by chance, so that a node that fails as a backup is not chosen every time.
+pub fn choose_backup<N>(mut candidates: Vec<(N, Fitness)>, draw: u64) -> Option<N> {
+    let best = candidates.iter().map(|(_, fitness)| *fitness).max()?;
+    candidates.retain(|(_, fitness)| *fitness == best);
+    let index = draw % candidates.len() as u64;
+    Some(candidates.swap_remove(index as usize).0)
 }
 
 #[cfg(test)]
@@ -52,6 +76,7 @@ mod tests {
                 generation: 1,
             },
             load,
+            pressure: 0,
             has_room: true,
         }
     }
@@ -80,6 +105,35 @@ mod tests {
             choose(&candidates, (0, 0)).is_some(),
             "one that leaves hands its matches over all the same"
         );
+    }
+
+    #[test]
+    fn a_node_under_pressure_is_passed_over_however_few_matches_it_has() {
+        let candidates = [
+            Candidate {
+                pressure: 7,
+                ..candidate("a", 1)
+            },
+            candidate("b", 90),
+        ];
+        assert!((0..2).all(|draw| choose(&candidates, (draw, 0)) == Some(&candidates[1])));
+    }
+
+    #[test]
+    fn a_backup_is_in_another_zone_if_it_can_be_and_has_the_module_if_it_can() {
+        let fitness = |is_in_other_zone, has_module| Fitness {
+            is_in_other_zone,
+            has_module,
+            has_room: true,
+        };
+        let all = [
+            ('a', fitness(false, true)),
+            ('b', fitness(true, false)),
+            ('c', fitness(true, true)),
+            ('d', fitness(true, true)),
+        ];
+        let chosen = |count: usize| [0, 1].map(|draw| choose_backup(all[..count].to_vec(), draw).unwrap());
+        assert_eq!([1, 2, 4].map(chosen), [['a', 'a'], ['b', 'b'], ['c', 'd']]);
     }
 
     #[test]

@@ -4,6 +4,7 @@
 use rookery_gossip::SourceStatus;
 
 use super::member::LocalMember;
+use super::roll::Standing;
 
 /// A node that was ready before must be refused by this many addresses before it believes that it is shut out. With
 /// one, a single misconfigured newcomer could stop a node that serves players alone.
@@ -17,15 +18,25 @@ impl LocalMember {
         } else if let Some(why) = self.shut_out() {
             Some(why)
         } else if !self.is_joined() {
-            Some("joining the cluster".into())
+            Some(
+                self.preparing
+                    .lock()
+                    .clone()
+                    .unwrap_or_else(|| "joining the cluster".into()),
+            )
+        } else if self.standing() == Standing::CutOff {
+            Some(
+                "cut off: the store shows other nodes alive, and none of them answers (is listen.peer open for UDP?)"
+                    .into(),
+            )
         } else {
             None
         }
     }
 
-    /// What is wrong with a node that still accepts players: the store does not answer. Matches continue without it.
+    /// What is wrong with a node that still accepts players: the store does not answer, or takes no writes. Matches continue without it.
     pub fn impairment(&self) -> Option<String> {
-        (!*self.context.store().up().borrow()).then(|| "the store does not answer".into())
+        self.context.store().fault().map(|fault| format!("the store {fault}"))
     }
 
     /// The reason why the cluster refuses this node, if it does. A node that sees other members is part of a cluster,

@@ -158,6 +158,11 @@ fn check_cluster(config: &Config, faults: &mut Faults) {
         };
         faults.rule("cluster.secret", format!("needed {why}; `rookery secret` prints one"));
     }
+    if let Some(zone) = &config.node.zone
+        && (zone.len() > 128 || zone.trim().chars().any(char::is_control))
+    {
+        faults.rule("node.zone", "a zone is one line of at most 128 bytes");
+    }
     let name = &cluster.name;
     if name.is_empty() || name.len() > 64 || !name.chars().all(|c| c.is_ascii_graphic()) {
         faults.rule(

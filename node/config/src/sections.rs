@@ -46,6 +46,9 @@ section! {
         name: Option<NodeName> = None,
         /// Where this node keeps its files: the default database, keys, compiled modules, and recordings of matches that failed.
         data_dir: PathBuf = PathBuf::from("./rookery-data"),
+        /// The availability zone, rack or host of this node, as free text. A match's backup is in another one than its owner wherever that is
+        /// possible. Set it where several nodes can fail together.
+        zone: Option<String> = None,
         /// Whether the client listener serves the demo page, and the picture of the cluster that it draws. `rookery demo` sets
         /// it; leave it off where strangers reach the listener.
         demo_page: bool = false,
@@ -112,6 +115,9 @@ section! {
         /// For tests of failures: `short` makes a node's lease 5 s instead of 10, that of a replicated match 20 s instead of 15 minutes,
         /// and the other leases shorter too. All nodes must have the same value, or a match can have two owners.
         timing: Timers = Timers::Default,
+        /// Whether matches, backups and sessions even out between the nodes by themselves. Turn it off where nodes differ much in size, or
+        /// where you place matches by hand; `rookery rebalance` still works. One node with `false` turns it off for the cluster.
+        rebalance: bool = true,
     }
 }
 
@@ -262,6 +268,9 @@ section! {
         /// Matches that this node runs before new ones go to other nodes; 0 for as many as the kernel has mappings for
         /// (`vm.max_map_count`, some 14,000 by default). Set it where the processor or the memory is full before that.
         matches: u32 = 0,
+        /// The memory that this node plans with; `0B` for the limit of its cgroup, or else the machine's memory. It takes no new matches beyond
+        /// four fifths of it, counting those that it would have to take over. Set it where several nodes share a machine.
+        memory: Size = Size::mib(0),
         /// One value that a player keeps by `storage.put`, as JSON text.
         storage_value: Size = Size::kib(32),
         /// Values that a player keeps so, in all collections together. What modules keep for players does not count.

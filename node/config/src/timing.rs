@@ -19,7 +19,7 @@ pub struct Timing {
     /// The lease under which a node owns matches that have no backup.
     pub node: LeaseTimes,
     /// How long a node's lease holds for matches with a backup. The pair plays on without the database for this long, so a third
-    /// node waits as long before it takes a match of which it has heard neither.
+    /// node waits as long before it takes a match of which it has heard neither, unless a majority has given both up.
     pub pair_lease_ms: u64,
     /// The leader's lease.
     pub leader: LeaseTimes,
@@ -55,6 +55,21 @@ impl Timing {
     /// renewed its row for this long. A node that is alive and cannot reach the database is still a member.
     pub const fn abandoned_after_ms(&self) -> u64 {
         3 * self.node.lasts_ms
+    }
+
+    /// When a node that others take for dead has stopped by the store's account, too: it has missed two renewals.
+    pub const fn stopped_after_ms(&self) -> u64 {
+        self.node.lasts_ms * 3 / 5
+    }
+
+    /// When a node's next renewal is overdue.
+    pub const fn overdue_after_ms(&self) -> u64 {
+        self.node.renew_every_ms * 7 / 5
+    }
+
+    /// How long the lease for matches with a backup holds without the database, unless a majority of the node's witnesses vouches for it.
+    pub const fn unsupported_ms(&self) -> u64 {
+        2 * self.node.lasts_ms
     }
 
     /// How often players with tickets are reported as present. One report may fail.

@@ -13,13 +13,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rookery_cluster::facts::{self, FULL, Headroom, LOAD};
 use rookery_cluster::placement::{self, Candidate};
 use rookery_config::Create;
-use rookery_owner::capacity::FULL;
 use rookery_protocol::client::Payload;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
-use rookery_protocol::{MatchId, NodeLife, NodeName, PlayerId};
+use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use rookery_runtime::matches::part::Invitee;
 use rookery_store::{Cas, Configuration, CreateMatchError, MatchKind, MatchRow, MatchStatus, NewMatch as NewRow, Swap};
 
@@ -239,8 +239,7 @@ impl Matches {
         if candidates.is_empty() || candidates.iter().any(|candidate| candidate.has_room) {
             return Ok(());
         }
-        let message =
-            "every node has as many matches as it takes: add nodes, or raise vm.max_map_count or limits.matches";
+        let message = "every node has as many matches as it takes: add nodes or memory, or raise vm.max_map_count or limits.matches";
         Err(Refusal::new(ErrorCode::Unavailable, message))
     }
 
@@ -251,10 +250,25 @@ impl Matches {
         chosen.map_or_else(|| self.context.local().clone(), |candidate| candidate.node.clone())
     }
 
-    /// The same, without this node among the candidates.
+    /// The less loaded of two random ready nodes other than this one.
     pub fn place_beside(&self, node: &NodeName) -> Option<NodeName> {
+        self.place_among(|name| name != node)
+    }
+
+    /// Where a match of this module goes that leaves a node: to one that has compiled the module, if there is one.
+    pub(super) fn place_moving(&self, from: &NodeName, module: &Digest) -> Option<NodeName> {
+        let is_warm = |name: &NodeName| {
+            self.member
+                .find(name)
+                .is_some_and(|member| facts::has_module(&member, module) && !member.facts.contains_key(FULL))
+        };
+        self.place_among(|name| name != from && is_warm(name))
+            .or_else(|| self.place_beside(from))
+    }
+
+    fn place_among(&self, fits: impl Fn(&NodeName) -> bool) -> Option<NodeName> {
         let mut candidates = self.candidates();
-        candidates.retain(|candidate| candidate.node.name != *node);
+        candidates.retain(|candidate| fits(&candidate.node.name));
         let chosen = placement::choose(&candidates, (rand::random(), rand::random()));
         chosen.map(|candidate| candidate.node.name.clone())
     }
@@ -267,7 +281,7 @@ impl Matches {
                 let owned = self.executor().owned();
                 (owned, self.capacity().has_room(owned))
             } else {
-                let load = member.facts.get("load").and_then(|load| load.parse().ok());
+                let load = member.facts.get(LOAD).and_then(|load| load.parse().ok());
                 (load.unwrap_or(0), !member.facts.contains_key(FULL))
             };
             Some(Candidate {
@@ -276,6 +290,7 @@ impl Matches {
                     generation: member.peer.generation,
                 },
                 load,
+                pressure: Headroom::of(member).pressure,
                 has_room,
             })
         });

@@ -29,6 +29,7 @@ use super::mail::MailRouter;
 use super::recordings::{self, Recordings};
 use super::records::Records;
 use super::replication::Replicator;
+use crate::under_way::{Mark, UnderWay};
 
 /// Effects of all matches that wait to be performed. Beyond this, a match is answered `busy`.
 const EFFECTS_MAX: usize = 16_384;
@@ -52,6 +53,7 @@ struct End {
     match_id: MatchId,
     epoch: u64,
     match_end: MatchEnd,
+    _mark: Mark,
 }
 
 /// The parts of the node that the callbacks use.
@@ -64,6 +66,7 @@ pub struct ExecutorHostParts {
     pub recordings: Arc<Recordings>,
     pub saver: Saver,
     pub replicator: Arc<Replicator>,
+    pub under_way: UnderWay,
 }
 
 /// The node as the executor threads see it.
@@ -185,6 +188,7 @@ impl Callbacks for ExecutorHost {
                 match_id,
                 epoch,
                 match_end,
+                _mark: self.parts.under_way.mark(match_id),
             })
             .is_err()
         {
@@ -281,6 +285,7 @@ async fn write_end(context: &NodeContext, records: &Records, end: End) {
         match_id,
         epoch,
         match_end,
+        _mark,
     } = end;
     let (status, outcome, reason) = match match_end {
         MatchEnd::Ended { outcome } => (FinalStatus::Ended, Some(outcome), None),

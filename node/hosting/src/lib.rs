@@ -3,6 +3,7 @@
 //!
 //! It knows no sessions: they call it.
 
+mod audit;
 pub mod create;
 pub mod executor_host;
 pub mod list;
@@ -17,9 +18,11 @@ pub mod recordings;
 pub mod records;
 pub mod replication;
 pub mod searches;
+pub mod shedding;
 mod start;
 pub mod start_record;
 pub mod takeover;
+pub mod under_way;
 pub mod upgrading;
 
 pub use rookery_owner as owner;

@@ -3,14 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rookery_base::backoff;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
-use rookery_store::{Configuration, MatchStatus, StoreError};
+use rookery_store::{Configuration, MatchRow, MatchStatus, StoreError};
 
 use super::matches::Matches;
 
 /// After this node was suspended, how long other nodes may still be writing their verdict that it is dead: the last
 /// step of the failure detector, and a grouped write.
 const VERDICT_WITHIN: Duration = Duration::from_secs(5);
+
+/// How often a node that takes another one for dead checks whether the store may bear that out.
+const STOPPED_POLL: Duration = Duration::from_millis(250);
 
 /// Matches checked before the listings are read again.
 const CHECKED_AT_ONCE: usize = 256;
@@ -28,31 +32,64 @@ impl Matches {
         self.lose_matches_of(name, generation - 1).await
     }
 
-    /// Marks the running matches of a dead node as lost, and takes over those that it had not started.
+    /// Marks the running matches of a life that is known to be over as lost, and takes over those that it had not started.
     ///
     /// # Errors
     /// The store's.
     pub async fn lose_matches_of(self: &Arc<Self>, node: &NodeName, generation: u64) -> Result<(), StoreError> {
-        let store = self.context.store();
-        let lost = store.lose_matches_of(node, generation).await?;
+        let (store, local) = (self.context.store(), self.context.local());
+        self.note_lost(node, generation, &store.lose_matches_of(node, generation).await?);
+        while self.start_reassigned(
+            store
+                .reassign_starting(node, generation, local, REASSIGNED_AT_ONCE)
+                .await?,
+        ) {}
+        Ok(())
+    }
+
+    /// Does what [`Matches::lose_matches_of`] does for a life that this node does not hear any more, as soon as the store shows that it has
+    /// stopped renewing its row. Returns then, or when it is heard again. `on_error` is called while the store does not answer.
+    pub async fn write_off(self: &Arc<Self>, life: &NodeLife, mut on_error: impl FnMut(&StoreError)) {
+        let (store, stopped_ms) = (self.context.store(), self.context.config().timing().stopped_after_ms());
+        let mut again = backoff::STORE;
+        while !self.member.is_member(life) {
+            if !self.member.trusts_view() || !self.member.may_have_stopped(life) {
+                tokio::time::sleep(STOPPED_POLL).await;
+                continue;
+            }
+            match store
+                .write_off(life, stopped_ms, self.context.local(), REASSIGNED_AT_ONCE)
+                .await
+            {
+                Ok(Some(written)) => {
+                    self.note_lost(&life.name, life.generation, &written.lost);
+                    if !self.start_reassigned(written.reassigned) {
+                        return;
+                    }
+                }
+                Ok(None) => tokio::time::sleep(STOPPED_POLL * 2).await,
+                Err(error) => {
+                    on_error(&error);
+                    again.pause().await;
+                }
+            }
+        }
+    }
+
+    fn note_lost(&self, node: &NodeName, generation: u64, lost: &[MatchId]) {
         if !lost.is_empty() {
             self.context.metrics().matches_lost.inc_by(lost.len() as u64);
             tracing::warn!(%node, generation, matches = lost.len(), "matches were lost with their node");
         }
-        loop {
-            let local = self.context.local();
-            let begun = store
-                .reassign_starting(node, generation, local, REASSIGNED_AT_ONCE)
-                .await?;
-            let more = begun.len() == REASSIGNED_AT_ONCE as usize;
-            for row in begun {
-                let matches = Arc::clone(self);
-                self.context.spawn(async move { matches.start_and_log(row).await });
-            }
-            if !more {
-                return Ok(());
-            }
+    }
+
+    /// Returns whether there may be more.
+    fn start_reassigned(self: &Arc<Self>, rows: Vec<MatchRow>) -> bool {
+        let is_full = rows.len() == REASSIGNED_AT_ONCE as usize;
+        for row in rows {
+            self.context.spawn(Arc::clone(self).start_and_log(row));
         }
+        is_full
     }
 
     /// Drops the matches that are not ours any more according to the store: this node was suspended, and the others
@@ -97,7 +134,7 @@ impl Matches {
     }
 
     /// Drops a match if it is not ours according to the store, and has its players told.
-    async fn drop_if_lost(&self, match_id: MatchId) -> Result<(), StoreError> {
+    pub(super) async fn drop_if_lost(&self, match_id: MatchId) -> Result<(), StoreError> {
         let Some(epoch) = self.executor.epoch_of(match_id) else {
             return Ok(());
         };

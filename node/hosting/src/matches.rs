@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use rookery_cluster::channels::DOWN;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::ClusterDirectory;
+use rookery_cluster::facts::Headroom;
 use rookery_cluster::member::{LocalMember, node_id};
 use rookery_cluster::peers::Peers;
 use rookery_gossip::MemberState;
@@ -26,6 +27,8 @@ use tokio::sync::mpsc;
 use super::modules::Modules;
 use super::moving::incoming::Incoming;
 use super::replication::Replicator;
+use super::shedding::Pinned;
+use super::under_way::UnderWay;
 
 /// Matches that this node has lost to others and whose players were not told yet. To tell the players the match is
 /// looked up, so the bound is that of the look-ups.
@@ -43,6 +46,7 @@ pub struct MatchesParts {
     pub replicator: Arc<Replicator>,
     pub lanes: Arc<Lanes>,
     pub fence: Fence,
+    pub capacity: Capacity,
 }
 
 /// The matches of this node, and access to those of other nodes.
@@ -61,6 +65,9 @@ pub struct Matches {
     /// Until when this node may send for the matches under its lease.
     pub(super) fence: Fence,
     capacity: Capacity,
+    pub(super) under_way: UnderWay,
+    pub(super) pinned: Pinned,
+    pub(super) turns: super::promotion::Turns,
     /// Matches, with their epochs, of which it is not known yet whether their rows say `running`.
     pub(super) unconfirmed: Mutex<HashSet<(MatchId, u64)>>,
     pub(super) lost: mpsc::Sender<MatchId>,
@@ -81,10 +88,14 @@ impl Matches {
             replicator,
             lanes,
             fence,
+            capacity,
         } = parts;
         let (lost, told) = mpsc::channel(LOST_MAX);
         let matches = Self {
-            capacity: Capacity::new(context.config().limits.matches),
+            capacity,
+            under_way: UnderWay::default(),
+            pinned: Pinned::default(),
+            turns: super::promotion::Turns::default(),
             context,
             member,
             peers,
@@ -124,6 +135,29 @@ impl Matches {
     /// How many matches this node takes.
     pub fn capacity(&self) -> &Capacity {
         &self.capacity
+    }
+
+    /// Ends the lease for good: matches under it send nothing more, and no copy is taken over.
+    pub fn seal(&self) {
+        self.fence.seal();
+    }
+
+    /// The matches that are this node's and do not run.
+    pub fn under_way(&self) -> &UnderWay {
+        &self.under_way
+    }
+
+    /// What the other ready nodes together lack to take over this node's matches that have backups, if anything.
+    pub fn others_lack(&self) -> Option<&'static str> {
+        let members = self.context.cluster().members().borrow().clone();
+        let others = members
+            .ready()
+            .filter(|member| member.peer.node.as_str() != self.context.local().name.as_str());
+        let surviving = self
+            .executor
+            .count(|listing| listing.backup.is_some() || listing.lacks_backup);
+        self.capacity
+            .others_lack(surviving as u64, &others.map(Headroom::of).collect::<Vec<_>>())
     }
 
     /// Tells every gateway that the match is on this node now. A gateway that misses this looks the match up when the

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rookery_base::metrics::{MoveReason, PauseReason};
+use rookery_cluster::facts::FULL;
 use rookery_cluster::retry;
 use rookery_gossip::MemberState;
 use rookery_owner::executor::{Frozen, Origin, Restored};
@@ -59,6 +60,9 @@ impl Matches {
         // Counted on the node where the match arrives: a node that drains may be gone before its metrics are read.
         if let Some(cause) = cause {
             self.context.metrics().match_moved(reason_of(cause));
+            if cause == MoveCause::Operator {
+                self.pinned.insert(row.id);
+            }
             if row.kind == MatchKind::Zone {
                 self.context.metrics().zone_moves.inc();
             }
@@ -94,10 +98,15 @@ impl Matches {
         }
         let owner = row.configuration.owner.name;
         let backup = row.configuration.backup.map(|backup| backup.name);
-        let to = match to.or(backup.filter(|backup| ready_life(self, backup).is_ok())) {
+        let has_room = |name: &NodeName| {
+            self.member
+                .find(name)
+                .is_some_and(|member| !member.facts.contains_key(FULL))
+        };
+        let to = match to.or(backup.filter(|backup| ready_life(self, backup).is_ok() && has_room(backup))) {
             Some(to) => to,
             None => self
-                .place_beside(&owner)
+                .place_moving(&owner, &row.digest)
                 .ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "there is no other node that takes matches"))?,
         };
         if to == owner {
@@ -450,7 +459,7 @@ fn expect_done(answer: PeerAnswer) -> Result<(), Refusal> {
 }
 
 /// The current life of a node, if the node takes matches.
-fn ready_life(matches: &Matches, name: &NodeName) -> Result<NodeLife, Refusal> {
+pub(super) fn ready_life(matches: &Matches, name: &NodeName) -> Result<NodeLife, Refusal> {
     match matches.member.find(name) {
         None => Err(Refusal::new(
             ErrorCode::NodeNotFound,

@@ -2,6 +2,11 @@
 //!
 //! The match keeps its incarnation, and the replay gives its outputs the numbers that they had, so players get neither a gap nor a repeat.
 //! Its clock has run on meanwhile. The match logic is not told: its memory is as it was.
+//!
+//! Invariant: a good copy is never given up. While it waits for its turn the match counts as under way, and if this node has no room to run
+//! it, it is kept or handed on (`handing_on`).
+
+mod handing_on;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,20 +17,25 @@ use rookery_base::backoff;
 use rookery_base::clock::boot_ms;
 use rookery_base::metrics::PauseReason;
 use rookery_cluster::retry;
+use rookery_gossip::MemberState;
 use rookery_owner::executor::Origin;
+use rookery_owner::primary::OwnerInput;
 use rookery_owner::room::Rebuilt;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::MoveCause;
 use rookery_protocol::{Digest, NodeLife};
 use rookery_runtime::wasm::Module;
+use rookery_store::MatchStatus;
 use rookery_store::{Cas, FinalStatus, Finish, MatchRow, Pin};
+use tokio::sync::Semaphore;
 
 use super::matches::Matches;
 use super::modules::Purpose;
-use super::replication::Promotion;
+use super::replication::{CopyImage, Promotion};
+use super::under_way::Mark;
 use super::upgrading::pin_until_known;
 
-/// Copies of one statement that are replayed at the same time.
+/// Copies of one statement that are on their way to their threads at the same time.
 const REBUILT_AT_ONCE: usize = 32;
 
 /// A row that was read longer ago is confirmed before the match sends. This node may have been suspended for longer than its lease.
@@ -34,6 +44,37 @@ const ROW_HOLDS_MS: u64 = 2_000;
 /// How long a match that is rebuilt waits for the others of its statement. Once it runs it gets seconds of inputs at once, and behind
 /// those of a hundred matches the next ones took seconds. Less than [`ROW_HOLDS_MS`].
 const WAIT_FOR_OTHERS: Duration = Duration::from_millis(1_800);
+
+/// Rows that are confirmed at the same time. Thousands would keep everything else from the store.
+const CONFIRMED_AT_ONCE: usize = 4;
+
+/// Copies that are handed on at the same time. Other nodes state their room once a second.
+const HANDED_ON_AT_ONCE: usize = 8;
+
+/// Bounds what all take-overs of a node do at the same time.
+#[derive(Debug)]
+pub(crate) struct Turns {
+    /// One for each processor. More replays would starve the tasks that renew the lease and answer probes.
+    replay: Semaphore,
+    confirm: Semaphore,
+    hand_on: Semaphore,
+}
+
+impl Default for Turns {
+    fn default() -> Self {
+        Self {
+            replay: Semaphore::new(std::thread::available_parallelism().map_or(1, |count| count.get())),
+            confirm: Semaphore::new(CONFIRMED_AT_ONCE),
+            hand_on: Semaphore::new(HANDED_ON_AT_ONCE),
+        }
+    }
+}
+
+/// Why a copy has not become a match.
+enum NotRebuilt {
+    NoRoom,
+    Unusable(Refusal),
+}
 
 /// A match that is rebuilt and sends nothing yet.
 struct OnThread {
@@ -54,24 +95,22 @@ impl Matches {
                 "matches of a node that is gone continue from their backups here"
             );
         }
-        self.context.spawn(Arc::clone(self).continue_copies(promotions));
+        let marked = promotions
+            .into_iter()
+            .map(|promotion| (self.under_way.mark(promotion.row.id), promotion));
+        self.context.spawn(Arc::clone(self).continue_copies(marked.collect()));
     }
 
-    async fn continue_copies(self: Arc<Self>, promotions: Vec<Promotion>) {
-        let rebuild = |promotion: Promotion| {
-            let (matches, row) = (Arc::clone(&self), promotion.row.clone());
-            async move { (row, matches.rebuild_copy(promotion).await) }
+    async fn continue_copies(self: Arc<Self>, promotions: Vec<(Mark, Promotion)>) {
+        let rebuild = |(mark, mut promotion): (Mark, Promotion)| {
+            let matches = Arc::clone(&self);
+            async move { (matches.rebuild_copy(&mut promotion).await, promotion, mark) }
         };
-        let release = |(row, rebuilt): (MatchRow, Result<OnThread, Refusal>)| {
+        let release = |(rebuilt, promotion, mark): (Result<OnThread, NotRebuilt>, Promotion, Mark)| {
             let matches = Arc::clone(&self);
             async move {
-                match rebuilt {
-                    Ok(rebuilt) => matches.release_copy(&row, rebuilt).await,
-                    Err(refusal) => {
-                        tracing::error!(target = %row.id, %refusal, "a match does not continue from its copy");
-                        matches.give_up_copy(&row).await;
-                    }
-                }
+                matches.continue_copy(promotion, rebuilt).await;
+                drop(mark);
             }
         };
         let mut rebuilt = stream::iter(promotions)
@@ -93,16 +132,60 @@ impl Matches {
             .await;
     }
 
-    async fn rebuild_copy(&self, promotion: Promotion) -> Result<OnThread, Refusal> {
-        let modules = self.modules_of(&promotion).await?;
-        let Promotion { row, copy, ahead, .. } = promotion;
-        let snapshot = copy.image.ok_or_else(|| unusable("it has no snapshot"))?;
-        let versions = modules.clone();
-        let rebuilding = tokio::task::spawn_blocking(move || match ahead.and_then(|ahead| ahead.take()) {
-            Some(rebuilt) => Ok(rebuilt),
-            None => Rebuilt::new(&snapshot, copy.journal.iter().map(|batch| &batch.records), &versions).map(Box::new),
-        });
-        let rebuilt = rebuilding.await.map_err(unusable)?.map_err(unusable)?;
+    async fn continue_copy(self: &Arc<Self>, mut promotion: Promotion, mut rebuilt: Result<OnThread, NotRebuilt>) {
+        loop {
+            match rebuilt {
+                Ok(rebuilt) => return self.release_copy(&promotion.row, rebuilt).await,
+                Err(NotRebuilt::Unusable(refusal)) => {
+                    tracing::error!(target = %promotion.row.id, %refusal, "a match does not continue from its copy");
+                    return self.give_up_copy(&promotion.row).await;
+                }
+                Err(NotRebuilt::NoRoom) => {
+                    if !Box::pin(self.keep_or_hand_on(&mut promotion)).await {
+                        return;
+                    }
+                    rebuilt = self.rebuild_copy(&mut promotion).await;
+                }
+            }
+        }
+    }
+
+    /// Puts the match on its thread. The promotion keeps its copy unless that succeeds.
+    async fn rebuild_copy(&self, promotion: &mut Promotion) -> Result<OnThread, NotRebuilt> {
+        let modules = self.modules_of(promotion).await.map_err(NotRebuilt::Unusable)?;
+        let image = promotion
+            .copy
+            .image
+            .clone()
+            .ok_or_else(|| unusable("it has no snapshot"))?;
+        let (journal, ahead) = (promotion.copy.journal.clone(), promotion.ahead.take());
+        let (versions, capacity, executor) = (modules.clone(), self.capacity().clone(), self.executor.clone());
+        let rebuild = move || {
+            if let Some(rebuilt) = ahead.and_then(|ahead| ahead.take()) {
+                return Ok(rebuilt);
+            }
+            let mut reservation = capacity
+                .reserve_start(executor.owned(), image.rebuild_bytes())
+                .ok_or(NotRebuilt::NoRoom)?;
+            let rebuilt = Rebuilt::new(
+                &image.into_snapshot(),
+                journal.iter().map(|batch| &batch.records),
+                &versions,
+            );
+            reservation.settle();
+            match rebuilt {
+                Ok(rebuilt) => Ok((Box::new(rebuilt), reservation)),
+                Err(error) if error.is_lack_of_room() => {
+                    capacity.exhausted();
+                    Err(NotRebuilt::NoRoom)
+                }
+                Err(error) => Err(unusable(error)),
+            }
+        };
+        let turn = self.turns.replay.acquire().await;
+        let (rebuilt, _reservation) = tokio::task::spawn_blocking(rebuild).await.map_err(unusable)??;
+        drop(turn);
+        let row = &promotion.row;
         let digest = rebuilt.part().start().digest;
         let module = modules
             .get(&digest)
@@ -112,8 +195,21 @@ impl Matches {
         let now_ms = boot_ms()
             .saturating_sub_signed(promotion.origin_ms)
             .max(rebuilt.part().now_ms());
-        self.put_on_thread(&row, module, Origin::Copy { rebuilt, now_ms })
-            .await?;
+        let backup = row.configuration.backup.clone();
+        // Only a thread with a full inbox refuses a match that is rebuilt.
+        let put = self
+            .put_on_thread(
+                row,
+                module,
+                Origin::Copy {
+                    rebuilt,
+                    now_ms,
+                    backup,
+                },
+            )
+            .await;
+        put.map_err(|_| NotRebuilt::NoRoom)?;
+        (promotion.copy.image, promotion.copy.journal) = Default::default();
         Ok(OnThread {
             digest,
             gateways,
@@ -126,21 +222,23 @@ impl Matches {
 
     async fn release_copy(self: &Arc<Self>, row: &MatchRow, rebuilt: OnThread) {
         let (match_id, epoch, digest) = (row.id, row.configuration.epoch, rebuilt.digest);
-        // If the previous owner died in the middle of an upgrade, the copy has the version that players have seen.
-        if digest != row.digest || boot_ms() > rebuilt.asked_ms + ROW_HOLDS_MS {
-            let pin = Pin {
-                id: match_id,
-                epoch,
-                from: row.digest,
-                to: digest,
-            };
-            if let Cas::Superseded(_) = pin_until_known(self, &pin).await {
-                self.context.metrics().ownership_conflicts.inc();
-                self.executor.drop_match(match_id, epoch);
-                return;
-            }
+        if (digest != row.digest || boot_ms() > rebuilt.asked_ms + ROW_HOLDS_MS) && !self.confirm(row, digest).await {
+            self.context.metrics().ownership_conflicts.inc();
+            self.executor.drop_match(match_id, epoch);
+            return;
         }
         self.release_arrived(row, rebuilt.gateways, rebuilt.cause).await;
+        // The previous owner may have become the backup only until there is another one.
+        let stays = |life: &NodeLife| {
+            self.member.is_member(life)
+                && self
+                    .member
+                    .find(&life.name)
+                    .is_some_and(|member| member.state != MemberState::Draining)
+        };
+        if let Some(backup) = row.configuration.backup.clone().filter(|backup| !stays(backup)) {
+            self.executor.ownership(match_id, OwnerInput::Gone(backup));
+        }
         if rebuilt.cause.is_none() {
             self.context.metrics().matches_taken_over.inc();
             if let Some(since_ms) = rebuilt.silent_since_ms {
@@ -150,14 +248,36 @@ impl Matches {
         }
     }
 
+    /// Whether the row still has this epoch. If the previous owner died in the middle of an upgrade, the copy has the version that players
+    /// have seen, and the row gets that.
+    async fn confirm(&self, row: &MatchRow, digest: Digest) -> bool {
+        let (id, epoch) = (row.id, row.configuration.epoch);
+        let _turn = self.turns.confirm.acquire().await;
+        if digest != row.digest {
+            return pin_until_known(
+                self,
+                &Pin {
+                    id,
+                    epoch,
+                    from: row.digest,
+                    to: digest,
+                },
+            )
+            .await
+                == Cas::Done;
+        }
+        let current = retry::until_answered(|| self.context.store().read_match(id), |_| {}).await;
+        matches!(current, Ok(Some(current)) if current.status == MatchStatus::Running && current.configuration.epoch == epoch)
+    }
+
     /// Every version of the module that the match ran since its snapshot.
     async fn modules_of(&self, promotion: &Promotion) -> Result<BTreeMap<Digest, Module>, Refusal> {
         let Promotion { copy, module, .. } = promotion;
-        let first = copy.image.iter().map(|snapshot| &snapshot.since);
-        let changes = first.chain(copy.journal.iter().map(|batch| &batch.records));
-        let digests: Vec<Digest> = changes
-            .filter_map(|changes| Some(changes.room.as_ref()?.digest))
-            .collect();
+        let later = copy
+            .journal
+            .iter()
+            .filter_map(|batch| Some(batch.records.room.as_ref()?.digest));
+        let digests: Vec<Digest> = copy.image.iter().filter_map(CopyImage::digest).chain(later).collect();
         let mut modules: BTreeMap<_, _> = module.iter().map(|module| (module.digest(), module.clone())).collect();
         let mut again = backoff::STORE;
         for digest in digests {
@@ -198,6 +318,9 @@ impl Matches {
     }
 }
 
-fn unusable(why: impl std::fmt::Display) -> Refusal {
-    Refusal::new(ErrorCode::Internal, format!("the copy cannot be used: {why}"))
+fn unusable(why: impl std::fmt::Display) -> NotRebuilt {
+    NotRebuilt::Unusable(Refusal::new(
+        ErrorCode::Internal,
+        format!("the copy cannot be used: {why}"),
+    ))
 }

@@ -2,40 +2,48 @@
 //! crate `rookery_ownership`. This is its driver.
 //!
 //! An owner's machine lives with its room (`owner::primary`), and reaches others through [`Replicator`]. The machines of this node's copies
-//! are in `copies`. `rows` asks the database for both, `transfer` carries large messages, and `hosting::promotion` makes a match of a copy.
+//! are in `copies`. `choice` says where backups go, `rows` asks the database for both, `transfer` carries large messages, and `hosting::promotion` makes a match of a copy.
 //!
 //! A match is created without a backup, and gets its first one as it gets every later one: snapshot, acknowledgement, swap. A node of a
 //! version that states no format of ours in gossip gets no copies. Matches move to and from it by their saved state (`moving`).
 
 mod ahead;
+mod choice;
 mod copies;
+mod image;
 mod probe;
 mod rows;
 mod transfer;
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rand::seq::IteratorRandom;
-use rookery_gossip::{Member, MemberState, Peer};
+use tokio::runtime::Handle;
+
+use rookery_gossip::{Member, MemberState};
 use rookery_ownership::message::{Answer, Batch, Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;
+use rookery_protocol::peer::MoveCause;
 use rookery_protocol::peer::replication::{FORMAT, FORMAT_PACKED, Piece, Replication, ReplicationBody};
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
 
 pub use self::copies::Promotion;
+pub use self::image::CopyImage;
 use rookery_base::clock::boot_ms;
 use rookery_cluster::channels::REPLICATION;
 use rookery_cluster::context::NodeContext;
+use rookery_cluster::facts::zone_fact;
 use rookery_cluster::member::{LocalMember, life_of, node_id};
 use rookery_config::Service;
 use rookery_owner::Executor;
-use rookery_owner::capacity::FULL;
+use rookery_owner::capacity::Capacity;
 use rookery_owner::fence::Fence;
 use rookery_owner::primary::{BackupChoice, OwnerInput, PrimaryIo};
 use rookery_owner::room::CapturedRoom;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 
 use self::copies::{Copies, CopyEffect};
 use self::rows::{Asker, RowQueue, ownership_of};
@@ -51,8 +59,8 @@ const SMALL_BYTES_MAX: usize = 2 << 20;
 /// How often the machines of copies are woken.
 const WAKE_EVERY: Duration = Duration::from_millis(100);
 
-/// An owner that has sent no events for this long is probed, once. Under load gossip takes seconds longer to miss it.
-const QUIET_MS: u64 = 100;
+/// Answers that wait for a copy which is being handed on. Its machine asks again for what is dropped.
+const ANSWERS_MAX: usize = 64;
 
 /// How often copies are compared with the rows: nobody tells a backup that it is none any more.
 const COMPARE_EVERY: Duration = Duration::from_secs(1);
@@ -64,24 +72,35 @@ pub struct ReplicatorParts {
     pub executor: Executor,
     pub modules: Modules,
     pub fence: Fence,
+    pub capacity: Capacity,
 }
 
 /// This node as a backup, and the way of its owners to theirs.
 pub struct Replicator {
     parts: ReplicatorParts,
+    this: Weak<Self>,
+    /// The threads of matches have no runtime of their own.
+    runtime: Handle,
     copies: Mutex<Copies>,
     rows: RowQueue,
     transfers: Transfers,
     arriving: Mutex<Reassembly>,
+    zone: Option<String>,
+    /// Matches that this node owns and keeps as copies for lack of room, and the way to their machines.
+    unstarted: Mutex<HashMap<MatchId, mpsc::Sender<OwnerInput>>>,
 }
 
 impl Replicator {
     pub fn new(parts: ReplicatorParts) -> Arc<Self> {
-        Arc::new(Self {
+        Arc::new_cyclic(|this| Self {
+            this: this.clone(),
+            runtime: Handle::current(),
             copies: Mutex::new(Copies::new(parts.context.local().clone())),
             rows: RowQueue::default(),
             transfers: Transfers::new(Arc::clone(&parts.context)),
             arriving: Mutex::default(),
+            zone: zone_fact(parts.context.config().node.zone.as_deref()),
+            unstarted: Mutex::default(),
             parts,
         })
     }
@@ -118,6 +137,47 @@ impl Replicator {
         self.copies.lock().named()
     }
 
+    /// How many matches this node has taken over and has no room to run.
+    pub fn awaiting_room(&self) -> usize {
+        self.unstarted.lock().len()
+    }
+
+    pub(crate) fn has_copy(&self, match_id: MatchId) -> bool {
+        self.copies.lock().contains(match_id)
+    }
+
+    /// Tells the backup of a match that its owner does not have to take over.
+    pub(crate) fn yield_missing(&self, backup: &NodeLife, match_id: MatchId, epoch: u64) {
+        let body = ReplicationBody::Yield {
+            last: 0,
+            cause: MoveCause::Rebalance,
+            keeps_copy: false,
+        };
+        self.send(backup, Replication { match_id, epoch, body });
+    }
+
+    /// Has the answers and rows for the owner of this match go to the caller, until [`Replicator::end_awaiting_room`].
+    pub(crate) fn await_room(&self, match_id: MatchId) -> mpsc::Receiver<OwnerInput> {
+        let (sender, inputs) = mpsc::channel(ANSWERS_MAX);
+        self.unstarted.lock().insert(match_id, sender);
+        inputs
+    }
+
+    /// The receiver of [`Replicator::await_room`] was dropped.
+    pub(crate) fn end_awaiting_room(&self, match_id: MatchId) {
+        let mut unstarted = self.unstarted.lock();
+        if unstarted.get(&match_id).is_some_and(mpsc::Sender::is_closed) {
+            unstarted.remove(&match_id);
+        }
+    }
+
+    fn tell_owner(&self, match_id: MatchId, input: OwnerInput) {
+        if let Some(inputs) = self.unstarted.lock().get(&match_id) {
+            let _ = inputs.try_send(input.clone());
+        }
+        self.parts.executor.ownership(match_id, input);
+    }
+
     /// Handles a message of an owner or a backup. Returns whether it could be decoded.
     pub fn message(self: &Arc<Self>, from: NodeLife, bytes: &[u8]) -> bool {
         let Ok(Replication { match_id, epoch, body }) = peer::decode(bytes) else {
@@ -125,9 +185,7 @@ impl Replicator {
         };
         let answered = |answer| {
             let (from, answer) = (from.clone(), ToOwner { epoch, answer });
-            self.parts
-                .executor
-                .ownership(match_id, OwnerInput::Answer { from, answer });
+            self.tell_owner(match_id, OwnerInput::Answer { from, answer });
         };
         let told = |body, cause| {
             if self.is_on() {
@@ -136,13 +194,28 @@ impl Replicator {
             }
         };
         match body {
-            ReplicationBody::Snapshot { at, snapshot: image } => told(Body::Image { at, image }, None),
+            ReplicationBody::Snapshot { at, snapshot } => {
+                let image = CopyImage::Received(snapshot);
+                if self.has_copy(match_id) || self.parts.capacity.admit_copy(image.bytes()) {
+                    told(Body::Image { at, image }, None);
+                } else {
+                    let body = ReplicationBody::Refused;
+                    self.send_small(&from, peer::encode(&Replication { match_id, epoch, body }));
+                }
+            }
             ReplicationBody::Append {
                 after,
                 up_to,
                 changes: records,
             } => told(Body::Append(Batch { after, up_to, records }), None),
-            ReplicationBody::Yield { last, cause } => told(Body::Yield { last }, Some(cause)),
+            ReplicationBody::Yield {
+                last,
+                cause,
+                keeps_copy,
+            } => match keeps_copy {
+                true => told(Body::Exchange { last }, Some(cause)),
+                false => told(Body::Yield { last }, Some(cause)),
+            },
             ReplicationBody::Has { up_to, snapshot: image } => answered(Answer::Has { up_to, image }),
             ReplicationBody::Lacks { after } => answered(Answer::Lacks { after }),
             ReplicationBody::Refused => answered(Answer::Refused),
@@ -177,7 +250,7 @@ impl Replicator {
     }
 
     /// Steps copies, and performs what comes of it.
-    fn with_copies<T>(self: &Arc<Self>, step: impl FnOnce(&mut Copies) -> T) -> T {
+    fn with_copies<T>(&self, step: impl FnOnce(&mut Copies) -> T) -> T {
         let mut copies = self.copies.lock();
         copies.set_time(boot_ms(), self.parts.fence.holds(), self.parts.fence.is_sealed());
         let result = step(&mut copies);
@@ -199,8 +272,9 @@ impl Replicator {
         result
     }
 
-    fn compile(self: &Arc<Self>, match_id: MatchId, digest: Digest) {
-        let replicator = Arc::clone(self);
+    fn compile(&self, match_id: MatchId, digest: Digest) {
+        let Some(replicator) = self.this.upgrade() else { return };
+        let _entered = self.runtime.enter();
         self.parts.context.spawn(async move {
             let loaded = replicator.parts.modules.load(digest, Purpose::RunningMatch).await;
             if let Err(refusal) = &loaded {
@@ -225,10 +299,7 @@ impl Replicator {
             let mut promotions = Vec::new();
             for (match_id, asker, row) in answers {
                 match asker {
-                    Asker::Owner => self
-                        .parts
-                        .executor
-                        .ownership(match_id, OwnerInput::Row(row.as_ref().map(ownership_of))),
+                    Asker::Owner => self.tell_owner(match_id, OwnerInput::Row(row.as_ref().map(ownership_of))),
                     Asker::Backup => promotions.extend(self.with_copies(|copies| copies.row(match_id, asked_ms, row))),
                 }
             }
@@ -242,7 +313,7 @@ impl Replicator {
     /// Wakes the copies, checks owners that have fallen quiet, and has a backup replaced that drains, until the node stops.
     async fn watch_members(self: Arc<Self>) {
         let ReplicatorParts { context, executor, .. } = &self.parts;
-        let (mut draining, mut checked_to_ms) = (BTreeSet::new(), boot_ms());
+        let (mut draining, mut schedule, mut probes) = (BTreeSet::new(), probe::Schedule::default(), JoinSet::new());
         loop {
             tokio::time::sleep(WAKE_EVERY).await;
             let members = context.cluster().members().borrow().clone();
@@ -253,16 +324,14 @@ impl Replicator {
                     .filter_map(|member| life_of(&member.peer))
                     .collect()
             };
-            let (gone, is_trusted) = (lives(|member| member.departed), !context.cluster().is_isolated());
+            let (gone, is_trusted) = (lives(|member| member.departed), self.parts.member.trusts_view());
             self.with_copies(|copies| copies.wake(|owner| is_trusted && gone.contains(owner)));
-            let quiet = checked_to_ms..boot_ms().saturating_sub(QUIET_MS);
-            checked_to_ms = quiet.end;
-            for (owner, heard_ms) in self.copies.lock().last_heard() {
-                if quiet.contains(&heard_ms)
-                    && let Some(member) = self.parts.member.find(&owner.name)
-                {
-                    context.spawn(Arc::clone(&self).check_owner(owner.clone(), member.peer));
-                }
+            while let Some(Ok(owner)) = probes.try_join_next() {
+                schedule.ended(boot_ms(), owner);
+            }
+            let due = schedule.due(boot_ms(), &self.copies.lock().last_heard());
+            for owner in due {
+                probes.spawn(Arc::clone(&self).check_owner(owner));
             }
             let before = std::mem::replace(&mut draining, lives(|member| member.state == MemberState::Draining));
             for life in draining.difference(&before) {
@@ -272,16 +341,24 @@ impl Replicator {
         }
     }
 
-    async fn check_owner(self: Arc<Self>, owner: NodeLife, peer: Peer) {
-        if probe::check(&self.parts.context, &peer).await {
-            ahead::replay(self.with_copies(|copies| copies.expect_take_over(&owner))).await;
+    async fn check_owner(self: Arc<Self>, owner: NodeLife) -> NodeLife {
+        let member = self.parts.member.find(&owner.name);
+        let member = member.filter(|member| member.peer.generation == owner.generation && !member.departed);
+        if let Some(member) = member
+            && probe::check(&self.parts.context, &member.peer).await
+        {
+            let replays = self.with_copies(|copies| copies.expect_take_over(&owner));
+            ahead::replay(replays, &self.parts.capacity, self.parts.executor.owned()).await;
         }
+        owner
     }
 
     async fn compare_copies(self: Arc<Self>) {
         let context = &self.parts.context;
         loop {
             tokio::time::sleep(COMPARE_EVERY).await;
+            self.parts.capacity.set_reserve(self.copies.lock().reserve());
+            self.leave_own_zone();
             if !self.copies.lock().is_empty()
                 && let Ok(named) = context.store().backed_up_by(context.local()).await
             {
@@ -325,25 +402,20 @@ impl PrimaryIo for Replicator {
     }
 
     fn find_backup(&self, except: Option<&NodeLife>) -> BackupChoice {
-        let context = &self.parts.context;
-        let members = context.cluster().members().borrow().clone();
-        let others = |state: MemberState| {
-            let fit = members.iter().filter(move |member| {
-                member.state == state && takes_copies(member) && !member.facts.contains_key(FULL)
-            });
-            fit.filter_map(|member| life_of(&member.peer))
-                .filter(|life| life.name != context.local().name && Some(life) != except)
-        };
-        // By chance and not by the match's id, so that a node that fails as a backup is not chosen every time.
-        match others(MemberState::Ready).choose(&mut rand::rng()) {
-            Some(node) => BackupChoice::Node(node),
-            None if except.is_some()
-                && (context.cluster().is_isolated() || others(MemberState::Suspect).next().is_some()) =>
-            {
-                BackupChoice::Unknown
-            }
-            None => BackupChoice::Nobody,
-        }
+        self.choose_backup(None, except)
+    }
+
+    fn find_backup_for(&self, module: Digest, except: Option<&NodeLife>) -> BackupChoice {
+        self.choose_backup(Some(module), except)
+    }
+
+    fn keep_copy(&self, next: &NodeLife, match_id: MatchId, epoch: u64, room: CapturedRoom) -> bool {
+        self.with_copies(|copies| copies.keep(match_id, next.clone(), epoch, room));
+        true
+    }
+
+    fn is_store_up(&self) -> bool {
+        *self.parts.context.store().up().borrow()
     }
 }
 

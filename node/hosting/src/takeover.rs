@@ -8,11 +8,11 @@
 //!
 //! What happens when a node dies: gossip declares it dead, some five to eight seconds after a crash with the default
 //! profile. Meanwhile gateways keep numbered inputs and hold joins. A match with a backup continues there at once
-//! (`replication`). If its backup is gone too, it is dealt with like one without, once both nodes are superseded or the
-//! lease of a pair is over. Of matches without a backup there are two kinds:
+//! (`replication`). If its backup is gone too, it is dealt with like one without, once both nodes are superseded, given
+//! up by their witnesses, or past the lease of a pair. Of matches without a backup there are two kinds:
 //!
-//! - Unnamed matches of which nothing is saved are marked as lost at once (`lost`), by whichever node is first, and
-//!   their players get `match.lost`.
+//! - Unnamed matches of which nothing is saved are marked as lost (`lost`), by whichever node is first, once the owner
+//!   has also missed two renewals of its row. Their players get `match.lost`.
 //! - Zones, named matches and those of durability `stored` are owned under a lease, and saved every
 //!   `matches.store_every`. Each node looks about once a second for those whose owner's lease is over, and takes its
 //!   share. The match continues from its last save as a new incarnation: its `seq` starts at incarnation × 2^40, and its
@@ -22,32 +22,28 @@
 //!
 //! The statement that takes matches over locks the rows of the nodes whose leases are over. So on PostgreSQL a renewal
 //! comes before it or after it, and a returning owner reads final rows. After a doubt about the database's clock, an
-//! outage of more than 5 s, or the start of a node, every lease may look expired: then nothing is taken over for the
+//! outage, or the start of a node, every lease may look expired: then nothing is taken over for the
 //! length of one lease, so that living nodes renew theirs first.
 
 mod last_saves;
 mod pause;
+mod renewal;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rookery_base::clock::boot_ms;
 use rookery_gossip::MemberState;
-use rookery_owner::lease::{Effect, Input, Lease};
-use rookery_protocol::MatchId;
+
 use rookery_store::{MatchRow, StoreError};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use self::last_saves::LastSaves;
+pub use self::renewal::{Lapse, keep_lease};
 use crate::matches::Matches;
 
 /// How often a node looks for matches without an owner, on average.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-
-/// In every how many rounds a node compares the matches that it should run with those that it runs.
-const MISSING_EVERY: u64 = 5;
 
 /// In every how many rounds a node looks for matches of nodes that never returned.
 const ABANDONED_EVERY: u64 = 5;
@@ -61,155 +57,28 @@ const RESTORED_AT_ONCE: usize = 8;
 /// The least time for the last saves of a node that stops. A node that drains has until its deadline.
 const LAST_SAVES_WITHIN: Duration = Duration::from_millis(2_500);
 
-/// Renews the node's row, and with it the lease on the node's matches, until the node stops. `superseded` is called if
-/// another life of the node is registered.
-pub async fn keep_lease(matches: Arc<Matches>, asked_ms: u64, superseded: impl Fn()) {
-    let mut lease = Lease::with_times(asked_ms, matches.context.config().timing().node);
-    matches.fence.open_until(lease.until_ms());
-    matches.context.spawn(pause::task::run(Arc::clone(&matches)));
-    let mut input = Input::Wake;
-    let mut effects = Vec::new();
-    let mut clock_steps = matches.context.store().clock_steps_total();
-    while !matches.fence.is_sealed() {
-        let seen = matches.context.store().clock_steps_total();
-        if std::mem::replace(&mut clock_steps, seen) != seen {
-            lease.step(boot_ms(), Input::Doubted, &mut effects);
-        }
-        lease.step(boot_ms(), input, &mut effects);
-        input = Input::Wake;
-        for effect in effects.drain(..) {
-            match effect {
-                Effect::Renew { asked_ms } => input = renew(&matches, asked_ms, &superseded).await,
-                Effect::Check { asked_ms } => input = check(&matches, asked_ms).await,
-                Effect::Open { until_ms } => matches.fence.open_until(until_ms),
-                Effect::Resume => {
-                    tracing::info!("the lease holds again: matches go on");
-                    matches.executor.lease_restored();
-                }
-            }
-        }
-        if let (Input::Wake, Some(wake_ms)) = (input, lease.next_wake_ms()) {
-            let wait_ms = wake_ms.saturating_sub(boot_ms());
-            tokio::time::sleep(Duration::from_millis(wait_ms)).await;
-        }
-    }
-}
-
-async fn renew(matches: &Arc<Matches>, asked_ms: u64, superseded: &impl Fn()) -> Input {
-    match matches.context.store().renew_node(matches.context.local()).await {
-        Ok(true) => Input::Renewed { asked_ms },
-        Ok(false) => {
-            // A node that stops ends its life in the store itself.
-            if !matches.fence.is_sealed() {
-                matches.fence.seal();
-                superseded();
-            }
-            Input::Failed
-        }
-        Err(error) => {
-            let error = &error as &dyn std::error::Error;
-            tracing::debug!(error, "the node's row was not renewed");
-            Input::Failed
-        }
-    }
-}
-
-/// The lease had lapsed, or may have: matches that were taken over meanwhile are dropped. The renewed lease protects
-/// the others.
-async fn check(matches: &Arc<Matches>, asked_ms: u64) -> Input {
-    if matches.fence.is_open() {
-        tracing::info!("the database's clock and this node's have parted: its matches are compared with the store");
-    } else {
-        tracing::warn!("this node's lease had lapsed: its matches are compared with the store");
-    }
-    // Listed before the rows are read: a match that starts in between is not in this list, and must not be dropped for
-    // lack of a row.
-    let held = matches.executor.leased();
-    let ours = match matches.context.store().leased_by(matches.context.local()).await {
-        Ok(ours) => ours,
-        Err(error) => {
-            let error = &error as &dyn std::error::Error;
-            tracing::debug!(error, "the matches under the lease could not be read");
-            return Input::Unchecked;
-        }
-    };
-    for (match_id, epoch) in held {
-        // A later epoch is that of another backup.
-        if ours.get(&match_id).is_none_or(|stored| *stored < epoch) {
-            tracing::warn!(target = %match_id, epoch, "a match was taken over meanwhile, and is dropped");
-            matches.context.metrics().ownership_conflicts.inc();
-            matches.executor.drop_match(match_id, epoch);
-        }
-    }
-    Input::Checked { asked_ms }
-}
-
 /// Looks for matches without an owner, until the node stops. Each node takes its share, so that they are spread over
 /// the cluster.
 pub async fn adopt(matches: Arc<Matches>) {
-    let mut missing = BTreeMap::new();
     let mut looks = 0_u64;
-    for round in 1_u64.. {
+    loop {
         let jitter = rand::random_range(0.5..1.5);
         tokio::time::sleep(LOOK_EVERY.mul_f64(jitter)).await;
         if !matches.member.is_ready() || !matches.fence.is_open() || matches.context.cluster().is_isolated() {
             continue;
         }
-        if looks.is_multiple_of(ABANDONED_EVERY) {
+        if looks.is_multiple_of(ABANDONED_EVERY) && matches.member.trusts_view() {
             lose_abandoned(&matches).await;
         }
         looks += 1;
-        let taken = match take_over(&matches).await {
-            Ok(mut taken) if round.is_multiple_of(MISSING_EVERY) => match retake(&matches, &mut missing).await {
-                Ok(again) => {
-                    taken.extend(again);
-                    Ok(taken)
-                }
-                Err(error) => {
-                    restore(&matches, taken).await;
-                    Err(error)
-                }
-            },
-            taken => taken,
-        };
-        match taken {
+        match take_over(&matches).await {
             Ok(taken) => restore(&matches, taken).await,
-            Err(error) => {
-                tracing::debug!(
-                    error = &error as &dyn std::error::Error,
-                    "the store is away: matches without an owner wait"
-                );
-            }
+            Err(error) => tracing::debug!(
+                error = &error as &dyn std::error::Error,
+                "the store is away: matches without an owner wait"
+            ),
         }
     }
-}
-
-/// Restarts matches that this node should run according to the store, and that were missing here in two checks in a
-/// row. Nobody else would find them. A match that has just ended is missing too, but by the second check its row says
-/// so.
-async fn retake(matches: &Arc<Matches>, missing: &mut BTreeMap<MatchId, u64>) -> Result<Vec<MatchRow>, StoreError> {
-    let ours = matches.context.store().leased_by(matches.context.local()).await?;
-    let here = matches.executor.leased();
-    let absent: BTreeMap<MatchId, u64> = ours
-        .into_iter()
-        .filter(|(match_id, _)| !here.contains_key(match_id))
-        .collect();
-    let before = std::mem::replace(missing, absent.clone());
-    let mut again = Vec::new();
-    for (match_id, epoch) in absent {
-        if before.get(&match_id) == Some(&epoch)
-            && let Some(row) = matches
-                .context
-                .store()
-                .retake_match(match_id, epoch, matches.context.local())
-                .await?
-        {
-            tracing::warn!(target = %match_id, epoch, "a match that this node should run was not here: it begins anew");
-            matches.context.metrics().ownership_conflicts.inc();
-            again.push(row);
-        }
-    }
-    Ok(again)
 }
 
 /// Frees the matches of which neither the owner nor the backup can be alive.
@@ -237,6 +106,10 @@ async fn take_over(matches: &Arc<Matches>) -> Result<Vec<MatchRow>, StoreError> 
     if !lost.is_empty() {
         matches.context.metrics().matches_lost.inc_by(lost.len() as u64);
         tracing::warn!(matches = lost.len(), "named matches were lost with their node");
+    }
+    if matches.capacity().reserve_start(matches.executor.owned(), 0).is_none() {
+        // They are left to nodes that can run them.
+        return Ok(Vec::new());
     }
     let nodes = matches.context.cluster().members().borrow().ready().count().max(1) as u64;
     let share = unleased.div_ceil(nodes).min(TAKEN_AT_ONCE);

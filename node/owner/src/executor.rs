@@ -5,7 +5,8 @@
 //! sends one frame for each stream that has something to send: the busier the node, the larger the batch.
 //!
 //! A match whose call was cut off after it took long continues on the slow thread, which runs at the lowest priority, and returns a
-//! minute after the last such call (`worker/away.rs`). So it plays on at once, and neither its neighbours nor sockets wait for it.
+//! minute after the last such call (`worker/away.rs`). So it plays on at once, and neither its neighbours nor sockets wait for it. That thread exists only
+//! while it has matches: a killed process ends with its last thread, and on a busy host one of the lowest priority takes most of a minute.
 
 mod callbacks;
 mod command;
@@ -74,19 +75,17 @@ impl Executor {
         for (shard, place) in self.threads.all().zip(homes.chain([Place::Slow])) {
             let worker = self.worker(place, Arc::clone(callbacks), fence.clone());
             let worker = Arc::new(Mutex::new(Some(worker)));
-            tasks.spawn(worker::wake(Arc::clone(shard), Arc::clone(&worker)));
-            let shard = Arc::clone(shard);
-            let name = match place {
-                Place::Home(number) => format!("matches-{number}"),
-                Place::Slow => "matches-slow".to_owned(),
-            };
-            let thread = std::thread::Builder::new().name(name).spawn(move || {
-                if place == Place::Slow {
-                    give_way();
+            let (running, own) = (Arc::clone(&self.running), (Arc::clone(shard), Arc::clone(&worker)));
+            let start = move || start_thread(place, &own.0, &own.1, &running);
+            match place {
+                Place::Home(_) => start()?,
+                Place::Slow => {
+                    shard.asleep.store(true, Ordering::Release);
+                    // For what was sent before.
+                    shard.wake_up.notify_one();
                 }
-                worker::run(&shard, &worker);
-            })?;
-            self.running.lock().push(thread);
+            }
+            tasks.spawn(worker::wake(Arc::clone(shard), worker, start));
         }
         Ok(())
     }
@@ -186,6 +185,11 @@ impl Executor {
     /// Returns when a match that was released before is listed.
     pub async fn listed(&self, match_id: MatchId) {
         self.ask(match_id, |reply| ControlCommand::Flush { reply }).await;
+    }
+
+    /// Whether the match is on its thread, released or not, running or over. None if the thread cannot be asked.
+    pub async fn holds(&self, match_id: MatchId) -> Option<bool> {
+        self.ask(match_id, |reply| ControlCommand::Holds { reply }).await
     }
 
     /// Returns when a new match has its first backup, or begins without one.
@@ -429,13 +433,29 @@ impl Executor {
 
     /// The matches that this node owns under its lease, and their epochs.
     pub fn leased(&self) -> BTreeMap<MatchId, u64> {
-        let mut leased = BTreeMap::new();
+        self.epochs(|listing| listing.leased)
+    }
+
+    /// The released matches that `wanted` accepts, and their epochs.
+    pub fn epochs(&self, wanted: impl Fn(&Listing) -> bool) -> BTreeMap<MatchId, u64> {
+        let mut epochs = BTreeMap::new();
         for shard in self.threads.homes() {
             let listings = shard.listings();
-            let here = listings.iter().filter(|(_, listing)| listing.leased);
-            leased.extend(here.map(|(match_id, listing)| (*match_id, listing.tenure.epoch)));
+            let here = listings.iter().filter(|(_, listing)| wanted(listing));
+            epochs.extend(here.map(|(match_id, listing)| (*match_id, listing.tenure.epoch)));
         }
-        leased
+        epochs
+    }
+
+    /// How many matches have their backup on each node.
+    pub fn backups(&self) -> BTreeMap<NodeName, u64> {
+        let mut counts = BTreeMap::new();
+        for shard in self.threads.homes() {
+            for backup in shard.listings().values().filter_map(|listing| listing.backup.as_ref()) {
+                *counts.entry(backup.name.clone()).or_default() += 1;
+            }
+        }
+        counts
     }
 
     /// Ids of the released matches here that `wanted` accepts, after this id, in order.
@@ -469,6 +489,35 @@ impl Executor {
         found.truncate(limit);
         found
     }
+}
+
+/// Starts the thread of a worker, unless it runs or the executor has stopped.
+fn start_thread(
+    place: Place,
+    shard: &Arc<Shard>,
+    worker: &Arc<Mutex<Option<Worker>>>,
+    running: &Mutex<Vec<JoinHandle<()>>>,
+) -> std::io::Result<()> {
+    let mut current = shard.thread.lock();
+    if current.is_some() || shard.stop.load(Ordering::Acquire) {
+        return Ok(());
+    }
+    let name = match place {
+        Place::Home(number) => format!("matches-{number}"),
+        Place::Slow => "matches-slow".to_owned(),
+    };
+    let (shard, worker) = (Arc::clone(shard), Arc::clone(worker));
+    let thread = std::thread::Builder::new().name(name).spawn(move || {
+        if place == Place::Slow {
+            give_way();
+        }
+        worker::run(&shard, &worker);
+    })?;
+    *current = Some(thread.thread().clone());
+    let mut running = running.lock();
+    running.retain(|thread| !thread.is_finished());
+    running.push(thread);
+    Ok(())
 }
 
 /// Gives the calling thread the lowest priority, below every other thread of this process. Elsewhere than on Linux, a priority is one of

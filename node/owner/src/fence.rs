@@ -41,6 +41,8 @@ pub struct Fence {
     until_ms: Arc<AtomicU64>,
     /// How much longer the lease holds for matches with a backup.
     pairs_longer_ms: u64,
+    /// Until when the node's witnesses support that lease.
+    supported_until_ms: Arc<AtomicU64>,
 }
 
 impl Default for Fence {
@@ -55,6 +57,7 @@ impl Fence {
         Self {
             until_ms: Arc::new(AtomicU64::new(UNOPENED)),
             pairs_longer_ms: timing.pair_lease_ms - timing.node.lasts_ms,
+            supported_until_ms: Arc::new(AtomicU64::new(u64::MAX)),
         }
     }
 
@@ -62,6 +65,11 @@ impl Fence {
     pub fn open_until(&self, until_ms: u64) {
         let open = |before| (before != SEALED).then_some(until_ms.max(1));
         let _ = self.until_ms.fetch_update(Ordering::AcqRel, Ordering::Acquire, open);
+    }
+
+    /// Sets when the lease for matches with a backup ends early, for lack of both the store and a majority.
+    pub fn support_until(&self, until_ms: u64) {
+        self.supported_until_ms.store(until_ms, Ordering::Release);
     }
 
     /// Closes the fence for good.
@@ -80,6 +88,7 @@ impl Fence {
         match until_ms {
             SEALED | UNOPENED => Holds::ForNone,
             _ if now_ms < until_ms => Holds::ForAll,
+            _ if now_ms >= self.supported_until_ms.load(Ordering::Acquire) => Holds::ForNone,
             _ if now_ms < until_ms + self.pairs_longer_ms => Holds::ForPairs,
             _ => Holds::ForNone,
         }
@@ -104,6 +113,9 @@ mod tests {
         fence.open_until(boot_ms());
         assert!(!fence.is_open());
         assert_eq!(fence.holds(), Holds::ForPairs);
+        fence.support_until(boot_ms());
+        assert_eq!(fence.holds(), Holds::ForNone);
+        fence.support_until(u64::MAX);
         fence.seal();
         assert_eq!(fence.holds(), Holds::ForNone);
         fence.open_until(boot_ms() + 60_000);

@@ -19,7 +19,7 @@ use rookery_ownership::owner::{AHEAD_BYTES_MAX, AHEAD_EVENTS_MAX, Effect, Input,
 use rookery_ownership::row::{Configuration, Swap};
 use rookery_protocol::peer::replication::{Changes, Replication, ReplicationBody};
 use rookery_protocol::peer::{DownFrame, MoveCause};
-use rookery_protocol::{MatchId, NodeLife};
+use rookery_protocol::{Digest, MatchId, NodeLife};
 
 use self::refresh::RefreshSchedule;
 use super::room::{BackupRule, CapturedRoom, Room, RoomEffect};
@@ -57,6 +57,21 @@ pub trait PrimaryIo {
     /// Reads the match's row, after this swap. The row comes back as an input.
     fn ask_row(&self, match_id: MatchId, swap: Option<Swap<NodeLife>>);
     fn find_backup(&self, except: Option<&NodeLife>) -> BackupChoice;
+
+    /// Like [`PrimaryIo::find_backup`], preferring nodes that have compiled this module.
+    fn find_backup_for(&self, _module: Digest, except: Option<&NodeLife>) -> BackupChoice {
+        self.find_backup(except)
+    }
+
+    /// Keeps the room as a copy for its next owner, under that one's epoch. Returns whether it does.
+    fn keep_copy(&self, _next: &NodeLife, _match_id: MatchId, _epoch: u64, _room: CapturedRoom) -> bool {
+        false
+    }
+
+    /// Whether the database answers and takes writes.
+    fn is_store_up(&self) -> bool {
+        true
+    }
 }
 
 /// The circumstances of a pass.
@@ -114,9 +129,18 @@ pub struct Primary {
 impl Primary {
     /// For a room whose row names this node and no backup.
     pub fn new(room: &mut Room) -> Self {
+        Self::with_backup(room, None)
+    }
+
+    /// For a room whose row names this backup: its previous owner, which has the room as it came here.
+    pub fn with_backup(room: &mut Room, backup: Option<NodeLife>) -> Self {
         room.begin_copying();
+        if backup.is_some() {
+            // Its answer shows that it still lives.
+            room.mark_changed();
+        }
         Self {
-            owner: alone(room, 0),
+            owner: machine(room, backup, 0),
             executed: 0,
             released: 0,
             inputs: Vec::new(),
@@ -144,7 +168,7 @@ impl Primary {
 
     /// A task has changed the row to the room's epoch, without a backup.
     pub fn restart(&mut self, room: &Room) {
-        (self.owner, self.swap) = (alone(room, self.executed), None);
+        (self.owner, self.swap) = (machine(room, None, self.executed), None);
         self.inputs = vec![Input::Wake];
     }
 
@@ -311,20 +335,27 @@ impl Primary {
                     }
                     self.refresh = RefreshSchedule::after(room.game().base_bytes());
                 }
-                Effect::Yield { to, epoch, last } => {
+                Effect::Yield { ref to, epoch, last } | Effect::Exchange { ref to, epoch, last } => {
                     if let Some(moving) = &mut self.moving {
                         moving.yielded_ms = Some(moment.now_ms);
+                        let keeps_copy = matches!(effect, Effect::Exchange { .. })
+                            && room
+                                .capture_room(moment.now_ms)
+                                .is_some_and(|captured| io.keep_copy(to, match_id, epoch + 1, captured));
                         let body = ReplicationBody::Yield {
                             last,
                             cause: moving.cause,
+                            keeps_copy,
                         };
-                        io.send(&to, Replication { match_id, epoch, body });
+                        io.send(to, Replication { match_id, epoch, body });
                     }
                 }
                 Effect::Release { up_to } => (self.released, self.held_since_ms) = (up_to, None),
                 Effect::Swap(swap) => self.swap = Some(swap),
                 Effect::ReadRow => io.ask_row(match_id, None),
-                Effect::FindBackup { except } => found = Some(io.find_backup(except.as_ref())),
+                Effect::FindBackup { except } => {
+                    found = Some(io.find_backup_for(room.game().part().start().digest, except.as_ref()))
+                }
                 Effect::Stayed => self.moving = None,
                 Effect::Stop => self.is_stopped = true,
             }
@@ -377,8 +408,8 @@ impl Primary {
     }
 }
 
-/// The machine of a room without a backup.
-fn alone(room: &Room, executed: u64) -> Owner<NodeLife, Changes> {
+/// The machine of a room whose row names this backup.
+fn machine(room: &Room, backup: Option<NodeLife>, executed: u64) -> Owner<NodeLife, Changes> {
     let config = room.config();
     let configuration = Configuration {
         epoch: config.epoch,
@@ -386,7 +417,7 @@ fn alone(room: &Room, executed: u64) -> Owner<NodeLife, Changes> {
             name: config.node.clone(),
             generation: config.generation,
         },
-        backup: None,
+        backup,
     };
     let keeps = match config.backups {
         BackupRule::Wanted => Keeps::Backup,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use rookery_base::metrics::{MeshFigures, MeshLimit, Metrics};
+use rookery_cluster::roll::Standing;
 use rookery_gossip::MemberState;
 
 use super::parts::Parts;
@@ -30,6 +31,13 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
         let matches_max = matches.capacity().matches_max().unwrap_or_default();
         metrics.matches_max.set(i64::try_from(matches_max).unwrap_or(i64::MAX));
         metrics.matches_without_backup.set(matches.without_backup() as i64);
+        metrics
+            .matches_awaiting_room
+            .set(matches.replicator().awaiting_room() as i64);
+        metrics.irreplaceable.set(i64::from(matches.others_lack().is_some()));
+        metrics
+            .cut_off
+            .set(i64::from(hub.member().standing() == Standing::CutOff));
         metrics.held_requests.set(hub.held_requests() as i64);
         metrics.chat_channels.set(services.chat.open_count() as i64);
         metrics.leader.set(i64::from(leader.term().is_some()));

@@ -8,6 +8,7 @@
 
 mod accounts;
 mod database;
+mod facts;
 mod figures;
 mod gateway;
 mod mesh;
@@ -22,8 +23,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use rookery_admin::cut_off::next_order;
+use rookery_cluster::facts::{ZONE, zone_fact};
 use rookery_gossip::{Cluster, MemberState};
-use rookery_protocol::client::ServerMessage;
+
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -42,11 +45,11 @@ use rookery_config::Config;
 use rookery_config::signature::Keys;
 use rookery_gateway::outbox::Close;
 use rookery_hosting::modules::{Modules, Rules};
-use rookery_hosting::takeover;
-use rookery_owner::Executor;
+use rookery_hosting::takeover::{self, Lapse};
+
 use rookery_runtime::wasm::{Engine, EngineConfig};
 use rookery_session::host::Host;
-use rookery_session::listener::Listener;
+
 use rookery_store::{self as store, ModuleLimits, Store};
 
 use self::registration::{LifeFile, Registered};
@@ -60,11 +63,14 @@ const JOIN_WITHIN: Duration = Duration::from_secs(5);
 /// How often a node that the cluster refuses checks whether it is still refused.
 const REFUSED_POLL: Duration = Duration::from_millis(500);
 
-/// How often the load that other nodes see is updated.
-const LOAD_EVERY: Duration = Duration::from_secs(2);
-
 /// The most time for leaving the cluster, and again for ending the tasks. What is not done by then is dropped.
 const STOP_WITHIN: Duration = Duration::from_secs(3);
+
+/// The database has lost writes that this node had seen. Nothing that the node holds in memory can be relied on any more, so it stops
+/// without writing anything, and should be started again.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("the database has lost writes: it was restored from a dump, or a replica that was behind has taken over")]
+pub struct DatabaseWentBack;
 
 /// The addresses at which a node listens.
 #[derive(Debug, Clone)]
@@ -149,7 +155,8 @@ pub async fn run(config: Config, ready: impl FnOnce(&Addresses), orders: Orders)
     let mut node = node;
     ready(&addresses);
     let ended = node.wait_for_end(&orders).await;
-    node.stop().await;
+    let is_store_current = !ended.as_ref().is_err_and(|error| error.is::<DatabaseWentBack>());
+    node.stop(is_store_current).await;
     ended
 }
 
@@ -225,6 +232,9 @@ impl Node {
             |cluster: &Cluster, key: &str, value: &str| cluster.set_fact(key, value).context("cannot state a fact");
         publish(&cluster, "ep", &registration.client)?;
         publish(&cluster, "ver", env!("CARGO_PKG_VERSION"))?;
+        if let Some(zone) = zone_fact(config.node.zone.as_deref()) {
+            publish(&cluster, ZONE, &zone)?;
+        }
         let accounts = Accounts::open(store.clone(), accounts::auth_options(&config, &metrics)?).await?;
         figures::collect(&parts, &metrics);
         node.spawn_upkeep(&fault, accounts.clone(), asked_ms);
@@ -297,17 +307,24 @@ impl Node {
     ) {
         let Parts { context, matches, .. } = &self.parts;
         self.tasks.spawn(accounts.run(self.stopping.clone()));
-        let superseded = fault.clone();
-        let name = context.local().name.clone();
-        context.spawn(takeover::keep_lease(Arc::clone(matches), lease_asked_ms, move || {
-            let error =
-                anyhow::anyhow!("another process runs as node {name}: each needs a name of its own (node.name)");
-            let _ = superseded.try_send(error);
-        }));
+        let (lapsed, went_back, name) = (fault.clone(), fault.clone(), context.local().name.clone());
+        context.spawn(takeover::keep_lease(
+            Arc::clone(matches),
+            lease_asked_ms,
+            move |lapse| {
+                let _ = lapsed.try_send(match lapse {
+                    Lapse::Superseded => {
+                        anyhow::anyhow!("another process runs as node {name}: each needs a name of its own (node.name)")
+                    }
+                    Lapse::WentBack => DatabaseWentBack.into(),
+                });
+            },
+        ));
+        context.spawn(Arc::clone(matches).audit(move || drop(went_back.try_send(DatabaseWentBack.into()))));
         context.spawn(takeover::adopt(Arc::clone(matches)));
         context.spawn(rookery_hosting::modules::task::run(matches.modules().clone()));
         context.spawn(Arc::clone(matches).start_what_waits());
-        context.spawn(publish_load(Arc::clone(context), matches.executor().clone()));
+        context.spawn(facts::keep_stating(Arc::clone(context), Arc::clone(matches)));
         let cluster = context.cluster().clone();
         let (fault, stopping) = (fault.clone(), self.stopping.clone());
         self.tasks.spawn(async move {
@@ -319,7 +336,7 @@ impl Node {
     }
 
     /// Marks matches of this node's earlier life as lost, waits until another node answers or [`JOIN_WITHIN`] has
-    /// passed, and reports the node ready.
+    /// passed, compiles the modules in use, and reports the node ready.
     async fn become_ready(&self, cluster: &Cluster, config: &Config) -> anyhow::Result<()> {
         let Parts {
             context,
@@ -338,6 +355,11 @@ impl Node {
             // After a timeout this node is the first of its cluster.
             let _ = tokio::time::timeout(JOIN_WITHIN, met).await;
         }
+        let progress =
+            |done, all| member.set_preparing(Some(format!("compiling the modules in use ({done} of {all})")));
+        rookery_hosting::modules::task::compile_in_use(matches.modules(), progress).await;
+        member.set_preparing(None);
+        facts::state(context, matches);
         services.content.loaded().await;
         context.spawn(rookery_admin::drain::task::run(
             Arc::clone(context),
@@ -382,7 +404,7 @@ impl Node {
     }
 
     /// Stops the node: notifies players, hands its matches back for others to take over, leaves the cluster, and ends all tasks.
-    async fn stop(mut self) {
+    async fn stop(mut self, is_store_current: bool) {
         let Parts {
             context,
             member,
@@ -392,22 +414,14 @@ impl Node {
             hub,
             ..
         } = self.parts;
-        let nodes = member.other_urls();
+        let mut nodes = member.other_urls();
         for session in hub.sessions().all() {
             let reason = if member.draining().is_ordered() {
                 "draining"
             } else {
                 "shutdown"
             };
-            let (reason, nodes) = (reason.into(), nodes.clone());
-            session.send(
-                None,
-                &ServerMessage::SessionGoingAway {
-                    reason,
-                    within_ms: 0,
-                    nodes,
-                },
-            );
+            session.send_on(reason, 0, next_order(&mut nodes));
             session.outbox().close(Close::GOING_AWAY);
         }
         // Saved matches continue on other nodes; the rest end with this one. Their order does not matter.
@@ -423,9 +437,15 @@ impl Node {
             }
         };
         // No timeout is needed here: the hand-back stops by itself at the drain's deadline, plus the store's timeout for one statement.
-        handed_back.await;
+        match is_store_current {
+            true => handed_back.await,
+            false => matches.seal(),
+        }
         let stopped = async {
             tokio::time::sleep(Duration::from_millis(100)).await;
+            if !is_store_current {
+                return context.cluster().leave().await;
+            }
             if !*context.store().up().borrow() {
                 tracing::warn!("the store is away: who played, and which matches end with this node, is not written");
                 context.cluster().leave().await;
@@ -474,21 +494,6 @@ fn mark_ready(context: &NodeContext, member: &LocalMember) {
     member.set_joined();
 }
 
-/// Publishes how many matches this node has, as a fact in gossip, until the node stops.
-async fn publish_load(context: Arc<NodeContext>, executor: Executor) {
-    let mut published = None;
-    loop {
-        let load = quantised(executor.owned());
-        if published != Some(load) {
-            match context.cluster().set_fact("load", &load.to_string()) {
-                Ok(()) => published = Some(load),
-                Err(error) => tracing::warn!(%error, "the load cannot be stated"),
-            }
-        }
-        tokio::time::sleep(LOAD_EVERY).await;
-    }
-}
-
 fn operator_parts(parts: &Parts) -> OperatorParts {
     OperatorParts {
         context: Arc::clone(&parts.context),
@@ -499,13 +504,8 @@ fn operator_parts(parts: &Parts) -> OperatorParts {
         matches: Arc::clone(&parts.matches),
         hub: Arc::clone(&parts.hub),
         services: Arc::clone(&parts.services),
+        balancer: Arc::clone(&parts.balancer),
     }
-}
-
-/// Rounds the load down to steps of about a tenth, so that gossip does not carry every match that starts or ends.
-fn quantised(load: u64) -> u64 {
-    let step = (load / 10).max(1);
-    load / step * step
 }
 
 fn module_rules(config: &Config) -> Rules {

@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use rookery_admin::balance::task::Balancer;
 use rookery_cluster::clocks::Clocks;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::ClusterDirectory;
@@ -21,6 +22,7 @@ use rookery_hosting::modules::Modules;
 use rookery_hosting::recordings::Recordings;
 use rookery_hosting::records::Records;
 use rookery_hosting::replication::{Replicator, ReplicatorParts};
+use rookery_owner::capacity::Capacity;
 use rookery_owner::executor::Callbacks;
 use rookery_owner::fence::Fence;
 use rookery_owner::lanes::Lanes;
@@ -54,6 +56,7 @@ pub(super) struct Parts {
     pub records: Arc<Records>,
     pub hub: Arc<Hub>,
     pub services: Arc<Services>,
+    pub balancer: Arc<Balancer>,
 }
 
 /// Builds and starts all parts of the node. When it returns, other nodes can send requests, but the node is not reported as ready yet.
@@ -68,6 +71,7 @@ pub(super) fn build(
 ) -> std::io::Result<Parts> {
     // Cluster: the members, the other nodes' answers, the directory, the leader.
     let member = Arc::new(LocalMember::new(Arc::clone(context)));
+    context.spawn(Arc::clone(&member).call_roll());
     let here: Arc<dyn AnswerPeers> = Arc::clone(mesh) as _;
     let peers = Peers::new(Arc::clone(context), here);
     let directory = ClusterDirectory::start(context, &member, &peers);
@@ -82,12 +86,14 @@ pub(super) fn build(
         Fence::new(&context.config().timing()),
     );
     let (saver, saves) = Saver::new();
+    let capacity = Capacity::new(context.config().limits.matches);
     let replicator = Replicator::new(ReplicatorParts {
         context: Arc::clone(context),
         member: Arc::clone(&member),
         executor: executor.clone(),
         modules: modules.clone(),
         fence: fence.clone(),
+        capacity: capacity.clone(),
     });
     let (matches, lost) = Matches::new(MatchesParts {
         context: Arc::clone(context),
@@ -100,6 +106,7 @@ pub(super) fn build(
         replicator: Arc::clone(&replicator),
         lanes: Arc::clone(&lanes),
         fence: fence.clone(),
+        capacity,
     });
     let promoted = Arc::clone(&matches);
     replicator.start(move |promotions| promoted.promote(promotions));
@@ -129,6 +136,7 @@ pub(super) fn build(
         recordings: Arc::clone(&recordings),
         saver,
         replicator,
+        under_way: matches.under_way().clone(),
     });
     let callbacks: Arc<dyn Callbacks> = callbacks;
 
@@ -182,6 +190,11 @@ pub(super) fn build(
         lost,
     );
 
+    // Operations: evening out the nodes, and sending players on from one that is cut off.
+    let balancer = Balancer::new(Arc::clone(&hub), peers.clone());
+    context.spawn(Arc::clone(&balancer).run(Arc::clone(&leader)));
+    context.spawn(rookery_admin::cut_off::send_players_on(Arc::clone(&hub)));
+
     // Everything exists now. Let matches run, and let other nodes in.
     let gateway = Arc::clone(&hub);
     lanes.deliver(context, &executor, move |frame| {
@@ -197,6 +210,7 @@ pub(super) fn build(
         recordings,
         hub: Arc::clone(&hub),
         services: Arc::clone(&services),
+        balancer: Arc::clone(&balancer),
     });
     Ok(Parts {
         context: Arc::clone(context),
@@ -209,6 +223,7 @@ pub(super) fn build(
         records,
         hub,
         services,
+        balancer,
     })
 }
 

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use rookery_admin::balance::task::Balancer;
 use rookery_base::metrics::Metrics;
 use rookery_cluster::channels::{CHAT, DIRECTORY, DOWN, MAIL, MODULES_GROUP, REPLICATION, SNAPSHOTS, UP};
 use rookery_cluster::context::NodeContext;
@@ -39,6 +40,7 @@ pub(super) struct Receivers {
     pub recordings: Arc<Recordings>,
     pub hub: Arc<Hub>,
     pub services: Arc<Services>,
+    pub balancer: Arc<Balancer>,
 }
 
 /// Receives everything from the mesh. The mesh starts before the parts that handle its messages. Until [`PeerHandler::open`], requests
@@ -207,6 +209,8 @@ async fn answer(node: Arc<Receivers>, request: PeerRequest) -> PeerAnswer {
             version: env!("CARGO_PKG_VERSION").into(),
             why: node.member.why_not_ready().or_else(|| node.member.impairment()),
             unix_ms: Some(node.context.unix_ms()),
+            others_lack: node.matches.others_lack().map(str::to_owned),
+            awaiting_room: Some(node.matches.replicator().awaiting_room() as u64),
         }),
         PeerRequest::View { target: match_id } => match node.matches.executor().view(match_id).await {
             Some(view) => PeerAnswer::View(Box::new(view)),
@@ -279,6 +283,9 @@ async fn answer(node: Arc<Receivers>, request: PeerRequest) -> PeerAnswer {
             Some(standing) => PeerAnswer::Standing(standing),
             None => PeerAnswer::NotHere,
         },
+        PeerRequest::Vouch { life, renewal } => found(node.member.vouch(&life, renewal)),
+        PeerRequest::Holdings => PeerAnswer::Holdings(node.balancer.holdings()),
+        PeerRequest::Shed { orders } => node.balancer.shed(orders).await,
         PeerRequest::Compiled => PeerAnswer::Compiled(node.matches.modules().compiled_digests()),
         PeerRequest::Zones { targets, player } => {
             let here = node.services.worlds.here(targets, player).await;

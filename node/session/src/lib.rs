@@ -41,6 +41,9 @@ const DEPARTED_MAX: usize = 8;
 /// A refusal of an input without a request number is pushed at most this often.
 const INPUT_REFUSAL_EVERY_MS: u64 = 1_000;
 
+/// How long a client that was sent on may take to resume elsewhere, after the time that it was given.
+const RESUMED_WITHIN_MS: u64 = 10_000;
+
 /// A link, shared by the tasks that read sockets and the task that receives the owner's frames. Its lock is never held over an
 /// await.
 type SharedLink = Arc<Mutex<MatchLink<Session>>>;
@@ -68,6 +71,8 @@ pub struct Session {
     in_background: AtomicUsize,
     /// When a refusal of an input without a request number was last pushed. 0 if never.
     input_refused_ms: AtomicU64,
+    /// Until when a newer connection counts as the answer to `session.going_away`. 0 if that was never sent.
+    sent_on_until_ms: AtomicU64,
     closed: AtomicBool,
 }
 
@@ -123,6 +128,7 @@ impl Session {
             departed: Mutex::new(VecDeque::new()),
             in_background: AtomicUsize::new(0),
             input_refused_ms: AtomicU64::new(0),
+            sent_on_until_ms: AtomicU64::new(0),
             closed: AtomicBool::new(false),
         }
     }
@@ -145,6 +151,27 @@ impl Session {
     /// The player has signed out: the connection ends.
     pub fn sign_out(&self) {
         self.outbox.close(Close::SIGNED_OUT);
+    }
+
+    /// Tells the client to resume on one of these nodes within this time. Whether the socket is closed then is up to the caller.
+    pub fn send_on(&self, reason: &str, within_ms: u64, nodes: Vec<String>) {
+        self.sent_on_until_ms.store(
+            self.hub.context().now_ms() + within_ms + RESUMED_WITHIN_MS,
+            Ordering::Relaxed,
+        );
+        self.send(
+            None,
+            &ServerMessage::SessionGoingAway {
+                reason: reason.into(),
+                within_ms,
+                nodes,
+            },
+        );
+    }
+
+    /// Whether the session is in any match.
+    pub fn is_playing(&self) -> bool {
+        !self.matches().is_empty()
     }
 
     pub fn hub(&self) -> &Arc<Hub> {
@@ -362,7 +389,9 @@ impl Listener for Session {
     }
 
     fn replaced(&self) {
-        if self.hub.member().draining().is_ordered() {
+        if self.hub.context().now_ms() < self.sent_on_until_ms.load(Ordering::Relaxed)
+            || self.hub.member().draining().is_ordered()
+        {
             // The client was sent to another node and has found one. It would take the other message for the end.
             return self.outbox.close(Close::GOING_AWAY);
         }

@@ -47,6 +47,10 @@ impl DatabaseClock {
         Ok(step.is_some())
     }
 
+    pub(super) fn interrupt(&self) {
+        self.watch().interrupt();
+    }
+
     fn watch(&self) -> parking_lot::MutexGuard<'_, ClockWatch> {
         self.watch.lock()
     }
@@ -56,6 +60,11 @@ impl Store {
     /// How often this node saw the database's clock step.
     pub fn clock_steps_total(&self) -> u64 {
         self.inner.clock.watch().steps()
+    }
+
+    /// For how long the database has answered this node and taken its renewals. Only silence within this time says something about a node.
+    pub fn steady_for_ms(&self) -> u64 {
+        self.inner.clock.watch().steady_for_ms(boot_ms())
     }
 
     /// The length of a node's lease for comparisons with the database's clock. While the clock cannot be trusted it is

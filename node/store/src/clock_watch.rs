@@ -65,9 +65,19 @@ impl ClockWatch {
     /// Whether a lease of this length is over when the database's clock says so. The clock has been steady for as long
     /// as the lease, so every live holder has had the time to renew it.
     pub(super) fn is_steady_for(&self, now_ms: u64, lease_ms: u64) -> bool {
+        self.steady_since_ms.is_some() && self.steady_for_ms(now_ms) >= lease_ms.min(COMPARED_MS)
+    }
+
+    /// A request has failed: the database may have been down for all nodes, however briefly.
+    pub(super) fn interrupt(&mut self) {
+        self.steady_since_ms = None;
+    }
+
+    /// For how long the database has worked without a step of its clock.
+    pub(super) fn steady_for_ms(&self, now_ms: u64) -> u64 {
         let is_recent = self.last().is_some_and(|last| now_ms <= last.answered_ms + GAP_MS);
         let since_ms = self.steady_since_ms.filter(|_| is_recent);
-        since_ms.is_some_and(|since_ms| now_ms >= since_ms.saturating_add(lease_ms.min(COMPARED_MS)))
+        since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms))
     }
 
     /// Whether the clock was seen to step within this time.
@@ -236,6 +246,19 @@ mod tests {
         // A single failed reading is not an outage.
         world.pass(4_000);
         assert_eq!(world.read(3), None);
+        assert!(world.takes());
+    }
+
+    #[test]
+    fn a_database_that_answers_and_takes_no_renewal_ends_no_lease() {
+        let mut world = World::new();
+        world.run(60);
+        for _ in 0..30 {
+            world.watch.interrupt();
+            world.run(1);
+            assert!(!world.takes());
+        }
+        world.run(11);
         assert!(world.takes());
     }
 

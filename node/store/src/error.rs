@@ -88,6 +88,18 @@ impl StoreError {
         matches!(self, Self::Unavailable { .. } | Self::Unreachable { .. })
     }
 
+    /// Whether a write failed for lack of space: PostgreSQL's `disk_full`, or SQLite's `FULL`.
+    pub(super) fn is_disk_full(&self) -> bool {
+        let Self::Unavailable {
+            cause: Outage::Database(cause),
+        } = self
+        else {
+            return false;
+        };
+        let code = cause.as_database_error().and_then(|error| error.code());
+        matches!(code.as_deref(), Some("53100" | "13"))
+    }
+
     /// Whether the same request will always fail in the same way, because its own content or a row that it reads is at
     /// fault. All other errors may pass, even those that are not outages: an operator can fix a locked table or a
     /// missing permission, so they are no reason to give up a match.

@@ -17,6 +17,7 @@ mod content;
 pub mod copy;
 mod effects;
 mod error;
+mod health;
 mod leases;
 mod matches;
 mod migrate;
@@ -28,6 +29,7 @@ mod parties;
 mod players;
 mod recordings;
 mod records;
+mod roll;
 mod saves;
 mod sql;
 mod succession;
@@ -67,8 +69,9 @@ pub use self::players::{
     Revocations, Rotation, ShownToken,
 };
 pub use self::records::{RECORD_PLAYERS_MAX, RecordQuery, RecordRow};
+pub use self::roll::{PairCount, Renewed, Report, RollRow};
 pub use self::saves::{Save, Saved};
-pub use self::succession::Swap;
+pub use self::succession::{Swap, WrittenOff};
 pub use self::text::is_storable;
 pub use self::tickets::{
     Claim, Claimed, DepthRow, FormedPlayer, NewTicket, NewTickets, PoolRow, QueueOutcome, SweepOutcome, TicketRow,
@@ -77,20 +80,14 @@ pub use self::tickets::{
 pub use self::values::{Expect, Scan, ValueKey, ValueRow, ValueWrite, WriteOutcome};
 pub use self::zones::ZoneRow;
 
-use rookery_base::clock::boot_ms;
 use rookery_base::traces::TARGET;
 
 use self::by_clock::DatabaseClock;
-use self::sql::{Database, Sql, Transaction, args};
+use self::health::{Health, ping, watch_database};
+use self::sql::{Database, Sql, Transaction};
 
 /// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
-pub const BUILD: u64 = 4;
-
-/// How often the database is pinged: the age of the last answer while the store counts as up.
-const PING_EVERY: Duration = Duration::from_secs(1);
-
-/// The timeout of a ping. It is short, so that `/readyz` follows an outage within three seconds.
-const PING_DEADLINE: Duration = Duration::from_secs(2);
+pub const BUILD: u64 = 5;
 
 /// The timeout of an operation on PostgreSQL: the server's own `statement_timeout` of 2 s, plus the round trip.
 const POSTGRES_DEADLINE: Duration = Duration::from_secs(3);
@@ -203,6 +200,7 @@ struct Inner {
     observe: Option<Observe>,
     refused_total: AtomicU64,
     clock: Arc<DatabaseClock>,
+    health: Arc<Health>,
     up: watch::Receiver<bool>,
     closing: CancellationToken,
     tasks: TaskTracker,
@@ -223,11 +221,13 @@ impl Store {
         let batch = batch::start(database.clone(), options.observe.clone(), closing.clone(), &tasks);
         let (set_up, up) = watch::channel(true);
         let clock = Arc::new(DatabaseClock::default());
+        let health = Arc::new(Health::default());
         // The first reading of the database's clock; without one it is not trusted. If it fails, the next ping makes up for it.
         let _ = ping(&database, &clock, options.observe.as_ref()).await;
         tasks.spawn(watch_database(
             database.clone(),
             Arc::clone(&clock),
+            Arc::clone(&health),
             options.observe.clone(),
             set_up,
             closing.clone(),
@@ -240,6 +240,7 @@ impl Store {
                 observe: options.observe,
                 refused_total: AtomicU64::new(0),
                 clock,
+                health,
                 up,
                 closing,
                 tasks,
@@ -252,7 +253,7 @@ impl Store {
         ping(&self.inner.database, &self.inner.clock, self.inner.observe.as_ref()).await
     }
 
-    /// Whether the last ping, at most a few seconds ago, was answered.
+    /// Whether the database answered and took writes, at most a few seconds ago.
     pub fn up(&self) -> watch::Receiver<bool> {
         self.inner.up.clone()
     }
@@ -290,7 +291,8 @@ impl Store {
         if self.inner.closing.is_cancelled() {
             return Err(StoreError::closed());
         }
-        timed(self.inner.observe.as_ref(), operation, deadline, work).await
+        let done = timed(self.inner.observe.as_ref(), operation, deadline, work).await;
+        done.inspect_err(|error| self.inner.health.note(error))
     }
 
     /// Runs one reading statement.
@@ -363,41 +365,6 @@ async fn timed<T>(
         observe(operation, asked.elapsed());
     }
     result
-}
-
-async fn ping(database: &Database, clock: &DatabaseClock, observe: Option<&Observe>) -> Result<(), StoreError> {
-    const PING: Sql = Sql::both("select min_build, now_ms from meta, clock");
-    let asked_ms = boot_ms();
-    let rows = timed(observe, "ping", PING_DEADLINE, database.rows(&PING, args![])).await?;
-    if let Some(row) = rows.first() {
-        clock.read(asked_ms, row)?;
-    }
-    Ok(())
-}
-
-/// Keeps `up` current and logs when it changes.
-async fn watch_database(
-    database: Arc<Database>,
-    clock: Arc<DatabaseClock>,
-    observe: Option<Observe>,
-    up: watch::Sender<bool>,
-    closing: CancellationToken,
-) {
-    loop {
-        tokio::select! {
-            () = closing.cancelled() => return,
-            () = tokio::time::sleep(PING_EVERY) => {}
-        }
-        let answered = ping(&database, &clock, observe.as_ref()).await;
-        let changed = up.send_if_modified(|up| std::mem::replace(up, answered.is_ok()) != answered.is_ok());
-        match answered {
-            Ok(()) if changed => tracing::info!("store is back"),
-            Err(error) if changed => {
-                tracing::warn!(error = &error as &dyn std::error::Error, "store does not answer")
-            }
-            Ok(()) | Err(_) => {}
-        }
-    }
 }
 
 #[cfg(test)]

@@ -38,15 +38,17 @@ const REGISTER: Sql = Sql {
              on conflict (name) do update set
                  generation = max(excluded.generation, nodes.generation + 1), client = excluded.client,
                  peer = excluded.peer, version = excluded.version, registered_at = excluded.registered_at,
-                 renewed_at = excluded.renewed_at
-             returning generation",
+                 renewed_at = excluded.renewed_at,
+            renewal = 0, report = null, votes = '[]', given_up_at = null
+        returning generation",
     postgres: "insert into nodes (name, generation, client, peer, version, registered_at, renewed_at)
                select $1, now_ms, $2, $3, $4, now_ms, now_ms from clock
                on conflict (name) do update set
                    generation = greatest(excluded.generation, nodes.generation + 1), client = excluded.client,
                    peer = excluded.peer, version = excluded.version, registered_at = excluded.registered_at,
-                   renewed_at = excluded.renewed_at
-               returning generation",
+                   renewed_at = excluded.renewed_at,
+            renewal = 0, report = null, votes = '[]', given_up_at = null
+        returning generation",
 };
 
 const RENEW: Sql = Sql::both(
@@ -98,10 +100,8 @@ impl Store {
     /// Renews a node's row. False if another life of the node is registered (or the row is gone), so this one is superseded.
     pub async fn renew_node(&self, life: &NodeLife) -> Result<bool, StoreError> {
         let args = args![life.name.as_str(), life.generation];
-        self.write("renew_node", async |transaction| {
-            Ok(transaction.row(&RENEW, args).await?.is_some())
-        })
-        .await
+        self.write_renewal(async |transaction| Ok(transaction.row(&RENEW, args).await?.is_some()))
+            .await
     }
 
     /// Ends a node's life and its lease. It must release no more output, and others may take over its matches.

@@ -38,14 +38,14 @@ const BACKED_UP_BY: Sql = Sql::both(
     "select id, epoch from matches where backup = $1 and backup_generation = $2 and backup is not null and ended_at is null",
 );
 
-/// The lives that may still act: those that are registered, but for the ones whose lease has expired. These are locked, so that a renewal
-/// comes before the statement or after it.
+/// The lives that may still act: those that are registered, but for the ones whose lease has expired or whose witnesses have
+/// given them up. These are locked, so that a renewal comes before the statement or after it.
 macro_rules! alive {
     ($lock:literal) => {
         concat!(
             "with lapsed as materialized (select n.name from nodes n where not (",
             holds_lease!(),
-            ") ",
+            ") or n.given_up_at = n.renewed_at ",
             $lock,
             "), alive as materialized (select name, generation from nodes where name not in (select name from lapsed)) "
         )

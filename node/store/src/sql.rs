@@ -13,7 +13,7 @@ use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::query::Query;
 use sqlx::sqlite::{SqliteArguments, SqliteRow};
 use sqlx::{Arguments, Decode, PgPool, Postgres, Row as _, Sqlite, SqliteConnection, SqlitePool, Type};
-use tokio::sync::{Mutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
+use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use super::{StoreError, transact};
 
@@ -34,6 +34,17 @@ pub(super) struct Server {
     pub(super) sessions: Sessions,
     /// Limits how many connections may transfer a whole component at a time.
     pub(super) large: Semaphore,
+    /// Limits the connections of all requests but [urgent](urgently) ones, so that one is left for these.
+    pub(super) ordinary: Arc<Semaphore>,
+}
+
+tokio::task_local! {
+    static URGENT: ();
+}
+
+/// Runs requests on which the node's lease depends. A flood of others must not make them wait for a connection.
+pub(super) async fn urgently<T>(work: impl Future<Output = T>) -> T {
+    URGENT.scope((), work).await
 }
 
 /// Whether a connection keeps its session on the server.
@@ -214,13 +225,19 @@ fn postgres_arguments(args: Vec<Arg>) -> Result<PgArguments, StoreError> {
 struct Checkout {
     connection: Option<PoolConnection<Postgres>>,
     sessions: Sessions,
+    _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Checkout {
     async fn of(server: &Server) -> Result<Self, StoreError> {
+        let permit = match URGENT.try_get() {
+            Ok(()) => None,
+            Err(_) => Arc::clone(&server.ordinary).acquire_owned().await.ok(),
+        };
         Ok(Self {
             connection: Some(server.pool.acquire().await?),
             sessions: server.sessions,
+            _permit: permit,
         })
     }
 

@@ -15,6 +15,14 @@ use super::nodes::NodeLife;
 use super::sql::{Sql, Transaction, args};
 use super::{Store, StoreError};
 
+/// What became of the matches of a node that has stopped.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct WrittenOff {
+    pub lost: Vec<MatchId>,
+    /// Matches that it had not started, and that have another owner now.
+    pub reassigned: Vec<MatchRow>,
+}
+
 /// A change of ownership.
 #[derive(Debug, Clone)]
 pub struct Swap {
@@ -111,6 +119,24 @@ const LOSE: Sql = Sql::both(
      returning id",
 );
 
+macro_rules! has_stopped {
+    ($lock:literal) => {
+        concat!(
+            "with silent as materialized (select 1 from nodes n where n.name = $2 and n.generation = $3 and not (",
+            holds_lease!(),
+            ") ",
+            $lock,
+            ") select exists (select 1 from silent) or not exists (select 1 from nodes where name = $2 and generation = $3) as has_stopped"
+        )
+    };
+}
+
+/// Whether a life is superseded or has stopped renewing its row. Its row is locked as those of [`lapsed`] are.
+const HAS_STOPPED: Sql = Sql {
+    sqlite: has_stopped!(""),
+    postgres: has_stopped!("for share of n skip locked"),
+};
+
 /// Named matches without a saved state.
 macro_rules! lose_unleased {
     ($lock:literal) => {
@@ -204,6 +230,15 @@ const LEASED_BY: Sql = Sql::both(concat!(
     " order by id"
 ));
 
+const RUNNING_ON: Sql = Sql::both(
+    "select id, epoch from matches where owner = $1 and owner_generation = $2 and status = 'running' and ended_at is null",
+);
+
+const LOSE_MISSING: Sql = Sql::both(
+    "update matches set status = 'lost', reason = 'missing', ended_at = (select now_ms from clock)
+    where id = $1 and epoch = $2 and status = 'running' and ended_at is null returning id",
+);
+
 const REASSIGN: Sql = Sql {
     sqlite: concat!(
         "update matches set owner = $3, owner_generation = $4, epoch = epoch + 1, backup = null, backup_generation = null
@@ -264,7 +299,7 @@ impl Store {
     }
 
     /// Marks the running matches of a dead node (up to this generation of it) as lost that have neither a backup nor a lease: unnamed,
-    /// no zone, nothing saved. Any node may request this; each match is returned to the one that marked it.
+    /// no zone, nothing saved. For a life that is known to be over, such as the caller's own; for any other see [`Store::write_off`].
     pub async fn lose_matches_of(&self, node: &NodeName, up_to_generation: u64) -> Result<Vec<MatchId>, StoreError> {
         self.write("lose_matches", async |transaction| {
             let rows = transaction.rows(&LOSE, args![node.as_str(), up_to_generation]).await?;
@@ -273,6 +308,62 @@ impl Store {
             Ok(ids)
         })
         .await
+    }
+
+    /// Does what [`Store::lose_matches_of`] and [`Store::reassign_starting`] do, for a life that the caller takes for dead. None if the store
+    /// does not bear that out: the life has renewed its row within `silent_ms`, or the database was not up for so long.
+    pub async fn write_off(
+        &self,
+        life: &NodeLife,
+        silent_ms: u64,
+        to: &NodeLife,
+        limit: u32,
+    ) -> Result<Option<WrittenOff>, StoreError> {
+        let (name, generation) = (life.name.as_str(), life.generation);
+        let silent_ms = self.effective_lease_ms(silent_ms);
+        self.write_by_clock("lose_matches", Duration::ZERO, async |transaction| {
+            let row = transaction
+                .row(&HAS_STOPPED, args![silent_ms, name, generation])
+                .await?;
+            if !row.map_or(Ok(false), |row| row.get("has_stopped"))? {
+                return Ok(None);
+            }
+            let lost = ids(&transaction.rows(&LOSE, args![name, generation]).await?)?;
+            super::names::free(transaction, &lost).await?;
+            let args = args![name, generation, to.name.as_str(), to.generation, limit];
+            let reassigned = transaction
+                .rows(&REASSIGN, args)
+                .await?
+                .iter()
+                .map(match_row)
+                .collect::<Result<_, _>>()?;
+            Ok(Some(WrittenOff { lost, reassigned }))
+        })
+        .await
+    }
+
+    /// Marks a running match as lost that its owner does not have. Returns whether the row still had this epoch.
+    pub async fn lose_missing(&self, id: MatchId, epoch: u64) -> Result<bool, StoreError> {
+        self.write("lose_matches", async |transaction| {
+            let lost = ids(&transaction.rows(&LOSE_MISSING, args![id.to_string(), epoch]).await?)?;
+            super::names::free(transaction, &lost).await?;
+            Ok(!lost.is_empty())
+        })
+        .await
+    }
+
+    /// All running matches of this life of a node, and their epochs.
+    pub async fn running_on(&self, owner: &NodeLife) -> Result<BTreeMap<MatchId, u64>, StoreError> {
+        let rows = self
+            .read(
+                "list_matches",
+                &RUNNING_ON,
+                args![owner.name.as_str(), owner.generation],
+            )
+            .await?;
+        rows.iter()
+            .map(|row| Ok((row.parse("id")?, row.unsigned("epoch")?)))
+            .collect()
     }
 
     /// How many matches have no owner with a valid lease.
@@ -343,7 +434,7 @@ impl Store {
     /// The running matches that this life of a node holds under its lease, and their epochs.
     pub async fn leased_by(&self, owner: &NodeLife) -> Result<BTreeMap<MatchId, u64>, StoreError> {
         let args = args![owner.name.as_str(), owner.generation];
-        let rows = self.read("list_matches", &LEASED_BY, args).await?;
+        let rows = super::sql::urgently(self.read("list_matches", &LEASED_BY, args)).await?;
         rows.iter()
             .map(|row| Ok((row.parse("id")?, row.unsigned("epoch")?)))
             .collect()

@@ -85,6 +85,7 @@ mod pairs;
 mod players;
 mod proxy;
 mod records;
+mod roll;
 mod succession;
 mod tickets;
 mod values;

@@ -69,6 +69,14 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
         }
     }
 
+    pub(super) fn replace(&mut self, now_ms: u64, node: N, out: &mut Vec<Effect<N, R>>) {
+        let is_changing = self.pending.is_some() || self.candidate.is_some() || self.moving.is_some();
+        let Configuration { owner, backup, .. } = &self.configuration;
+        if !is_changing && self.keeps == Keeps::Backup && node != *owner && backup.as_ref() != Some(&node) {
+            self.copy_to(now_ms, node, out);
+        }
+    }
+
     pub(super) fn refresh(&mut self, out: &mut Vec<Effect<N, R>>) {
         if let Some(backup) = &mut self.backup {
             send_image(backup, &self.log, out);
@@ -138,17 +146,25 @@ impl<N: Clone + PartialEq, R: Clone> Owner<N, R> {
 
     fn continue_move(&mut self, now_ms: u64, out: &mut Vec<Effect<N, R>>) {
         let Some(moving) = &mut self.moving else { return };
-        match &self.backup {
+        let exchanges = self.keeps == Keeps::Backup;
+        match &mut self.backup {
             Some(backup) if backup.node == moving.to => {
                 let is_over = moving.yields_until_ms.is_some_and(|until_ms| now_ms >= until_ms);
                 if backup.is_lost() || is_over {
+                    // It may still take up the offer, so there must be no second one under this epoch.
+                    if exchanges && moving.yields_until_ms.is_some() {
+                        backup.give_up();
+                    }
                     self.moving = None;
                     out.push(Effect::Stayed);
                 } else if moving.yields_until_ms.is_none() && backup.image >= moving.image {
                     moving.yields_until_ms = Some(now_ms + YIELD_FOR_MS);
                     let (to, epoch) = (backup.node.clone(), backup.epoch);
                     let last = self.log.up_to();
-                    out.push(Effect::Yield { to, epoch, last });
+                    out.push(match exchanges {
+                        true => Effect::Exchange { to, epoch, last },
+                        false => Effect::Yield { to, epoch, last },
+                    });
                 }
             }
             Some(_) | None => {

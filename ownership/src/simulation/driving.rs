@@ -1,11 +1,15 @@
 //! What a node of the simulation does with what it gets. The real driver does the same with sockets and a database.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use super::client::{INPUTS_AT_ONCE, Told};
-use super::node::Running;
-use super::store::{Ask, Reply};
-use super::world::{Event, World};
+use super::node::{MEMORY_MATCH, Running};
+use super::store::{Ask, NodeRow, Reply};
+use super::world::{EARLY_MS, Event, World};
+use crate::audit::Finding;
+use crate::quorum::Support;
+use crate::row::Row;
 use crate::testing::game::Record;
 use crate::testing::invariants::Broken;
 use crate::testing::{Act, Host, Life};
@@ -19,6 +23,10 @@ const ASK_WITHIN_MS: u64 = 1_000;
 
 /// How long a node must be unheard of to count as dead.
 const DEAD_AFTER_MS: u64 = 1_500;
+/// How often a node without the database asks its witnesses.
+const VOUCH_EVERY_MS: u64 = 500;
+/// The longest time that it takes to rebuild a copy: longer than a lease, and than two comparisons of matches and rows.
+const REBUILD_MS_MAX: u64 = 4_000;
 
 impl World {
     pub(super) fn tick(&mut self, name: u8) -> Result<(), Broken> {
@@ -34,8 +42,13 @@ impl World {
             self.ask(name, Ask::Register);
             return Ok(());
         }
+        let (node, row) = (&self.nodes[usize::from(name)], &self.store.nodes[usize::from(name)]);
+        if row.life == node.me && row.is_given_up() && node.clock_ms(now_ms) < node.moment(now_ms, 0).paired_until_ms {
+            return Err(Broken::GivenUpHoldsNoLease);
+        }
         self.detect(name)?;
         self.keep_lease(name)?;
+        self.ask_witnesses(name);
         if now_ms >= self.nodes[usize::from(name)].read_at_ms {
             self.nodes[usize::from(name)].read_at_ms = now_ms + READ_EVERY_MS;
             self.ask(name, Ask::ReadAll);
@@ -50,8 +63,79 @@ impl World {
                 }
                 host.wake(moment, out);
             })?;
+            self.rebuild(name, index)?;
         }
         Ok(())
+    }
+
+    /// Makes a match of a copy when it has its turn. That can fail: the copy is kept then.
+    fn rebuild(&mut self, name: u8, index: usize) -> Result<(), Broken> {
+        let node = &self.nodes[usize::from(name)];
+        if node.hosts[index].rebuilding.is_none() || self.now_ms < node.rebuilt_ms[index] {
+            return Ok(());
+        }
+        if self.is_faulty && self.one_in(4) {
+            self.nodes[usize::from(name)].rebuilt_ms[index] = self.now_ms + self.below(REBUILD_MS_MAX);
+            return Ok(());
+        }
+        self.with_host(name, index, Host::rebuilt)
+    }
+
+    fn ask_witnesses(&mut self, name: u8) {
+        let node = &mut self.nodes[usize::from(name)];
+        let (me, clock_ms, renewal) = (node.me, node.clock_ms(self.now_ms), node.support.renewal());
+        if clock_ms < node.ask_witnesses_ms || clock_ms + EARLY_MS / 2 < node.support.until_ms() {
+            return;
+        }
+        node.ask_witnesses_ms = clock_ms + VOUCH_EVERY_MS;
+        for witness in node.support.witnesses() {
+            let to = self.nodes[usize::from(witness)].me;
+            self.transmit_between(name, witness, Event::Vouch(me, to, clock_ms, renewal));
+        }
+    }
+
+    /// Takes the rows of all nodes, and gives up those that have been silent for long.
+    fn read_nodes(&mut self, name: u8, rows: &[NodeRow]) {
+        let node = &mut self.nodes[usize::from(name)];
+        let (me, clock_ms) = (node.me, node.clock_ms(self.now_ms));
+        node.watch.read(clock_ms, rows.iter().map(|row| (row.life, row.stamp)));
+        rows.iter()
+            .filter(|row| row.is_given_up())
+            .for_each(|row| node.watch.given_up(&row.life));
+        node.witness.read(
+            clock_ms,
+            rows.iter()
+                .map(|row| (row.life, row.renewal.number, row.votes.contains(&name))),
+        );
+        let renewing = rows
+            .iter()
+            .filter(|row| row.life == me || row.renewed_ms + self.terms.alone_ms > self.now_ms);
+        node.witnesses = renewing.map(|row| row.life.0).collect();
+        for row in rows.iter().filter(|row| row.life != me && row.awaits_vote_of(name)) {
+            if let Some(renewal) = self.nodes[usize::from(name)].witness.give_up(clock_ms, &row.life) {
+                self.ask(name, Ask::GiveUp(row.life, renewal));
+            }
+        }
+    }
+
+    /// Starts those matches again from their saved state, or marks them as lost, that this node should run and does not have.
+    fn audit(&mut self, name: u8, rows: &[(Row<Life>, bool)]) {
+        let node = &mut self.nodes[usize::from(name)];
+        let ours = |index: &usize| !rows[*index].0.is_over && rows[*index].0.configuration.owner == node.me;
+        let stored: BTreeMap<usize, u64> = (0..rows.len())
+            .filter(ours)
+            .map(|index| (index, rows[index].0.configuration.epoch))
+            .collect();
+        let epoch_here = |index: usize| Some((index, node.hosts[index].owner.as_ref()?.configuration().epoch));
+        let running = (0..rows.len()).filter_map(epoch_here).collect();
+        let is_under_way = |index: &usize| node.hosts[*index].has_part(&rows[*index].0);
+        // The machines of the matches have followed the rows in all other cases.
+        for (index, finding) in node.audit.compare(&running, &stored, is_under_way) {
+            let (node, (row, is_saved)) = (&self.nodes[usize::from(name)], &rows[index]);
+            if let (Finding::Missing { .. }, Some(claim)) = (finding, node.watch.claim(&node.me, row, *is_saved)) {
+                self.ask(name, Ask::Claim(index, claim));
+            }
+        }
     }
 
     /// Steps what a node has of a match, and performs what comes of it.
@@ -89,8 +173,16 @@ impl World {
                     }
                     Act::TookOver { incarnation } => {
                         self.counts.taken_over += 1;
-                        let game = &self.nodes[usize::from(name)].hosts[index].game;
-                        self.heard[index].take_over(game, incarnation)?;
+                        let host = &self.nodes[usize::from(name)].hosts[index];
+                        // After an exchange the new backup may have taken the match back before this node hears of its swap.
+                        if host.rebuilding.as_ref() == Some(&self.store.rows[index].configuration) {
+                            self.heard[index].take_over(&host.game, incarnation)?;
+                        }
+                        if self.is_faulty && self.one_in(3) {
+                            self.nodes[usize::from(name)].rebuilt_ms[index] = self.now_ms + self.below(REBUILD_MS_MAX);
+                        } else {
+                            self.nodes[usize::from(name)].hosts[index].rebuilt(moment, &mut acts);
+                        }
                     }
                     Act::Stayed => {}
                 }
@@ -164,9 +256,19 @@ impl World {
         let clock_ms = node.clock_ms(self.now_ms);
         let mut effects = Vec::new();
         node.lease.step(clock_ms, input, &mut effects);
+        let is_checking = matches!(effects[..], [lease::Effect::Check { .. }]);
+        if matches!(input, lease::Input::Renewed { .. } | lease::Input::Checked { .. }) && !is_checking {
+            node.support.confirm();
+        }
         for effect in effects {
             let (is_check, ask) = match effect {
-                lease::Effect::Renew { .. } => (false, Ask::Renew),
+                lease::Effect::Renew { .. } => {
+                    let node = &mut self.nodes[usize::from(name)];
+                    (
+                        false,
+                        Ask::Renew(node.support.attempt(clock_ms, node.witnesses.clone())),
+                    )
+                }
                 lease::Effect::Check { .. } => (true, Ask::ReadAll),
                 lease::Effect::Resume => {
                     for index in 0..self.heard.len() {
@@ -200,6 +302,17 @@ impl World {
                 host.step_owner(moment, owner::Input::Answer { from, answer }, out);
             }),
             Event::Reply(_, asked_ms, reply) => self.take_reply(name, asked_ms, reply),
+            Event::Vouch(from, me, asked_ms, renewal) => {
+                let node = &mut self.nodes[usize::from(name)];
+                if node.witness.vouch(node.clock_ms(self.now_ms), &from, renewal) {
+                    self.transmit_between(name, from.0, Event::Vouched(me, from, asked_ms));
+                }
+                Ok(())
+            }
+            Event::Vouched(from, _, asked_ms) => {
+                self.nodes[usize::from(name)].support.vouched(from.0, asked_ms);
+                (0..self.heard.len()).try_for_each(|index| self.with_host(name, index, Host::resume))
+            }
             Event::Inputs(_, client, state) => {
                 let (index, id) = (state.game_match, state.id);
                 let (chance, newest) = (self.below(1 << 32) as u32, self.heard[index].incarnation());
@@ -258,7 +371,8 @@ impl World {
         match reply {
             Reply::Registered if !node.is_registered => {
                 node.is_registered = true;
-                node.lease = lease::Lease::new(super::world::TERMS, asked_ms);
+                node.lease = lease::Lease::new(self.terms, asked_ms);
+                node.support = Support::new(name, EARLY_MS, asked_ms);
             }
             Reply::Registered => {
                 if node.lease_ask.take_if(is_for_lease).is_some() {
@@ -277,10 +391,11 @@ impl World {
             }
             Reply::All(ref lives, ref rows) => {
                 let is_check = node.lease_ask.take_if(is_for_lease).is_some();
-                node.watch.read(node.clock_ms(self.now_ms), lives.iter().copied());
+                self.read_nodes(name, lives);
                 for (index, (row, is_saved)) in rows.iter().enumerate() {
                     self.follow_row(name, index, asked_ms, row, *is_saved)?;
                 }
+                self.audit(name, rows);
                 if is_check {
                     self.step_lease(name, lease::Input::Checked { asked_ms })?;
                 }
@@ -294,7 +409,7 @@ impl World {
         name: u8,
         index: usize,
         asked_ms: u64,
-        row: &crate::row::Row<Life>,
+        row: &Row<Life>,
         is_saved: bool,
     ) -> Result<(), Broken> {
         self.with_host(name, index, |host, moment, out| host.read(moment, asked_ms, row, out))?;
@@ -304,8 +419,12 @@ impl World {
             self.with_host(name, index, |host, moment, out| host.gone(moment, owner, out))?;
         }
         let node = &self.nodes[usize::from(name)];
-        let claim = node.watch.claim(&node.me, row, is_saved);
-        if let Some(claim) = claim.filter(|_| !node.hosts[index].has_part(row)) {
+        let verdict = node
+            .watch
+            .verdict(row)
+            .filter(|_| index == MEMORY_MATCH && node.is_gone(owner));
+        let claim = verdict.or_else(|| node.watch.claim(&node.me, row, is_saved));
+        if let Some(claim) = claim.filter(|_| owner != node.me && !node.hosts[index].has_part(row)) {
             self.ask(name, Ask::Claim(index, claim));
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! What goes wrong in the simulation, and how it heals.
 
 use super::node::{Node, Running};
-use super::world::{TERMS, World};
+use super::world::World;
 use crate::owner;
 use crate::testing::Life;
 use crate::testing::game::Records;
@@ -16,7 +16,7 @@ impl World {
         let other = self.below(self.nodes.len() as u64) as usize;
         let most_ms = FAULT_MS[self.below(4) as usize];
         let until_ms = self.now_ms + self.below(most_ms);
-        let fault = self.below(14);
+        let fault = self.below(16);
         self.tell(|| format!("fault {fault} of {name} and {other} until {until_ms}"));
         match fault {
             0 | 1 => self.stop(name, Running::Paused, until_ms),
@@ -40,6 +40,8 @@ impl World {
             }
             11 => return self.suspect(name, other),
             12 => return self.for_an_owner(owner::Input::Refresh),
+            13 => return self.for_an_owner(owner::Input::Replace(self.nodes[name].me)),
+            14 => self.cut_off_a_pair(until_ms),
             _ => {
                 let to = self.nodes[name].me;
                 self.counts.moved += 1;
@@ -47,6 +49,23 @@ impl World {
             }
         }
         Ok(())
+    }
+
+    /// The two nodes of a match reach each other, and neither the database nor some or all of the other nodes.
+    fn cut_off_a_pair(&mut self, until_ms: u64) {
+        let configuration = &self.store.rows[0].configuration;
+        let pair =
+            [configuration.owner, configuration.backup.unwrap_or(configuration.owner)].map(|life| usize::from(life.0));
+        for other in (0..self.nodes.len()).filter(|other| !pair.contains(other)) {
+            let is_cut = !self.one_in(3);
+            for name in pair {
+                self.store_cut_until_ms[name] = until_ms;
+                if is_cut {
+                    self.cut_until_ms[name][other] = until_ms;
+                    self.cut_until_ms[other][name] = until_ms;
+                }
+            }
+        }
     }
 
     fn stop(&mut self, name: usize, how: Running, until_ms: u64) {
@@ -79,7 +98,7 @@ impl World {
         let compile_ms = if self.one_in(2) { 0 } else { self.below(1_000) };
         let node = &mut self.nodes[usize::from(name)];
         if node.running == Running::No {
-            node.restart(now_ms, TERMS, compile_ms);
+            node.restart(now_ms, self.terms, compile_ms);
             return Ok(());
         }
         node.running = Running::Yes;

@@ -1,11 +1,13 @@
 //! A node of the simulation: its clock, its lease, whom it believes dead, and what it has of each match.
 
+use crate::audit::Audit;
 use crate::lease::{Lease, Moment, Terms};
 use crate::owner::Keeps;
+use crate::quorum::{Support, Witness};
 use crate::testing::{Host, Life};
 use crate::watch::Watch;
 
-use super::world::Event;
+use super::world::{EARLY_MS, Event};
 
 /// The match that gets a backup only to be moved, is never saved, and needs no lease.
 pub(super) const MEMORY_MATCH: usize = 2;
@@ -39,6 +41,14 @@ pub(super) struct Node {
     pub(super) lease_ask: Option<(u64, bool)>,
     pub(super) is_registered: bool,
     pub(super) watch: Watch<Life>,
+    pub(super) support: Support<u8>,
+    pub(super) witness: Witness<Life>,
+    /// The nodes that it will name as its witnesses.
+    pub(super) witnesses: Vec<u8>,
+    pub(super) ask_witnesses_ms: u64,
+    pub(super) audit: Audit<usize>,
+    /// When the node next tries to make a match of each copy that it has taken over.
+    pub(super) rebuilt_ms: Vec<u64>,
     pub(super) read_at_ms: u64,
     pub(super) peers: Vec<Peer>,
     pub(super) hosts: Vec<Host>,
@@ -63,6 +73,12 @@ impl Node {
             lease_ask: None,
             is_registered: true,
             watch: Watch::new(terms),
+            support: Support::new(me.0, EARLY_MS, 0),
+            witness: Witness::new(EARLY_MS, terms.margin_ms),
+            witnesses: Vec::new(),
+            ask_witnesses_ms: 0,
+            audit: Audit::default(),
+            rebuilt_ms: vec![0; matches],
             read_at_ms: 0,
             peers: (0..nodes).map(peer).collect(),
             hosts: (0..matches)
@@ -72,6 +88,7 @@ impl Node {
                     } else {
                         Keeps::Backup
                     },
+                    is_slow: true,
                     ..Host::new(me)
                 })
                 .collect(),
@@ -114,7 +131,11 @@ impl Node {
     pub(super) fn moment(&self, now_ms: u64, index: usize) -> Moment {
         match index {
             MEMORY_MATCH => Moment::without_lease(self.clock_ms(now_ms)),
-            _ => self.lease.at(self.clock_ms(now_ms)),
+            _ => {
+                let mut moment = self.lease.at(self.clock_ms(now_ms));
+                moment.paired_until_ms = moment.paired_until_ms.min(self.support.until_ms());
+                moment
+            }
         }
     }
 

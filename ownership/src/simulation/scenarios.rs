@@ -1,7 +1,7 @@
 //! Single faults, and what players notice of them.
 
 use super::node::{MEMORY_MATCH, Running};
-use super::world::{POLL_MS, TERMS, World};
+use super::world::{EARLY_MS, POLL_MS, TERMS, World};
 use crate::owner::{self, Owner, WaitsFor};
 use crate::row::Configuration;
 use crate::testing::Life;
@@ -11,9 +11,16 @@ const NOTHING_MS: u64 = 400;
 
 /// A cluster without faults. Every match has a backup, except one that keeps none.
 fn calm() -> World {
+    calm_with(3, TERMS.paired_ms)
+}
+
+fn calm_with(nodes: usize, paired_ms: u64) -> World {
+    let fits = |world: World| {
+        (world.store.rows.len(), world.nodes.len(), world.terms.paired_ms) == (MEMORY_MATCH + 1, nodes, paired_ms)
+    };
     let seed = (0..)
-        .find(|seed| World::new(*seed).store.rows.len() == MEMORY_MATCH + 1)
-        .expect("one in three has as many matches");
+        .find(|seed| fits(World::new(*seed)))
+        .expect("one in eighteen fits");
     let mut world = World::new(seed);
     world.is_faulty = false;
     world.saved_matches = 0;
@@ -143,6 +150,11 @@ fn a_match_moves_from_node_to_node_without_a_pause() {
         let paused_ms = paused_ms.count();
         assert!(paused_ms <= 32, "{paused_ms} ms");
         assert_eq!(world.owner(0), to);
+        assert_eq!(
+            world.store.rows[0].configuration.backup,
+            Some(owner),
+            "it has a copy all the time"
+        );
     }
     // A client may ask once while the match stands still, and once more to hear that it has moved.
     let longest_ms = NOTHING_MS + 2 * POLL_MS;
@@ -159,5 +171,18 @@ fn a_match_of_which_both_nodes_are_gone_is_lost_and_not_forgotten() {
     world.advance(TERMS.paired_ms - 2_000);
     assert!(!world.store.rows[0].is_over, "they may be alive");
     world.advance(TERMS.margin_ms + 6_000);
+    assert!(world.store.rows[0].is_over);
+}
+
+#[test]
+fn a_majority_does_not_wait_for_the_whole_lease_of_a_pair_that_is_gone() {
+    let mut world = calm_with(5, 14_000);
+    let configuration = world.store.rows[0].configuration.clone();
+    for node in [configuration.owner].into_iter().chain(configuration.backup) {
+        world.stop_node(node, Running::No, u64::MAX / 2);
+    }
+    world.advance(EARLY_MS);
+    assert!(!world.store.rows[0].is_over, "they may be alive");
+    world.advance(TERMS.margin_ms + 4_000);
     assert!(world.store.rows[0].is_over);
 }

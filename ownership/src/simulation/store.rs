@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use crate::quorum::{self, Renewal};
 use crate::row::{Claim, Configuration, FIRST_EPOCH, Row, Swap};
 use crate::testing::Life;
 use crate::testing::game::Game;
@@ -10,7 +11,9 @@ use crate::testing::game::Game;
 #[derive(Debug, Clone)]
 pub(super) enum Ask {
     Register,
-    Renew,
+    Renew(Renewal<u8>),
+    /// The sender gives this life up, if this is still its last renewal.
+    GiveUp(Life, u64),
     /// All nodes and all matches.
     ReadAll,
     Read(usize),
@@ -25,17 +28,51 @@ pub(super) enum Reply {
     Registered,
     /// Another life of the node is registered.
     Superseded,
-    All(Vec<(Life, u64)>, Vec<(Row<Life>, bool)>),
+    All(Vec<NodeRow>, Vec<(Row<Life>, bool)>),
     Row(usize, Row<Life>),
     Claimed(usize, Claim<Life>, Row<Life>, Option<Rc<Game>>),
     Saved,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct NodeRow {
+    pub(super) life: Life,
+    pub(super) stamp: u64,
+    /// When it was renewed, by the simulation's clock.
+    pub(super) renewed_ms: u64,
+    pub(super) renewal: Renewal<u8>,
+    pub(super) votes: Vec<u8>,
+}
+
+impl NodeRow {
+    fn new(life: Life) -> Self {
+        let renewal = Renewal {
+            number: 0,
+            witnesses: Vec::new(),
+        };
+        Self {
+            life,
+            stamp: 0,
+            renewed_ms: 0,
+            renewal,
+            votes: Vec::new(),
+        }
+    }
+
+    pub(super) fn is_given_up(&self) -> bool {
+        quorum::is_given_up(self.renewal.witnesses.len(), self.votes.len())
+    }
+
+    pub(super) fn awaits_vote_of(&self, name: u8) -> bool {
+        self.renewal.witnesses.contains(&name) && !self.votes.contains(&name)
+    }
 }
 
 #[derive(Debug)]
 pub(super) struct Store {
     /// How far the clock of the database is ahead of the simulation's.
     pub(super) clock_ahead_ms: i64,
-    nodes: Vec<(Life, u64)>,
+    pub(super) nodes: Vec<NodeRow>,
     pub(super) rows: Vec<Row<Life>>,
     saves: Vec<Option<Rc<Game>>>,
 }
@@ -56,7 +93,7 @@ impl Store {
         });
         Self {
             clock_ahead_ms: 1 << 40,
-            nodes: (0..nodes).map(|name| ((name, 1), 0)).collect(),
+            nodes: (0..nodes).map(|name| NodeRow::new((name, 1))).collect(),
             rows: rows.collect(),
             saves: vec![None; matches],
         }
@@ -65,17 +102,31 @@ impl Store {
     pub(super) fn answer(&mut self, now_ms: u64, from: Life, ask: Ask) -> Reply {
         let clock_ms = now_ms.saturating_add_signed(self.clock_ahead_ms);
         match ask {
-            Ask::Register | Ask::Renew => {
-                let (life, stamp) = &mut self.nodes[usize::from(from.0)];
-                if matches!(ask, Ask::Register) && life.1 < from.1 {
-                    *life = from;
+            Ask::Register | Ask::Renew(_) => {
+                let row = &mut self.nodes[usize::from(from.0)];
+                if matches!(ask, Ask::Register) && row.life.1 < from.1 {
+                    *row = NodeRow::new(from);
                 }
-                if *life != from {
+                if row.life != from {
                     return Reply::Superseded;
                 }
                 // Each renewal changes the stamp, also when the clock was set back.
-                *stamp = clock_ms.max(*stamp + 1);
+                (row.stamp, row.renewed_ms) = (clock_ms.max(row.stamp + 1), now_ms);
+                row.votes.clear();
+                if let Ask::Renew(renewal) = ask
+                    && renewal.number > row.renewal.number
+                {
+                    row.renewal = renewal;
+                }
                 Reply::Registered
+            }
+            Ask::GiveUp(life, renewal) => {
+                let is_registered = self.nodes[usize::from(from.0)].life == from;
+                let row = &mut self.nodes[usize::from(life.0)];
+                if is_registered && (row.life, row.renewal.number) == (life, renewal) && row.awaits_vote_of(from.0) {
+                    row.votes.push(from.0);
+                }
+                Reply::Saved
             }
             Ask::ReadAll => {
                 let is_saved = self.saves.iter().map(Option::is_some);
@@ -88,7 +139,7 @@ impl Store {
             }
             Ask::Claim(index, claim) => {
                 let nodes = &self.nodes;
-                let stamp_of = |node: &Life| nodes.iter().find(|(life, _)| life == node).map(|(_, stamp)| *stamp);
+                let stamp_of = |node: &Life| nodes.iter().find(|row| row.life == *node).map(|row| row.stamp);
                 self.rows[index].claim(&claim, stamp_of);
                 Reply::Claimed(index, claim, self.rows[index].clone(), self.saves[index].clone())
             }

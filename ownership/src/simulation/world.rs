@@ -12,6 +12,7 @@ use super::node::{Node, Running};
 use super::store::{Ask, Reply, Store};
 use crate::lease::Terms;
 use crate::message::ToOwner;
+use crate::row::Claim;
 use crate::testing::game::CLIENTS;
 use crate::testing::invariants::{Broken, Heard};
 use crate::testing::{Life, Message};
@@ -22,6 +23,14 @@ pub(super) const TERMS: Terms = Terms {
     paired_ms: 7_000,
     margin_ms: 2_000,
 };
+
+/// In every other seed the lease of a pair outlasts the faults, so that only witnesses can end it in time.
+const LONG_TERMS: Terms = Terms {
+    paired_ms: 14_000,
+    ..TERMS
+};
+/// How long the lease of a pair holds without the database and without a majority.
+pub(super) const EARLY_MS: u64 = 3_500;
 
 /// How long things go wrong.
 const FAULTS_MS: u64 = 12_000;
@@ -43,6 +52,9 @@ pub(super) enum Event {
     Answer(Life, Life, usize, ToOwner),
     Ask(Life, u64, Ask),
     Reply(Life, u64, Reply),
+    /// A node asks a witness to vouch for it: when, and for which renewal.
+    Vouch(Life, Life, u64, u64),
+    Vouched(Life, Life, u64),
     Inputs(Life, usize, Client),
     Told(usize, Told),
 }
@@ -78,9 +90,12 @@ pub(crate) struct Counts {
     pub(crate) claimed: u64,
     pub(crate) lost: u64,
     pub(crate) moved: u64,
+    /// Matches that were claimed from a pair which its witnesses had given up.
+    pub(crate) claimed_early: u64,
 }
 
 pub(super) struct World {
+    pub(super) terms: Terms,
     pub(super) rng: Xoshiro256PlusPlus,
     pub(super) now_ms: u64,
     queue: BinaryHeap<Reverse<Due>>,
@@ -105,7 +120,8 @@ pub(super) struct World {
 impl World {
     pub(super) fn new(seed: u64) -> Self {
         let mut rng = Xoshiro256PlusPlus::seed_from_u64(seed);
-        let nodes = 3 + (rng.next_u64() % 2) as u8;
+        let terms = if seed.is_multiple_of(2) { TERMS } else { LONG_TERMS };
+        let nodes = 3 + (rng.next_u64() % 3) as u8;
         let matches = 1 + (rng.next_u64() % 3) as usize;
         let first = rng.next_u64();
         let row_of = |game_match: usize| {
@@ -117,7 +133,7 @@ impl World {
         let mut all: Vec<Node> = (0..nodes)
             .map(|name| {
                 let clock = (rng.next_u64() % 1_000_000, rng.next_u64() % 5_000);
-                Node::new((name, 1), TERMS, clock, nodes, matches)
+                Node::new((name, 1), terms, clock, nodes, matches)
             })
             .collect();
         for (index, row) in store.rows.iter().enumerate() {
@@ -136,6 +152,7 @@ impl World {
             longest_wait_ms: 0,
         });
         let mut world = Self {
+            terms,
             now_ms: 0,
             queue: BinaryHeap::new(),
             sent: 0,
@@ -291,6 +308,9 @@ impl World {
             Event::Ask(from, asked_ms, ask) => {
                 if self.reaches_store(from.0) {
                     let is_change = matches!(ask, Ask::Register | Ask::Swap(..) | Ask::Claim(..));
+                    if let Ask::Claim(index, claim) = &ask {
+                        self.check_claim(from, *index, claim)?;
+                    }
                     let reply = self.store.answer(self.now_ms, from, ask.clone());
                     if is_change {
                         self.tell(|| format!("database: {from:?} {ask:?} -> {reply:?}"));
@@ -307,7 +327,12 @@ impl World {
                     self.look_up(index);
                 }
             }
-            Event::Message(_, to, ..) | Event::Answer(_, to, ..) | Event::Reply(to, ..) | Event::Inputs(to, ..) => {
+            Event::Message(_, to, ..)
+            | Event::Answer(_, to, ..)
+            | Event::Vouch(_, to, ..)
+            | Event::Vouched(_, to, _)
+            | Event::Reply(to, ..)
+            | Event::Inputs(to, ..) => {
                 let node = &mut self.nodes[usize::from(to.0)];
                 // Clients know names of nodes, not their lives.
                 let is_for_it = node.me == to || matches!(event, Event::Inputs(..));
@@ -319,6 +344,26 @@ impl World {
             }
         }
         Ok(())
+    }
+
+    /// A claim that is about to succeed must not be for a match whose owner is well.
+    fn check_claim(&mut self, from: Life, index: usize, claim: &Claim<Life>) -> Result<(), Broken> {
+        let registered = |life: &Life| Some(&self.store.nodes[usize::from(life.0)]).filter(|row| row.life == *life);
+        let mut row = self.store.rows[index].clone();
+        row.claim(claim, |life| registered(life).map(|row| row.stamp));
+        let Some(owner) = registered(&claim.from.owner).filter(|_| row != self.store.rows[index]) else {
+            return Ok(());
+        };
+        self.counts.claimed_early += u64::from(claim.from.backup.is_some() && owner.is_given_up());
+        let is_healthy = match owner.life == from {
+            true => self.nodes[usize::from(from.0)].hosts[index].rebuilding.as_ref() == Some(&claim.from),
+            false => self.now_ms < owner.renewed_ms + self.terms.alone_ms / 6,
+        };
+        if is_healthy {
+            Err(Broken::NoHealthyMatchIsWrittenOff)
+        } else {
+            Ok(())
+        }
     }
 
     /// A client asks another node: the one that the row names, as a gateway does. While things go wrong it asks any, so

@@ -11,6 +11,10 @@ pub(crate) enum Broken {
     ReleasedIsKept,
     /// `outputs_follow_each_other`
     OutputsFollowEachOther,
+    /// `no_healthy_match_is_written_off`
+    NoHealthyMatchIsWrittenOff,
+    /// `given_up_holds_no_lease`
+    GivenUpHoldsNoLease,
     /// `every_match_goes_on_or_is_lost`
     EveryMatchGoesOnOrIsLost,
 }

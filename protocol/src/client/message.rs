@@ -54,10 +54,11 @@ pub enum ServerMessage {
     },
     /// The session is over, and the node closes the socket with 1000.
     SessionClosed,
-    /// The node is leaving the cluster. Resume the session on one of `nodes` within `within_ms`; the socket is then
-    /// closed with 1001.
+    /// The node sends its players on. Resume the session on one of `nodes` within `within_ms`; the socket is then
+    /// closed with 1001, unless the reason is `rebalance`.
     SessionGoingAway {
-        /// `draining`: the node was told to leave. `shutdown`: it stops at once.
+        /// `draining`: the node was told to leave. `shutdown`: it stops at once. `unreachable`: it is cut off from the
+        /// other nodes. `rebalance`: another node has fewer players; a client that stays is served as before.
         reason: String,
         /// The time left until the socket is closed.
         within_ms: u64,

@@ -46,7 +46,13 @@ pub enum ReplicationBody {
         changes: Changes,
     },
     /// The owner has stopped at this place: the backup shall take over.
-    Yield { last: u64, cause: MoveCause },
+    Yield {
+        last: u64,
+        cause: MoveCause,
+        /// The owner keeps a copy as of this place, and offers to be the next backup. An earlier version takes over without one.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        keeps_copy: bool,
+    },
     /// The backup has everything up to this place, and a snapshot of that one.
     #[serde(rename = "h")]
     Has {
@@ -57,7 +63,7 @@ pub enum ReplicationBody {
     },
     /// The backup lacks what follows this place.
     Lacks { after: u64 },
-    /// The match seems to have another owner.
+    /// The match seems to have another owner, or the node has no room for a new copy.
     Refused,
 }
 

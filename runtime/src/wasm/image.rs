@@ -135,6 +135,28 @@ impl Image {
         out
     }
 
+    /// About how much memory an instance with the state of an encoded image takes, beyond that of a fresh one. Reads only the beginning: further
+    /// memories are rare, and not counted.
+    pub fn instance_bytes(encoded: &[u8]) -> u64 {
+        let pages = |mut input: Input<'_>| {
+            let (_version, _module) = (input.byte()?, input.array::<32>()?);
+            if input.number()? == 0 {
+                return Ok(0);
+            }
+            let _wasm_pages = input.number()?;
+            input.number()
+        };
+        let pages: Result<u32, ImageError> = pages(Input(encoded));
+        u64::from(pages.unwrap_or(0)) * PAGE_BYTES as u64
+    }
+
+    /// What [`Image::instance_bytes`] says of this image.
+    pub fn resident_bytes(&self) -> u64 {
+        self.memories
+            .first()
+            .map_or(0, |memory| (memory.pages.len() * PAGE_BYTES) as u64)
+    }
+
     /// Decodes what [`Image::encode`] wrote, and checks every page. Takes no more memory than a small multiple of the
     /// input.
     pub fn decode(bytes: &[u8]) -> Result<Image, ImageError> {

@@ -283,6 +283,11 @@ impl TestCluster {
         self.settled().await;
     }
 
+    /// Makes a node that was started by hand the last one of this cluster.
+    pub fn adopt(&mut self, node: NodeProcess) {
+        self.nodes.push(node);
+    }
+
     /// Starts a node again under its name and on its addresses, and waits until it is ready.
     pub async fn restart(&mut self, index: usize) {
         let mut node = self.nodes[index].restart();

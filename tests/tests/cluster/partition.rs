@@ -1,5 +1,5 @@
 //! Two parts of a cluster that do not hear each other and share the store: each plays on, neither takes what the other owns, and when
-//! they hear each other again every input has been applied once.
+//! they hear each other again every input has been applied once. A part of a single node steps back instead (`witness.rs`).
 
 use std::time::Duration;
 
@@ -40,8 +40,8 @@ async fn owner_and_epoch(cluster: &TestCluster, game_match: &str) -> (Value, Val
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_sides_that_share_the_store_play_on_and_take_nothing_from_each_other() {
-    let relays = Relays::start(3).await;
-    let cluster = TestCluster::builder(3)
+    let relays = Relays::start(4).await;
+    let cluster = TestCluster::builder(4)
         .without_backups()
         .short_timing()
         .on(&relays)
@@ -66,12 +66,12 @@ async fn two_sides_that_share_the_store_play_on_and_take_nothing_from_each_other
         owner_and_epoch(&cluster, &there).await,
     ];
 
-    relays.partition(&[&[0, 1], &[2]]);
+    relays.partition(&[&[0, 1], &[2, 3]]);
     // What goes to the other side waits.
     ana.send(&there, 1, json!({"add": 10})).await;
     ben.send(&here, 1, json!({"add": 10})).await;
     eventually("both sides call each other dead", async || {
-        cluster.ops(0).members("dead").await == [cluster.node(2).name()]
+        cluster.ops(0).members("dead").await == [cluster.node(2).name(), cluster.node(3).name()]
             && cluster.ops(2).members("dead").await.len() == 2
     })
     .await;

@@ -2,20 +2,10 @@
 
 use std::time::Duration;
 
-use rookery_tests::harness::{Client, Encoding, TestCluster, eventually, ledger, mirror, until};
+use rookery_tests::harness::{Client, Encoding, TestCluster, eventually, ledger, mirror};
 use serde_json::{Value, json};
 
-/// The match's owner and backup, once it has both.
-async fn pair(cluster: &TestCluster, asked: usize, id: &str) -> (usize, usize) {
-    until("the match has a backup", async || {
-        let view = cluster.ops(asked).match_view(id).await;
-        Some((
-            cluster.index_of(view["owner"].as_str()?),
-            cluster.index_of(view["backup"].as_str()?),
-        ))
-    })
-    .await
-}
+use super::placed::{metric_becomes, pair};
 
 /// A new match of three nodes, its owner and backup, and a player on the third node.
 async fn played(cluster: &TestCluster, module: &str) -> (String, [usize; 3], Client) {
@@ -34,10 +24,6 @@ async fn output(player: &Client, fits: impl Fn(&Value) -> bool) -> Value {
         .await;
     assert_eq!(push["type"], "match.data");
     push["data"].clone()
-}
-
-async fn metric_becomes(cluster: &TestCluster, node: usize, sample: &str, value: f64) {
-    eventually(sample, async || cluster.ops(node).metric(sample).await == Some(value)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -12,16 +12,17 @@ use rookery_gossip::MemberState;
 use rookery_hosting::matches::Matches;
 use rookery_owner::Executor;
 use rookery_owner::executor::Listing;
-use rookery_protocol::client::ServerMessage;
+
 use rookery_protocol::peer::MoveCause;
 use rookery_protocol::{MatchId, SessionId};
 use rookery_runtime::matches::event::EndReason;
 use rookery_session::Session;
 use rookery_session::hub::Hub;
-use rookery_session::listener::Listener;
+
 use tokio::task::JoinSet;
 
 use super::{Drain, Effect, Facts};
+use crate::cut_off::next_order;
 
 /// How often the node checks what is left.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
@@ -51,14 +52,14 @@ pub async fn run(context: Arc<NodeContext>, member: Arc<LocalMember>, hub: Arc<H
             .into_iter()
             .map(|session| (session.id(), session))
             .collect();
-        let nodes = member.other_urls();
+        let mut nodes = member.other_urls();
         let (matches, movable) = matches_here(hub.matches().executor(), !nodes.is_empty());
         let mut facts = Facts {
             sessions: sessions.keys().copied().collect(),
             matches,
             movable,
             moving: moving.len(),
-            backed_up: hub.matches().replicator().backed_up(),
+            backed_up: hub.matches().replicator().backed_up() + hub.matches().replicator().awaiting_room(),
             has_others: !nodes.is_empty(),
         };
         facts.sessions.sort_unstable();
@@ -66,16 +67,8 @@ pub async fn run(context: Arc<NodeContext>, member: Arc<LocalMember>, hub: Arc<H
         for effect in effects.drain(..) {
             match effect {
                 Effect::Notify { session, within_ms } => {
-                    let (reason, nodes) = ("draining".into(), nodes.clone());
                     if let Some(session) = sessions.get(&session) {
-                        session.send(
-                            None,
-                            &ServerMessage::SessionGoingAway {
-                                reason,
-                                within_ms,
-                                nodes,
-                            },
-                        );
+                        session.send_on("draining", within_ms, next_order(&mut nodes));
                     }
                 }
                 Effect::Close { session } => {

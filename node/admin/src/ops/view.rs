@@ -30,6 +30,39 @@ pub struct ClusterView {
     /// The peers that the answering node refused within the last ten minutes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused: Vec<RefusedView>,
+    /// Nodes that live matches name, and that are neither heard nor renew their rows. They need not be among `nodes`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub silent: Vec<SilentView>,
+}
+
+/// A node that has fallen silent.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SilentView {
+    pub name: String,
+    pub generation: u64,
+    /// How long ago it last renewed its row.
+    pub silent_ms: u64,
+    /// Its matches of which no node is left, as owner or backup.
+    pub stranded: u64,
+    /// How much longer these wait, unless their nodes are forgotten.
+    pub left_ms: u64,
+}
+
+/// The response to `POST /v1/cluster/rebalance`: what one round has moved.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rebalanced {
+    pub matches: u64,
+    pub backups: u64,
+    /// Sessions that were asked to move.
+    pub sessions: u64,
+}
+
+impl std::ops::AddAssign for Rebalanced {
+    fn add_assign(&mut self, more: Self) {
+        self.matches += more.matches;
+        self.backups += more.backups;
+        self.sessions += more.sessions;
+    }
 }
 
 /// A refused peer.
@@ -63,6 +96,15 @@ pub struct NodeView {
     /// How many of them should have a backup and have none; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_backup: Option<u64>,
+    /// Matches that it took over and has no room to run; left out if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub awaiting_room: Option<u64>,
+    /// What the other nodes together lack to take over its matches: `memory`, `mappings` or `processor time`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub others_lack: Option<String>,
+    /// Its `node.zone`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
     /// None for the answering node itself, and before the first measurement.
     pub rtt_ms: Option<f64>,
     /// How far the node's wall clock is ahead of the answering node's; negative if it is behind. None as for `rtt_ms`,
@@ -191,7 +233,8 @@ pub struct MatchView {
     /// How much of its budgets the match uses. None if the match's owner could not be asked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usage: Option<MatchUsage>,
-    /// Why the match is paused, if it is: `store` if the database has not answered the owner for the length of a lease.
+    /// Why the match is paused, if it is: `store` if the database has not answered the owner for the length of a lease,
+    /// `backup` while that is replaced, `owner` if its nodes are silent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
     /// The record of an ended match.

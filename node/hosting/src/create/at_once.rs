@@ -33,6 +33,7 @@ impl Matches {
     pub(super) async fn create_running(self: &Arc<Self>, mut row: NewMatch) -> Result<MatchId, Refusal> {
         row.is_running = true;
         let match_id = row.id;
+        let _mark = self.under_way.mark(match_id);
         let mut attempt = Attempt {
             matches: self,
             match_id,

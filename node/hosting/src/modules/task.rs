@@ -1,11 +1,13 @@
 //! Compiles published modules ahead of their first use, one at a time, until the node stops. `modules::precompile`
-//! decides which one is next. The node is ready without waiting for this task.
+//! decides which one is next. The node is ready without waiting for this task, but not before it has
+//! compiled the modules that live matches use.
 
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
 use rookery_base::clock::boot_ms;
 use rookery_base::metrics::{ModuleFault, ModuleWork};
+use rookery_cluster::retry;
 use rookery_protocol::Digest;
 use rookery_protocol::error::ErrorCode;
 
@@ -18,6 +20,24 @@ const ASK_EVERY: Duration = Duration::from_secs(5);
 
 /// How often the list of publications is read even if nothing is new, to drop modules that no match uses any more.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
+
+/// Compiles the modules of the cluster's live matches, the most used first, so that this node can be given any of them at once. `progress`
+/// gets how many are done, and of how many. A module that cannot be used here is passed over.
+pub async fn compile_in_use(modules: &Modules, mut progress: impl FnMut(usize, usize)) {
+    let live = retry::until_answered(|| modules.inner.store.module_matches(), |_| {}).await;
+    let mut live: Vec<(Digest, u64)> = live.unwrap_or_default().into_iter().collect();
+    live.sort_by_key(|(_, matches)| std::cmp::Reverse(*matches));
+    live.truncate(super::COMPILED_MAX / 2);
+    for (done, (digest, _)) in live.iter().enumerate() {
+        progress(done, live.len());
+        if let Err((_, refusal)) = modules
+            .load_for(*digest, Purpose::RunningMatch, ModuleWork::Ahead)
+            .await
+        {
+            tracing::warn!(%digest, %refusal, "a module that live matches use was not compiled");
+        }
+    }
+}
 
 /// Keeps the newest version of each module compiled.
 pub async fn run(modules: Modules) {

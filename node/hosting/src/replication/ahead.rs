@@ -9,9 +9,12 @@ use std::sync::{Arc, Weak};
 
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
+use rookery_owner::capacity::{Capacity, Reservation};
 use rookery_owner::room::Rebuilt;
-use rookery_protocol::peer::replication::{Changes, Snapshot};
+use rookery_protocol::peer::replication::Changes;
 use rookery_runtime::wasm::Module;
+
+use super::image::CopyImage;
 
 /// Copies that are replayed at the same time. Few, because the probes for the verdict need the processors too.
 const AT_ONCE: usize = 2;
@@ -21,17 +24,17 @@ pub struct ReplayAhead(Mutex<State>);
 
 enum State {
     Due {
-        snapshot: Box<Snapshot>,
+        snapshot: CopyImage,
         since: Vec<Changes>,
         module: Module,
     },
-    Done(Box<Rebuilt>),
+    Done(Box<Rebuilt>, Reservation),
     /// It was taken, or has failed. The take-over tries again with all versions of the module, and reports why.
     Gone,
 }
 
 impl ReplayAhead {
-    pub(super) fn of(snapshot: Box<Snapshot>, since: Vec<Changes>, module: Module) -> Arc<Self> {
+    pub(super) fn of(snapshot: CopyImage, since: Vec<Changes>, module: Module) -> Arc<Self> {
         Arc::new(Self(Mutex::new(State::Due {
             snapshot,
             since,
@@ -40,32 +43,35 @@ impl ReplayAhead {
     }
 
     /// Returns the match if its replay has begun, and blocks until that ends. Otherwise it will not begin.
-    pub fn take(&self) -> Option<Box<Rebuilt>> {
+    pub fn take(&self) -> Option<(Box<Rebuilt>, Reservation)> {
         match std::mem::replace(&mut *self.0.lock(), State::Gone) {
-            State::Done(rebuilt) => Some(rebuilt),
+            State::Done(rebuilt, reservation) => Some((rebuilt, reservation)),
             State::Due { .. } | State::Gone => None,
         }
     }
 
-    fn run(&self) {
+    fn run(&self, capacity: &Capacity, owned: u64) {
         let mut state = self.0.lock();
         if let State::Due {
             snapshot,
             since,
             module,
         } = &*state
+            && let Some(mut reservation) = capacity.reserve_start(owned, snapshot.rebuild_bytes())
         {
             let modules = BTreeMap::from([(module.digest(), module.clone())]);
-            let rebuilt = Rebuilt::new(snapshot, since, &modules);
-            *state = rebuilt.map_or(State::Gone, |rebuilt| State::Done(Box::new(rebuilt)));
+            let rebuilt = Rebuilt::new(&snapshot.clone().into_snapshot(), since, &modules);
+            reservation.settle();
+            *state = rebuilt.map_or(State::Gone, |rebuilt| State::Done(Box::new(rebuilt), reservation));
         }
     }
 }
 
-/// Runs those replays that are still wanted, in their order.
-pub(super) async fn replay(replays: Vec<Weak<ReplayAhead>>) {
+/// Runs those replays that are still wanted, in their order, as far as a node with so many matches has room.
+pub(super) async fn replay(replays: Vec<Weak<ReplayAhead>>, capacity: &Capacity, owned: u64) {
     let run = |replay: Weak<ReplayAhead>| async move {
-        let running = tokio::task::spawn_blocking(move || replay.upgrade().map(|replay| replay.run()));
+        let capacity = capacity.clone();
+        let running = tokio::task::spawn_blocking(move || replay.upgrade().map(|replay| replay.run(&capacity, owned)));
         // After a panic the take-over replays the copy itself.
         let _ = running.await;
     };

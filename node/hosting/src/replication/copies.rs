@@ -8,17 +8,20 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
+use rookery_owner::capacity::Reserve;
 use rookery_owner::fence::Holds;
+use rookery_owner::room::CapturedRoom;
 use rookery_ownership::backup::{Backup, Effect, Input, Promoted};
 use rookery_ownership::message::{Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;
 use rookery_protocol::peer::MoveCause;
-use rookery_protocol::peer::replication::{Changes, Snapshot};
+use rookery_protocol::peer::replication::Changes;
 use rookery_protocol::{Digest, MatchId, NodeLife};
 use rookery_runtime::wasm::Module;
 use rookery_store::MatchRow;
 
 use super::ahead::ReplayAhead;
+use super::image::CopyImage;
 use super::rows::ownership_of;
 
 /// The most copies: four times as many as a process has address space for matches. An owner that gets no answer chooses another node.
@@ -30,7 +33,7 @@ const AHEAD_MAX: usize = 1_024;
 /// How long such a replay is kept. Without a verdict by then the owner lives.
 const AHEAD_FOR_MS: u64 = 10_000;
 
-type BackupInput = Input<NodeLife, Changes, Box<Snapshot>>;
+type BackupInput = Input<NodeLife, Changes, CopyImage>;
 
 /// What the driver must do for a copy.
 #[derive(Debug)]
@@ -52,7 +55,7 @@ pub struct Promotion {
     pub row: MatchRow,
     /// When the row was asked for. Times are those of [`boot_ms`](rookery_base::clock::boot_ms).
     pub asked_ms: u64,
-    pub copy: Promoted<NodeLife, Changes, Box<Snapshot>>,
+    pub copy: Promoted<NodeLife, Changes, CopyImage>,
     pub module: Option<Module>,
     /// Why the previous owner handed the match over; none if it died.
     pub cause: Option<MoveCause>,
@@ -66,7 +69,7 @@ pub struct Promotion {
 }
 
 struct KeptCopy {
-    machine: Backup<NodeLife, Changes, Box<Snapshot>>,
+    machine: Backup<NodeLife, Changes, CopyImage>,
     /// The version of the module that was last asked to be compiled.
     digest: Option<Digest>,
     /// Kept, so that it stays compiled.
@@ -82,6 +85,23 @@ struct KeptCopy {
     ahead: Option<(Arc<ReplayAhead>, u64)>,
 }
 
+impl KeptCopy {
+    fn new(machine: Backup<NodeLife, Changes, CopyImage>) -> Self {
+        Self {
+            machine,
+            digest: None,
+            module: None,
+            is_leased: true,
+            is_named: true,
+            cause: None,
+            origin_ms: 0,
+            heard_ms: 0,
+            activity: 0,
+            ahead: None,
+        }
+    }
+}
+
 /// All copies of a node.
 pub(super) struct Copies {
     me: NodeLife,
@@ -90,7 +110,7 @@ pub(super) struct Copies {
     lease: Holds,
     is_stopping: bool,
     /// The buffer for the effects of one machine.
-    stepped: Vec<Effect<NodeLife, Changes, Box<Snapshot>>>,
+    stepped: Vec<Effect<NodeLife, Changes, CopyImage>>,
     effects: Vec<(MatchId, CopyEffect)>,
 }
 
@@ -121,6 +141,53 @@ impl Copies {
         self.by_id.is_empty()
     }
 
+    pub(super) fn contains(&self, match_id: MatchId) -> bool {
+        self.by_id.contains_key(&match_id)
+    }
+
+    /// What the copies take, and what those of one owner would take on top at most if they ran.
+    pub(super) fn reserve(&self) -> Reserve {
+        let (mut reserve, mut by_owner) = (Reserve::default(), BTreeMap::<&NodeLife, (u64, u64)>::new());
+        for KeptCopy { machine, .. } in self.by_id.values() {
+            let Some((image, _)) = machine.contents() else { continue };
+            let (bytes, matches) = by_owner.entry(machine.owner()).or_default();
+            (*bytes, *matches) = (*bytes + image.running_bytes(), *matches + 1);
+            reserve = Reserve {
+                held_bytes: reserve.held_bytes + image.bytes(),
+                bytes: reserve.bytes.max(*bytes),
+                matches: reserve.matches.max(*matches),
+            };
+        }
+        reserve
+    }
+
+    /// Keeps a room of this node as the copy of its next owner, whose log begins with it.
+    pub(super) fn keep(&mut self, match_id: MatchId, next: NodeLife, epoch: u64, room: CapturedRoom) {
+        let (digest, origin_ms) = (
+            room.digest(),
+            (self.now_ms as i64).saturating_sub_unsigned(room.now_ms()),
+        );
+        let machine = Backup::for_exchange(
+            self.now_ms,
+            self.me.clone(),
+            next,
+            epoch,
+            0,
+            CopyImage::Kept(Box::new(room)),
+        );
+        self.remove(match_id);
+        self.by_id.insert(
+            match_id,
+            KeptCopy {
+                digest: Some(digest),
+                origin_ms,
+                heard_ms: self.now_ms,
+                ..KeptCopy::new(machine)
+            },
+        );
+        self.effects.push((match_id, CopyEffect::Compile(digest)));
+    }
+
     /// How many copies a row may name.
     pub(super) fn named(&self) -> usize {
         self.by_id.values().filter(|copy| copy.is_named).count()
@@ -141,29 +208,22 @@ impl Copies {
         &mut self,
         match_id: MatchId,
         from: NodeLife,
-        message: ToBackup<Changes, Box<Snapshot>>,
+        message: ToBackup<Changes, CopyImage>,
         cause: Option<MoveCause>,
     ) {
         if self.by_id.len() >= COPIES_MAX && !self.by_id.contains_key(&match_id) {
             return;
         }
-        let copy = self.by_id.entry(match_id).or_insert_with(|| KeptCopy {
-            machine: Backup::new(self.now_ms, self.me.clone(), from.clone(), message.epoch),
-            digest: None,
-            module: None,
-            is_leased: true,
-            is_named: true,
-            cause: None,
-            origin_ms: 0,
-            heard_ms: 0,
-            activity: 0,
-            ahead: None,
-        });
+        let new = || KeptCopy::new(Backup::new(self.now_ms, self.me.clone(), from.clone(), message.epoch));
+        let copy = self.by_id.entry(match_id).or_insert_with(new);
         copy.ahead = None;
         let changes = match &message.body {
-            Body::Image { image, .. } => Some((&image.since, 0)),
+            Body::Image {
+                image: CopyImage::Received(image),
+                ..
+            } => Some((&image.since, 0)),
             Body::Append(batch) => Some((&batch.records, batch.up_to.saturating_sub(batch.after))),
-            Body::Yield { .. } => None,
+            Body::Image { .. } | Body::Yield { .. } | Body::Exchange { .. } => None,
         };
         if message.epoch >= copy.machine.epoch() {
             copy.cause = cause.or(copy.cause.filter(|_| message.epoch == copy.machine.epoch()));
@@ -269,7 +329,7 @@ impl Copies {
     }
 
     /// Returns the match if this node owns it now. Only a row can say so.
-    fn step(&mut self, match_id: MatchId, input: BackupInput) -> Option<Promoted<NodeLife, Changes, Box<Snapshot>>> {
+    fn step(&mut self, match_id: MatchId, input: BackupInput) -> Option<Promoted<NodeLife, Changes, CopyImage>> {
         let copy = self.by_id.get_mut(&match_id)?;
         let lease = if copy.is_leased || self.is_stopping {
             self.lease

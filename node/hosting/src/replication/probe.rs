@@ -3,16 +3,55 @@
 //! A probe waits long enough for a process that is only paused. But the host of one that has crashed says at once that its port is closed
 //! (ICMP), and then there is no pause to wait for. Anybody can forge that, so it only shortens the probes: the verdict is the mesh's.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use rookery_cluster::context::NodeContext;
 use rookery_gossip::Peer;
+use rookery_protocol::NodeLife;
 use tokio::net::{UdpSocket, lookup_host};
 
 /// How often the host is asked. A killed process keeps its port until its memory is freed, which takes tenths of a second.
 const ASK_EVERY: Duration = Duration::from_millis(40);
+
+/// An owner that has sent no events for this long is probed. Under load gossip takes seconds longer to miss it.
+const QUIET_MS: u64 = 100;
+
+/// How often a quiet owner is probed again: a crash is found this much later at most. With many owners it is [`AGAIN_MS_PER_OWNER`] for each.
+const AGAIN_MS: u64 = 300;
+const AGAIN_MS_PER_OWNER: u64 = 20;
+
+/// When each owner is probed.
+#[derive(Debug, Default)]
+pub(super) struct Schedule {
+    /// When the last probe of each ended; none while one is under way.
+    ended_ms: BTreeMap<NodeLife, Option<u64>>,
+}
+
+impl Schedule {
+    /// Takes when each owner last sent events, and returns those whose probes begin.
+    pub(super) fn due(&mut self, now_ms: u64, heard: &BTreeMap<&NodeLife, u64>) -> Vec<NodeLife> {
+        self.ended_ms.retain(|owner, _| heard.contains_key(owner));
+        let again_ms = AGAIN_MS.max(heard.len() as u64 * AGAIN_MS_PER_OWNER);
+        let mut due = Vec::new();
+        for (owner, heard_ms) in heard.iter().filter(|(_, heard_ms)| now_ms >= **heard_ms + QUIET_MS) {
+            let ended_ms = self.ended_ms.entry((*owner).clone()).or_insert(Some(0));
+            if ended_ms
+                .take_if(|ended_ms| *ended_ms < *heard_ms || now_ms >= *ended_ms + again_ms)
+                .is_some()
+            {
+                due.push((*owner).clone());
+            }
+        }
+        due
+    }
+
+    pub(super) fn ended(&mut self, now_ms: u64, owner: NodeLife) {
+        self.ended_ms.insert(owner, Some(now_ms));
+    }
+}
 
 /// Returns whether its port is closed. The verdict follows then.
 pub(super) async fn check(context: &NodeContext, peer: &Peer) -> bool {
@@ -50,6 +89,24 @@ async fn port_closed(address: &str) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_owner_is_probed_as_soon_as_it_falls_quiet_and_for_as_long_as_it_is() {
+        let owner = NodeLife {
+            name: "a".parse().unwrap(),
+            generation: 1,
+        };
+        let mut schedule = Schedule::default();
+        let probed = (10..=20).map(|tenth| tenth * 100).filter(|&now_ms| {
+            let heard_ms = if now_ms < 1_600 { 1_000 } else { 1_550 };
+            let is_due = !schedule.due(now_ms, &BTreeMap::from([(&owner, heard_ms)])).is_empty();
+            if is_due {
+                schedule.ended(now_ms, owner.clone());
+            }
+            is_due
+        });
+        assert_eq!(probed.collect::<Vec<_>>(), [1_100, 1_400, 1_700, 2_000]);
+    }
 
     #[tokio::test]
     async fn a_port_is_closed_when_its_socket_is_gone_and_not_while_it_is_silent() {

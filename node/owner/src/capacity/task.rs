@@ -1,55 +1,88 @@
-//! Watches how much of the kernel's limits this process uses, and tells the other nodes when this node takes no new
-//! matches.
+//! Watches how much of its limits this process uses, and tells the other nodes what it has room for.
 
-use std::io::Read;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use rookery_base::clock::boot_ms;
 use rookery_cluster::context::NodeContext;
+use rookery_cluster::facts::{FULL, HEADROOM, NO_COPIES};
 use rookery_runtime::wasm::MEMORY_ADDRESS_BYTES;
 
-use super::{Capacity, FULL, Usage, matches_max};
+use super::{Capacity, LAST_PERCENT, Usage, machine, matches_leaving, matches_max};
 use crate::Executor;
 
-/// How often the usage is checked. A node that starts a thousand matches a second starts 2,000 in between, and has room
-/// for 1,600 more than it announces.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// How often the usage is checked. A node that starts a thousand matches a second has room for 1,600 more than it announces.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Matches that come or go before the mappings are counted again. Counting takes the kernel some milliseconds for ten
 /// thousand mappings.
 const COUNT_EVERY: u64 = 250;
 
+/// Over about how many checks the use of the processors is averaged. Compiling a module should not count as load.
+const CPU_LOOKS: u64 = 10;
+
 /// If the limit allows fewer matches than this, a warning is logged at the start.
 const MATCHES_EXPECTED: u64 = 10_000;
 
-const LIMIT: &str = "/proc/sys/vm/max_map_count";
 const REMEDY: &str = "raise vm.max_map_count (sysctl -w vm.max_map_count=262144), or add nodes";
 
-/// Runs until the node stops. On other systems than Linux there is nothing to measure, and only the configured limit
-/// counts.
+/// Runs until the node stops. On other systems than Linux there is nothing to measure, and only the configured limits
+/// count.
 pub async fn watch(context: Arc<NodeContext>, executor: Executor, capacity: Capacity) {
-    let configured = capacity.matches_max().unwrap_or(u64::MAX);
-    let mut counted: Option<(u64, u64)> = None;
-    let mut is_full = false;
+    let configured = Some(context.config().limits.memory.bytes()).filter(|bytes| *bytes > 0);
+    let processors = std::thread::available_parallelism().map_or(1, |count| count.get());
+    capacity.0.lock().cpu_max_milli = processors as u64 * 1_000;
+    let (mut counted_at, mut is_full, mut cpu) = (None::<u64>, false, (Instant::now(), machine::cpu_time()));
     loop {
         let matches = executor.owned();
-        let max = match counted {
-            Some((at, max)) if matches.abs_diff(at) < COUNT_EVERY => max,
-            Some(_) | None => {
-                let usage = tokio::task::spawn_blocking(usage).await.ok().flatten();
-                let max = usage.map_or(u64::MAX, |usage| matches_max(usage, matches, MEMORY_ADDRESS_BYTES));
-                if counted.is_none() {
-                    log_limits(usage, max);
-                }
-                counted = Some((matches, max));
-                max
+        if counted_at.is_none_or(|at| matches.abs_diff(at) >= COUNT_EVERY) {
+            let usage = tokio::task::spawn_blocking(machine::usage).await.ok().flatten();
+            let max = usage.map_or(u64::MAX, |usage| matches_max(usage, matches, MEMORY_ADDRESS_BYTES));
+            let last = usage.map_or(u64::MAX, |usage| {
+                matches_leaving(LAST_PERCENT, usage, matches, MEMORY_ADDRESS_BYTES)
+            });
+            if counted_at.replace(matches).is_none() {
+                log_limits(usage, max);
             }
+            let mut figures = capacity.0.lock();
+            (figures.kernel_max, figures.kernel_last) = (max, last);
+        }
+        let memory_max = configured.or_else(machine::memory_max);
+        let before = std::mem::replace(&mut cpu, (Instant::now(), machine::cpu_time()));
+        let cpu_milli = cpu.1.saturating_sub(before.1).as_micros() / (cpu.0 - before.0).max(LOOK_EVERY).as_millis();
+        let figures = {
+            let mut figures = capacity.measured();
+            figures.memory_max = memory_max;
+            figures.cpu_milli = (figures.cpu_milli * (CPU_LOOKS - 1) + cpu_milli as u64) / CPU_LOOKS;
+            if matches == 0 {
+                figures.memory_idle = figures.memory_used.saturating_sub(figures.reserve.held_bytes);
+            }
+            *figures
         };
-        capacity.set(max.min(configured));
-        let now_full = !capacity.has_room(matches);
-        if now_full != is_full {
-            is_full = now_full;
-            announce(&context, is_full, matches);
+        let (now_ms, metrics) = (boot_ms(), context.metrics());
+        metrics.memory_limit.set(memory_max.unwrap_or(0) as i64);
+        metrics
+            .memory_planned
+            .set((figures.memory_used + figures.reserve.bytes) as i64);
+        state(&context, HEADROOM, Some(&figures.headroom(now_ms, matches).to_string()));
+        state(&context, NO_COPIES, (!figures.takes_copies(now_ms)).then_some("1"));
+        if is_full == figures.has_room(now_ms, matches) {
+            is_full = !is_full;
+            state(&context, FULL, is_full.then_some("1"));
+            match is_full {
+                true if matches >= figures.matches_max() => tracing::warn!(
+                    matches,
+                    "this node takes no new matches: {REMEDY}; or raise limits.matches where it is set"
+                ),
+                true => tracing::warn!(
+                    matches,
+                    used_bytes = figures.memory_used,
+                    reserve_bytes = figures.reserve.bytes,
+                    memory_max,
+                    "this node takes no new matches: add nodes or memory (limits.memory)"
+                ),
+                false => tracing::info!(matches, "this node takes new matches again"),
+            }
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
@@ -74,45 +107,11 @@ fn log_limits(usage: Option<Usage>, matches_max: u64) {
     }
 }
 
-fn announce(context: &NodeContext, is_full: bool, matches: u64) {
-    match is_full {
-        true => {
-            tracing::warn!(
-                matches,
-                "this node takes no new matches: {REMEDY}; or raise limits.matches where it is set"
-            );
-            if let Err(error) = context.cluster().set_fact(FULL, "1") {
-                tracing::warn!(%error, "the others are not told that this node takes no new matches");
-            }
-        }
-        false => {
-            tracing::info!(matches, "this node takes new matches again");
-            context.cluster().remove_fact(FULL);
-        }
-    }
-}
-
-/// The usage of this process; none if the kernel does not report it.
-fn usage() -> Option<Usage> {
-    let mappings_max = std::fs::read_to_string(LIMIT).ok()?.trim().parse().ok()?;
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let size = status.lines().find_map(|line| line.strip_prefix("VmSize:"))?;
-    let address_kib: u64 = size.trim().strip_suffix(" kB")?.parse().ok()?;
-    Some(Usage {
-        mappings: mappings()?,
-        mappings_max,
-        address_bytes: address_kib << 10,
-    })
-}
-
-/// Counts the lines of the file: each is a mapping.
-fn mappings() -> Option<u64> {
-    let mut maps = std::fs::File::open("/proc/self/maps").ok()?;
-    let (mut buffer, mut lines) = ([0; 64 << 10], 0);
-    loop {
-        match maps.read(&mut buffer).ok()? {
-            0 => return Some(lines),
-            len => lines += buffer[..len].iter().filter(|byte| **byte == b'\n').count() as u64,
-        }
+fn state(context: &NodeContext, fact: &str, value: Option<&str>) {
+    let Some(value) = value else {
+        return context.cluster().remove_fact(fact);
+    };
+    if let Err(error) = context.cluster().set_fact(fact, value) {
+        tracing::warn!(%error, fact, "the others are not told what this node has room for");
     }
 }

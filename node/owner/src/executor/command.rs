@@ -166,6 +166,10 @@ pub(super) enum ControlCommand {
     Flush {
         reply: oneshot::Sender<()>,
     },
+    /// Answer whether the match is on this thread, released or not, running or over.
+    Holds {
+        reply: oneshot::Sender<bool>,
+    },
     /// Answer when the new match has its first backup, or begins without one.
     AwaitBackup {
         reply: oneshot::Sender<()>,

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use rookery_base::metrics::ModuleMetrics;
+use rookery_protocol::NodeLife;
 use rookery_protocol::peer::HandedStream;
 use rookery_runtime::matches::part::{HostPart, StartRecord};
 use rookery_runtime::wasm::Module;
@@ -25,6 +26,8 @@ pub enum Origin {
     Copy {
         rebuilt: Box<Rebuilt>,
         now_ms: u64,
+        /// The previous owner, if it keeps a copy and the row names it as the backup.
+        backup: Option<NodeLife>,
     },
 }
 

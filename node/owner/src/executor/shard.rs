@@ -1,8 +1,8 @@
 //! The part of an executor thread that other threads share: its inbox, how it is woken, and the listings of its matches.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::thread::Thread;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -26,6 +26,7 @@ pub struct Listing {
     pub listed: Option<ListedMatch>,
     pub digest: Digest,
     pub quick: bool,
+    pub is_zone: bool,
     /// Held under the node's lease.
     pub leased: bool,
     /// Saved in the store, from where another node can continue it.
@@ -44,7 +45,8 @@ pub(super) struct Shard {
     pub(super) inbox: Mutex<Vec<Command>>,
     /// Set by the thread before it sleeps, so that only the first command has to wake it.
     pub(super) asleep: AtomicBool,
-    pub(super) thread: OnceLock<Thread>,
+    /// None before the thread runs, and while the slow one does not.
+    pub(super) thread: Mutex<Option<Thread>>,
     /// When the sleeping thread wakes by itself, on the worker's clock.
     pub(super) sleeps_until_us: AtomicU64,
     /// Notified in place of unparking the thread directly; see [`wake`](super::worker::wake).
@@ -90,7 +92,7 @@ impl Shard {
     }
 
     pub(super) fn unpark(&self) {
-        if let Some(thread) = self.thread.get() {
+        if let Some(thread) = &*self.thread.lock() {
             thread.unpark();
         }
     }

@@ -58,6 +58,9 @@ const NOT_BRIEF_FOR: Duration = Duration::from_secs(1);
 /// Commands that are brief work together, some 2 µs each.
 const BRIEF_COMMANDS: usize = 256;
 
+/// The pause after a thread could not be started.
+const START_AGAIN: Duration = Duration::from_secs(1);
+
 /// What a pass had to do beside wake-ups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Did {
@@ -124,7 +127,11 @@ pub(super) struct Worker {
 ///
 /// Either way the tasks that are ready run first. If a push did the work itself, it would do so for a single command, under a lock that the
 /// pusher holds, and send a frame for each.
-pub(super) async fn wake(shard: Arc<Shard>, worker: Arc<Mutex<Option<Worker>>>) {
+pub(super) async fn wake(
+    shard: Arc<Shard>,
+    worker: Arc<Mutex<Option<Worker>>>,
+    start_thread: impl Fn() -> std::io::Result<()>,
+) {
     while !shard.stop.load(Ordering::Acquire) {
         shard.wake_up.notified().await;
         tokio::task::yield_now().await;
@@ -133,6 +140,13 @@ pub(super) async fn wake(shard: Arc<Shard>, worker: Arc<Mutex<Option<Worker>>>) 
             Some(None) | None => false,
         };
         if !is_done {
+            while let Err(error) = start_thread() {
+                tracing::error!(
+                    error = &error as &dyn std::error::Error,
+                    "a thread for matches cannot be started"
+                );
+                tokio::time::sleep(START_AGAIN).await;
+            }
             shard.unpark();
         }
     }
@@ -140,12 +154,20 @@ pub(super) async fn wake(shard: Arc<Shard>, worker: Arc<Mutex<Option<Worker>>>) 
 
 /// The loop of an executor thread. It locks the worker while it works, and drops it at the end.
 pub(super) fn run(shard: &Shard, worker: &Mutex<Option<Worker>>) {
-    let _ = shard.thread.set(std::thread::current());
     while !shard.stop.load(Ordering::Acquire) {
         let sleep = {
             let mut worker = worker.lock();
             let Some(worker) = worker.as_mut() else { return };
             if worker.pass() == Did::Commands || !worker.may_sleep() {
+                continue;
+            }
+            if worker.place == Place::Slow && worker.by_id.is_empty() {
+                // A command that comes from now on finds no thread, and has one started.
+                let mut thread = shard.thread.lock();
+                if shard.asleep.load(Ordering::Acquire) {
+                    *thread = None;
+                    return;
+                }
                 continue;
             }
             let until_us = worker.next_wake_us();

@@ -16,7 +16,7 @@ use rookery_protocol::{Digest, NodeLife};
 use rookery_runtime::matches::event::{Event, Outcome};
 use rookery_runtime::matches::history::History;
 use rookery_runtime::matches::journal::{JournalError, Records};
-use rookery_runtime::matches::machine::{Applied, Diverged, Failure, Match};
+use rookery_runtime::matches::machine::{Applied, Diverged, Divergence, Failure, Match};
 use rookery_runtime::matches::part::{DecodeError, HostPart};
 use rookery_runtime::wasm::{Image, ImageError, Module};
 
@@ -27,7 +27,7 @@ use crate::save_schedule::SaveSchedule;
 use crate::stream::Stream;
 
 /// A room as it was taken on its thread, to be encoded elsewhere. It shares its pages and outputs with the match.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct CapturedRoom {
     history: History,
     bytes: usize,
@@ -39,6 +39,21 @@ impl CapturedRoom {
     /// Its approximate size.
     pub fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// See [`Image::instance_bytes`].
+    pub fn instance_bytes(&self) -> u64 {
+        self.history.image().map_or(0, Image::resident_bytes)
+    }
+
+    /// The version of the module that runs.
+    pub fn digest(&self) -> Digest {
+        self.room.digest
+    }
+
+    /// The match's time.
+    pub fn now_ms(&self) -> u64 {
+        self.now_ms
     }
 
     /// Encodes it in a format that the backup reads.
@@ -73,6 +88,20 @@ pub enum RebuildError {
     Instance(#[from] Failure),
     #[error(transparent)]
     Diverged(#[from] Diverged),
+}
+
+impl RebuildError {
+    /// Whether the machine lacked memory or mappings. The copy itself is good then.
+    pub fn is_lack_of_room(&self) -> bool {
+        match self {
+            Self::Instance(failure)
+            | Self::Diverged(Diverged {
+                how: Divergence::Instance(failure),
+                ..
+            }) => failure.is_system_error,
+            Self::Module | Self::Part(_) | Self::Image(_) | Self::Journal(_) | Self::Diverged(_) => false,
+        }
+    }
 }
 
 /// A match that was made of its copy.

@@ -33,18 +33,18 @@ const ROWS_AT_ONCE: usize = 512;
 const LOOKUPS_AT_ONCE: usize = 256;
 
 impl Hub {
-    /// A node has died. `life` is the one that is over; the node may have restarted. Its matches are lost, except those
-    /// that the store keeps for a take-over, and matches that it had not started yet are reassigned to this node.
-    /// Seats, routes and subscriptions that are dropped here are restored by the node's next connection. What is
-    /// written into the store is final, so it waits until this node trusts its own view of the cluster.
+    /// A node has died, in this node's view. `life` is the one that is over; the node may have restarted. Seats, routes and subscriptions
+    /// that are dropped here are restored by the node's next connection. What is written into the store is final, so the store must bear
+    /// it out: then the node's matches are lost, except those that are taken over, and those that it had not started are reassigned.
     pub fn node_gone(self: &Arc<Self>, life: NodeLife) {
         self.matches().executor().gateway_gone(&life.name, life.generation);
         self.matches().replicator().node_gone(life.clone());
         self.parts.mail.node_gone(&life);
         self.services().node_gone(&life);
+        let (hub, dead) = (Arc::clone(self), life.clone());
+        self.context().spawn(async move { hub.lose_matches_of(&dead).await });
         let hub = Arc::clone(self);
         self.context().spawn(async move {
-            hub.lose_matches_of(&life).await;
             hub.locate_unless_backed_up(&life).await;
             tokio::time::sleep(ANNOUNCED_WITHIN).await;
             for link in hub.links_of(&life) {
@@ -77,32 +77,25 @@ impl Hub {
 
     /// Marks the matches of a dead node as lost in the store, unless the node turns out to be alive.
     async fn lose_matches_of(&self, life: &NodeLife) {
-        let NodeLife { name, generation } = life;
-        let notify_paused = || {
-            let links = self.links_of(life);
-            links.iter().for_each(|link| link.lock().notify_paused("store"));
-        };
         let mut is_reported = false;
-        let lost = retry::until_answered(
-            || async {
-                match self.member().stays_gone(life).await {
-                    true => self.matches().lose_matches_of(name, *generation).await,
-                    false => Ok(()),
-                }
-            },
-            |error| {
-                if !std::mem::replace(&mut is_reported, true) {
-                    let error = error as &dyn std::error::Error;
-                    tracing::warn!(node = %name, error, "the store is away: the dead node's matches wait");
-                    notify_paused();
-                }
-            },
-        );
-        if let Err(error) = lost.await {
-            // The lookup of each match tries again, as long as a session of this node is in it.
-            let error = &error as &dyn std::error::Error;
-            tracing::error!(node = %name, error, "the dead node's matches cannot be marked as lost");
-            notify_paused();
+        let on_error = |error: &StoreError| {
+            if !std::mem::replace(&mut is_reported, true) {
+                let error = error as &dyn std::error::Error;
+                tracing::warn!(node = %life.name, error, "the store is away: the dead node's matches wait");
+            }
+            self.links_of(life)
+                .iter()
+                .for_each(|link| link.lock().notify_paused(self.waits_for()));
+        };
+        self.matches().write_off(life, on_error).await;
+    }
+
+    /// What players are told that a match waits for, when a request to the store has failed. One that is merely busy is not to blame.
+    fn waits_for(&self) -> &'static str {
+        if *self.context().store().up().borrow() {
+            "owner"
+        } else {
+            "store"
         }
     }
 
@@ -157,11 +150,7 @@ impl Hub {
         loop {
             let located = retry::until_answered(
                 || self.locate_for_link(match_id),
-                |_| {
-                    if !std::mem::replace(&mut is_notified, true) {
-                        self.notify_paused(match_id, "store");
-                    }
-                },
+                |_| self.notify_paused(match_id, self.waits_for()),
             );
             let (link, newest, located) = match located.await {
                 Ok(Some(located)) => located,
@@ -212,19 +201,21 @@ impl Hub {
                 MatchStatus::Lost => return link.lock().end_without_owner(&Over::Lost),
                 MatchStatus::Starting => {}
                 MatchStatus::Running => {
-                    let survives = row.is_leased() || row.configuration.backup.is_some();
-                    let incarnation = row.incarnation;
-                    let Configuration { epoch, owner, .. } = row.configuration;
-                    if self.member().is_gone(&owner) && survives {
-                        // Its backup takes the match over, or another node when the lease of its owner has expired.
-                        if !std::mem::replace(&mut is_notified, true) {
-                            link.lock().notify_paused("owner");
+                    let (is_leased, incarnation) = (row.is_leased(), row.incarnation);
+                    let Configuration { epoch, owner, backup } = row.configuration;
+                    let is_gone = self.member().is_gone(&owner);
+                    // Such a match is lost as soon as its owner has missed its renewals, and its players need to hear only that.
+                    let is_doomed = is_gone && !is_leased && backup.is_none() && self.member().trusts_view();
+                    let verdict_within = Duration::from_millis(self.context().config().timing().stopped_after_ms());
+                    if is_doomed && began.elapsed() < verdict_within {
+                        while !self.member().may_have_stopped(&owner) && began.elapsed() < verdict_within {
+                            tokio::time::sleep(LOOK_AGAIN).await;
                         }
-                    } else if self.member().is_gone(&owner) && !self.context().cluster().is_isolated() {
-                        // The verdict that the node is dead has not reached the store yet, be it ours or that of
-                        // another node.
-                        let _ = self.matches().lose_matches_of(&owner.name, owner.generation).await;
-                    } else if epoch > newest || is_second {
+                        look_again.reset();
+                    } else if !self.member().is_member(&owner) && (is_gone || is_second) {
+                        link.lock().notify_paused(self.waits_for());
+                    }
+                    if !is_gone && (epoch > newest || is_second) {
                         let is_member = self.member().is_member(&owner);
                         link.lock()
                             .located(self.context().now_ms(), owner, epoch, incarnation, &*self);

@@ -228,8 +228,13 @@ impl<L: Listener> MatchLink<L> {
             target: self.match_id,
             why: why.to_owned(),
         };
-        for local in self.seats.values() {
-            local.session.send(None, &message);
+        let joining = self
+            .pending
+            .values()
+            .filter(|pending| matches!(pending.kind, PendingKind::Join(_)));
+        let seated = self.seats.values().map(|local| &local.session);
+        for session in seated.chain(joining.map(|pending| &pending.session)) {
+            session.send(None, &message);
         }
     }
 

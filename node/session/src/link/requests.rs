@@ -159,6 +159,15 @@ impl<L: Listener> MatchLink<L> {
             options,
             reply,
         } = request;
+        if let Some(why) = self.paused_for.clone() {
+            session.send(
+                None,
+                &ServerMessage::MatchWaiting {
+                    target: self.match_id,
+                    why,
+                },
+            );
+        }
         // If this were resent behind the join, it would take the seat from the session again.
         self.detaching
             .retain(|_, detaching| detaching.session != session.attachment().session);

@@ -17,8 +17,9 @@ const BUFFER_BYTES: usize = 1 << 10;
 impl Match {
     /// Keeps the records of all events from now on, until they are taken. Only a match with a history has records.
     pub fn begin_copying(&mut self) {
-        let part = self.part();
-        self.uncopied = Some(Box::new(Journal::after(part.event_no(), part.now_ms())));
+        let (event_no, now_ms) = (self.part().event_no(), self.part().now_ms());
+        self.uncopied
+            .get_or_insert_with(|| Box::new(Journal::after(event_no, now_ms)));
     }
 
     pub fn end_copying(&mut self) {

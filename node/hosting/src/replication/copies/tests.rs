@@ -1,3 +1,4 @@
+use rookery_owner::capacity::Capacity;
 use rookery_owner::room::{Room, RoomConfig};
 use rookery_ownership::message::Batch;
 use rookery_protocol::peer::replication::FORMAT_PACKED;
@@ -38,7 +39,7 @@ impl Pair {
         room.release(0, &mut Vec::new());
         room.begin_copying();
         room.take_changes(0);
-        let image = Box::new(room.capture_room(0).unwrap().encode(FORMAT_PACKED));
+        let image = CopyImage::Received(Box::new(room.capture_room(0).unwrap().encode(FORMAT_PACKED)));
         let mut pair = Self {
             room,
             copies: Copies::new(life("backup")),
@@ -49,7 +50,7 @@ impl Pair {
         pair
     }
 
-    fn send(&mut self, body: Body<Changes, Box<Snapshot>>) {
+    fn send(&mut self, body: Body<Changes, CopyImage>) {
         self.copies
             .receive(ID, life("owner"), ToBackup { epoch: 2, body }, None);
     }
@@ -69,13 +70,13 @@ async fn a_replay_before_the_verdict_has_every_event_that_the_copy_has() {
     pair.tick();
     assert!(pair.copies.expect_take_over(&life("other")).is_empty());
     let outdated = pair.copies.expect_take_over(&life("owner"));
-    replay(outdated.clone()).await;
+    replay(outdated.clone(), &Capacity::new(0), 0).await;
     assert!(pair.copies.expect_take_over(&life("owner")).is_empty(), "it is there");
 
     pair.tick();
     assert!(outdated[0].upgrade().is_none());
     let replays = pair.copies.expect_take_over(&life("owner"));
-    replay(replays.clone()).await;
+    replay(replays.clone(), &Capacity::new(0), 0).await;
     let rebuilt = replays[0].upgrade().unwrap().take().unwrap();
     assert_eq!(rebuilt.part().event_no(), pair.room.game().part().event_no());
 }
@@ -86,7 +87,7 @@ async fn a_replay_does_not_begin_after_the_take_over_and_goes_without_one() {
     let replays = pair.copies.expect_take_over(&life("owner"));
     let take = || replays[0].upgrade().map(|replay| replay.take().is_some());
     assert_eq!(take(), Some(false));
-    replay(replays.clone()).await;
+    replay(replays.clone(), &Capacity::new(0), 0).await;
     assert_eq!(take(), Some(false));
 
     for (now_ms, is_kept) in [(AHEAD_FOR_MS - 1, true), (AHEAD_FOR_MS, false)] {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use rookery_base::clock::boot_ms;
 use rookery_base::metrics::PauseReason;
 use rookery_owner::executor::Listing;
+use rookery_owner::fence::Holds;
 
 use super::{Notice, PauseNotices};
 use crate::matches::Matches;
@@ -18,9 +19,15 @@ const REASON: &str = "store";
 
 /// Runs until the node stops.
 pub(crate) async fn run(matches: Arc<Matches>) {
-    let mut notices = PauseNotices::default();
+    let (mut notices, mut of_pairs) = (PauseNotices::default(), PauseNotices::default());
     while !matches.fence.is_sealed() {
         tokio::time::sleep(LOOK_EVERY).await;
+        if of_pairs.look(boot_ms(), matches.fence.holds() != Holds::ForNone) == Some(Notice::Begins) {
+            tracing::warn!(
+                "this node's lease for matches with a backup has ended: they stand still until it reaches the store or a majority"
+            );
+            matches.executor.notify_paused(REASON);
+        }
         match notices.look(boot_ms(), matches.fence.is_open()) {
             None => {}
             Some(Notice::Begins) => {

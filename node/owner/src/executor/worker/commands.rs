@@ -239,6 +239,7 @@ impl Worker {
                 self.flush();
                 let _ = reply.send(());
             }
+            ControlCommand::Holds { reply } => drop(reply.send(slot.is_some())),
             ControlCommand::AwaitBackup { reply } => {
                 if let Some(slot) = slot {
                     self.await_backup(slot, reply);
@@ -346,10 +347,21 @@ impl Worker {
         }
         let name = origin.start().module.clone();
         let (part, load) = match origin {
-            Origin::Copy { rebuilt, now_ms } => {
+            Origin::Copy {
+                rebuilt,
+                now_ms,
+                backup,
+            } => {
                 let mut effects = Vec::new();
-                let room = Room::rebuilt(now_ms, *rebuilt, config, &mut effects);
+                let mut room = Room::rebuilt(now_ms, *rebuilt, config, &mut effects);
+                if backup.is_some() {
+                    // The backup's copy ends here.
+                    room.begin_copying();
+                }
                 let slot = self.add_new(room, now_ms, metrics);
+                if let Some(owned) = &mut self.rooms[slot] {
+                    owned.first_backup = backup.map(Box::new);
+                }
                 self.perform(slot, &mut effects);
                 return Ok(());
             }
@@ -409,6 +421,7 @@ impl Worker {
     }
 
     fn release(&mut self, slot: usize, match_id: MatchId) {
+        self.keep_replicating(slot);
         // The end of a match that finished in `start` was not reported yet.
         let match_end = self.finish_and_step(slot, |room, now_ms, out| {
             room.release(now_ms, out);

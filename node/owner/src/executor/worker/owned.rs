@@ -32,6 +32,8 @@ pub(super) struct Owned {
     pub(super) replicating: Option<Box<Replicating>>,
     /// The epoch under which the match came to this node. Each new backup means a later one.
     pub(super) first_epoch: u64,
+    /// The previous owner, if it has become the backup. None once the match is released.
+    pub(super) first_backup: Option<Box<NodeLife>>,
     /// Effects that are being performed, and have no answer yet.
     pub(super) performing: u32,
     /// Effects that the match asked for while it was paused.
@@ -70,6 +72,7 @@ impl Owned {
         Self {
             replicating: None,
             first_epoch: room.epoch(),
+            first_backup: None,
             performing: 0,
             origin_us: origin_us(now_us, began_ms, room.game().part().start().tick_hz),
             room,
@@ -180,6 +183,7 @@ impl Owned {
             listed: listed.clone(),
             digest: start.digest,
             quick: start.quick_play,
+            is_zone: self.room.config().empty_after_ms.is_none(),
             leased: self.room.config().leased,
             is_saved: self.room.config().save_every_ms.is_some(),
             is_capturable: self.room.game().history().is_some(),

@@ -125,7 +125,8 @@ impl Worker {
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;
         };
-        if !owned.room.config().leased {
+        // It may hold again only for matches with a backup.
+        if !owned.room.config().leased || owned.is_lapsed(|| self.lease) {
             return;
         }
         let (was_notified, is_frozen) = (owned.paused_for.take().is_some(), owned.frozen.is_some());

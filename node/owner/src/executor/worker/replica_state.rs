@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rookery_protocol::NodeLife;
 use tokio::sync::oneshot;
 
 use crate::executor::callbacks::Callbacks;
@@ -25,9 +26,9 @@ pub(super) struct Replicating {
 }
 
 impl Replicating {
-    pub(super) fn new(room: &mut Room) -> Box<Self> {
+    pub(super) fn new(room: &mut Room, backup: Option<NodeLife>) -> Box<Self> {
         Box::new(Self {
-            primary: Primary::new(room),
+            primary: Primary::with_backup(room, backup),
             creators: Vec::new(),
             mover: None,
             after_swap: None,
@@ -61,7 +62,11 @@ impl Replicating {
         if !self.primary.is_moving() {
             self.mover = None;
         }
-        let why = self.primary.waits_for(pass.moment);
+        let why = self.primary.waits_for(pass.moment).map(|why| {
+            // The swap that names a new backup is part of replacing the old one, unless the store is at fault.
+            let is_store_well = callbacks.replication().is_store_up() && self.primary.machine().may_speak(pass.moment);
+            if is_store_well { "backup" } else { why }
+        });
         if why == self.waits_for() {
             return false;
         }

@@ -33,6 +33,16 @@ pub(super) fn wake_us(owned: &Owned, now_us: u64, room_us: Option<u64>) -> Optio
 }
 
 impl Worker {
+    /// Has a match that is about to be released continue with the backup that came with it, if one did.
+    pub(super) fn keep_replicating(&mut self, slot: usize) {
+        let Some(owned) = &mut self.rooms[slot] else { return };
+        if let Some(backup) = owned.first_backup.take()
+            && owned.room.match_end().is_none()
+        {
+            owned.replicating = Some(Replicating::new(&mut owned.room, Some(*backup)));
+        }
+    }
+
     /// Has a match that was just released look for a backup, if it gets one.
     pub(super) fn begin_replicating(&mut self, slot: usize) {
         let Some(owned) = &mut self.rooms[slot] else { return };
@@ -40,7 +50,7 @@ impl Worker {
         if !is_wanted || owned.replicating.is_some() {
             return;
         }
-        let mut replicating = Replicating::new(&mut owned.room);
+        let mut replicating = Replicating::new(&mut owned.room, None);
         // The players of a match that was taken over have waited already.
         if owned.room.epoch() == FIRST_EPOCH {
             replicating
@@ -87,7 +97,7 @@ impl Worker {
         let now_ms = owned.match_ms(self.clock.as_micros() as u64);
         let replicating = owned
             .replicating
-            .get_or_insert_with(|| Replicating::new(&mut owned.room));
+            .get_or_insert_with(|| Replicating::new(&mut owned.room, None));
         replicating.primary.begin_move(now_ms, &mut owned.room, to, cause);
         replicating.mover = Some(reply);
         self.touch(slot);

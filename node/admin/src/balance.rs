@@ -1,0 +1,170 @@
+//! Evens out matches, backups and sessions between the nodes, a few at a time. Pure: it is given what each node holds, and returns what
+//! each shall give to whom. The leader runs it, so that no two nodes fill the same gap.
+//!
+//! Invariants: nothing moves while the nodes are within a quarter of their share, or before they have been further apart for some time.
+//! Once begun it goes on until they are much closer than that, so it does not begin again at once. Nothing moves to a node that has
+//! more than its giver afterwards, and no backup moves into its owner's zone from another one.
+#![deny(clippy::disallowed_methods)]
+
+// The driver reads the clock.
+#[allow(clippy::disallowed_methods)]
+pub mod task;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rookery_protocol::NodeName;
+use rookery_protocol::peer::{Holdings, Shed};
+
+/// For how long the nodes must have been uneven, with the same members. Most steps of a rolling restart follow each other sooner.
+const UNEVEN_FOR_MS: u64 = 10_000;
+
+/// What all nodes hold.
+pub type Survey = BTreeMap<NodeName, Holdings>;
+/// What each node shall give away.
+pub type Plan = BTreeMap<NodeName, Vec<Shed>>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    Matches,
+    Backups,
+    Sessions,
+}
+
+impl Kind {
+    const ALL: [Self; 3] = [Self::Matches, Self::Backups, Self::Sessions];
+
+    /// By how many a node may differ from its share in any case, and how many it may give away in one round in any case.
+    fn floors(self) -> (u64, u64) {
+        match self {
+            Self::Matches => (2, 4),
+            Self::Backups => (4, 8),
+            Self::Sessions => (8, 20),
+        }
+    }
+
+    fn counts(self, survey: &Survey) -> BTreeMap<&NodeName, u64> {
+        let own = |holdings: &Holdings| match self {
+            Self::Matches => holdings.matches,
+            Self::Backups => 0,
+            Self::Sessions => holdings.sessions,
+        };
+        let mut counts: BTreeMap<_, _> = survey.iter().map(|(name, holdings)| (name, own(holdings))).collect();
+        for (name, count) in survey
+            .values()
+            .filter(|_| self == Self::Backups)
+            .flat_map(|holdings| &holdings.backups)
+        {
+            counts.entry(name).and_modify(|sum| *sum += count);
+        }
+
+        counts
+    }
+
+    fn is_uneven(self, survey: &Survey) -> bool {
+        let counts = self.counts(survey);
+        let (total, nodes) = (counts.values().sum::<u64>(), counts.len() as u64);
+        let allowed = (total / 4).max(self.floors().0 * nodes);
+        counts.values().any(|count| (count * nodes).abs_diff(total) > allowed)
+    }
+}
+
+/// When the cluster is evened out by itself.
+#[derive(Debug, Default)]
+pub struct Balance {
+    /// Since when each kind is uneven, or is being evened out.
+    since_ms: BTreeMap<Kind, u64>,
+}
+
+impl Balance {
+    /// Returns the next round. The caller begins with a new [`Balance`] whenever the members change.
+    pub fn step(&mut self, now_ms: u64, survey: &Survey) -> Plan {
+        let mut due = Vec::new();
+        for kind in Kind::ALL {
+            let since_ms = *self.since_ms.entry(kind).or_insert(now_ms);
+            let is_due = now_ms >= since_ms + UNEVEN_FOR_MS;
+            if is_due && !round(survey, &[kind]).is_empty() {
+                due.push(kind);
+            } else if is_due || !kind.is_uneven(survey) {
+                self.since_ms.remove(&kind);
+            }
+        }
+        round(survey, &due)
+    }
+}
+
+/// Returns the next round for an operator who does not want to wait. It is empty when the nodes are as even as they get.
+pub fn round_now(survey: &Survey) -> Plan {
+    round(survey, &Kind::ALL)
+}
+
+fn round(survey: &Survey, kinds: &[Kind]) -> Plan {
+    let mut plan = Plan::new();
+    let mut are_matches_moving = false;
+    for &kind in kinds {
+        // A move changes the match's backup.
+        if kind == Kind::Backups && are_matches_moving {
+            continue;
+        }
+        for ((node, from, to), count) in transfers(survey, kind) {
+            let (from, to) = (from.clone(), to.clone());
+            are_matches_moving |= kind == Kind::Matches;
+            plan.entry(node.clone()).or_default().push(match kind {
+                Kind::Matches => Shed::Matches { to, count },
+                Kind::Backups => Shed::Backups { from, to, count },
+                Kind::Sessions => Shed::Sessions { to, count },
+            });
+        }
+    }
+    plan
+}
+
+/// How many go from which node to which, by the node that carries it out. Each goes from the fullest node to the emptiest that takes it.
+fn transfers(survey: &Survey, kind: Kind) -> BTreeMap<(&NodeName, &NodeName, &NodeName), u64> {
+    let mut counts = kind.counts(survey);
+    let close_enough = (counts.values().sum::<u64>() / counts.len().max(1) as u64 / 10).max(1);
+    let mut allowance: BTreeMap<_, _> = counts
+        .iter()
+        .map(|(name, count)| (*name, kind.floors().1.max(count / 20)))
+        .collect();
+    let pairs = survey.iter().flat_map(|(owner, holdings)| {
+        holdings
+            .backups
+            .iter()
+            .map(move |(backup, count)| ((owner, backup), *count))
+    });
+    let mut backups: BTreeMap<_, _> = pairs.collect();
+    let takers: BTreeSet<&NodeName> = survey.keys().filter(|name| survey[*name].has_room).collect();
+    let shares_zone = |a: &NodeName, b: &NodeName| survey[a].zone.is_some() && survey[a].zone == survey[b].zone;
+    let mut transfers = BTreeMap::new();
+    while let Some(&from) = allowance.keys().max_by_key(|name| counts[*name]) {
+        let mut emptier: Vec<&NodeName> = takers
+            .iter()
+            .copied()
+            .filter(|to| counts[to] + close_enough < counts[from])
+            .collect();
+        emptier.sort_by_key(|to| counts[to]);
+        let carrier = |to: &NodeName| match kind {
+            Kind::Matches | Kind::Sessions => Some(from),
+            Kind::Backups => survey.keys().find(|owner| {
+                let has_one = backups.get(&(*owner, from)).is_some_and(|count| *count > 0);
+                has_one && *owner != to && (!shares_zone(owner, to) || shares_zone(owner, from))
+            }),
+        };
+        let found = emptier.into_iter().find_map(|to| Some((carrier(to)?, to)));
+        let (Some((node, to)), Some(left @ 1..)) = (found, allowance.get_mut(from)) else {
+            allowance.remove(from);
+            continue;
+        };
+        *left -= 1;
+        backups.entry((node, from)).and_modify(|count| *count -= 1);
+        counts.entry(from).and_modify(|count| *count -= 1);
+        counts.entry(to).and_modify(|count| *count += 1);
+        *transfers.entry((node, from, to)).or_default() += 1;
+        // A node that is given something gives nothing in the same round.
+        allowance.remove(to);
+    }
+    transfers
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,208 @@
+//! The driver of rebalancing. The leader asks all nodes what they hold and gives them the orders of [`Balance`]; each node carries out its own.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rookery_cluster::facts::zone_fact;
+use rookery_cluster::leader::Leader;
+use rookery_cluster::member::life_of;
+use rookery_cluster::peers::Peers;
+use rookery_gossip::MemberState;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::{Holdings, PeerAnswer, PeerRequest, Shed};
+use rookery_protocol::{NodeLife, NodeName, PlayerId};
+use rookery_session::hub::Hub;
+use rookery_session::listener::Listener;
+use tokio::task::JoinSet;
+
+use super::{Balance, Plan, Survey, round_now};
+use crate::ops::view::Rebalanced;
+
+/// The pause between two rounds. Sessions that were sent on have arrived by then, and new backups have their copies.
+const ROUND_EVERY: Duration = Duration::from_secs(2);
+
+/// How long a node may take for its orders of one round.
+const SHED_WITHIN: Duration = Duration::from_secs(60);
+
+/// How long a player who was sent on is left alone. The client may not follow, or a load balancer may bring it back.
+const SENT_ON_ONCE_IN: Duration = Duration::from_secs(600);
+
+/// This node's part in rebalancing.
+pub struct Balancer {
+    hub: Arc<Hub>,
+    peers: Peers,
+    sent_on: Mutex<HashMap<PlayerId, Instant>>,
+}
+
+impl Balancer {
+    pub fn new(hub: Arc<Hub>, peers: Peers) -> Arc<Self> {
+        Arc::new(Self {
+            hub,
+            peers,
+            sent_on: Mutex::default(),
+        })
+    }
+
+    /// Evens the cluster out whenever this node leads, until it stops.
+    pub async fn run(self: Arc<Self>, leader: Arc<Leader>) {
+        let context = self.hub.context();
+        let (mut balance, mut before) = (Balance::default(), Vec::new());
+        while context.config().cluster.rebalance {
+            tokio::time::sleep(ROUND_EVERY).await;
+            let members = self.settled_members().unwrap_or_default();
+            let is_same = std::mem::replace(&mut before, members.clone()) == members;
+            let survey = match leader.term() {
+                Some(_) if is_same && members.len() > 1 => self.survey(&members).await.ok(),
+                Some(_) | None => None,
+            };
+            let Some(survey) = survey.filter(|survey| survey.values().all(|holdings| holdings.rebalances)) else {
+                balance = Balance::default();
+                continue;
+            };
+            let plan = balance.step(context.now_ms(), &survey);
+            if !plan.is_empty() {
+                match self.order(plan).await {
+                    done if done == Rebalanced::default() => balance = Balance::default(),
+                    Rebalanced {
+                        matches,
+                        backups,
+                        sessions,
+                    } => tracing::info!(matches, backups, sessions, "the nodes are evened out"),
+                }
+            }
+        }
+    }
+
+    /// Carries out one round at once, however little the nodes differ.
+    ///
+    /// # Errors
+    /// `unavailable`, with the node or the store that it waits for.
+    pub async fn round(&self) -> Result<Rebalanced, Refusal> {
+        let survey = self.survey(&self.settled_members()?).await?;
+        Ok(self.order(round_now(&survey)).await)
+    }
+
+    /// The ready members, unless one is coming or going.
+    fn settled_members(&self) -> Result<Vec<NodeLife>, Refusal> {
+        let members = self.hub.context().cluster().members().borrow().clone();
+        if let Some(fault) = self.hub.member().impairment() {
+            return Err(not_now(fault));
+        }
+        match members
+            .iter()
+            .find(|member| member.state != MemberState::Ready && !member.departed)
+        {
+            Some(member) => Err(not_now(format!("node {} is {}", member.peer.node, member.state))),
+            None => Ok(members.ready().filter_map(|member| life_of(&member.peer)).collect()),
+        }
+    }
+
+    async fn survey(&self, members: &[NodeLife]) -> Result<Survey, Refusal> {
+        let mut survey = Survey::from([(self.hub.context().local().name.clone(), self.holdings())]);
+        for (name, answer) in self.peers.ask_all(&PeerRequest::Holdings).await {
+            if let PeerAnswer::Holdings(holdings) = answer {
+                survey.insert(name, holdings);
+            }
+        }
+        survey.retain(|name, holdings| holdings.is_ready && members.iter().any(|life| life.name == *name));
+        match members.iter().find(|life| !survey.contains_key(&life.name)) {
+            Some(life) => Err(not_now(format!(
+                "node {} is not ready, does not answer, or runs an earlier version",
+                life.name
+            ))),
+            None => Ok(survey),
+        }
+    }
+
+    async fn order(&self, plan: Plan) -> Rebalanced {
+        let mut asking = JoinSet::new();
+        for (node, orders) in plan {
+            let peers = self.peers.clone();
+            asking.spawn(async move { peers.ask(&node, &PeerRequest::Shed { orders }, SHED_WITHIN).await });
+        }
+        let mut done = Rebalanced::default();
+        for answer in asking.join_all().await {
+            if let Ok(PeerAnswer::Shed {
+                matches,
+                backups,
+                sessions,
+            }) = answer
+            {
+                done += Rebalanced {
+                    matches,
+                    backups,
+                    sessions,
+                };
+            }
+        }
+        done
+    }
+
+    /// What this node holds.
+    pub fn holdings(&self) -> Holdings {
+        let (config, matches) = (self.hub.context().config(), self.hub.matches());
+        let owned = matches.executor().owned();
+        Holdings {
+            // Matches that are over stay on their threads for a while.
+            matches: matches.executor().count(|_| true) as u64,
+            sessions: self.hub.sessions().count() as u64,
+            backups: matches.executor().backups().into_iter().collect(),
+            zone: zone_fact(config.node.zone.as_deref()),
+            has_room: matches.capacity().has_room(owned),
+            is_ready: self.hub.member().why_not_ready().is_none(),
+            rebalances: config.cluster.rebalance,
+        }
+    }
+
+    /// Carries out this node's orders of one round.
+    pub async fn shed(&self, orders: Vec<Shed>) -> PeerAnswer {
+        let (mut matches, mut backups, mut sessions) = (0, 0, 0);
+        for order in orders {
+            match order {
+                Shed::Matches { to, count } => matches += self.hub.matches().shed_matches(&to, count as usize).await,
+                Shed::Backups { from, to, count } => {
+                    backups += self.hub.matches().shed_backups(&from, &to, count as usize)
+                }
+                Shed::Sessions { to, count } => sessions += self.shed_sessions(&to, count as usize),
+            }
+        }
+        PeerAnswer::Shed {
+            matches,
+            backups,
+            sessions,
+        }
+    }
+
+    /// Asks up to so many clients to resume on a node, first those that are in no match. Their sockets stay open.
+    fn shed_sessions(&self, to: &NodeName, count: usize) -> u64 {
+        let Some(url) = self
+            .hub
+            .member()
+            .find(to)
+            .and_then(|member| member.facts.get("ep").cloned())
+        else {
+            return 0;
+        };
+        let (mut sessions, mut sent_on) = (self.hub.sessions().all(), self.sent_on.lock());
+        sent_on.retain(|_, at| at.elapsed() < SENT_ON_ONCE_IN);
+        sessions.retain(|session| !sent_on.contains_key(&session.player()));
+        sessions.sort_by_cached_key(|session| session.is_playing());
+        sessions.truncate(count);
+        for session in &sessions {
+            sent_on.insert(session.player(), Instant::now());
+            session.send_on("rebalance", ROUND_EVERY.as_millis() as u64 / 2, vec![url.clone()]);
+        }
+        self.hub
+            .context()
+            .metrics()
+            .sessions_sent_on
+            .inc_by(sessions.len() as u64);
+        sessions.len() as u64
+    }
+}
+
+fn not_now(why: String) -> Refusal {
+    Refusal::new(ErrorCode::Unavailable, format!("nothing is rebalanced while {why}"))
+}

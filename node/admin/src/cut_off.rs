@@ -1,0 +1,31 @@
+//! Sends the players of a node that is cut off to the other nodes. `cluster::roll` decides when it is.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_cluster::roll::Standing;
+use rookery_gateway::outbox::Close;
+use rookery_session::hub::Hub;
+
+const CHECK_EVERY: Duration = Duration::from_millis(250);
+
+/// Runs until the node stops.
+pub async fn send_players_on(hub: Arc<Hub>) {
+    loop {
+        tokio::time::sleep(CHECK_EVERY).await;
+        if hub.member().standing() != Standing::CutOff {
+            continue;
+        }
+        let mut nodes = hub.member().unheard_urls();
+        for session in hub.sessions().all() {
+            session.send_on("unreachable", 0, next_order(&mut nodes));
+            session.outbox().close(Close::GOING_AWAY);
+        }
+    }
+}
+
+/// The nodes in the order for the next session. Clients take the first one, so each session gets another.
+pub fn next_order(nodes: &mut [String]) -> Vec<String> {
+    nodes.rotate_left(nodes.len().min(1));
+    nodes.to_vec()
+}

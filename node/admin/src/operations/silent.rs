@@ -1,0 +1,112 @@
+//! What operators see of nodes that have fallen silent, and how they declare one dead.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rookery_cluster::member::node_id;
+use rookery_cluster::roll::Silent;
+use rookery_hosting::modules::unavailable;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::{MatchId, NodeLife, NodeName};
+
+use super::views::view_of_row;
+use super::{Operator, OperatorParts, VIEW_TIMEOUT};
+use crate::ops::view::{MatchView, SilentView};
+
+impl Operator {
+    /// Nothing if the store does not say in time: the rest of a view is needed most when it is away.
+    async fn silent(&self) -> Silent {
+        if self.parts.member.impairment().is_some() {
+            return Silent::default();
+        }
+        let silent = tokio::time::timeout(VIEW_TIMEOUT, self.parts.member.silent()).await;
+        silent.ok().and_then(Result::ok).unwrap_or_default()
+    }
+
+    pub(super) async fn silent_nodes(&self) -> Vec<SilentView> {
+        let nodes = self.silent().await.nodes.into_iter();
+        nodes
+            .map(|node| SilentView {
+                name: node.life.name.to_string(),
+                generation: node.life.generation,
+                silent_ms: node.silent_ms,
+                stranded: node.stranded,
+                left_ms: node.left_ms,
+            })
+            .collect()
+    }
+
+    /// The matches after this id whose owners have stranded some, up to `limit` of each owner, as their rows describe them.
+    pub(super) async fn stranded_matches(&self, after: Option<MatchId>, limit: u32) -> Vec<MatchView> {
+        let owners: BTreeSet<NodeLife> = self
+            .silent()
+            .await
+            .stranded
+            .into_iter()
+            .map(|pair| pair.owner)
+            .collect();
+        let mut views = Vec::new();
+        for owner in &owners {
+            let rows = self
+                .parts
+                .context
+                .store()
+                .live_matches_of(owner, after, limit)
+                .await
+                .unwrap_or_default();
+            views.extend(rows.into_iter().map(|row| MatchView {
+                waits: Some("owner".into()),
+                ..view_of_row(row)
+            }));
+        }
+        views
+    }
+
+    /// Declares a node dead that will not return, so that nobody waits for its leases to expire.
+    ///
+    /// # Errors
+    /// `node.not_found`, `forbidden` for a node that is alive, `unavailable`.
+    pub(super) async fn forget(&self, name: &NodeName) -> Result<(), Refusal> {
+        let OperatorParts {
+            context, member, hub, ..
+        } = &self.parts;
+        if member.is_alive(name) || self.renews(name).await? {
+            let message = format!("node {name} is alive: drain it, or stop it first");
+            return Err(Refusal::new(ErrorCode::Forbidden, message));
+        }
+        let forgotten = context.store().forget_node(name).await;
+        let Some(generation) = forgotten.map_err(|error| unavailable(&error))? else {
+            let message = format!("no node has ever been called {name}");
+            return Err(Refusal::new(ErrorCode::NodeNotFound, message));
+        };
+        tracing::warn!(%name, generation, "a node was counted as dead by an operator");
+        hub.node_gone(NodeLife {
+            name: name.clone(),
+            generation,
+        });
+        if let Some(node) = node_id(name) {
+            context.cluster().forget(&node).await;
+        }
+        Ok(())
+    }
+
+    /// Whether a node that this one does not hear still renews its row. Waits until its next renewal is overdue.
+    async fn renews(&self, name: &NodeName) -> Result<bool, Refusal> {
+        let read = async || {
+            self.parts
+                .context
+                .store()
+                .read_node(name)
+                .await
+                .map_err(|error| unavailable(&error))
+        };
+        let Some(before) = read().await? else {
+            return Ok(false);
+        };
+        let overdue_ms = self.parts.context.config().timing().overdue_after_ms();
+        tokio::time::sleep(Duration::from_millis(overdue_ms.saturating_sub(before.silent_ms))).await;
+        Ok(read()
+            .await?
+            .is_some_and(|now| now.renewed_at_ms > 0 && now.renewed_at_ms != before.renewed_at_ms))
+    }
+}

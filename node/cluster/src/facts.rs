@@ -1,0 +1,120 @@
+//! The facts that a node states in gossip so that others can place matches and copies. A node of an earlier version states only
+//! [`LOAD`] and [`FULL`].
+
+use std::fmt;
+
+use rookery_gossip::Member;
+use rookery_protocol::Digest;
+
+/// How many matches the node owns, in steps of about a tenth.
+pub const LOAD: &str = "load";
+/// The node takes no new matches.
+pub const FULL: &str = "full";
+/// The node takes no new copies either.
+pub const NO_COPIES: &str = "nocopy";
+/// Its [`Headroom`].
+pub const HEADROOM: &str = "head";
+/// Its `node.zone`, by [`zone_fact`].
+pub const ZONE: &str = "zone";
+/// The modules that it has compiled, by [`modules_fact`].
+pub const MODULES: &str = "mods";
+
+/// The modules that fit into one fact. Of a node that has more, the others count as not compiled.
+const MODULES_MAX: usize = 100;
+
+/// What a node could still take over.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Headroom {
+    pub memory_mib: u64,
+    pub matches: u64,
+    /// Thousandths of a processor.
+    pub cpu_milli: u64,
+    /// The highest share that it uses of its memory, mappings or processors, in tenths. 0 below one half.
+    pub pressure: u64,
+}
+
+impl Headroom {
+    /// What a node has that knows no limits.
+    pub const UNLIMITED: Self = Self {
+        memory_mib: 1 << 40,
+        matches: 1 << 40,
+        cpu_milli: 1 << 40,
+        pressure: 0,
+    };
+
+    /// What a member states. One of an earlier version counts as unlimited until it is full.
+    pub fn of(member: &Member) -> Self {
+        let stated = member.facts.get(HEADROOM).and_then(|text| {
+            let mut numbers = text
+                .split(',')
+                .map(|number| number.parse::<u64>().ok().map(|number| number.min(1 << 40)));
+            let mut next = || numbers.next().flatten();
+            Some(Self {
+                memory_mib: next()?,
+                matches: next()?,
+                cpu_milli: next()?,
+                pressure: next()?,
+            })
+        });
+        let matches = if member.facts.contains_key(FULL) {
+            0
+        } else {
+            Self::UNLIMITED.matches
+        };
+        stated.unwrap_or(Self {
+            matches,
+            ..Self::UNLIMITED
+        })
+    }
+}
+
+/// Each amount is rounded down to its three highest bits, so that gossip does not carry every change.
+impl fmt::Display for Headroom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let coarse = |amount: u64| {
+            let dropped = amount.checked_ilog2().unwrap_or(0).saturating_sub(2);
+            amount >> dropped << dropped
+        };
+        let [memory, matches, cpu] = [self.memory_mib, self.matches, self.cpu_milli].map(coarse);
+        write!(f, "{memory},{matches},{cpu},{}", self.pressure)
+    }
+}
+
+/// Whether a member has the memory for another copy.
+pub fn has_room_for_copies(member: &Member) -> bool {
+    let refusal = if member.facts.contains_key(HEADROOM) {
+        NO_COPIES
+    } else {
+        FULL
+    };
+    !member.facts.contains_key(refusal)
+}
+
+/// A zone as nodes compare it: letter case and the space around it do not matter.
+pub fn zone_fact(configured: Option<&str>) -> Option<String> {
+    configured
+        .map(|zone| zone.trim().to_lowercase())
+        .filter(|zone| !zone.is_empty())
+}
+
+pub fn modules_fact(mut digests: Vec<Digest>) -> String {
+    digests.sort_unstable();
+    digests
+        .iter()
+        .take(MODULES_MAX)
+        .map(short)
+        .collect::<Vec<_>>()
+        .join(",")
+}
+
+/// Whether a member states that it has compiled this module.
+pub fn has_module(member: &Member, digest: &Digest) -> bool {
+    member
+        .facts
+        .get(MODULES)
+        .is_some_and(|modules| modules.contains(&short(digest)))
+}
+
+fn short(digest: &Digest) -> String {
+    digest.to_string()[..8].to_owned()
+}

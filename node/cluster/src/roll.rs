@@ -1,0 +1,210 @@
+//! Reads the roll of nodes in the store about once a second, as the witness beside gossip: one node's view of the mesh proves nothing.
+//!
+//! This is the driver. `solitude` decides whether this node is cut off, `rookery_ownership::quorum` when it gives another one up, and
+//! `silent` which matches wait for nodes that are gone.
+
+mod silent;
+mod solitude;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rookery_base::clock::boot_ms;
+use rookery_config::Timing;
+use rookery_gossip::MemberState;
+use rookery_ownership::quorum::Witness;
+use rookery_protocol::{NodeLife, NodeName};
+use rookery_store::RollRow;
+
+pub use self::silent::{Silent, SilentNode};
+pub use self::solitude::Standing;
+use self::solitude::{Sighting, Solitude};
+use crate::member::{LocalMember, may_answer};
+
+/// How often the roll is read. In a large cluster, where each node reads many rows, it is [`READ_MS_PER_ROW`] for each.
+const READ_EVERY_MS: u64 = 1_000;
+const READ_MS_PER_ROW: u64 = 10;
+/// The same while take-overs wait for this node's standing, and the least pause when members change.
+const UNDECIDED_EVERY: Duration = Duration::from_millis(250);
+/// How often the matches of silent nodes are counted for the metrics.
+const COUNT_EVERY_MS: u64 = 5_000;
+/// How much longer than its term a witness waits: clocks differ, and what was handed to the transport takes time to leave.
+const MARGIN_MS: u64 = 2_000;
+/// The most witnesses of a node. Without the store it asks each of them every few seconds.
+const WITNESSES_MAX: usize = 9;
+
+/// What this node knows of the roll.
+pub(super) struct Roll(Mutex<State>);
+
+struct State {
+    rows: Arc<Vec<RollRow>>,
+    read_ms: u64,
+    solitude: Solitude,
+    witness: Witness<NodeLife>,
+}
+
+impl Roll {
+    pub(super) fn new(timing: &Timing) -> Self {
+        let witness = Witness::new(timing.unsupported_ms(), MARGIN_MS);
+        Self(Mutex::new(State {
+            rows: Arc::default(),
+            read_ms: 0,
+            solitude: Solitude::default(),
+            witness,
+        }))
+    }
+}
+
+impl LocalMember {
+    pub fn standing(&self) -> Standing {
+        match self.hears(may_answer) {
+            true => Standing::Connected,
+            false => self.roll.0.lock().solitude.standing(),
+        }
+    }
+
+    /// Whether this node may act on its opinion that another one is dead.
+    pub fn trusts_view(&self) -> bool {
+        !self.context.cluster().is_isolated() && matches!(self.standing(), Standing::Connected | Standing::Alone)
+    }
+
+    /// Whether another member is neither gone nor suspected to be.
+    pub fn hears_others(&self) -> bool {
+        self.hears(|state| may_answer(state) && state != MemberState::Suspect)
+    }
+
+    fn hears(&self, counts: impl Fn(MemberState) -> bool) -> bool {
+        let (members, me) = (
+            self.context.cluster().members().borrow().clone(),
+            self.context.local().name.as_str(),
+        );
+        members
+            .iter()
+            .any(|member| member.peer.node.as_str() != me && counts(member.state))
+    }
+
+    /// Whether this life has stopped renewing its row, unless it has renewed it since the last reading. Only a statement can say for sure.
+    pub fn may_have_stopped(&self, life: &NodeLife) -> bool {
+        let state = self.roll.0.lock();
+        let row = state.rows.iter().find(|row| row.life == *life);
+        let stopped_ms = self.context.config().timing().stopped_after_ms();
+        row.is_none_or(|row| row.silent_ms + boot_ms().saturating_sub(state.read_ms) >= stopped_ms)
+    }
+
+    /// The witnesses that this node names with its next renewal: itself, and living nodes from all over the roll.
+    pub fn choose_witnesses(&self) -> Vec<NodeName> {
+        let (rows, me) = (Arc::clone(&self.roll.0.lock().rows), self.context.local());
+        let stopped_ms = self.context.config().timing().stopped_after_ms();
+        let is_able = |row: &&RollRow| {
+            let is_draining = self
+                .find(&row.life.name)
+                .is_some_and(|member| member.state == MemberState::Draining);
+            let lives = row.silent_ms < stopped_ms || self.is_member(&row.life);
+            row.life != *me && row.report.is_some() && lives && !is_draining
+        };
+        let mut others: Vec<&NodeName> = rows.iter().filter(is_able).map(|row| &row.life.name).collect();
+        let after_me = others.partition_point(|name| **name < me.name);
+        others.rotate_left(after_me);
+        let count = others.len().min(WITNESSES_MAX - 1);
+        let spread = (0..count).map(|index| others[index * others.len() / count]);
+        std::iter::once(&me.name).chain(spread).cloned().collect()
+    }
+
+    /// Whether this node vouches for one that cannot renew its lease.
+    pub fn vouch(&self, life: &NodeLife, renewal: u64) -> bool {
+        self.roll.0.lock().witness.vouch(boot_ms(), life, renewal)
+    }
+
+    /// Reads the roll until the node stops.
+    pub async fn call_roll(self: Arc<Self>) {
+        let mut members = self.context.cluster().members();
+        let (mut was_cut_off, mut counted_ms) = (false, 0);
+        loop {
+            let was_alone = !self.hears(may_answer);
+            let rows = self.context.store().roll().await.ok().map(Arc::new);
+            if let Some(rows) = &rows {
+                self.take_roll(was_alone, rows);
+                self.give_up_silent(rows).await;
+                if boot_ms() >= counted_ms + COUNT_EVERY_MS {
+                    counted_ms = boot_ms();
+                    self.count_silent(rows).await;
+                }
+            }
+            let standing = self.standing();
+            match (
+                std::mem::replace(&mut was_cut_off, standing == Standing::CutOff),
+                was_cut_off,
+            ) {
+                (false, true) => {
+                    tracing::warn!("this node hears none of the nodes that the store shows alive: it takes no players")
+                }
+                (true, false) => tracing::info!("this node is not cut off any more"),
+                (true, true) | (false, false) => {}
+            }
+            let pause =
+                Duration::from_millis(READ_EVERY_MS.max(rows.map_or(0, |rows| rows.len() as u64 * READ_MS_PER_ROW)));
+            let wait = async {
+                tokio::time::sleep(UNDECIDED_EVERY).await;
+                if standing != Standing::Undecided {
+                    let changed = members.wait_for(|members| {
+                        (members.iter().filter(|member| may_answer(member.state)).count() > 1) == was_alone
+                    });
+                    let _ = changed.await;
+                }
+            };
+            let _ = tokio::time::timeout(pause, wait).await;
+            if self.hears(may_answer) {
+                self.roll.0.lock().solitude = Solitude::default();
+            }
+        }
+    }
+
+    /// `was_alone`: this node heard nobody when it requested the rows.
+    fn take_roll(&self, was_alone: bool, rows: &Arc<Vec<RollRow>>) {
+        let (now_ms, me, steady_ms) = (boot_ms(), self.context.local(), self.context.store().steady_for_ms());
+        let mut state = self.roll.0.lock();
+        (state.rows, state.read_ms) = (Arc::clone(rows), now_ms);
+        let others = rows.iter().filter(|row| row.life != *me);
+        state.witness.read(
+            now_ms,
+            others.map(|row| (row.life.clone(), row.renewal, row.votes.contains(&me.name))),
+        );
+        if was_alone {
+            let sighting = |row: &RollRow| Sighting {
+                life: row.life.clone(),
+                stamp: row.stamp,
+                silent_ms: row.silent_ms.min(steady_ms),
+                hears: row.report.as_ref().is_none_or(|report| report.hears),
+            };
+            let rows: Vec<Sighting> = rows.iter().map(sighting).collect();
+            state.solitude.read(now_ms, me, &self.context.config().timing(), &rows);
+        }
+    }
+
+    async fn give_up_silent(&self, rows: &[RollRow]) {
+        let (store, me) = (self.context.store(), &self.context.local().name);
+        // After an outage of the store, those who live renew first.
+        if store.steady_for_ms() < self.context.config().timing().stopped_after_ms() {
+            return;
+        }
+        for RollRow { life, .. } in rows.iter().filter(|row| row.awaits_vote_of(me)) {
+            let renewal = self.roll.0.lock().witness.give_up(boot_ms(), life);
+            if let Some(renewal) = renewal
+                && let Ok(true) = store.give_up_node(life, renewal, me).await
+            {
+                tracing::warn!(node = %life.name, "a majority has given a silent node up: nobody waits for its leases any more");
+            }
+        }
+    }
+
+    async fn count_silent(&self, rows: &[RollRow]) {
+        if let Ok(silent) = self.silent_among(rows).await {
+            let metrics = self.context.metrics();
+            metrics.nodes_silent.set(silent.nodes.len() as i64);
+            metrics
+                .matches_stranded
+                .set(silent.stranded.iter().map(|pair| pair.matches as i64).sum());
+        }
+    }
+}

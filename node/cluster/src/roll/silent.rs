@@ -1,0 +1,85 @@
+//! Finds the nodes that are neither heard nor renew their rows, and the matches that wait for them. For operators only: nothing is decided here.
+
+use rookery_config::Timing;
+use rookery_ownership::quorum;
+use rookery_protocol::NodeLife;
+use rookery_store::{PairCount, RollRow, StoreError};
+
+use super::MARGIN_MS;
+use crate::member::LocalMember;
+
+/// The silent nodes of a cluster.
+#[derive(Debug, Clone, Default)]
+pub struct Silent {
+    /// Those that live matches name.
+    pub nodes: Vec<SilentNode>,
+    /// The matches of which no node is left.
+    pub stranded: Vec<PairCount>,
+}
+
+/// A node that is not heard, and does not renew its row.
+#[derive(Debug, Clone)]
+pub struct SilentNode {
+    pub life: NodeLife,
+    pub silent_ms: u64,
+    /// The stranded matches of which it is the owner or the backup.
+    pub stranded: u64,
+    /// How long these still wait, unless their nodes are forgotten.
+    pub left_ms: u64,
+}
+
+impl LocalMember {
+    /// Reads which nodes are silent.
+    ///
+    /// # Errors
+    /// The store's.
+    pub async fn silent(&self) -> Result<Silent, StoreError> {
+        self.silent_among(&self.context.store().roll().await?).await
+    }
+
+    pub(super) async fn silent_among(&self, rows: &[RollRow]) -> Result<Silent, StoreError> {
+        let timing = self.context.config().timing();
+        let is_silent = |row: &&RollRow| row.silent_ms >= timing.stopped_after_ms() && !self.is_member(&row.life);
+        let (silent, living): (Vec<&RollRow>, Vec<&RollRow>) = rows.iter().partition(is_silent);
+        if silent.is_empty() {
+            return Ok(Silent::default());
+        }
+        let names: Vec<_> = silent.iter().map(|row| &row.life.name).collect();
+        let pairs = self.context.store().count_pairs_of(&names).await?;
+        Ok(summarize(&timing, &silent, &living, pairs))
+    }
+}
+
+fn summarize(timing: &Timing, silent: &[&RollRow], living: &[&RollRow], pairs: Vec<PairCount>) -> Silent {
+    let names = |pair: &PairCount, row: &RollRow| pair.owner == row.life || pair.backup.as_ref() == Some(&row.life);
+    let left_ms = |pair: &PairCount, row: &RollRow| {
+        let may_vote = |name: &&_| row.votes.contains(name) || living.iter().any(|other| other.life.name == **name);
+        let is_early = quorum::is_given_up(row.witnesses().len(), row.witnesses().iter().filter(may_vote).count());
+        let lease_ms = match pair.backup {
+            None => timing.node.lasts_ms,
+            Some(_) if is_early => timing.unsupported_ms() + MARGIN_MS,
+            Some(_) => timing.pair_lease_ms,
+        };
+        lease_ms.saturating_sub(row.silent_ms)
+    };
+    let is_stranded = |pair: &PairCount| !living.iter().any(|row| names(pair, row));
+    let node = |row: &&RollRow| {
+        let own = || pairs.iter().filter(|pair| names(pair, row));
+        let waits = own().filter(|pair| is_stranded(pair)).flat_map(|pair| {
+            silent
+                .iter()
+                .filter(move |row| names(pair, row))
+                .map(move |row| left_ms(pair, row))
+        });
+        own().next().map(|_| SilentNode {
+            life: row.life.clone(),
+            silent_ms: row.silent_ms,
+            stranded: own().filter(|pair| is_stranded(pair)).map(|pair| pair.matches).sum(),
+            left_ms: waits.max().unwrap_or(0),
+        })
+    };
+    Silent {
+        nodes: silent.iter().filter_map(node).collect(),
+        stranded: pairs.iter().filter(|pair| is_stranded(pair)).cloned().collect(),
+    }
+}

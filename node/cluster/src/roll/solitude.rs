@@ -1,0 +1,178 @@
+//! Decides what a node makes of hearing no other node: whether it is the last one, or the one that is cut off.
+//!
+//! Pure. The rows of the others decide, since a node that is cut off from its peers usually still reaches the database. It steps back for a
+//! node that has renewed its row since and hears somebody, or is alone too and older.
+//!
+//! Invariant: never all nodes step back. The last node to be left alone reads no row, written since, that says that its node hears somebody.
+//! So it steps back only for an older one, and only after the others have had time to read that it is alone.
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::BTreeMap;
+
+use rookery_config::Timing;
+use rookery_protocol::NodeLife;
+
+/// How long this node's row must have said that it is alone before it steps back for another one that is. Others read it every second.
+const SEEN_WITHIN_MS: u64 = 1_500;
+
+/// A node's standing in its cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Standing {
+    /// It hears another node.
+    Connected,
+    /// It hears none, and the store has not shown yet whether others live.
+    Undecided,
+    /// It hears none, and no other node is in a better position.
+    Alone,
+    /// It hears none, and others go on without it.
+    CutOff,
+}
+
+/// What the store shows of one life.
+#[derive(Debug, Clone)]
+pub(super) struct Sighting {
+    pub(super) life: NodeLife,
+    pub(super) stamp: u64,
+    /// For how long it has not renewed its row while the store was up.
+    pub(super) silent_ms: u64,
+    /// A node of an earlier version never steps back, so it counts as one that hears others.
+    pub(super) hears: bool,
+}
+
+/// The state of one node since it last heard another.
+#[derive(Debug)]
+pub(super) struct Solitude {
+    standing: Standing,
+    /// The first stamp that was read of each life.
+    first: BTreeMap<NodeLife, u64>,
+    reported_since_ms: Option<u64>,
+}
+
+impl Default for Solitude {
+    fn default() -> Self {
+        Self {
+            standing: Standing::Undecided,
+            first: BTreeMap::new(),
+            reported_since_ms: None,
+        }
+    }
+}
+
+impl Solitude {
+    pub(super) fn standing(&self) -> Standing {
+        self.standing
+    }
+
+    /// Takes the rows of all registered lives, this node's among them.
+    pub(super) fn read(&mut self, now_ms: u64, me: &NodeLife, timing: &Timing, rows: &[Sighting]) {
+        if rows.iter().any(|row| row.life == *me && !row.hears) {
+            self.reported_since_ms.get_or_insert(now_ms);
+        }
+        let is_seen = self
+            .reported_since_ms
+            .is_some_and(|since_ms| now_ms >= since_ms + SEEN_WITHIN_MS);
+        // One late renewal must not bring back a node that has sent its players away.
+        let gone_ms = match self.standing {
+            Standing::CutOff => timing.stopped_after_ms(),
+            Standing::Connected | Standing::Undecided | Standing::Alone => timing.overdue_after_ms(),
+        };
+        let before = std::mem::take(&mut self.first);
+        self.standing = Standing::Alone;
+        for row in rows.iter().filter(|row| row.life != *me) {
+            let first = before.get(&row.life).copied().unwrap_or(row.stamp);
+            self.first.insert(row.life.clone(), first);
+            let is_older = (row.life.generation, &row.life.name) < (me.generation, &me.name);
+            if row.silent_ms >= gone_ms || self.standing == Standing::CutOff {
+                continue;
+            } else if row.stamp != first && (row.hears || is_older && is_seen) {
+                self.standing = Standing::CutOff;
+            } else if row.stamp == first || is_older {
+                self.standing = Standing::Undecided;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// When a node last hears another one and when it dies, and how far into their periods its renewals and readings fall.
+    #[derive(Debug, Clone, Copy)]
+    struct Fate {
+        alone_ms: u64,
+        dies_ms: u64,
+        phase_ms: u64,
+    }
+
+    const NEVER: u64 = u64::MAX;
+
+    /// Runs a minute, and returns the standings at its end.
+    fn run(fates: &[Fate]) -> Vec<Standing> {
+        let life = |index: usize| NodeLife {
+            name: format!("n{index}").parse().unwrap(),
+            generation: index as u64,
+        };
+        let sighting = |index| Sighting {
+            life: life(index),
+            stamp: 0,
+            silent_ms: 0,
+            hears: true,
+        };
+        let mut rows: Vec<Sighting> = (0..fates.len()).map(sighting).collect();
+        let mut nodes: Vec<Solitude> = fates.iter().map(|_| Solitude::default()).collect();
+        for now_ms in (0..60_000).step_by(100) {
+            for (index, fate) in fates.iter().enumerate() {
+                if now_ms < fate.dies_ms && (now_ms + fate.phase_ms).is_multiple_of(2_500) {
+                    (rows[index].stamp, rows[index].hears) = (now_ms, now_ms < fate.alone_ms);
+                }
+                rows[index].silent_ms = now_ms - rows[index].stamp;
+            }
+            for (index, fate) in fates.iter().enumerate() {
+                if now_ms >= fate.alone_ms && (now_ms + fate.phase_ms).is_multiple_of(1_000) {
+                    nodes[index].read(now_ms, &life(index), &Timing::DEFAULT, &rows);
+                }
+            }
+            assert!(
+                nodes.iter().any(|node| node.standing() != Standing::CutOff)
+                    || fates.iter().any(|fate| fate.dies_ms < NEVER),
+                "at {now_ms}"
+            );
+        }
+        nodes.iter().map(Solitude::standing).collect()
+    }
+
+    fn fate(alone_ms: u64, dies_ms: u64) -> Fate {
+        Fate {
+            alone_ms,
+            dies_ms,
+            phase_ms: 0,
+        }
+    }
+
+    #[test]
+    fn a_node_steps_back_while_others_go_on_without_it_however_old_it_is() {
+        assert_eq!(
+            run(&[fate(5_000, NEVER), fate(NEVER, NEVER), fate(NEVER, NEVER)])[0],
+            Standing::CutOff
+        );
+        assert_eq!(
+            run(&[fate(5_000, NEVER), fate(NEVER, 30_000), fate(NEVER, 30_000)])[0],
+            Standing::Alone
+        );
+    }
+
+    proptest! {
+        #[test]
+        fn of_nodes_that_all_are_alone_the_oldest_stays_and_at_no_time_none(
+            fates in prop::collection::vec((0..200_u64, 0..50_u64), 1..6),
+        ) {
+            let fates: Vec<Fate> = fates.iter().map(|(alone, phase)| Fate { phase_ms: phase * 100, ..fate(alone * 100, NEVER) }).collect();
+            let standings = run(&fates);
+            prop_assert_eq!(standings[0], Standing::Alone);
+            prop_assert!(standings[1..].iter().all(|standing| *standing == Standing::CutOff));
+        }
+    }
+}

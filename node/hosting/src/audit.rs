@@ -1,0 +1,83 @@
+//! Compares the matches of this node with their rows every few seconds, and settles what disagrees. Nobody else would find a match
+//! whose row names a living owner that does not have it. This is the driver of `rookery_ownership::audit`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_ownership::audit::{Audit, Finding};
+use rookery_protocol::MatchId;
+use rookery_store::{MatchStatus, StoreError};
+
+use crate::matches::Matches;
+
+const COMPARE_EVERY: Duration = Duration::from_secs(5);
+
+impl Matches {
+    /// Runs until the node stops, or finds that the database has lost writes. Then it calls `went_back`.
+    pub async fn audit(self: Arc<Self>, went_back: impl FnOnce()) {
+        let mut audit = Audit::default();
+        loop {
+            tokio::time::sleep(COMPARE_EVERY).await;
+            if !self.fence.is_open() {
+                continue;
+            }
+            for (match_id, finding) in self.compare(&mut audit).await.unwrap_or_default() {
+                let settled = match finding {
+                    Finding::WentBack => return went_back(),
+                    Finding::Foreign => self.drop_if_lost(match_id).await,
+                    Finding::Missing { epoch } => self.settle_missing(match_id, epoch).await,
+                };
+                // The next comparison finds the rest again.
+                if settled.is_err() {
+                    break;
+                }
+            }
+        }
+    }
+
+    async fn compare(&self, audit: &mut Audit<MatchId>) -> Result<Vec<(MatchId, Finding)>, StoreError> {
+        let running = self.executor.epochs(|_| true);
+        let rows = self.context.store().running_on(self.context.local()).await?;
+        let mut absent = BTreeSet::new();
+        // In the order in which a match passes through these forms, so that it is not missed between two of them.
+        for &match_id in rows.keys().filter(|match_id| !running.contains_key(match_id)) {
+            let is_here = self.replicator.has_copy(match_id)
+                || self.under_way.contains(match_id)
+                || self.executor.holds(match_id).await != Some(false)
+                || self.under_way.contains(match_id);
+            if !is_here {
+                absent.insert(match_id);
+            }
+        }
+        Ok(audit.compare(&running, &rows, |match_id| !absent.contains(match_id)))
+    }
+
+    /// The match continues on its backup, or from its saved state, or it is lost.
+    async fn settle_missing(self: &Arc<Self>, match_id: MatchId, epoch: u64) -> Result<(), StoreError> {
+        let (store, metrics) = (self.context.store(), self.context.metrics());
+        let row = store.read_match(match_id).await?;
+        let Some(row) = row.filter(|row| row.status == MatchStatus::Running && row.configuration.epoch == epoch) else {
+            return Ok(());
+        };
+        let backup = row.configuration.backup.as_ref();
+        let outcome = if let Some(backup) = backup.filter(|backup| !self.member.may_have_stopped(backup)) {
+            self.replicator.yield_missing(backup, match_id, epoch);
+            "its backup takes over"
+        } else if row.is_saved() {
+            let Some(row) = store.retake_match(match_id, epoch, self.context.local()).await? else {
+                return Ok(());
+            };
+            Arc::clone(self).start_and_log(row).await;
+            "it begins anew"
+        } else if store.lose_missing(match_id, epoch).await? {
+            metrics.matches_lost.inc();
+            "it is lost"
+        } else {
+            return Ok(());
+        };
+        metrics.ownership_conflicts.inc();
+        tracing::warn!(target = %match_id, epoch, "a match that this node should run was not here: {outcome}");
+        Ok(())
+    }
+}

@@ -1,0 +1,77 @@
+//! Gives matches and backups of this node to others, to even them out. `admin::balance` decides how many go where; this chooses which.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
+use rookery_owner::executor::Listing;
+use rookery_owner::primary::OwnerInput;
+use rookery_protocol::peer::{MoveCause, PeerAnswer};
+use rookery_protocol::{MatchId, NodeName};
+
+use crate::matches::Matches;
+use crate::moving::{hand_over, ready_life};
+
+/// Matches that move at the same time.
+const MOVED_AT_ONCE: usize = 4;
+
+/// How long a match stays where an operator has put it.
+const PINNED_FOR: Duration = Duration::from_secs(3_600);
+
+/// The matches that operators have moved to this node, and when.
+#[derive(Debug, Default)]
+pub(crate) struct Pinned(Mutex<HashMap<MatchId, Instant>>);
+
+impl Pinned {
+    pub(crate) fn insert(&self, match_id: MatchId) {
+        let mut pinned = self.0.lock();
+        pinned.retain(|_, since| since.elapsed() < PINNED_FOR);
+        pinned.insert(match_id, Instant::now());
+    }
+
+    fn contains(&self, match_id: &MatchId) -> bool {
+        self.0
+            .lock()
+            .get(match_id)
+            .is_some_and(|since| since.elapsed() < PINNED_FOR)
+    }
+}
+
+impl Matches {
+    /// Moves up to so many matches to a node, first those of which it has a copy. Zones stay: the leader places them. Returns how many moved.
+    pub async fn shed_matches(self: &Arc<Self>, to: &NodeName, count: usize) -> u64 {
+        let movable = |has_copy: bool| {
+            let fits = |listing: &Listing| {
+                listing.is_capturable && !listing.is_zone && is_backed_up_on(listing, to) == has_copy
+            };
+            self.executor.ids(None, usize::MAX, fits)
+        };
+        let chosen = movable(true).into_iter().chain(movable(false));
+        let chosen: Vec<MatchId> = chosen
+            .filter(|match_id| !self.pinned.contains(match_id))
+            .take(count)
+            .collect();
+        let moves = stream::iter(chosen)
+            .map(|match_id| hand_over(Arc::clone(self), match_id, to.clone(), MoveCause::Rebalance));
+        let answers: Vec<PeerAnswer> = moves.buffer_unordered(MOVED_AT_ONCE).collect().await;
+        answers.iter().filter(|answer| **answer == PeerAnswer::Done).count() as u64
+    }
+
+    /// Has up to so many matches replace their backup on one node by one on another. Returns how many begin to.
+    pub fn shed_backups(&self, from: &NodeName, to: &NodeName, count: usize) -> u64 {
+        let Some(to) = ready_life(self, to).ok().filter(|_| self.replicator.can_copy_to(to)) else {
+            return 0;
+        };
+        let chosen = self.executor.ids(None, count, |listing| is_backed_up_on(listing, from));
+        for match_id in &chosen {
+            self.executor.ownership(*match_id, OwnerInput::Replace(to.clone()));
+        }
+        chosen.len() as u64
+    }
+}
+
+fn is_backed_up_on(listing: &Listing, node: &NodeName) -> bool {
+    listing.backup.as_ref().is_some_and(|backup| backup.name == *node)
+}

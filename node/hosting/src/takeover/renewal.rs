@@ -1,0 +1,165 @@
+//! Renews this node's lease, and asks its witnesses to vouch for it while that fails. This is the driver of `owner::lease` and of
+//! `rookery_ownership::quorum::Support`; both end in the fence.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use rookery_base::clock::boot_ms;
+use rookery_owner::fence::Holds;
+use rookery_owner::lease::{Effect, Input, Lease};
+use rookery_ownership::quorum::Support;
+use rookery_protocol::NodeName;
+use rookery_protocol::peer::{PeerAnswer, PeerRequest};
+use rookery_store::Renewed;
+
+use super::pause;
+use crate::matches::Matches;
+
+type SharedSupport = Arc<Mutex<Support<NodeName>>>;
+
+/// Why a node's lease has ended for good.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lapse {
+    /// Another life of the node is registered.
+    Superseded,
+    /// The database has lost writes.
+    WentBack,
+}
+
+/// Renews the node's row, and with it the lease on the node's matches, until the node stops. `lapsed` is called if it must stop.
+pub async fn keep_lease(matches: Arc<Matches>, asked_ms: u64, lapsed: impl Fn(Lapse)) {
+    let (context, timing) = (&matches.context, matches.context.config().timing());
+    let mut lease = Lease::with_times(asked_ms, timing.node);
+    let term_ms = timing.unsupported_ms() - timing.node.margin_ms;
+    let support = Arc::new(Mutex::new(Support::new(
+        context.local().name.clone(),
+        term_ms,
+        asked_ms,
+    )));
+    matches.fence.open_until(lease.until_ms());
+    context.spawn(pause::task::run(Arc::clone(&matches)));
+    context.spawn(ask_witnesses(Arc::clone(&matches), Arc::clone(&support)));
+    let mut input = Input::Wake;
+    let mut effects = Vec::new();
+    let mut clock_steps = context.store().clock_steps_total();
+    while !matches.fence.is_sealed() {
+        let seen = context.store().clock_steps_total();
+        if std::mem::replace(&mut clock_steps, seen) != seen {
+            lease.step(boot_ms(), Input::Doubted, &mut effects);
+        }
+        lease.step(boot_ms(), input, &mut effects);
+        input = Input::Wake;
+        for effect in effects.drain(..) {
+            match effect {
+                Effect::Renew { asked_ms } => input = renew(&matches, &support, asked_ms, &lapsed).await,
+                Effect::Check { asked_ms } => input = check(&matches, asked_ms).await,
+                Effect::Open { until_ms } => {
+                    change(&matches, &support, Support::confirm);
+                    matches.fence.open_until(until_ms);
+                }
+                Effect::Resume => {
+                    tracing::info!("the lease holds again: matches go on");
+                    matches.executor.lease_restored();
+                }
+            }
+        }
+        if let (Input::Wake, Some(wake_ms)) = (input, lease.next_wake_ms()) {
+            tokio::time::sleep(Duration::from_millis(wake_ms.saturating_sub(boot_ms()))).await;
+        }
+    }
+}
+
+/// Steps the support, and has the fence follow.
+fn change<T>(matches: &Matches, support: &SharedSupport, step: impl FnOnce(&mut Support<NodeName>) -> T) -> T {
+    let mut support = support.lock();
+    let result = step(&mut support);
+    matches.fence.support_until(support.until_ms());
+    result
+}
+
+async fn renew(matches: &Matches, support: &SharedSupport, asked_ms: u64, lapsed: &impl Fn(Lapse)) -> Input {
+    let (witnesses, hears) = (matches.member.choose_witnesses(), matches.member.hears_others());
+    let (confirmed, renewal) = change(matches, support, |support| {
+        (support.renewal(), support.attempt(asked_ms, witnesses))
+    });
+    let renewed = matches
+        .context
+        .store()
+        .renew_and_report(matches.context.local(), confirmed, renewal, hears);
+    let lapse = match renewed.await {
+        Ok(Renewed::Done) => return Input::Renewed { asked_ms },
+        Ok(Renewed::Superseded) => Lapse::Superseded,
+        Ok(Renewed::WentBack) => Lapse::WentBack,
+        Err(error) => {
+            tracing::debug!(
+                error = &error as &dyn std::error::Error,
+                "the node's row was not renewed"
+            );
+            return Input::Failed;
+        }
+    };
+    // A node that stops ends its life in the store itself.
+    if !matches.fence.is_sealed() {
+        matches.fence.seal();
+        lapsed(lapse);
+    }
+    Input::Failed
+}
+
+/// Keeps the lease for matches with a backup alive through the witnesses, from when the shorter one has lapsed.
+async fn ask_witnesses(matches: Arc<Matches>, support: SharedSupport) {
+    let every = Duration::from_millis(matches.context.config().timing().node.renew_every_ms / 2);
+    while !matches.fence.is_sealed() {
+        tokio::time::sleep(every).await;
+        if matches.fence.is_open() {
+            continue;
+        }
+        let (renewal, witnesses) = change(&matches, &support, |support| (support.renewal(), support.witnesses()));
+        let (asked_ms, life) = (boot_ms(), matches.context.local().clone());
+        let request = PeerRequest::Vouch { life, renewal };
+        let ask = |witness: NodeName| async { (matches.peers.ask_other(&witness, &request, every).await, witness) };
+        let mut answers: FuturesUnordered<_> = witnesses.into_iter().map(ask).collect();
+        while let Some((answer, witness)) = answers.next().await {
+            if answer == Ok(PeerAnswer::Done) {
+                let had_lapsed = matches.fence.holds() == Holds::ForNone;
+                change(&matches, &support, |support| support.vouched(witness, asked_ms));
+                if had_lapsed && matches.fence.holds() != Holds::ForNone {
+                    matches.executor.lease_restored();
+                }
+            }
+        }
+    }
+}
+
+/// The lease had lapsed, or may have: matches that were taken over meanwhile are dropped. The renewed lease protects
+/// the others.
+async fn check(matches: &Matches, asked_ms: u64) -> Input {
+    if matches.fence.is_open() {
+        tracing::info!("the database's clock and this node's have parted: its matches are compared with the store");
+    } else {
+        tracing::warn!("this node's lease had lapsed: its matches are compared with the store");
+    }
+    // Listed before the rows are read: a match that starts in between is not in this list, and must not be dropped for
+    // lack of a row.
+    let held = matches.executor.leased();
+    let ours = match matches.context.store().leased_by(matches.context.local()).await {
+        Ok(ours) => ours,
+        Err(error) => {
+            let error = &error as &dyn std::error::Error;
+            tracing::debug!(error, "the matches under the lease could not be read");
+            return Input::Unchecked;
+        }
+    };
+    for (match_id, epoch) in held {
+        // A later epoch is that of another backup.
+        if ours.get(&match_id).is_none_or(|stored| *stored < epoch) {
+            tracing::warn!(target = %match_id, epoch, "a match was taken over meanwhile, and is dropped");
+            matches.context.metrics().ownership_conflicts.inc();
+            matches.executor.drop_match(match_id, epoch);
+        }
+    }
+    Input::Checked { asked_ms }
+}

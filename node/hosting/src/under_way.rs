@@ -1,0 +1,45 @@
+//! The matches that this node is responsible for although they do not run: copies that wait to be rebuilt, and matches that are being
+//! created or whose end is being written. Without this list they would count as missing (`audit`).
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rookery_protocol::MatchId;
+
+/// The list. Cheap to clone.
+#[derive(Debug, Clone, Default)]
+pub struct UnderWay(Arc<Mutex<HashMap<MatchId, u32>>>);
+
+/// Keeps a match on the list until it is dropped.
+#[derive(Debug)]
+pub struct Mark {
+    list: UnderWay,
+    match_id: MatchId,
+}
+
+impl UnderWay {
+    pub fn mark(&self, match_id: MatchId) -> Mark {
+        *self.0.lock().entry(match_id).or_default() += 1;
+        Mark {
+            list: self.clone(),
+            match_id,
+        }
+    }
+
+    pub fn contains(&self, match_id: MatchId) -> bool {
+        self.0.lock().contains_key(&match_id)
+    }
+}
+
+impl Drop for Mark {
+    fn drop(&mut self) {
+        if let Entry::Occupied(mut marks) = self.list.0.lock().entry(self.match_id) {
+            *marks.get_mut() -= 1;
+            if *marks.get() == 0 {
+                marks.remove();
+            }
+        }
+    }
+}

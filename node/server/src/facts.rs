@@ -1,0 +1,37 @@
+//! States this node's load and its compiled modules in gossip.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::facts::{LOAD, MODULES, modules_fact};
+use rookery_hosting::matches::Matches;
+
+/// How often they are updated.
+const STATE_EVERY: Duration = Duration::from_secs(2);
+
+/// Runs until the node stops.
+pub(super) async fn keep_stating(context: Arc<NodeContext>, matches: Arc<Matches>) {
+    loop {
+        state(&context, &matches);
+        tokio::time::sleep(STATE_EVERY).await;
+    }
+}
+
+pub(super) fn state(context: &NodeContext, matches: &Matches) {
+    let load = quantised(matches.executor().owned()).to_string();
+    for (fact, value) in [
+        (LOAD, load),
+        (MODULES, modules_fact(matches.modules().compiled_digests())),
+    ] {
+        if let Err(error) = context.cluster().set_fact(fact, &value) {
+            tracing::warn!(%error, fact, "a fact cannot be stated");
+        }
+    }
+}
+
+/// Rounds the load down to steps of about a tenth, so that gossip does not carry every match that starts or ends.
+fn quantised(load: u64) -> u64 {
+    let step = (load / 10).max(1);
+    load / step * step
+}

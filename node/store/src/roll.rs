@@ -1,0 +1,257 @@
+//! The roll: which lives of nodes are registered, what each reported with its last renewal, and what its witnesses say of it.
+//!
+//! Nodes that do not hear each other still share the database, so this is where they learn who lives. The rules are in
+//! `rookery_ownership::quorum`.
+
+use rookery_ownership::quorum::{self, Renewal};
+use rookery_protocol::{MatchId, NodeLife, NodeName};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::matches::{MatchRow, columns, match_row};
+use super::migrate::MIGRATIONS;
+use super::sql::{Row, Sql, args};
+use super::{Store, StoreError};
+
+/// What a node writes into its row when it renews its lease.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Report {
+    /// A node of an earlier version leaves the report of the life before it in the row.
+    generation: u64,
+    /// Whether the node hears any other node.
+    pub hears: bool,
+    pub witnesses: Vec<NodeName>,
+}
+
+/// One registered life.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RollRow {
+    pub life: NodeLife,
+    /// Changes with each renewal.
+    pub stamp: u64,
+    /// How long ago the node renewed its row, by the database's clock.
+    pub silent_ms: u64,
+    /// The number of its last renewal.
+    pub renewal: u64,
+    /// None before its first renewal, and for a node of an earlier version.
+    pub report: Option<Report>,
+    /// The witnesses that have given it up since.
+    pub votes: Vec<NodeName>,
+}
+
+impl RollRow {
+    /// Whether this node is one of its witnesses, and has not given it up.
+    pub fn awaits_vote_of(&self, name: &NodeName) -> bool {
+        self.witnesses().contains(name) && !self.votes.contains(name)
+    }
+
+    pub fn witnesses(&self) -> &[NodeName] {
+        self.report.as_ref().map_or(&[], |report| &report.witnesses)
+    }
+}
+
+/// The outcome of a renewal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Renewed {
+    Done,
+    /// A later life of the node is registered, or this one was declared dead.
+    Superseded,
+    /// The database lacks what it had confirmed: it was restored, or a replica that was behind has taken over.
+    WentBack,
+}
+
+/// Live matches with the same owner and backup.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PairCount {
+    pub owner: NodeLife,
+    pub backup: Option<NodeLife>,
+    pub matches: u64,
+}
+
+const RENEW: Sql = Sql::both(
+    "update nodes set renewed_at = (select now_ms from clock), renewal = $4, report = $5, votes = '[]', given_up_at = null
+    where name = $1 and generation = $2 and renewal >= $3 returning name",
+);
+
+/// `is_whole` is false while `pg_restore` is at work, which adds foreign keys last.
+const STATE: Sql = Sql {
+    sqlite: "select schema_version, (select generation from nodes where name = $1) as generation, true as is_whole from meta",
+    postgres: "select schema_version::bigint, (select generation from nodes where name = $1) as generation,
+            exists (select 1 from pg_constraint where conrelid = 'saves'::regclass and contype = 'f') as is_whole
+        from meta",
+};
+
+macro_rules! select {
+    ($rest:literal) => {
+        concat!(
+            "select name, generation, renewed_at, (select now_ms from clock) - renewed_at as silent, renewal, report, votes from nodes ",
+            $rest
+        )
+    };
+}
+
+const ROLL: Sql = Sql::both(select!("where renewed_at > 0 order by name"));
+
+const LOCK: Sql = Sql {
+    sqlite: select!("where name = $1 and generation = $2 and renewal = $3"),
+    postgres: select!("where name = $1 and generation = $2 and renewal = $3 for no key update"),
+};
+
+const VOTE: Sql =
+    Sql::both("update nodes set votes = $2, given_up_at = case when $3 = 1 then renewed_at end where name = $1");
+
+macro_rules! pairs_of {
+    ($names:literal) => {
+        concat!(
+            "select owner, owner_generation, backup, backup_generation, count(*) as matches from (
+                select id, owner, owner_generation, backup, backup_generation from matches where ended_at is null and owner in (",
+            $names,
+            ") union select id, owner, owner_generation, backup, backup_generation from matches
+                where ended_at is null and backup is not null and backup in (",
+            $names,
+            ")) as m group by owner, owner_generation, backup, backup_generation"
+        )
+    };
+}
+
+const PAIRS_OF: Sql = Sql {
+    sqlite: pairs_of!("select value from json_each($1)"),
+    postgres: pairs_of!("select jsonb_array_elements_text($1::jsonb)"),
+};
+
+const LIVE_OF: Sql = Sql::both(concat!(
+    "select ",
+    columns!(),
+    " from matches m where m.owner = $1 and m.owner_generation = $2 and m.ended_at is null and m.id > $3 order by m.id limit $4"
+));
+
+impl Store {
+    /// Renews a node's row with a report. `confirmed` is the number of the last renewal that was answered.
+    pub async fn renew_and_report(
+        &self,
+        life: &NodeLife,
+        confirmed: u64,
+        renewal: Renewal<NodeName>,
+        hears: bool,
+    ) -> Result<Renewed, StoreError> {
+        let report = Report {
+            generation: life.generation,
+            hears,
+            witnesses: renewal.witnesses,
+        };
+        let args = args![
+            life.name.as_str(),
+            life.generation,
+            confirmed,
+            renewal.number,
+            json!(report).to_string()
+        ];
+        let renewed = self
+            .write_renewal(async |transaction| transaction.row(&RENEW, args).await)
+            .await;
+        let error = match renewed {
+            Ok(Some(_)) => return Ok(Renewed::Done),
+            Ok(None) => None,
+            // A dump of an earlier version lacks the columns.
+            Err(error @ StoreError::Statement { .. }) => Some(error),
+            Err(error) => return Err(error),
+        };
+        let state = self.read("list_nodes", &STATE, args![life.name.as_str()]).await?;
+        let state = state.first().ok_or(StoreError::Busy)?;
+        let is_later = state.get::<Option<i64>>("generation")? > Some(life.generation as i64);
+        match error {
+            _ if !state.get::<bool>("is_whole")? => Err(StoreError::Busy),
+            Some(error) if state.unsigned("schema_version")? >= MIGRATIONS.len() as u64 => Err(error),
+            None if is_later => Ok(Renewed::Superseded),
+            Some(_) | None => Ok(Renewed::WentBack),
+        }
+    }
+
+    /// All lives that have neither ended in order nor been declared dead.
+    pub async fn roll(&self) -> Result<Vec<RollRow>, StoreError> {
+        let rows = super::sql::urgently(self.read("list_nodes", &ROLL, args![])).await?;
+        rows.iter().map(roll_row).collect()
+    }
+
+    /// Writes that a witness has given a life up, unless that has renewed its row after this renewal. Returns whether its lease is over.
+    pub async fn give_up_node(&self, life: &NodeLife, renewal: u64, witness: &NodeName) -> Result<bool, StoreError> {
+        self.write("forget_node", async |transaction| {
+            let row = transaction
+                .row(&LOCK, args![life.name.as_str(), life.generation, renewal])
+                .await?;
+            let Some(mut row) = row.as_ref().map(roll_row).transpose()? else {
+                return Ok(false);
+            };
+            if row.awaits_vote_of(witness) {
+                row.votes.push(witness.clone());
+            }
+            let is_over = quorum::is_given_up(row.witnesses().len(), row.votes.len());
+            let args = args![life.name.as_str(), json!(row.votes).to_string(), i64::from(is_over)];
+            transaction.change(&VOTE, args).await?;
+            Ok(is_over)
+        })
+        .await
+    }
+
+    /// Counts the live matches of which one of these nodes is the owner or the backup.
+    pub async fn count_pairs_of(&self, names: &[&NodeName]) -> Result<Vec<PairCount>, StoreError> {
+        let rows = self
+            .read("count_matches", &PAIRS_OF, args![json!(names).to_string()])
+            .await?;
+        let count = |row: &Row| {
+            let backup = match row.parse_opt("backup")? {
+                Some(name) => Some(NodeLife {
+                    name,
+                    generation: row.unsigned("backup_generation")?,
+                }),
+                None => None,
+            };
+            let owner = NodeLife {
+                name: row.parse("owner")?,
+                generation: row.unsigned("owner_generation")?,
+            };
+            Ok(PairCount {
+                owner,
+                backup,
+                matches: row.unsigned("matches")?,
+            })
+        };
+        rows.iter().map(count).collect()
+    }
+
+    /// The live matches of an owner after this id, ordered by id.
+    pub async fn live_matches_of(
+        &self,
+        owner: &NodeLife,
+        after: Option<MatchId>,
+        limit: u32,
+    ) -> Result<Vec<MatchRow>, StoreError> {
+        let after = after.map(|id| id.to_string()).unwrap_or_default();
+        let args = args![owner.name.as_str(), owner.generation, after, limit];
+        self.read("list_matches", &LIVE_OF, args)
+            .await?
+            .iter()
+            .map(match_row)
+            .collect()
+    }
+}
+
+fn roll_row(row: &Row) -> Result<RollRow, StoreError> {
+    let life = NodeLife {
+        name: row.parse("name")?,
+        generation: row.unsigned("generation")?,
+    };
+    // Without a report a node has no witnesses, and keeps its whole lease.
+    let report = row
+        .get::<Option<String>>("report")?
+        .and_then(|text| serde_json::from_str::<Report>(&text).ok());
+    Ok(RollRow {
+        stamp: row.unsigned("renewed_at")?,
+        silent_ms: row.get::<i64>("silent")?.max(0) as u64,
+        renewal: row.unsigned("renewal")?,
+        report: report.filter(|report| report.generation == life.generation),
+        votes: serde_json::from_str(&row.get::<String>("votes")?)
+            .map_err(|_| StoreError::Damaged { column: "votes" })?,
+        life,
+    })
+}

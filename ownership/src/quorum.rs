@@ -1,0 +1,267 @@
+//! Ends the long lease of a pair early when a majority of the cluster lives without it.
+//!
+//! A node that cannot renew its lease may be dead, or may play on with its backups while the database is away. To tell the two apart,
+//! each node names some *witnesses* with every renewal. Without the database, its lease for pairs holds only while a majority of them
+//! vouches for it ([`Support`]). A witness that has seen no renewal of the node and has not vouched for it for a whole term gives it up,
+//! and writes that into the node's row ([`Witness`]). When too few are left for a majority, the lease is over ([`is_given_up`]).
+//!
+//! Invariant: a node that is given up holds no lease. Each majority has a witness that gave it up. That one last vouched more than a
+//! term ago, and vouches again only for a later renewal, after which the node has read its rows.
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::BTreeMap;
+
+use crate::breaks::{Break, is_broken};
+
+/// With fewer witnesses the death of a pair leaves none, so the node needs none.
+const WITNESSES_MIN: usize = 3;
+
+/// How many of so many witnesses must vouch for a node. The node is one of them.
+fn majority(witnesses: usize) -> usize {
+    witnesses / 2 + 1
+}
+
+/// Whether a node's lease is over when `votes` of its witnesses have given it up.
+pub fn is_given_up(witnesses: usize, votes: usize) -> bool {
+    let left = witnesses.saturating_sub(votes);
+    witnesses >= WITNESSES_MIN && (left < majority(witnesses) || votes > 0 && is_broken(Break::GiveUpWithoutMajority))
+}
+
+/// What a node writes into its row when it renews its lease.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Renewal<N> {
+    /// Rises with each attempt.
+    pub number: u64,
+    pub witnesses: Vec<N>,
+}
+
+/// Until when a node's witnesses support its lease for pairs. `N` is the name of a node.
+#[derive(Debug, Clone)]
+pub struct Support<N> {
+    me: N,
+    term_ms: u64,
+    /// The last renewal that is known to be written, and when it was requested.
+    confirmed: (Renewal<N>, u64),
+    /// A later one that the row may have.
+    attempted: Option<(Renewal<N>, u64)>,
+    /// When each witness was asked for the last time that it vouched.
+    vouched_ms: BTreeMap<N, u64>,
+}
+
+impl<N: Clone + Ord> Support<N> {
+    /// The support of a node that was registered on a request of this time, without witnesses.
+    pub fn new(me: N, term_ms: u64, asked_ms: u64) -> Self {
+        let registration = Renewal {
+            number: 0,
+            witnesses: Vec::new(),
+        };
+        Self {
+            me,
+            term_ms,
+            confirmed: (registration, asked_ms),
+            attempted: None,
+            vouched_ms: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the next renewal. The witnesses change only once the last attempt is confirmed. The caller must apply
+    /// [`Support::until_ms`] before it requests the renewal.
+    pub fn attempt(&mut self, now_ms: u64, wanted: Vec<N>) -> Renewal<N> {
+        let renewal = match self.attempted.take() {
+            Some((last, _)) => Renewal {
+                number: last.number + 1,
+                witnesses: last.witnesses,
+            },
+            None => Renewal {
+                number: self.renewal() + 1,
+                witnesses: wanted,
+            },
+        };
+        self.attempted = Some((renewal.clone(), now_ms));
+        renewal
+    }
+
+    /// The last attempt was written. If the lease had lapsed, the rows of the node's matches were read since.
+    pub fn confirm(&mut self) {
+        if let Some(attempted) = self.attempted.take() {
+            self.confirmed = attempted;
+            self.vouched_ms.clear();
+        }
+    }
+
+    /// The number of the last confirmed renewal. Witnesses are asked with it.
+    pub fn renewal(&self) -> u64 {
+        self.confirmed.0.number
+    }
+
+    /// The witnesses to ask while renewals fail.
+    pub fn witnesses(&self) -> Vec<N> {
+        let sets = self.sets().filter(|set| set.len() >= WITNESSES_MIN);
+        let mut others: Vec<N> = sets.flatten().filter(|node| **node != self.me).cloned().collect();
+        others.sort_unstable();
+        others.dedup();
+        others
+    }
+
+    /// A witness has vouched, on a request of this time.
+    pub fn vouched(&mut self, witness: N, asked_ms: u64) {
+        let last_ms = self.vouched_ms.entry(witness).or_default();
+        *last_ms = asked_ms.max(*last_ms);
+    }
+
+    /// Until when no majority can have given this node up.
+    pub fn until_ms(&self) -> u64 {
+        self.sets()
+            .map(|set| self.supported_until_ms(set))
+            .min()
+            .unwrap_or(u64::MAX)
+    }
+
+    /// The witnesses that the row may name.
+    fn sets(&self) -> impl Iterator<Item = &[N]> {
+        let renewals = std::iter::once(&self.confirmed).chain(&self.attempted);
+        renewals.map(|(renewal, _)| renewal.witnesses.as_slice())
+    }
+
+    fn supported_until_ms(&self, witnesses: &[N]) -> u64 {
+        if witnesses.len() < WITNESSES_MIN {
+            return u64::MAX;
+        }
+        let vouched_ms = |node: &N| match *node == self.me {
+            true => u64::MAX,
+            false => self.vouched_ms.get(node).copied().unwrap_or(0),
+        };
+        let mut times_ms: Vec<u64> = witnesses.iter().map(vouched_ms).collect();
+        times_ms.sort_unstable_by(|a, b| b.cmp(a));
+        times_ms[majority(witnesses.len()) - 1].max(self.confirmed.1) + self.term_ms
+    }
+}
+
+#[derive(Debug, Clone)]
+struct Watched {
+    renewal: u64,
+    /// When this renewal was first seen, or this node last vouched.
+    heard_ms: u64,
+    /// Nothing is vouched for renewals below this one.
+    vouches_from: u64,
+}
+
+/// One node as the witness of all others. `L` is one life of a node.
+#[derive(Debug, Clone)]
+pub struct Witness<L> {
+    /// The term, and a margin for clocks that differ.
+    wait_ms: u64,
+    /// None before the first reading.
+    watched: Option<BTreeMap<L, Watched>>,
+}
+
+impl<L: Clone + Ord> Witness<L> {
+    pub fn new(term_ms: u64, margin_ms: u64) -> Self {
+        Self {
+            wait_ms: term_ms + margin_ms,
+            watched: None,
+        }
+    }
+
+    /// Takes all registered lives, each with the number of its last renewal and whether its row has a vote under this node's name.
+    pub fn read(&mut self, now_ms: u64, rows: impl IntoIterator<Item = (L, u64, bool)>) {
+        let before = self.watched.take();
+        let watch = |(life, renewal, has_voted): (L, u64, bool)| {
+            let vouches_from = match &before {
+                Some(before) => before.get(&life).map_or(0, |known| known.vouches_from),
+                // An earlier life of this node may have given it up.
+                None => renewal + u64::from(has_voted),
+            };
+            let known = before.as_ref().and_then(|before| before.get(&life));
+            let same = known.filter(|known| known.renewal == renewal);
+            let heard_ms = same.map_or(now_ms, |same| same.heard_ms);
+            (
+                life,
+                Watched {
+                    renewal,
+                    heard_ms,
+                    vouches_from,
+                },
+            )
+        };
+        self.watched = Some(rows.into_iter().map(watch).collect());
+    }
+
+    /// Whether this node vouches for a life whose last confirmed renewal has this number.
+    pub fn vouch(&mut self, now_ms: u64, life: &L, renewal: u64) -> bool {
+        match self.watched.as_mut().map(|watched| watched.get_mut(life)) {
+            None => false,
+            // Its term begins when it is first read, which is later.
+            Some(None) => true,
+            Some(Some(watched)) if renewal >= watched.vouches_from => {
+                watched.heard_ms = now_ms;
+                true
+            }
+            Some(Some(_)) => false,
+        }
+    }
+
+    /// Gives a life up if it has been silent for a term. Returns the renewal for which the vote counts.
+    pub fn give_up(&mut self, now_ms: u64, life: &L) -> Option<u64> {
+        let watched = self.watched.as_mut()?.get_mut(life)?;
+        if now_ms < watched.heard_ms + self.wait_ms {
+            return None;
+        }
+        watched.vouches_from = watched.vouches_from.max(watched.renewal + 1);
+        Some(watched.renewal)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn votes_end_a_lease_exactly_when_they_leave_no_majority() {
+        let needed = |witnesses| (0..=witnesses).find(|votes| is_given_up(witnesses, *votes));
+        assert_eq!(
+            [1, 2, 3, 4, 5, 9].map(needed),
+            [None, None, Some(2), Some(2), Some(3), Some(5)]
+        );
+    }
+
+    #[test]
+    fn a_node_needs_a_majority_of_every_set_that_its_row_may_have() {
+        let mut support = Support::new('a', 100, 0);
+        assert_eq!(support.until_ms(), u64::MAX);
+        support.attempt(10, "abc".chars().collect());
+        support.confirm();
+        assert_eq!(support.until_ms(), 110);
+        support.attempt(20, "adefg".chars().collect());
+        assert_eq!(
+            support.attempt(30, vec!['a']).witnesses.len(),
+            5,
+            "the row may have these"
+        );
+        support.vouched('b', 50);
+        support.vouched('d', 60);
+        assert_eq!(support.until_ms(), 110);
+        support.vouched('e', 70);
+        assert_eq!(support.until_ms(), 150);
+    }
+
+    #[test]
+    fn a_witness_that_gave_a_node_up_vouches_only_for_a_later_renewal_also_after_a_restart() {
+        let mut witness = Witness::new(100, 10);
+        witness.read(0, [('a', 7, false)]);
+        assert!(witness.vouch(50, &'a', 7));
+        assert_eq!(
+            (witness.give_up(159, &'a'), witness.give_up(160, &'a')),
+            (None, Some(7))
+        );
+        // The answer to this renewal is lost.
+        witness.read(170, [('a', 8, false)]);
+        for row in [('a', 7, true), ('a', 8, false)] {
+            let mut restarted = Witness::new(100, 10);
+            assert!(!restarted.vouch(0, &'a', 7));
+            restarted.read(0, [row]);
+            assert!(!restarted.vouch(0, &'a', 7) && restarted.vouch(0, &'a', 8));
+        }
+        assert!(!witness.vouch(180, &'a', 7) && witness.vouch(180, &'a', 8));
+    }
+}

@@ -1,0 +1,107 @@
+//! Where matches, backups and sessions are: by zones, by compiled modules, and evenly.
+
+use std::time::Duration;
+
+use rookery_tests::harness::{Encoding, TestCluster, eventually, mirror};
+use serde_json::{Value, json};
+
+use super::placed::{command, create_on, move_to, output, pair, seated};
+
+/// What each node has of `matches` or `sessions`.
+async fn counts(cluster: &TestCluster, of: &str) -> Vec<u64> {
+    let nodes = cluster.ops(0).get("/v1/cluster").await.1["nodes"].clone();
+    nodes
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|node| node[of].as_u64().unwrap())
+        .collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_is_in_another_zone_than_its_owner_also_after_a_move_within_one() {
+    let zones = ["eu-1a", " EU-1A", "eu-1b", "eu-1b"].into_iter().enumerate();
+    let cluster = zones
+        .fold(TestCluster::builder(4), |builder, (node, zone)| {
+            builder.set_on(node, "node.zone", zone)
+        })
+        .start()
+        .await;
+    cluster.ops(0).publish(mirror()).await;
+    let ana = cluster.node(0).guest(Encoding::Json).await;
+    for _ in 0..20 {
+        let (owner, backup) = pair(&cluster, 0, &ana.create("mirror").await).await;
+        assert_ne!(owner / 2, backup / 2);
+    }
+    let id = create_on(&cluster, "mirror", 0).await;
+    move_to(&cluster, &id, 1).await;
+    eventually("the backup has left the zone", async || {
+        pair(&cluster, 0, &id).await.1 >= 2
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_on_an_empty_directory_is_ready_only_with_the_modules_that_are_in_use() {
+    let mut cluster = TestCluster::start(1).await;
+    let in_use = cluster.ops(0).publish(mirror()).await;
+    create_on(&cluster, "mirror", 0).await;
+    // Nothing compiles a version ahead of its use that is not the newest.
+    cluster.ops(0).publish(&[mirror(), &[0, 3, 1, b'v', 2]].concat()).await;
+    cluster.node_mut(0).stop();
+    let mut newcomer = cluster.newcomer("node-2").spawn();
+    let (_, listed) = newcomer.ready().await.ops().get("/v1/modules").await;
+    let module = listed["modules"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|module| module["digest"] == in_use);
+    assert_eq!(module.unwrap()["compiled"], json!(["node-2"]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_match_survives_the_death_of_its_new_owner_at_the_end_of_a_move() {
+    let mut cluster = TestCluster::start(3).await;
+    cluster.ops(0).publish(mirror()).await;
+    let id = create_on(&cluster, "mirror", 0).await;
+    let ana = seated(&cluster, 2, &id).await;
+    // Enough that a new copy would take a moment.
+    for n in 1..=32 {
+        ana.send(&id, n, json!("grow")).await;
+    }
+    ana.send(&id, 33, json!("count")).await;
+    output(&ana, &id, Value::is_number).await;
+    move_to(&cluster, &id, 1).await;
+    cluster.node_mut(1).kill();
+    ana.send(&id, 34, json!("count")).await;
+    assert_eq!(output(&ana, &id, Value::is_number).await, 33);
+    assert_eq!(pair(&cluster, 0, &id).await, (0, 2));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_rebalancing_turned_off_nothing_moves_until_an_operator_asks() {
+    let mut cluster = TestCluster::builder(1).set("cluster.rebalance", false).start().await;
+    cluster.ops(0).publish(mirror()).await;
+    let mut players = Vec::new();
+    for _ in 0..9 {
+        let player = cluster.node(0).guest(Encoding::Json).await;
+        let id = player.create("mirror").await;
+        player.join(&id).await.unwrap();
+        players.push((player, id));
+    }
+    cluster.add("node-2").await;
+    cluster.add("node-3").await;
+    tokio::time::sleep(Duration::from_secs(16)).await;
+    assert_eq!(counts(&cluster, "matches").await, [9, 0, 0]);
+
+    let said = command(&cluster, 1, "rebalance").await;
+    assert!(said.contains("6 matches"), "{said}");
+    assert_eq!(counts(&cluster, "matches").await, [3, 3, 3]);
+    // These clients do not follow: each is asked once, and is served as before.
+    assert_eq!(cluster.ops(0).metric("rookery_sessions_sent_on_total").await, Some(9.0));
+    for (player, id) in &players {
+        assert_eq!(player.push_of("session.going_away").await["reason"], "rebalance");
+        player.send(id, 1, json!(1)).await;
+        output(player, id, Value::is_number).await;
+    }
+}

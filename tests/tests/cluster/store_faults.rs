@@ -1,0 +1,122 @@
+//! A database that answers and is not well: it takes no writes, has gone back in time, or disagrees with the nodes.
+
+use std::process::Command;
+use std::time::Duration;
+
+use rookery_tests::harness::{TestCluster, eventually, ledger, mirror, until};
+use serde_json::json;
+use sqlx::Connection;
+
+use super::placed::{create_on, metric_becomes, move_to, output, seated};
+
+async fn run(cluster: &TestCluster, statements: &[&str]) {
+    let mut connection = sqlx::PgConnection::connect(cluster.store_url()).await.unwrap();
+    for statement in statements {
+        let statement = statement.replace("$database", cluster.store_url().rsplit('/').next().unwrap());
+        sqlx::raw_sql(sqlx::AssertSqlSafe(statement))
+            .execute(&mut connection)
+            .await
+            .unwrap();
+    }
+}
+
+async fn set_read_only(cluster: &TestCluster, value: &str) {
+    let set = format!("alter database $database set default_transaction_read_only = {value}");
+    let end = "select pg_terminate_backend(pid) from pg_stat_activity where datname = current_database() and pid <> pg_backend_pid()";
+    run(cluster, &["set default_transaction_read_only = off", &set, end]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_database_that_takes_no_writes_is_not_up_and_costs_no_node_its_matches() {
+    let cluster = TestCluster::builder(2).postgres().without_backups().start().await;
+    cluster.ops(0).publish(ledger()).await;
+    let ids = [
+        create_on(&cluster, "ledger", 0).await,
+        create_on(&cluster, "ledger", 1).await,
+    ];
+    let players = [seated(&cluster, 0, &ids[0]).await, seated(&cluster, 0, &ids[1]).await];
+    set_read_only(&cluster, "on").await;
+    // Past the lease, and past the failed pings of the connections that were ended.
+    tokio::time::sleep(Duration::from_secs(12)).await;
+    assert_eq!(cluster.ops(0).metric("rookery_store_up").await, Some(0.0));
+    assert_eq!(
+        cluster.ops(1).get_text("/readyz").await.unwrap().1,
+        "ready\nnote: the store takes no writes\n"
+    );
+    set_read_only(&cluster, "off").await;
+    metric_becomes(&cluster, 0, "rookery_store_up", 1.0).await;
+    for (player, id) in players.iter().zip(&ids) {
+        player.send(id, 1, json!({"add": 1})).await;
+        output(player, id, |data| data["sum"] == 1).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn nodes_recognise_a_dump_that_is_restored_under_them_and_go_on_from_it() {
+    let cluster = TestCluster::builder(2).postgres().start().await;
+    cluster.ops(0).publish(ledger()).await;
+    let id = create_on(&cluster, "ledger", 0).await;
+    let ana = seated(&cluster, 0, &id).await;
+    ana.send(&id, 1, json!({"add": 5})).await;
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    let dump = cluster.dir().join("dump");
+    let tool = |program, options: &[&str]| {
+        let status = Command::new(program)
+            .args(["--dbname", cluster.store_url()])
+            .args(options)
+            .arg(&dump)
+            .status();
+        assert!(status.unwrap().success(), "{program}");
+    };
+    tool("pg_dump", &["--format=custom", "--file"]);
+    move_to(&cluster, &id, 1).await;
+    ana.send(&id, 2, json!({"add": 100})).await;
+    output(&ana, &id, |data| data["sum"] == 105).await;
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    tool("pg_restore", &["--clean"]);
+
+    for node in cluster.nodes() {
+        eventually("the node has started again", async || {
+            node.said().matches("rookery ready").count() == 2
+        })
+        .await;
+        assert!(!node.log_lines("the database has lost writes").is_empty());
+    }
+    let runs = async || cluster.ops(0).match_view(&id).await["state_hash"].is_string();
+    eventually("the owner that the row names runs the match", runs).await;
+    let ben = seated(&cluster, 1, &id).await;
+    ben.send(&id, 1, json!({"add": 1})).await;
+    assert_eq!(output(&ben, &id, |data| data["sum"].is_number()).await["sum"], 6);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn rows_and_matches_that_disagree_are_settled() {
+    let cluster = TestCluster::builder(1).postgres().start().await;
+    cluster.ops(0).publish(mirror()).await;
+    let (written_off, missing) = (
+        create_on(&cluster, "mirror", 0).await,
+        create_on(&cluster, "mirror", 0).await,
+    );
+    let ana = seated(&cluster, 0, &written_off).await;
+    cluster
+        .ops(0)
+        .post(&format!("/v1/matches/{missing}/end"), json!({}))
+        .await;
+    eventually("it has ended", async || {
+        cluster.ops(0).match_view(&missing).await["record"].is_object()
+    })
+    .await;
+    // As a node of an earlier version does that is cut off, and as if an end had not been written.
+    let lose = format!("update matches set status = 'lost', ended_at = created_at where id = '{written_off}'");
+    let revive = format!("update matches set status = 'running', ended_at = null where id = '{missing}'");
+    run(&cluster, &[&lose, &revive]).await;
+    ana.push_of("match.lost").await;
+    let over = until("it is over", async || {
+        Some(cluster.ops(0).match_view(&missing).await).filter(|view| view["status"] != "running")
+    })
+    .await;
+    assert_eq!((&over["status"], &over["reason"]), (&json!("lost"), &json!("missing")));
+}
