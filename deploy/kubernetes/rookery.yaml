@@ -49,6 +49,8 @@ spec:
   replicas: 3
   serviceName: rookery-peers
   podManagementPolicy: Parallel
+  # A pod is ready when it has compiled the modules in use. This gives the others time to see it before the next one drains.
+  minReadySeconds: 5
   updateStrategy:
     type: RollingUpdate
   selector:
@@ -84,6 +86,9 @@ spec:
           env:
             - name: ROOKERY_NODE__NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # Backups avoid their owner's zone. Here that is its machine; where pods have the label topology.kubernetes.io/zone, use that.
+            - name: ROOKERY_NODE__ZONE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - {name: ROOKERY_ADVERTISE__PEER, value: "$(POD_IP):7701"}

@@ -36,7 +36,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: rookery, instance: a}
             exp_annotations:
-              summary: "a cannot reach its database"
+              summary: "a cannot reach its database, or it takes no writes"
               action: "Zones, named and stored matches stand still after 10 s, the others play on. New accounts, matches, queues, worlds and stored chat are refused until it is back: look at the database."
       - eval_time: 3m
         alertname: RookeryNoLeader
@@ -182,3 +182,43 @@ tests:
             exp_annotations:
               summary: "a: the certificate that players are shown ends within a week"
               action: "Replace the files of tls.cert and tls.key; no restart is needed. Has whatever renews them stopped? When it has ended, browsers refuse the node."
+  - name: nodes that are cut off, silent or short of room
+    interval: 10s
+    input_series:
+      - series: 'rookery_cut_off{job="rookery",instance="a"}'
+        values: "1x60"
+      - series: 'rookery_matches_stranded{job="rookery",instance="a"}'
+        values: "1x60"
+      - series: 'rookery_irreplaceable{job="rookery",instance="a"}'
+        values: "1x60"
+      - series: 'rookery_matches_awaiting_room{job="rookery",instance="a"}'
+        values: "1x60"
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: RookeryCutOff
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery, instance: a}
+            exp_annotations:
+              summary: "a hears no other node"
+              action: "It reaches the database, and takes no players. Is its peer port open for UDP, and are its seeds right?"
+      - eval_time: 6m
+        alertname: RookeryMatchesStranded
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery}
+            exp_annotations:
+              summary: "1 matches wait for nodes that are silent"
+              action: "`rookery status` names the nodes. Start them again, or `rookery node forget --silent` if they are dead."
+      - eval_time: 6m
+        alertname: RookeryIrreplaceable
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, instance: a}
+            exp_annotations:
+              summary: "the cluster would not survive the death of a"
+              action: "The other nodes lack the memory, mappings or processor time for its matches (`rookery status` says which): add a node."
+      - eval_time: 6m
+        alertname: RookeryNoRoom
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery, instance: a}
+            exp_annotations:
+              summary: "1 matches of a wait for room"
+              action: "It took them over, and no node has the memory or mappings to run them. Nothing is lost yet: add a node."

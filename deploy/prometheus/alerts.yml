@@ -24,7 +24,7 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "{{ $labels.instance }} cannot reach its database"
+          summary: "{{ $labels.instance }} cannot reach its database, or it takes no writes"
           action: "Zones, named and stored matches stand still after 10 s, the others play on. New accounts, matches, queues, worlds and stored chat are refused until it is back: look at the database."
       - alert: RookeryMembersDisagree
         expr: max by (job) (rookery_members{state="ready"}) != min by (job) (rookery_members{state="ready"})
@@ -81,6 +81,38 @@ groups:
         annotations:
           summary: "{{ $value }} matches of {{ $labels.instance }} have no backup"
           action: "`rookery match list` shows which. Look for nodes that are full, older, or cannot compile the module."
+      - alert: RookeryCutOff
+        expr: rookery_cut_off == 1
+        for: 30s
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $labels.instance }} hears no other node"
+          action: "It reaches the database, and takes no players. Is its peer port open for UDP, and are its seeds right?"
+      - alert: RookeryMatchesStranded
+        expr: max by (job) (rookery_matches_stranded) > 0
+        for: 1m
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $value }} matches wait for nodes that are silent"
+          action: "`rookery status` names the nodes. Start them again, or `rookery node forget --silent` if they are dead."
+      - alert: RookeryIrreplaceable
+        expr: rookery_irreplaceable == 1
+        for: 5m
+        labels:
+          severity: warn
+        annotations:
+          summary: "the cluster would not survive the death of {{ $labels.instance }}"
+          action: "The other nodes lack the memory, mappings or processor time for its matches (`rookery status` says which): add a node."
+      - alert: RookeryNoRoom
+        expr: rookery_matches_awaiting_room > 0
+        for: 30s
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $value }} matches of {{ $labels.instance }} wait for room"
+          action: "It took them over, and no node has the memory or mappings to run them. Nothing is lost yet: add a node."
       - alert: RookeryMatchesFailing
         expr: sum by (job) (rate(rookery_matches_failed_total[5m])) > 0.1
         for: 2m
