@@ -8,6 +8,7 @@ use bytes::Bytes;
 use rookery_protocol::{Digest, MatchId, NodeName, PlayerId};
 
 use super::migrate::{MIGRATIONS, Migration, migrate};
+use super::sql::args;
 use super::*;
 
 /// The database of one test.

@@ -91,6 +91,7 @@ impl Operations for Node {
             ..LocalView::default()
         };
         Ok(ClusterView {
+            silent: Vec::new(),
             cluster: "rookery".into(),
             leader: None,
             sessions: 1,

@@ -77,7 +77,7 @@ async fn a_replay_before_the_verdict_has_every_event_that_the_copy_has() {
     assert!(outdated[0].upgrade().is_none());
     let replays = pair.copies.expect_take_over(&life("owner"));
     replay(replays.clone(), &Capacity::new(0), 0).await;
-    let rebuilt = replays[0].upgrade().unwrap().take().unwrap();
+    let (rebuilt, _room) = replays[0].upgrade().unwrap().take().unwrap();
     assert_eq!(rebuilt.part().event_no(), pair.room.game().part().event_no());
 }
 
