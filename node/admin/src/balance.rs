@@ -156,7 +156,9 @@ fn transfers(survey: &Survey, kind: Kind) -> BTreeMap<(&NodeName, &NodeName, &No
             continue;
         };
         *left -= 1;
-        backups.entry((node, from)).and_modify(|count| *count -= 1);
+        if kind == Kind::Backups {
+            backups.entry((node, from)).and_modify(|count| *count -= 1);
+        }
         counts.entry(from).and_modify(|count| *count -= 1);
         counts.entry(to).and_modify(|count| *count += 1);
         *transfers.entry((node, from, to)).or_default() += 1;

@@ -25,6 +25,7 @@ const CLIENT: &[(&str, &str)] = client!(
     "frames.ts",
     "index.ts",
     "link.ts",
+    "lookout.ts",
     "match.ts",
     "msgpack.ts",
     "party.ts",
