@@ -1,9 +1,11 @@
 //! Replicated matches under load while their nodes are killed, stopped, cut off and restarted. The tests assert what players hear, at a size
-//! that suits CI. `scripts/chaos` runs them at full size, and makes a report of the times.
+//! that suits CI. `scripts/chaos` runs them at full size, and makes a report of the times. `random` has seeded schedules of overlapping
+//! faults, and matches of every kind.
 
 mod chaos {
     mod crowd;
     mod faults;
+    mod random;
     mod report;
     mod store_line;
     mod upkeep;

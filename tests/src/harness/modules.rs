@@ -37,3 +37,14 @@ pub fn courier() -> &'static [u8] {
 pub fn mirror() -> &'static [u8] {
     include_bytes!("../../guests/mirror/mirror.wasm")
 }
+
+/// Returns the module `witness-<durability>` in one of a thousand versions; tests/guests/witness says what it does.
+pub fn witness(durability: &str, version: usize) -> Vec<u8> {
+    const MARK: &[u8] = b"witness-identity:";
+    let mut component = include_bytes!("../../guests/witness/witness.wasm").to_vec();
+    let mark = component.windows(MARK.len()).position(|bytes| bytes == MARK);
+    let at = mark.expect("the component has the mark") + MARK.len();
+    let identity = format!("{}{:03}", &durability[..1], version % 1_000);
+    component[at..][..identity.len()].copy_from_slice(identity.as_bytes());
+    component
+}

@@ -44,14 +44,30 @@ impl Ops {
 
     /// Posts JSON, and returns the status and the JSON of the answer.
     pub async fn post(&self, path: &str, body: Value) -> (u16, Value) {
+        json(path, self.post_text(path, body).await)
+    }
+
+    /// Posts JSON. Returns the status and the body.
+    ///
+    /// # Errors
+    /// The node does not answer.
+    pub async fn post_text(&self, path: &str, body: Value) -> Result<(u16, String), ureq::Error> {
         let url = format!("{}{path}", self.base);
-        json(path, self.call(move |agent| agent.post(&url).send_json(&body)).await)
+        self.call(move |agent| agent.post(&url).send_json(&body)).await
     }
 
     /// Puts bytes, and returns the status and the JSON of the answer.
     pub async fn put(&self, path: &str, body: impl Into<Vec<u8>>) -> (u16, Value) {
-        let (url, body) = (format!("{}{path}", self.base), body.into());
-        json(path, self.call(move |agent| agent.put(&url).send(&body[..])).await)
+        json(path, self.put_text(path, body.into()).await)
+    }
+
+    /// Puts bytes. Returns the status and the body.
+    ///
+    /// # Errors
+    /// The node does not answer.
+    pub async fn put_text(&self, path: &str, body: Vec<u8>) -> Result<(u16, String), ureq::Error> {
+        let url = format!("{}{path}", self.base);
+        self.call(move |agent| agent.put(&url).send(&body[..])).await
     }
 
     /// Deletes, and returns the status and the JSON of the answer.

@@ -24,6 +24,11 @@ pub struct Database {
 }
 
 impl Database {
+    /// Creates a database on the server that the tests were given.
+    pub async fn new() -> Self {
+        Self::create(&server()).await
+    }
+
     pub(super) async fn create(server: &str) -> Self {
         let name = format!("t{:032x}", rand::random::<u128>());
         run(server, format!("create database {name}")).await;
@@ -36,7 +41,7 @@ impl Database {
     }
 
     /// What `store.url` is set to.
-    pub(super) fn url(&self) -> &str {
+    pub fn url(&self) -> &str {
         &self.url
     }
 

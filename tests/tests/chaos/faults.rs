@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::crowd::{Crowd, Resets, three_nodes, url};
 use super::report::{self, seconds, size};
-use super::store_line::StoreLine;
+use super::store_line::{StoreLine, Trouble};
 
 /// Gives a node every third match. Matches stay where they were taken over, so a node that has returned owns none.
 async fn give_share(cluster: &TestCluster, crowd: &Crowd, node: usize) {
@@ -93,15 +93,15 @@ async fn an_owner_that_was_stopped_or_cut_off_is_never_heard_beside_the_next_one
     let cuts: [(&str, &dyn Fn(usize)); 6] = [
         ("from a backup", &|backup| relays.cut(OWNER, backup)),
         ("one way", &|backup| relays.cut_one_way(backup, OWNER)),
-        ("from the store", &|_| store.set_cut(true)),
+        ("from the store", &|_| store.set(Some(Trouble::Silent))),
         ("from all nodes", &|_| relays.isolate(OWNER)),
         ("from all nodes and the store", &|_| {
             relays.isolate(OWNER);
-            store.set_cut(true);
+            store.set(Some(Trouble::Silent));
         }),
         ("from a backup and the store", &|backup| {
             relays.cut(OWNER, backup);
-            store.set_cut(true);
+            store.set(Some(Trouble::Silent));
         }),
     ];
     for (index, (how, cut)) in cuts.iter().enumerate() {
@@ -116,7 +116,7 @@ async fn an_owner_that_was_stopped_or_cut_off_is_never_heard_beside_the_next_one
             crowd.plays().await;
         }
         relays.heal_all();
-        store.set_cut(false);
+        store.set(None);
         crowd.recovered(&cluster).await;
         seconds(2, 4).await;
     }

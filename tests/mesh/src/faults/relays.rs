@@ -64,6 +64,16 @@ struct Sky {
     ways: Mutex<Ways>,
     dropped: AtomicU64,
     late: mpsc::Sender<Late>,
+    stand_ins: Mutex<Vec<StandIn>>,
+}
+
+/// A socket that other nodes take for a node: its relay, or its way to one of them.
+#[derive(Debug)]
+struct StandIn {
+    node: usize,
+    socket: Arc<UdpSocket>,
+    /// The address that a way is connected to.
+    towards: Option<SocketAddr>,
 }
 
 #[derive(Debug)]
@@ -82,6 +92,10 @@ impl Sky {
 
     fn ways(&self) -> MutexGuard<'_, Ways> {
         self.ways.lock().expect("no thread panics holding it")
+    }
+
+    fn stand_ins(&self) -> MutexGuard<'_, Vec<StandIn>> {
+        self.stand_ins.lock().expect("no thread panics holding it")
     }
 
     /// Brings a datagram to its end, or does not. A sender that is none of the nodes has fair weather.
@@ -230,14 +244,20 @@ impl Relays {
             }),
             dropped: AtomicU64::new(0),
             late,
+            stand_ins: Mutex::default(),
         });
         let mut tasks = JoinSet::new();
         tasks.spawn(deliver(Arc::downgrade(&sky), late_ones));
         let mut relays = Vec::new();
         for (node, listen) in listens.iter().enumerate() {
-            let relay = UdpSocket::bind("127.0.0.1:0").await.expect("there are free ports");
+            let relay = Arc::new(bind_for_good().await);
+            sky.stand_ins().push(StandIn {
+                node,
+                socket: Arc::clone(&relay),
+                towards: None,
+            });
             relays.push((*listen, relay.local_addr().expect("it is bound")));
-            tasks.spawn(run(Arc::new(relay), node, listens.clone(), Arc::clone(&sky)));
+            tasks.spawn(run(relay, node, listens.clone(), Arc::clone(&sky)));
         }
         Self {
             nodes: relays,
@@ -256,6 +276,20 @@ impl Relays {
     /// Sets what happens to datagrams in one direction between two nodes.
     pub fn weather_one_way(&self, from: usize, to: usize, weather: Weather) {
         self.sky.ways().weather.insert((from, to), weather);
+    }
+
+    /// Sets whether datagrams for a node are answered by ICMP "port unreachable", as its host does while no process has the port. Without
+    /// this a node that was killed is as silent as one whose host is gone.
+    pub fn set_port_closed(&self, node: usize, is_closed: bool) {
+        for StandIn { socket, towards, .. } in self.sky.stand_ins().iter().filter(|stand_in| stand_in.node == node) {
+            // A socket that is connected to itself keeps its port, and the kernel refuses everybody else.
+            let itself = socket.local_addr().expect("it is bound");
+            let connected = match if is_closed { Some(itself) } else { *towards } {
+                Some(address) => rustix::net::connect(socket, &address),
+                None => rustix::net::connect_unspec(socket),
+            };
+            connected.expect("loopback is there");
+        }
     }
 
     /// Datagrams that were dropped so far.
@@ -305,6 +339,16 @@ impl Network for Relays {
     }
 }
 
+/// Binds a free port by its number. A socket that was given its port by the kernel loses it when it is disconnected.
+async fn bind_for_good() -> UdpSocket {
+    loop {
+        let free = std::net::UdpSocket::bind("127.0.0.1:0").and_then(|socket| socket.local_addr());
+        if let Ok(socket) = UdpSocket::bind(free.expect("there are free ports")).await {
+            return socket;
+        }
+    }
+}
+
 /// Carries what comes for one node: each source has a socket of its own towards it, on which the answers come back.
 async fn run(relay: Arc<UdpSocket>, node: usize, listens: Vec<SocketAddr>, sky: Arc<Sky>) {
     let mut ways: BTreeMap<SocketAddr, Arc<UdpSocket>> = BTreeMap::new();
@@ -323,6 +367,11 @@ async fn run(relay: Arc<UdpSocket>, node: usize, listens: Vec<SocketAddr>, sky: 
                 way.connect(listens[node]).await.expect("loopback is there");
                 let way = Arc::new(way);
                 ways.insert(source, Arc::clone(&way));
+                sky.stand_ins().extend(from.map(|from| StandIn {
+                    node: from,
+                    socket: Arc::clone(&way),
+                    towards: Some(listens[node]),
+                }));
                 let (relay, back, sky) = (Arc::clone(&relay), Arc::clone(&way), Arc::clone(&sky));
                 answering.spawn(async move {
                     let mut datagram = vec![0; DATAGRAM_MAX];
@@ -371,6 +420,22 @@ mod tests {
             (50..120).contains(&share(|fate| fate.iter().any(|late| late.as_millis() > 50))),
             "a tenth is held back"
         );
+    }
+
+    #[tokio::test]
+    async fn a_closed_port_is_reported_and_opens_again_at_the_same_address() {
+        let relays = Relays::start(2).await;
+        let one = UdpSocket::bind(relays.listen(0)).await.unwrap();
+        let other = UdpSocket::bind(relays.listen(1)).await.unwrap();
+        one.connect(relays.advertised(1)).await.unwrap();
+        relays.set_port_closed(1, true);
+        one.send(b"word").await.unwrap();
+        one.ready(tokio::io::Interest::ERROR).await.unwrap();
+        let error = one.take_error().unwrap().map(|error| error.kind());
+        assert_eq!(error, Some(std::io::ErrorKind::ConnectionRefused));
+        relays.set_port_closed(1, false);
+        one.send(b"again").await.unwrap();
+        assert_eq!(other.recv(&mut [0; 16]).await.unwrap(), 5);
     }
 
     #[tokio::test]

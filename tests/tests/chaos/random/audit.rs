@@ -1,0 +1,37 @@
+//! The run's own way into the database, which no fault touches. Triggers keep every version of a row, so the checker knows who held a match
+//! at the moment of its loss, and sees a write that was applied twice.
+
+use sqlx::PgPool;
+use sqlx::postgres::PgPoolOptions;
+
+use super::record::Stored;
+
+#[derive(Clone)]
+pub(super) struct Audit(PgPool);
+
+/// A running match, its owner and its backup.
+pub(super) type Placement = (String, String, Option<String>);
+
+impl Audit {
+    /// Adds the triggers to a database that a node has migrated, and that has no matches yet.
+    pub(super) async fn install(url: &str) -> Self {
+        let pool = PgPoolOptions::new().max_connections(1).connect(url).await;
+        let pool = pool.expect("the database answers");
+        let installed = sqlx::raw_sql(include_str!("audit.sql")).execute(&pool).await;
+        installed.expect("the triggers fit the tables");
+        Self(pool)
+    }
+
+    pub(super) async fn read(&self) -> Stored {
+        let stored = sqlx::query_scalar("select stored from audit.stored").fetch_one(&self.0);
+        let stored: String = stored.await.expect("the database answers");
+        serde_json::from_str(&stored).expect("the view fits the record")
+    }
+
+    /// The running matches of the modules whose names fit this pattern of `like`.
+    pub(super) async fn running(&self, module: &str) -> Vec<Placement> {
+        let query = "select id, owner, backup from matches where status = 'running' and module like $1 order by id";
+        let rows = sqlx::query_as(query).bind(module).fetch_all(&self.0).await;
+        rows.expect("the database answers")
+    }
+}

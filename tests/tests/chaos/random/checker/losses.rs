@@ -1,0 +1,63 @@
+//! A match is lost, or continues from its last save, only when every node that its row named has failed.
+
+use super::super::record::{Holder, Record, Row, Status};
+use super::blame::has_failed;
+use super::{History, Kind, Verdict};
+
+pub(super) fn check(record: &Record, history: &History, verdict: &mut Verdict) {
+    for (place, pair) in history.rows.windows(2).enumerate() {
+        let (before, row) = (&pair[0], &pair[1]);
+        let earlier = &history.rows[..=place];
+        let time = record.time(row.at);
+        if !before.is_live() {
+            if row.status != before.status {
+                let what = format!("at {time} it went from {:?} to {:?}", before.status, row.status);
+                verdict.broken(Kind::Row, what);
+            }
+            continue;
+        }
+        // Nobody was promised a match that never ran and whose creation was refused.
+        if history.table.is_none() && earlier.iter().all(|row| row.status == Status::Starting) {
+            continue;
+        }
+        let reason = row.reason.as_deref().unwrap_or("no reason");
+        let (kind, what, may_happen) = match row.status {
+            Status::Lost => (Kind::Lost, format!("lost ({reason})"), !row.is_saved()),
+            Status::Failed => (
+                Kind::Lost,
+                format!("failed ({reason})"),
+                !row.is_saved() && reason == "draining",
+            ),
+            Status::Ended if !history.inputs().any(|(_, input)| input.has("finish")) => {
+                (Kind::Lost, format!("ended unasked ({reason})"), false)
+            }
+            _ if row.incarnation > before.incarnation => (Kind::Reset, "reset".into(), row.is_saved()),
+            Status::Starting | Status::Running | Status::Ended => continue,
+        };
+        if !may_happen {
+            verdict.broken(kind, format!("{what} at {time}, which no fault excuses"));
+        } else if let Some(healthy) = survivor(record, earlier, row) {
+            let what = format!("{what} at {time}, although {} had not failed", healthy.name);
+            verdict.broken(kind, what);
+        }
+    }
+}
+
+/// Returns a node that could have continued the match when this row was written.
+///
+/// A third node may take two steps: it removes the backup from the row, and takes the match later. If both nodes had failed by the first
+/// step, the second one is excused even if the owner has returned meanwhile.
+fn survivor<'a>(record: &Record, earlier: &'a [Row], row: &Row) -> Option<&'a Holder> {
+    let healthy = |held: &'a Row, at| held.holders().find(|holder| !has_failed(record, holder, at));
+    let before = earlier.last()?;
+    let is_alone =
+        |row: &&Row| row.owner == before.owner && row.backup.is_none() && row.incarnation == before.incarnation;
+    let (paired, alone) = earlier.split_at(earlier.len() - earlier.iter().rev().take_while(is_alone).count());
+    if let (Some(pair), Some(parted)) = (paired.last(), alone.first())
+        && pair.owner == parted.owner
+        && pair.backup.is_some()
+    {
+        healthy(pair, parted.at)?;
+    }
+    healthy(before, row.at)
+}

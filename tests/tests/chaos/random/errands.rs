@@ -1,0 +1,126 @@
+//! The faults that take requests to the cluster: upgrades, moves, and the preparation of a slow rebuild. They meet the other faults, so any
+//! request may fail. That is no finding; a match that it harms is one.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use rookery_tests::harness::witness;
+use serde_json::{Value, json};
+use tokio::sync::mpsc;
+
+use super::audit::Audit;
+use super::director::Director;
+use super::node::Place;
+use super::plan::{Fault, Return, SLOW_REBUILD_MS, Span, name};
+use super::record::Ms;
+use super::tables::{DURABILITIES, Dealer, Tables};
+
+const MOVED_AT_ONCE: usize = 5;
+
+/// The matches of a slow rebuild, and the memory of each.
+const LARGE_MATCHES: usize = 5;
+const LARGE_KIB: u64 = 1_024;
+
+/// Millions of steps of the guest, at about 3 ns each. An owner replaces a journal by a snapshot when its replay would take 30 ms for each
+/// MiB. The short work stays below that. The long one is in the journal only until the next snapshot has arrived.
+const SHORT_WORK: u64 = 6;
+const LONG_WORK: u64 = 500;
+
+/// A starved node needs about this long to replay the long work.
+const STARVED_MS: Ms = 13_000;
+
+/// Faults that begin at once, and how long each lasts.
+pub(super) type Asked = Vec<(Fault, Ms)>;
+
+#[derive(Clone)]
+pub(super) struct Errands {
+    seed: u64,
+    places: Vec<Place>,
+    audit: Audit,
+    tables: Tables,
+}
+
+impl Errands {
+    pub(super) fn new(seed: u64, director: &Director, audit: &Audit, tables: &Tables) -> Self {
+        Self {
+            seed,
+            places: director.places(),
+            audit: audit.clone(),
+            tables: tables.clone(),
+        }
+    }
+
+    /// Does what this fault needs besides the director's work.
+    pub(super) async fn run(self, span: Span, director: mpsc::Sender<Asked>) {
+        let mut random = StdRng::seed_from_u64(self.seed << 32 ^ span.from);
+        match span.fault {
+            Fault::Upgrade => self.upgrade(&mut random).await,
+            Fault::Moves => {
+                for (id, ..) in self.audit.running("%").await.sample(&mut random, MOVED_AT_ONCE) {
+                    let to = name(random.random_range(0..self.places.len()));
+                    self.post(&mut random, id, "move", json!({"to": to})).await;
+                }
+            }
+            Fault::SlowRebuild(node) => {
+                let mut large = Vec::new();
+                let within = Duration::from_millis(SLOW_REBUILD_MS - STARVED_MS);
+                let asked = tokio::time::timeout(within, self.load(node, &mut large, &mut random)).await;
+                if let Ok(Some(asked)) = asked {
+                    // The director has stopped listening if the plan is over.
+                    let _ = director.send(asked).await;
+                    tokio::time::sleep(Duration::from_millis(STARVED_MS)).await;
+                }
+                for dealer in large {
+                    dealer.send(&["write", "finish"]).await;
+                }
+            }
+            _ => {}
+        }
+    }
+
+    async fn post(&self, random: &mut StdRng, id: &str, action: &str, body: Value) -> bool {
+        let ops = &self.places.choose(random).unwrap().ops;
+        let answer = ops.post_text(&format!("/v1/matches/{id}/{action}"), body).await;
+        matches!(answer, Ok((200, _)))
+    }
+
+    async fn upgrade(&self, random: &mut StdRng) {
+        let durability = DURABILITIES.choose(random).unwrap();
+        let component = witness(durability, random.random_range(1..1_000));
+        let ops = &self.places.choose(random).unwrap().ops;
+        if let Ok((200, _)) = ops.put_text("/v1/modules", component).await {
+            for (id, ..) in self.audit.running(&format!("witness-{durability}")).await {
+                self.post(random, &id, "upgrade", json!({})).await;
+            }
+        }
+    }
+
+    /// Puts large matches on a node and fills their journals. Returns the faults that make their take-over slow.
+    async fn load(&self, node: usize, large: &mut Vec<Dealer>, random: &mut StdRng) -> Option<Asked> {
+        for durability in ["stored", "replicated"].iter().cycle().take(LARGE_MATCHES) {
+            let dealer = self.tables.open(durability, false, random).await?;
+            self.post(random, &dealer.id, "move", json!({"to": name(node)})).await;
+            large.push(dealer.clone());
+            dealer.apply(&[&format!("grow={LARGE_KIB}")]).await;
+        }
+        // The first round makes a snapshot of the grown memory due, the second one stays in the journal.
+        for _ in 0..2 {
+            let work = format!("work={SHORT_WORK}");
+            join_all(large.iter().map(async |dealer| dealer.apply(&[&work]).await)).await;
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        let slowest = &large[0];
+        let running = self.audit.running("%").await;
+        let (_, owner, backup) = running.into_iter().find(|(id, ..)| *id == slowest.id)?;
+        let index = |wanted: String| (0..self.places.len()).find(|node| name(*node) == wanted);
+        let (owner, backup) = (index(owner)?, index(backup?)?);
+        slowest.apply(&[&format!("work={LONG_WORK}")]).await;
+        Some(vec![
+            (Fault::Kill(owner, Return::Warm), random.random_range(500..3_000)),
+            (Fault::Starve(backup), STARVED_MS),
+        ])
+    }
+}

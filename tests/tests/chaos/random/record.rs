@@ -1,0 +1,223 @@
+//! Everything that is known of a run, as plain data: what was done to the nodes, what players heard, and what the database holds.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::SystemTime;
+
+use serde::Deserialize;
+
+use super::plan::Span;
+
+/// Milliseconds. Points in time are Unix time, which the nodes and the database on this machine share.
+pub(super) type Ms = u64;
+
+pub(super) fn now_ms() -> Ms {
+    SystemTime::UNIX_EPOCH.elapsed().expect("it is after 1970").as_millis() as Ms
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Record {
+    /// When the faults began, when the last one ended, and when this record was made.
+    pub(super) began: Ms,
+    pub(super) healed: Ms,
+    pub(super) now: Ms,
+    /// The faults with the times at which they really began and ended.
+    pub(super) spans: Vec<Span>,
+    pub(super) lives: Vec<Life>,
+    pub(super) tables: Vec<Table>,
+    pub(super) stored: Stored,
+    /// What each living node says now.
+    pub(super) views: BTreeMap<usize, Result<View, String>>,
+}
+
+impl Record {
+    /// Writes a time as seconds since the faults began.
+    pub(super) fn time(&self, at: Ms) -> String {
+        format!("{:.2} s", (at as f64 - self.began as f64) / 1_000.0)
+    }
+}
+
+/// One process of a node.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Life {
+    pub(super) node: usize,
+    pub(super) started: Ms,
+    pub(super) ready: Option<Ms>,
+    /// When it got SIGTERM.
+    pub(super) drained: Option<Ms>,
+    pub(super) end: Option<(Ms, End)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum End {
+    Killed,
+    /// It exited with 0 after SIGTERM.
+    Left,
+    /// It ended in any other way, with this status.
+    Crashed(String),
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct View {
+    /// The number of members that it calls ready.
+    pub(super) ready: usize,
+    /// The number of matches that it runs.
+    pub(super) owns: usize,
+    /// The matches of the cluster, as their owners describe them.
+    pub(super) matches: Vec<Listed>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub(super) struct Listed {
+    #[serde(rename = "match")]
+    pub(super) id: String,
+    pub(super) owner: String,
+    pub(super) backup: Option<String>,
+    pub(super) epoch: u64,
+}
+
+/// One match as its two players saw it. The first of them sends the inputs.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Table {
+    pub(super) id: String,
+    /// Input `n` is at `n - 1`.
+    pub(super) inputs: Vec<Input>,
+    pub(super) heard: [Vec<(Ms, Heard)>; 2],
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Input {
+    pub(super) sent: Ms,
+    /// The words of tests/guests/witness.
+    pub(super) orders: Vec<String>,
+    /// The error with which the client gave it up.
+    pub(super) refused: Option<String>,
+}
+
+impl Input {
+    pub(super) fn has(&self, order: &str) -> bool {
+        self.orders.iter().any(|given| given == order)
+    }
+
+    pub(super) fn mail_target(&self) -> Option<&str> {
+        self.orders.iter().find_map(|order| order.strip_prefix("tell="))
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Heard {
+    Joined,
+    Output {
+        seq: u64,
+        output: Output,
+    },
+    Waiting(String),
+    Reset,
+    Ended(Option<Output>),
+    Lost,
+    Failed(String),
+    /// The player lost the seat in another way, or was refused one.
+    Dismissed(String),
+}
+
+/// An output of tests/guests/witness.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub(super) struct Output {
+    pub(super) output: u64,
+    pub(super) era: Ms,
+    pub(super) input: u64,
+    pub(super) unanswered: u64,
+    pub(super) gaps: Vec<Gap>,
+    pub(super) failures: Vec<Failure>,
+    /// The letters that the match has received, with their senders. Only a report has them.
+    pub(super) mail: Option<Vec<(String, Stamp)>>,
+}
+
+/// An input that did not follow the one before.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+pub(super) struct Gap {
+    pub(super) after: u64,
+    pub(super) came: u64,
+    pub(super) begins_era: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+pub(super) struct Failure {
+    pub(super) input: u64,
+    pub(super) order: String,
+    pub(super) why: String,
+}
+
+/// Names an effect: the era of its match, and the input that ordered it.
+pub(super) type Stamp = (Ms, u64);
+
+/// What the database holds, and has held.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(super) struct Stored {
+    /// Every version of the row of each match, oldest first.
+    pub(super) rows: BTreeMap<String, Vec<Row>>,
+    /// When each life of a node, by its generation, committed a renewal of its row.
+    pub(super) renewals: Vec<(Holder, Vec<Ms>)>,
+    /// Every write of a numbered value, by match and in their order.
+    pub(super) writes: BTreeMap<String, Vec<Write>>,
+    /// The value `last` of each match.
+    pub(super) last: BTreeMap<String, Stamp>,
+    /// The chat lines of each match, in their order.
+    pub(super) lines: BTreeMap<String, Vec<Stamp>>,
+    pub(super) names: BTreeSet<String>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct Write {
+    pub(super) transaction: u64,
+    pub(super) stamp: Stamp,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct Row {
+    pub(super) at: Ms,
+    pub(super) is_zone: bool,
+    pub(super) name: Option<String>,
+    pub(super) durability: String,
+    pub(super) owner: Holder,
+    pub(super) backup: Option<Holder>,
+    pub(super) epoch: u64,
+    pub(super) incarnation: u64,
+    pub(super) status: Status,
+    pub(super) reason: Option<String>,
+    pub(super) outcome: Option<Output>,
+}
+
+impl Row {
+    pub(super) fn is_live(&self) -> bool {
+        matches!(self.status, Status::Starting | Status::Running)
+    }
+
+    pub(super) fn is_saved(&self) -> bool {
+        self.is_zone || self.durability == "stored"
+    }
+
+    pub(super) fn wants_backup(&self) -> bool {
+        self.is_zone || self.durability != "memory"
+    }
+
+    pub(super) fn holders(&self) -> impl Iterator<Item = &Holder> {
+        std::iter::once(&self.owner).chain(&self.backup)
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Status {
+    Starting,
+    Running,
+    Ended,
+    Failed,
+    Lost,
+}
+
+/// A life of a node as rows name it. Its generation is the time at which it registered.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub(super) struct Holder {
+    pub(super) name: String,
+    pub(super) generation: Ms,
+}
