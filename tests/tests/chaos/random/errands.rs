@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use super::audit::Audit;
 use super::director::Director;
 use super::node::Place;
-use super::plan::{Fault, Return, SLOW_REBUILD_MS, Span, name};
+use super::plan::{Fault, Return, Span, name};
 use super::record::Ms;
 use super::tables::{DURABILITIES, Dealer, Tables};
 
@@ -24,10 +24,10 @@ const MOVED_AT_ONCE: usize = 5;
 const LARGE_MATCHES: usize = 5;
 const LARGE_KIB: u64 = 1_024;
 
-/// Millions of steps of the guest, at about 3 ns each. An owner replaces a journal by a snapshot when its replay would take 30 ms for each
+/// Millions of steps of the guest, at about 5 ns each. An owner replaces a journal by a snapshot when its replay would take 30 ms for each
 /// MiB. The short work stays below that. The long one is in the journal only until the next snapshot has arrived.
-const SHORT_WORK: u64 = 6;
-const LONG_WORK: u64 = 500;
+const SHORT_WORK: u64 = 5;
+const LONG_WORK: u64 = 300;
 
 /// A starved node needs about this long to replay the long work.
 const STARVED_MS: Ms = 13_000;
@@ -65,10 +65,13 @@ impl Errands {
                 }
             }
             Fault::SlowRebuild(node) => {
-                let mut large = Vec::new();
-                let within = Duration::from_millis(SLOW_REBUILD_MS - STARVED_MS);
-                let asked = tokio::time::timeout(within, self.load(node, &mut large, &mut random)).await;
-                if let Ok(Some(asked)) = asked {
+                let seeds = (0..LARGE_MATCHES).map(|_| StdRng::seed_from_u64(random.random()));
+                let kinds = ["stored", "replicated"].into_iter().cycle();
+                let loading = kinds
+                    .zip(seeds)
+                    .map(|(durability, random)| self.load(node, durability, random));
+                let large: Vec<Dealer> = join_all(loading).await.into_iter().flatten().collect();
+                if let Some(asked) = self.overload(&large, &mut random).await {
                     // The director has stopped listening if the plan is over.
                     let _ = director.send(asked).await;
                     tokio::time::sleep(Duration::from_millis(STARVED_MS)).await;
@@ -98,25 +101,27 @@ impl Errands {
         }
     }
 
-    /// Puts large matches on a node and fills their journals. Returns the faults that make their take-over slow.
-    async fn load(&self, node: usize, large: &mut Vec<Dealer>, random: &mut StdRng) -> Option<Asked> {
-        for durability in ["stored", "replicated"].iter().cycle().take(LARGE_MATCHES) {
-            let dealer = self.tables.open(durability, false, random).await?;
-            self.post(random, &dealer.id, "move", json!({"to": name(node)})).await;
-            large.push(dealer.clone());
-            dealer.apply(&[&format!("grow={LARGE_KIB}")]).await;
-        }
-        // The first round makes a snapshot of the grown memory due, the second one stays in the journal.
-        for _ in 0..2 {
-            let work = format!("work={SHORT_WORK}");
-            join_all(large.iter().map(async |dealer| dealer.apply(&[&work]).await)).await;
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        }
-        let slowest = &large[0];
+    /// Puts a large match on a node, and fills its journal.
+    async fn load(&self, node: usize, durability: &str, mut random: StdRng) -> Option<Dealer> {
+        let dealer = self.tables.open(durability, false, &mut random).await?;
+        self.post(&mut random, &dealer.id, "move", json!({"to": name(node)}))
+            .await;
+        // The first input makes a snapshot of the grown memory due. The second one stays in the journal.
+        let work = format!("work={SHORT_WORK}");
+        dealer.apply(&[&format!("grow={LARGE_KIB}"), &work]).await;
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        dealer.apply(&[&work]).await;
+        Some(dealer)
+    }
+
+    /// Gives the long work to a large match that has a backup. Returns the faults that make its take-over slow.
+    async fn overload(&self, large: &[Dealer], random: &mut StdRng) -> Option<Asked> {
+        let index = |wanted: &str| (0..self.places.len()).find(|node| name(*node) == wanted);
         let running = self.audit.running("%").await;
-        let (_, owner, backup) = running.into_iter().find(|(id, ..)| *id == slowest.id)?;
-        let index = |wanted: String| (0..self.places.len()).find(|node| name(*node) == wanted);
-        let (owner, backup) = (index(owner)?, index(backup?)?);
+        let (slowest, owner, backup) = large.iter().find_map(|dealer| {
+            let (_, owner, backup) = running.iter().find(|(id, ..)| *id == dealer.id)?;
+            Some((dealer, index(owner)?, index(backup.as_ref()?)?))
+        })?;
         slowest.apply(&[&format!("work={LONG_WORK}")]).await;
         Some(vec![
             (Fault::Kill(owner, Return::Warm), random.random_range(500..3_000)),

@@ -19,7 +19,7 @@ use super::record::Ms;
 const LAST_WAVE_MS: Ms = 6_000;
 
 /// A slow rebuild needs so long, and the nodes that stay dead up to 45 s. Shorter runs have neither.
-pub(super) const SLOW_REBUILD_MS: Ms = 25_000;
+const SLOW_REBUILD_MS: Ms = 25_000;
 const LONG_RUN_MS: Ms = 40_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -95,7 +95,7 @@ impl Plan {
                 rebuilds = false;
                 let node = random.random_range(0..plan.nodes);
                 plan.add(wave, SLOW_REBUILD_MS, Fault::SlowRebuild(node));
-                wave += 10_000;
+                wave += 14_000;
             }
             let mut from = wave;
             for _ in 0..*[1, 2, 2, 3].choose(&mut random).unwrap() {
