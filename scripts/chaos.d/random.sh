@@ -50,7 +50,7 @@ touch "$out/results"
 run_seed() {
     local logs=$out/seed-$1 status=0 result
     mkdir "$logs"
-    MIMALLOC_ALLOW_THP=0 ROOKERY_BIN=$out/rookery ROOKERY_SEED=$1 ROOKERY_CHAOS_SECONDS=$seconds ROOKERY_CHAOS_FORGET=$forget ROOKERY_CHAOS_LOGS=$logs \
+    MIMALLOC_ALLOW_THP=0 RUST_BACKTRACE=0 ROOKERY_BIN=$out/rookery ROOKERY_SEED=$1 ROOKERY_CHAOS_SECONDS=$seconds ROOKERY_CHAOS_FORGET=$forget ROOKERY_CHAOS_LOGS=$logs \
         scripts/with-postgres "$out/runs" --ignored --nocapture --quiet random::a_seed_costs >"$logs/output.txt" 2>&1 || status=$?
     result=$(grep -m 1 "^seed $1: " "$logs/output.txt") || { result="seed $1: FAILED to run" && status=1; }
     ((status == 0)) || [[ $result == *FAILED* ]] || result="seed $1: FAILED after its verdict"
@@ -59,7 +59,10 @@ run_seed() {
     echo "$result" | tee -a "$out/results"
 }
 
-# Each seed is a process group, so that it can be ended with its nodes and its database.
+export -f run_seed
+export out seconds forget first last
+
+# Each seed is a session. So it can be ended with its nodes and its database, and Linux divides the processors evenly between seeds.
 finish() {
     local job
     for job in $(jobs -p); do kill -- "-$job" 2>/dev/null || true; done
@@ -72,9 +75,7 @@ trap 'exit 143' TERM
 echo "seeds $first to $last, $seconds s of faults each, $jobs at a time; the logs are in $out" >&2
 for ((seed = first; seed <= last; seed++)); do
     while (($(jobs -rp | wc -l) >= jobs)); do wait -n || true; done
-    set -m
-    run_seed "$seed" </dev/null &
-    set +m
+    setsid bash -c "run_seed $seed" </dev/null &
 done
 wait
 

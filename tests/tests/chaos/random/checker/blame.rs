@@ -15,6 +15,9 @@ const UNRENEWED_MS: Ms = 3_000;
 /// A starved node renews late as a rule. It has failed when it has missed a renewal altogether.
 const STARVED_UNRENEWED_MS: Ms = 6_000;
 
+/// A node's lease of 10 s, less the 3 s that can pass between a renewal and its commit.
+const LEASE_MS: Ms = 7_000;
+
 /// A statement does not see a renewal that is committed while it runs.
 const STATEMENT_MS: Ms = 250;
 
@@ -43,11 +46,22 @@ pub(super) fn has_failed(record: &Record, holder: &Holder, at: Ms) -> bool {
     }
 }
 
-fn is_silent(record: &Record, holder: &Holder, node: usize, at: Ms) -> bool {
+/// Whether a fault of the store has let the lease of this life run out.
+pub(super) fn lease_ran_out(record: &Record, holder: &Holder, at: Ms) -> bool {
+    let renewed = last_renewal(record, holder, at);
+    let lacked_store = |life: &Life| any_fault(record, renewed, at, |fault| takes_store(fault, life.node));
+    renewed + LEASE_MS <= at && life_of(record, holder).is_some_and(lacked_store)
+}
+
+fn last_renewal(record: &Record, holder: &Holder, at: Ms) -> Ms {
     let renewals = record.stored.renewals.iter().filter(|(of, _)| of == holder);
     let renewals = renewals.flat_map(|(_, times)| times.iter().copied());
     let renewed = renewals.filter(|renewed| renewed + STATEMENT_MS <= at).max();
-    let renewed = renewed.unwrap_or(holder.generation);
+    renewed.unwrap_or(holder.generation)
+}
+
+fn is_silent(record: &Record, holder: &Holder, node: usize, at: Ms) -> bool {
+    let renewed = last_renewal(record, holder, at);
     let mut faults = record.spans.iter().filter(|span| span.overlaps(renewed, at));
     let is_unrenewed = faults.any(|span| match &span.fault {
         Fault::Starve(of) => *of == node && renewed + STARVED_UNRENEWED_MS <= at,

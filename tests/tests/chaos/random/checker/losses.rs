@@ -1,7 +1,9 @@
 //! A match is lost, or continues from its last save, only when every node that its row named has failed.
+//!
+//! The exception is a zone, a named or a `stored` match without a backup. It is held under its owner's lease, which ends without the store.
 
 use super::super::record::{Holder, Record, Row, Status};
-use super::blame::has_failed;
+use super::blame::{has_failed, lease_ran_out};
 use super::{History, Kind, Verdict};
 
 pub(super) fn check(record: &Record, history: &History, verdict: &mut Verdict) {
@@ -50,6 +52,10 @@ pub(super) fn check(record: &Record, history: &History, verdict: &mut Verdict) {
 fn survivor<'a>(record: &Record, earlier: &'a [Row], row: &Row) -> Option<&'a Holder> {
     let healthy = |held: &'a Row, at| held.holders().find(|holder| !has_failed(record, holder, at));
     let before = earlier.last()?;
+    let is_leased = before.backup.is_none() && (before.is_saved() || before.name.is_some());
+    if is_leased && lease_ran_out(record, &before.owner, row.at) {
+        return None;
+    }
     let is_alone =
         |row: &&Row| row.owner == before.owner && row.backup.is_none() && row.incarnation == before.incarnation;
     let (paired, alone) = earlier.split_at(earlier.len() - earlier.iter().rev().take_while(is_alone).count());

@@ -276,6 +276,15 @@ fn a_living_owner_fails_only_when_it_neither_renews_nor_is_heard() {
 }
 
 #[test]
+fn a_named_match_without_a_backup_goes_with_its_owners_lease() {
+    let named = |durability| Run::of(durability).then(2_000, |row| row.name = Some("inn".into()));
+    named("memory").without_store(0).lost(28_000).finds(&[]);
+    named("memory").without_store(0).lost(23_000).finds(&[Kind::Lost]);
+    named("memory").cut(0, &[1, 2]).lost(28_000).finds(&[Kind::Lost]);
+    named("replicated").without_store(0).lost(28_000).finds(&[Kind::Lost]);
+}
+
+#[test]
 fn a_verdict_needs_a_missed_renewal_and_ends_with_the_next_one() {
     let stopped = || Run::of("memory").fault(20_100, 40_000, Fault::Stop(0));
     stopped().lost(22_000).finds(&[Kind::Lost]);
