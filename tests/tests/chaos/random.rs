@@ -58,7 +58,7 @@ async fn run(plan: Plan) {
     std::fs::write(logs.join("story.txt"), story::whole(&plan, &record, &violations)).expect("there is room for logs");
     assert!(
         violations.is_empty(),
-        "{}\nThe nodes' logs and the history of every match are in {}",
+        "{}\nThe logs of nodes and clients, and the history of every match, are in {}",
         story::failure(&plan, &record, &violations),
         logs.display()
     );
@@ -67,9 +67,9 @@ async fn run(plan: Plan) {
 /// Carries out the plan, and then looks until nothing waits any more or the time is over.
 async fn play(plan: &Plan, logs: PathBuf) -> (Record, Vec<Violation>) {
     let database = Database::new().await;
-    let mut director = Director::start(plan, database.url(), logs).await;
+    let mut director = Director::start(plan, database.url(), logs.clone()).await;
     let audit = Audit::install(database.url()).await;
-    let tables = Tables::seat(plan.seed, &director.places()).await;
+    let tables = Tables::seat(plan.seed, &director.places(), &logs).await;
     let began = now_ms();
     let errands = errands::Errands::new(plan.seed, &director, &audit, &tables);
     director.perform(plan, began, &errands).await;

@@ -14,6 +14,12 @@ pub(super) fn now_ms() -> Ms {
     SystemTime::UNIX_EPOCH.elapsed().expect("it is after 1970").as_millis() as Ms
 }
 
+/// Writes a time in UTC, as the nodes' logs do.
+pub(super) fn time_of_day(at: Ms) -> String {
+    let (hour, minute, second) = (at / 3_600_000 % 24, at / 60_000 % 60, at / 1_000 % 60);
+    format!("{hour:02}:{minute:02}:{second:02}.{:03}", at % 1_000)
+}
+
 #[derive(Debug, Clone, Default)]
 pub(super) struct Record {
     /// When the faults began, when the last one ended, and when this record was made.
@@ -79,6 +85,8 @@ pub(super) struct Listed {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Table {
     pub(super) id: String,
+    /// The numbers of the two players' clients, which name their logs.
+    pub(super) clients: [usize; 2],
     /// Input `n` is at `n - 1`.
     pub(super) inputs: Vec<Input>,
     pub(super) heard: [Vec<(Ms, Heard)>; 2],

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::checker::Violation;
 use super::plan::{Plan, name};
-use super::record::{Heard, Holder, Ms, Record, Status};
+use super::record::{Heard, Holder, Ms, Record, Status, time_of_day};
 
 /// A failure prints so many violations, and the histories of so many matches. The file has all.
 const VIOLATIONS_MAX: usize = 20;
@@ -69,17 +69,10 @@ fn tell<'a>(plan: &Plan, record: &Record, violations: &[Violation], ids: impl It
     text
 }
 
-/// Each line has the time of day in UTC, as the nodes' logs do, and the time since the faults began.
+/// Each line has the time of day, and the time since the faults began.
 fn timeline(record: &Record, mut events: Vec<(Ms, String)>) -> String {
     events.sort_by_key(|(at, _)| *at);
-    let line = |(at, event): (Ms, String)| {
-        let (hour, minute, second) = (at / 3_600_000 % 24, at / 60_000 % 60, at / 1_000 % 60);
-        format!(
-            "  {hour:02}:{minute:02}:{second:02}.{:03} {:>9}  {event}\n",
-            at % 1_000,
-            record.time(at)
-        )
-    };
+    let line = |(at, event): (Ms, String)| format!("  {} {:>9}  {event}\n", time_of_day(at), record.time(at));
     events.into_iter().map(line).collect()
 }
 
@@ -142,6 +135,7 @@ fn history(record: &Record, id: &str) -> Vec<(Ms, String)> {
                         record.time(*until)
                     )
                 }
+                (Heard::Joined, _) => format!("Joined, see client-{}.log", table.clients[chair]),
                 (Heard::Ended(_), _) => "Ended".into(),
                 (heard, _) => format!("{heard:?}"),
             };

@@ -4,13 +4,15 @@
 //! Some matches last for the whole run and receive the mail. Others finish after a few seconds, with a last write. A match that is over is
 //! replaced by a new one of its kind.
 
+use std::io::Write;
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
-use rookery_client::{Applied, Code, Encoding, Error, Event, Match, Over, Rookery};
+use rookery_client::{Applied, Code, Error, Event, Match, Over, Rookery, Tap, Tapped};
 use rookery_protocol::ErrorCode;
 use rookery_tests::harness::{eventually, until, witness};
 use serde_json::json;
@@ -18,7 +20,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::node::Place;
-use super::record::{Heard, Input, Ms, Table, now_ms};
+use super::record::{Heard, Input, Ms, Table, now_ms, time_of_day};
 
 pub(super) const DURABILITIES: [&str; 3] = ["memory", "replicated", "stored"];
 
@@ -69,14 +71,14 @@ pub(super) struct Dealer {
 
 impl Tables {
     /// Publishes the modules, and returns when every lasting match plays.
-    pub(super) async fn seat(seed: u64, places: &[Place]) -> Self {
+    pub(super) async fn seat(seed: u64, places: &[Place], logs: &Path) -> Self {
         for durability in DURABILITIES {
             places[0].ops.publish(&witness(durability, 0)).await;
         }
         let mut players = Vec::new();
         for (number, place) in places.iter().cycle().take(PLAYERS).enumerate() {
             let connect = Rookery::connect(format!("http://{}", place.client));
-            let connect = connect.encoding([Encoding::Json, Encoding::MsgPack][number % 2]);
+            let connect = connect.tap(frame_log(&logs.join(format!("client-{number}.log"))));
             players.push(until("a guest signs in", async || connect.clone().guest("Guest").await.ok()).await);
         }
         let tables = Self(Arc::new(Shared {
@@ -192,12 +194,15 @@ impl Tables {
     }
 
     async fn sit(&self, id: String, random: &mut StdRng) -> Option<Dealer> {
+        let first = random.random_range(0..PLAYERS);
+        let clients = [first, (first + random.random_range(1..PLAYERS)) % PLAYERS];
         let table = Arc::new(Mutex::new(Table {
             id: id.clone(),
+            clients,
             ..Table::default()
         }));
         self.0.tables.lock().unwrap().push(Arc::clone(&table));
-        let pair: Vec<Rookery> = self.0.players.sample(random, 2).cloned().collect();
+        let pair = clients.map(|client| self.0.players[client].clone());
         // A task of its own seats them, so that a caller who stops waiting leaves no match without players.
         let healed = self.0.healed.clone();
         let seating = tokio::spawn(async move {
@@ -253,6 +258,19 @@ impl Dealer {
             sleep(RETRY_AFTER * 2).await;
         }
     }
+}
+
+/// Writes what a client receives into a file.
+fn frame_log(path: &Path) -> Tap {
+    let file = std::fs::File::create(path).expect("there is room for logs");
+    Tap::new(move |tapped| {
+        let time = time_of_day(now_ms());
+        let line = match tapped {
+            Tapped::Frame(frame) => format!("{time} {}\n", String::from_utf8_lossy(&frame)),
+            event => format!("{time} {event:?}\n"),
+        };
+        (&file).write_all(line.as_bytes()).is_ok()
+    })
 }
 
 /// Seats a player, however long that takes, and notes what they hear from then on. Returns none if the match is over.

@@ -83,6 +83,7 @@ impl Run {
         let heard: Vec<_> = (1..).zip(&inputs).map(hear).collect();
         record.tables.push(Table {
             id: "m".into(),
+            clients: [0, 1],
             inputs,
             heard: [heard.clone(), heard],
         });
