@@ -17,7 +17,7 @@ mod tokens;
 pub use binary::rookery_binary;
 pub use client::{Account, Client, Refused, Trouble};
 pub use cluster::{Builder, Outage, TestCluster};
-pub use modules::{bundled, counter, courier, hostile, ledger, lobby, mirror};
+pub use modules::{bundled, counter, courier, hostile, ledger, lobby, mirror, witness};
 pub use ops::Ops;
 pub use postgres::Database;
 pub use process::{NodeProcess, NodeSpec};
