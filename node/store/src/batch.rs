@@ -1,8 +1,10 @@
 //! Group commit: frequent writes wait in one bounded queue, and one task writes all that are waiting in one transaction.
 //!
-//! If a write is refused (a name is taken, an epoch is over), only its caller gets an error: the statements skip such rows and report
+//! If a write is refused (a name is taken, a version has changed), only its caller gets an error: the statements skip such rows and report
 //! them. If a statement fails as a whole, the writes of the group are retried one by one. Writes are sorted by key, so that the groups
 //! of two nodes never deadlock, and no two writes of a group have the same key. A write whose caller has given up is dropped.
+//!
+//! The effects of matches do not come through here: their owner groups them, and one that is stuck must not hold this queue up.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -14,8 +16,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::chat::{NewLine, WrittenLine};
-use super::effects::Fenced;
+use super::chat::{Line, WrittenLine};
 use super::matches::{Cas, CreateMatchError, Created, Finish, NewMatch, SetRunning};
 use super::players::{AccountOutcome, CredentialKind, NewAccount};
 use super::sql::{Database, Transaction};
@@ -48,8 +49,8 @@ pub(super) enum Write {
     SetRunning(SetRunning, Reply<Cas>),
     Finish(Box<Finish>, Reply<Cas>),
     Account(Box<NewAccount>, Reply<AccountOutcome>),
-    Value(Box<ValueWrite>, Reply<Result<WriteOutcome, Fenced>>),
-    Line(Box<NewLine>, Reply<Result<WrittenLine, Fenced>>),
+    Value(Box<ValueWrite>, Reply<WriteOutcome>),
+    Line(Box<Line>, Reply<WrittenLine>),
     Tickets(Box<NewTickets>, Reply<QueueOutcome>),
 }
 
@@ -245,8 +246,8 @@ struct Group {
     starts: Pending<SetRunning, Cas>,
     ends: Pending<Box<Finish>, Cas>,
     accounts: Pending<Box<NewAccount>, AccountOutcome>,
-    values: Pending<Box<ValueWrite>, Result<WriteOutcome, Fenced>>,
-    lines: Pending<Box<NewLine>, Result<WrittenLine, Fenced>>,
+    values: Pending<Box<ValueWrite>, WriteOutcome>,
+    lines: Pending<Box<Line>, WrittenLine>,
     tickets: Pending<Box<NewTickets>, QueueOutcome>,
 }
 
@@ -256,8 +257,8 @@ struct Answers {
     starts: Vec<Cas>,
     ends: Vec<Cas>,
     accounts: Vec<AccountOutcome>,
-    values: Vec<Result<WriteOutcome, Fenced>>,
-    lines: Vec<Result<WrittenLine, Fenced>>,
+    values: Vec<WriteOutcome>,
+    lines: Vec<WrittenLine>,
     tickets: Vec<QueueOutcome>,
 }
 

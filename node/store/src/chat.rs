@@ -1,9 +1,10 @@
 //! Chat channels and their lines. A line's number is assigned in the transaction that inserts it, so the numbers follow
 //! the order of commits and have no gaps. A sequence of the database would guarantee neither.
 //!
-//! Who may write and who receives lines is not decided here. A channel's row is never deleted, so that no number is
-//! used twice; its lines are deleted after a while.
+//! Who may write and who receives lines is not decided here. Lines are deleted after a while. A channel's row stays, so that
+//! no number is used twice, unless it is that of a match that has ended: nobody writes there again.
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use serde_json::json;
 
 use super::batch::Write;
 use super::by_clock::DELETION_PAUSE;
-use super::effects::{self, EffectId, EffectState, Fenced};
+use super::effects::{Change, Changed, EffectId, Fenced};
 use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError};
 
@@ -24,6 +25,14 @@ pub struct NewLine {
     pub text: String,
     /// If a match writes, the effect that this is and the epoch under which the match produced it.
     pub effect: Option<(EffectId, u64)>,
+}
+
+/// What a line says, and where.
+#[derive(Debug, Clone)]
+pub struct Line {
+    pub channel: String,
+    pub sender: String,
+    pub text: String,
 }
 
 /// The result of writing a line.
@@ -49,6 +58,7 @@ pub struct ChannelView {
 /// The progress of a sweep.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChatSweep {
+    /// Lines and channels.
     pub deleted: u64,
     /// Where the next sweep continues. None at the end.
     pub after: Option<String>,
@@ -118,6 +128,24 @@ const SWEEP: Sql = Sql {
                returning number",
 };
 
+/// The named channels that belong to a match that is not live, and have no line left.
+macro_rules! sweep_channels {
+    ($names:literal) => {
+        concat!(
+            "delete from channels where name in (",
+            $names,
+            ") and substr(name, 1, 6) = 'match:'
+                 and (select min(number) from channel_lines where channel = channels.name) is null
+                 and (select count(*) from matches where id = substr(channels.name, 7) and ended_at is null) = 0"
+        )
+    };
+}
+
+const SWEEP_CHANNELS: Sql = Sql {
+    sqlite: sweep_channels!("select value from json_each($1)"),
+    postgres: sweep_channels!("select v from jsonb_array_elements_text($1::jsonb) as r (v)"),
+};
+
 /// How many lines of a channel are deleted in one sweep.
 const SWEPT_AT_ONCE: u32 = 500;
 
@@ -126,8 +154,22 @@ impl Store {
     ///
     /// If this fails with an outage, the line may have been written all the same. Only an effect may be repeated.
     pub async fn append_line(&self, line: NewLine) -> Result<Result<WrittenLine, Fenced>, StoreError> {
-        self.submit("append_line", |reply| Write::Line(Box::new(line), reply))
-            .await
+        let NewLine {
+            channel,
+            sender,
+            text,
+            effect,
+        } = line;
+        let line = Line { channel, sender, text };
+        let Some(effect) = effect else {
+            let written = self.submit("append_line", |reply| Write::Line(Box::new(line), reply));
+            return written.await.map(Ok);
+        };
+        match self.apply_effect(effect, Change::Line(line)).await? {
+            Ok(Changed::Line(written)) => Ok(Ok(written)),
+            Ok(Changed::Value(_)) => Err(StoreError::Damaged { column: "answer" }),
+            Err(fenced) => Ok(Err(fenced)),
+        }
     }
 
     /// A channel's last number, and at most `limit` of the newest lines above `since`.
@@ -173,6 +215,7 @@ impl Store {
     }
 
     /// Deletes lines that are older than `keep_ms` or further back than `keep_lines`, in the next `count` channels after this one.
+    /// The channel of a match that has ended goes with its last line.
     pub async fn sweep_lines(
         &self,
         after: &str,
@@ -191,10 +234,12 @@ impl Store {
                 after: None,
             });
         }
-        let args = args![json!(names).to_string(), keep_ms, keep_lines, SWEPT_AT_ONCE];
+        let list = json!(names).to_string();
+        let args = args![list.as_str(), keep_ms, keep_lines, SWEPT_AT_ONCE];
         let deleted = self
             .write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
-                Ok(transaction.rows(&SWEEP, args).await?.len() as u64)
+                let lines = transaction.rows(&SWEEP, args).await?.len() as u64;
+                Ok(lines + transaction.change(&SWEEP_CHANNELS, args![list]).await?)
             })
             .await?;
         Ok(ChatSweep {
@@ -213,40 +258,17 @@ fn chat_line(row: &Row) -> Result<ChatLine, StoreError> {
     })
 }
 
-/// Numbers and inserts the group's lines. Those of one channel keep their order.
+/// Numbers and inserts lines. Those of one channel keep their order.
 pub(super) async fn append(
     transaction: &mut Transaction,
-    lines: &[Box<NewLine>],
-) -> Result<Vec<Result<WrittenLine, Fenced>>, StoreError> {
-    let (of_effects, asked): (Vec<usize>, Vec<_>) = lines
-        .iter()
-        .enumerate()
-        .filter_map(|(no, line)| line.effect.map(|effect| (no, effect)))
-        .unzip();
-    let mut answers: Vec<Option<Result<WrittenLine, Fenced>>> = vec![None; lines.len()];
-    for (no, state) in of_effects.into_iter().zip(effects::begin(transaction, &asked).await?) {
-        match state {
-            EffectState::Fresh => {}
-            EffectState::Fenced => answers[no] = Some(Err(Fenced)),
-            EffectState::Repeat(answer) => {
-                let (number, at_ms) = answer
-                    .and_then(|answer| serde_json::from_str(&answer).ok())
-                    .ok_or(StoreError::Damaged { column: "answer" })?;
-                let is_repeat = true;
-                answers[no] = Some(Ok(WrittenLine {
-                    number,
-                    at_ms,
-                    is_repeat,
-                }));
-            }
-        }
+    lines: &[impl Borrow<Line>],
+) -> Result<Vec<WrittenLine>, StoreError> {
+    if lines.is_empty() {
+        return Ok(Vec::new());
     }
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
-    for (_, line) in lines.iter().enumerate().filter(|(no, _)| answers[*no].is_none()) {
-        *counts.entry(&line.channel).or_default() += 1;
-    }
-    if counts.is_empty() {
-        return Ok(answers.into_iter().flatten().collect());
+    for line in lines {
+        *counts.entry(&line.borrow().channel).or_default() += 1;
     }
     let draws: Vec<_> = counts.iter().collect();
     let mut next: BTreeMap<String, (u64, u64)> = BTreeMap::new();
@@ -256,23 +278,18 @@ pub(super) async fn append(
         let count = counts.get(name.as_str()).copied().unwrap_or(0);
         next.insert(name, (last.saturating_sub(count) + 1, at));
     }
-    let (mut rows, mut applied) = (Vec::new(), Vec::new());
-    for (line, answer) in lines.iter().zip(&mut answers).filter(|(_, answer)| answer.is_none()) {
-        let (number, at_ms) = next
-            .get_mut(&line.channel)
-            .ok_or(StoreError::Damaged { column: "last" })?;
-        rows.push(json!([line.channel, *number, line.sender, line.text, *at_ms]));
-        if let Some((id, _)) = line.effect {
-            applied.push((id, json!([*number, *at_ms]).to_string()));
-        }
-        *answer = Some(Ok(WrittenLine {
+    let (mut rows, mut written) = (Vec::new(), Vec::new());
+    for line in lines {
+        let Line { channel, sender, text } = line.borrow();
+        let (number, at_ms) = next.get_mut(channel).ok_or(StoreError::Damaged { column: "last" })?;
+        rows.push(json!([channel, *number, sender, text, *at_ms]));
+        written.push(WrittenLine {
             number: *number,
             at_ms: *at_ms,
             is_repeat: false,
-        }));
+        });
         *number += 1;
     }
     transaction.rows(&INSERT, args![json!(rows).to_string()]).await?;
-    effects::answer(transaction, &applied).await?;
-    Ok(answers.into_iter().flatten().collect())
+    Ok(written)
 }

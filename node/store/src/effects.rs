@@ -1,16 +1,24 @@
-//! Effects of matches on the database. Each is applied once, under the epoch under which the match produced it. A
-//! repeat gets the answer of the first attempt.
+//! Effects of matches on the database: writes of values and lines of chat. Each is applied once, under the epoch under
+//! which the match produced it. A repeat gets the answer of the first attempt.
 //!
-//! What an effect does is not defined here. The caller that applies one calls [`begin`] before and [`answer`] after it,
-//! in the same transaction.
+//! Any number of effects of any matches share one transaction with a fixed number of statements, and come out as if they
+//! were applied one after the other. A transaction locks the matches' rows, then values, then channels, each in the order
+//! of their keys, so two of them never deadlock. An attempt that was given up may still commit: it holds the ids that it
+//! has marked, so the repeat waits for it.
+//!
+//! Not here: when an effect is repeated, and which ids can still be asked for. The match's owner knows both.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod values;
 
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
 use rookery_protocol::MatchId;
-use serde_json::json;
 
-use super::StoreError;
-use super::sql::{Sql, Transaction, args};
+use super::chat::{self, Line, WrittenLine};
+use super::sql::{Arg, Database, Sql, Transaction};
+use super::values::{Expect, ValueKey, WriteOutcome};
+use super::{Store, StoreError};
 
 /// The id of an effect. The store applies each only once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -21,130 +29,208 @@ pub struct EffectId {
     pub index: u32,
 }
 
-/// The match produced the effect under an epoch that is over. Nothing was written.
+/// The match produced the effect under an epoch that is over, or its end is written. Nothing was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the write was made under an epoch that is over")]
 pub struct Fenced;
 
-/// What to do with an effect.
+/// An effect to be applied.
+#[derive(Debug, Clone)]
+pub struct EffectWrite {
+    pub id: EffectId,
+    /// The epoch under which the writer owns the match.
+    pub epoch: u64,
+    pub change: Change,
+}
+
+/// What an effect changes.
+#[derive(Debug, Clone)]
+pub enum Change {
+    Value(ValueChange),
+    Line(Line),
+}
+
+/// A match's write of one value.
+#[derive(Debug, Clone)]
+pub struct ValueChange {
+    pub key: ValueKey,
+    /// None deletes the value.
+    pub value: Option<Bytes>,
+    pub expect: Expect,
+}
+
+/// The answer to a [`Change`] of the same name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum EffectState {
-    /// Not applied before, and marked as applied now: apply it.
-    Fresh,
-    /// The epoch is over: do not apply it.
-    Fenced,
-    /// Applied before, with this answer.
-    Repeat(Option<String>),
+pub enum Changed {
+    Value(WriteOutcome),
+    Line(WrittenLine),
 }
 
-/// The epochs of matches, locked until the transaction ends.
-const EPOCHS: Sql = Sql {
-    sqlite: "select m.id, m.epoch from json_each($1) as r join matches m on m.id = r.value",
-    postgres: "select id, epoch from matches where id in (select v from jsonb_array_elements_text($1::jsonb) as r (v))
-               order by id for share",
-};
-
-/// Each row `[match, incarnation, event, index]`.
-const INSERT_EFFECTS: Sql = Sql {
+/// Marks effects as applied, and returns those that are not fenced: a new one without an answer, a repeat with its first.
+/// Each row `[match, incarnation, event, index, epoch]`. The epochs are locked until the transaction ends.
+const MARK: Sql = Sql {
     sqlite: "insert into applied_effects (match_id, incarnation, event, idx, applied_at)
-             select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, (select now_ms from clock)
-             from json_each($1) as r where true on conflict do nothing returning match_id, incarnation, event, idx",
+             select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, (select now_ms from clock)
+             from json_each($1) as r cross join matches m on m.id = r.value ->> 0
+             where m.epoch = r.value ->> 4 and +m.ended_at is null
+             on conflict (match_id, incarnation, event, idx) do update set answer = applied_effects.answer
+             returning match_id, incarnation, event, idx, answer",
     postgres: "insert into applied_effects (match_id, incarnation, event, idx, applied_at)
-               select r.v ->> 0, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, (r.v ->> 3)::bigint, (select now_ms from clock)
+               select m.id, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, (r.v ->> 3)::bigint, (select now_ms from clock)
+               from (select v from jsonb_array_elements($1::jsonb) as a (v) order by v ->> 0) as r,
+                   lateral (select id, epoch, ended_at from matches where id = r.v ->> 0 for share) as m
+               where m.epoch = (r.v ->> 4)::bigint and m.ended_at is null
+               on conflict (match_id, incarnation, event, idx) do update set answer = applied_effects.answer
+               returning match_id, incarnation, event, idx, answer",
+};
+
+/// Each row `[match, incarnation, event, index, answer]`. The rows exist. An insert finds them by the index, whereas the
+/// plan of an update may date from when the table was empty.
+const ANSWER: Sql = Sql {
+    sqlite: "insert into applied_effects (match_id, incarnation, event, idx, answer, applied_at)
+             select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, 0
+             from json_each($1) as r where true
+             on conflict (match_id, incarnation, event, idx) do update set answer = excluded.answer",
+    postgres: "insert into applied_effects (match_id, incarnation, event, idx, answer, applied_at)
+               select r.v ->> 0, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, (r.v ->> 3)::bigint, r.v ->> 4, 0
                from jsonb_array_elements($1::jsonb) as r (v)
-               on conflict do nothing returning match_id, incarnation, event, idx",
+               on conflict (match_id, incarnation, event, idx) do update set answer = excluded.answer",
 };
 
-const READ_EFFECT: Sql = Sql::both(
-    "select answer from applied_effects where match_id = $1 and incarnation = $2 and event = $3 and idx = $4",
-);
-
-/// Each row `[match, incarnation, event, index, answer]`.
-const ANSWER_EFFECTS: Sql = Sql {
-    sqlite: "update applied_effects set answer = r.value ->> 4 from json_each($1) as r
-             where match_id = r.value ->> 0 and incarnation = r.value ->> 1 and event = r.value ->> 2 and idx = r.value ->> 3",
-    postgres: "update applied_effects set answer = r.v ->> 4 from jsonb_array_elements($1::jsonb) as r (v)
-               where match_id = r.v ->> 0 and incarnation = (r.v ->> 1)::bigint and event = (r.v ->> 2)::bigint
-                   and idx = (r.v ->> 3)::bigint",
+/// Each row `[match, incarnation, event, index]`; at most $2 rows go.
+const FORGET: Sql = Sql {
+    sqlite: "delete from applied_effects where (match_id, incarnation, event, idx) in (
+                 select e.match_id, e.incarnation, e.event, e.idx
+                 from json_each($1) as r cross join applied_effects e on e.match_id = r.value ->> 0
+                 where (e.incarnation, e.event, e.idx) < (r.value ->> 1, r.value ->> 2, r.value ->> 3) limit $2)",
+    postgres: "delete from applied_effects where ctid = any (array(
+                   select e.ctid from jsonb_array_elements($1::jsonb) as r (v), lateral (
+                       select ctid from applied_effects
+                       where match_id = r.v ->> 0 and (incarnation, event, idx)
+                           < ((r.v ->> 1)::bigint, (r.v ->> 2)::bigint, (r.v ->> 3)::bigint)
+                       order by incarnation, event, idx limit $2) as e
+                   limit $2))",
 };
 
-impl EffectId {
-    fn columns(&self) -> (String, i64, i64, i64) {
-        (
-            self.match_id.to_string(),
-            self.incarnation as i64,
-            self.event as i64,
-            self.index.into(),
-        )
+impl Store {
+    /// Applies effects in their order, in one transaction, and returns the answer to each. An effect that is fenced, or
+    /// whose condition is not met, does not affect the others. No id may occur twice. May be repeated.
+    pub async fn apply_effects(&self, effects: &[EffectWrite]) -> Result<Vec<Result<Changed, Fenced>>, StoreError> {
+        let database = &*self.inner.database;
+        self.write("apply_effects", async |transaction| {
+            apply(database, transaction, effects).await
+        })
+        .await
+    }
+
+    /// Applies one effect.
+    pub(super) async fn apply_effect(
+        &self,
+        (id, epoch): (EffectId, u64),
+        change: Change,
+    ) -> Result<Result<Changed, Fenced>, StoreError> {
+        let mut answers = self.apply_effects(&[EffectWrite { id, epoch, change }]).await?;
+        answers.pop().ok_or(StoreError::Damaged { column: "answer" })
+    }
+
+    /// Forgets the effects that each of these matches made before the given one, because nobody can repeat them any more.
+    /// Deletes at most `limit` rows, and returns how many.
+    pub async fn forget_effects(&self, before: &[EffectId], limit: u32) -> Result<u64, StoreError> {
+        let rows = Arg::list(
+            before
+                .iter()
+                .map(|id| (id.match_id, id.incarnation, id.event, id.index)),
+        );
+        self.write("forget_effects", async |transaction| {
+            transaction.change(&FORGET, vec![rows, limit.into()]).await
+        })
+        .await
     }
 }
 
-/// Marks those effects as applied that have the current epoch and were not applied before.
-pub(super) async fn begin(
+async fn apply(
+    database: &Database,
     transaction: &mut Transaction,
-    effects: &[(EffectId, u64)],
-) -> Result<Vec<EffectState>, StoreError> {
-    if effects.is_empty() {
-        return Ok(Vec::new());
-    }
-    let matches: BTreeSet<MatchId> = effects.iter().map(|(id, _)| id.match_id).collect();
-    let mut epochs = BTreeMap::new();
-    for row in transaction.rows(&EPOCHS, args![json!(matches).to_string()]).await? {
-        epochs.insert(row.parse::<MatchId>("id")?, row.unsigned("epoch")?);
-    }
-    let is_current = |(id, epoch): &(EffectId, u64)| epochs.get(&id.match_id) == Some(epoch);
-    let current: BTreeSet<EffectId> = effects
-        .iter()
-        .filter(|effect| is_current(effect))
-        .map(|(id, _)| *id)
-        .collect();
-    let mut fresh = BTreeSet::new();
-    if !current.is_empty() {
-        let rows: Vec<_> = current.iter().map(EffectId::columns).collect();
-        for row in transaction
-            .rows(&INSERT_EFFECTS, args![json!(rows).to_string()])
-            .await?
-        {
-            fresh.insert((
-                row.get::<String>("match_id")?,
-                row.get::<i64>("incarnation")?,
-                row.get::<i64>("event")?,
-                row.get::<i64>("idx")?,
-            ));
+    effects: &[EffectWrite],
+) -> Result<Vec<Result<Changed, Fenced>>, StoreError> {
+    let marked = mark(transaction, effects).await?;
+    let (mut changes, mut lines) = (Vec::new(), Vec::new());
+    let is_new = |effect: &&EffectWrite| marked.get(&effect.id) == Some(&None);
+    for effect in effects.iter().filter(is_new) {
+        match &effect.change {
+            Change::Value(change) => changes.push(change),
+            Change::Line(line) => lines.push(line),
         }
     }
-    let mut states = Vec::with_capacity(effects.len());
-    for effect in effects {
-        let (match_id, incarnation, event, index) = effect.0.columns();
-        states.push(if !is_current(effect) {
-            EffectState::Fenced
-        } else if fresh.remove(&(match_id.clone(), incarnation, event, index)) {
-            EffectState::Fresh
-        } else {
-            let row = transaction
-                .row(&READ_EFFECT, args![match_id, incarnation, event, index])
-                .await?;
-            let answer = row.map(|row| row.get::<Option<String>>("answer")).transpose()?;
-            EffectState::Repeat(answer.flatten())
-        });
+    let mut outcomes = values::apply(database, transaction, &changes).await?.into_iter();
+    let mut written = chat::append(transaction, &lines).await?.into_iter();
+
+    let (mut answers, mut kept) = (Vec::new(), Vec::new());
+    for EffectWrite { id, change, .. } in effects {
+        let changed = match (marked.get(id), change) {
+            (None, _) => {
+                answers.push(Err(Fenced));
+                continue;
+            }
+            (Some(Some(first)), _) => Changed::decode(change, first),
+            (Some(None), Change::Value(_)) => outcomes.next().map(Changed::Value),
+            (Some(None), Change::Line(_)) => written.next().map(Changed::Line),
+        };
+        let changed = changed.ok_or(StoreError::Damaged { column: "answer" })?;
+        if marked[id].is_none() {
+            kept.push((id.match_id, id.incarnation, id.event, id.index, changed.encode()));
+        }
+        answers.push(Ok(changed));
     }
-    Ok(states)
+    if !kept.is_empty() {
+        transaction.change(&ANSWER, vec![Arg::list(kept)]).await?;
+    }
+    Ok(answers)
 }
 
-/// Stores the answers of effects that were applied.
-pub(super) async fn answer(transaction: &mut Transaction, answers: &[(EffectId, String)]) -> Result<(), StoreError> {
-    if answers.is_empty() {
-        return Ok(());
+/// Returns the effects that are not fenced, with their first answer if they were applied before.
+async fn mark(
+    transaction: &mut Transaction,
+    effects: &[EffectWrite],
+) -> Result<BTreeMap<EffectId, Option<String>>, StoreError> {
+    let row = |EffectWrite { id, epoch, .. }: &EffectWrite| (id.match_id, id.incarnation, id.event, id.index, *epoch);
+    let mut marked = BTreeMap::new();
+    for row in transaction
+        .rows(&MARK, vec![Arg::list(effects.iter().map(row))])
+        .await?
+    {
+        let id = EffectId {
+            match_id: row.parse("match_id")?,
+            incarnation: row.unsigned("incarnation")?,
+            event: row.unsigned("event")?,
+            index: row.unsigned("idx")? as u32,
+        };
+        marked.insert(id, row.get("answer")?);
     }
-    let rows: Vec<_> = answers
-        .iter()
-        .map(|(id, answer)| {
-            let (match_id, incarnation, event, index) = id.columns();
-            json!([match_id, incarnation, event, index, answer])
-        })
-        .collect();
-    transaction
-        .rows(&ANSWER_EFFECTS, args![json!(rows).to_string()])
-        .await?;
-    Ok(())
+    Ok(marked)
+}
+
+impl Changed {
+    /// The text of the column `answer`. Nodes of other releases read it when they repeat an effect.
+    fn encode(&self) -> String {
+        let text = match self {
+            Self::Value(outcome) => serde_json::to_string(outcome),
+            Self::Line(line) => serde_json::to_string(&(line.number, line.at_ms)),
+        };
+        text.expect("an answer is plain data")
+    }
+
+    fn decode(change: &Change, text: &str) -> Option<Self> {
+        match change {
+            Change::Value(_) => serde_json::from_str(text).ok().map(Self::Value),
+            Change::Line(_) => {
+                let (number, at_ms) = serde_json::from_str(text).ok()?;
+                Some(Self::Line(WrittenLine {
+                    number,
+                    at_ms,
+                    is_repeat: true,
+                }))
+            }
+        }
+    }
 }

@@ -88,6 +88,26 @@ impl StoreError {
         matches!(self, Self::Unavailable { .. } | Self::Unreachable { .. })
     }
 
+    /// Whether the database answers, but has refused this request or given up waiting for its locks. Other requests may
+    /// succeed meanwhile.
+    pub fn is_about_request(&self) -> bool {
+        match self {
+            Self::Collision { .. } | Self::Statement { .. } | Self::Damaged { .. } => true,
+            // PostgreSQL's lock timeout and statement timeout.
+            Self::Unavailable {
+                cause: Outage::Database(cause),
+            } => {
+                let code = cause.as_database_error().and_then(|error| error.code());
+                matches!(code.as_deref(), Some("55P03" | "57014"))
+            }
+            Self::Unavailable { .. }
+            | Self::Busy
+            | Self::Url { .. }
+            | Self::Unreachable { .. }
+            | Self::TooNew { .. } => false,
+        }
+    }
+
     /// Whether the same request will always fail in the same way, because its own content or a row that it reads is at
     /// fault. All other errors may pass, even those that are not outages: an operator can fix a locked table or a
     /// missing permission, so they are no reason to give up a match.
@@ -140,11 +160,11 @@ impl From<sqlx::Error> for StoreError {
 }
 
 /// Whether the database refused a value: PostgreSQL's error classes 22 (data exception, such as a text with U+0000 or a
-/// number out of range) and 23 (constraint violation), SQLite's TOOBIG, CONSTRAINT and MISMATCH.
+/// number out of range), 23 (constraint violation) and 54 (such as a key too long for an index), SQLite's TOOBIG, CONSTRAINT and MISMATCH.
 fn is_about_data(error: &dyn sqlx::error::DatabaseError) -> bool {
     let code = error.code().unwrap_or_default();
     if error.try_downcast_ref::<sqlx::postgres::PgDatabaseError>().is_some() {
-        return code.starts_with("22") || code.starts_with("23");
+        return ["22", "23", "54"].iter().any(|class| code.starts_with(class));
     }
     matches!(code.parse::<u32>().unwrap_or(0) & 0xff, 18..=20)
 }

@@ -17,6 +17,7 @@ mod content;
 mod effects;
 mod error;
 mod leases;
+mod leftovers;
 mod matches;
 mod migrate;
 mod modules;
@@ -45,10 +46,10 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument;
 
-pub use self::chat::{ChannelView, ChatSweep, NewLine, WrittenLine};
+pub use self::chat::{ChannelView, ChatSweep, Line, NewLine, WrittenLine};
 pub use self::claims::AccountClaim;
 pub use self::content::{ContentHead, ContentOutcome, ContentPage, ContentRow, ContentWrite, cost as content_cost};
-pub use self::effects::{EffectId, Fenced};
+pub use self::effects::{Change, Changed, EffectId, EffectWrite, Fenced, ValueChange};
 pub use self::error::{Outage, StoreError};
 pub use self::leases::LeaseRow;
 pub use self::matches::{
@@ -107,6 +108,7 @@ pub type Observe = Arc<dyn Fn(&'static str, Duration) + Send + Sync>;
 pub const OPERATIONS: &[&str] = &[
     "acquire_lease",
     "append_line",
+    "apply_effects",
     "batch",
     "claim_name",
     "claim_tickets",
@@ -116,6 +118,7 @@ pub const OPERATIONS: &[&str] = &[
     "create_match",
     "create_party",
     "finish_match",
+    "forget_effects",
     "forget_node",
     "join_party",
     "join_queue",

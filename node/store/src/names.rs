@@ -6,7 +6,7 @@ use rookery_protocol::MatchId;
 use serde_json::json;
 
 use super::sql::{Arg, Sql, Transaction, args};
-use super::{Store, StoreError};
+use super::{Fenced, Store, StoreError};
 
 /// Names of matches and claimed names are unique across two tables, so each name is locked before it is used. SQLite
 /// has only one writer anyway.
@@ -79,13 +79,18 @@ impl Store {
         .await?
     }
 
-    /// Releases a claimed name. A name of another match is left alone.
-    pub async fn release_name(&self, name: &str, id: MatchId) -> Result<(), StoreError> {
+    /// Releases a claimed name under the match's epoch. A name of another match is left alone.
+    pub async fn release_name(&self, name: &str, id: MatchId, epoch: u64) -> Result<Result<(), Fenced>, StoreError> {
         self.write("release_name", async |transaction| {
-            transaction
-                .rows(&RELEASE, args![name, id.to_string()])
-                .await
-                .map(|_| ())
+            if transaction
+                .row(&CLAIMANT, args![id.to_string(), epoch])
+                .await?
+                .is_none()
+            {
+                return Ok(Err(Fenced));
+            }
+            transaction.rows(&RELEASE, args![name, id.to_string()]).await?;
+            Ok(Ok(()))
         })
         .await
     }

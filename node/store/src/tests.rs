@@ -76,6 +76,7 @@ suite! {
 
 mod chat;
 mod content;
+mod effects;
 mod matches;
 mod modules;
 mod opening;

@@ -1,7 +1,7 @@
 //! Durable values: a player's own, a module's own, and a module's values for a player.
 //!
-//! A match's write is an effect with an id: it is applied once, in the transaction that checks the match's epoch, and a
-//! repeat gets the first answer. Versions are opaque and change with every write.
+//! Here are reads, and the writes of players. A match's write is an effect (`effects`). Versions are opaque and change with
+//! every write.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::batch::Write;
-use super::effects::{self, EffectId, EffectState, Fenced};
+use super::effects::{Change, Changed, EffectId, Fenced, ValueChange};
 use super::matches::hex;
-use super::sql::{Row, Sql, Transaction, args};
+use super::sql::{Arg, Database, Row, Sql, Transaction, args};
 use super::text::is_storable;
 use super::{Store, StoreError};
 
@@ -77,7 +77,7 @@ pub enum WriteOutcome {
 }
 
 /// Each row of the writes: `[module, owner, collection, key, value in hex, version, expected version]`.
-const WRITE_ANYTHING: Sql = Sql {
+pub(super) const WRITE_ANYTHING: Sql = Sql {
     sqlite: "insert into storage (module, owner, collection, key, value, version, updated_at)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, unhex(r.value ->> 4), r.value ->> 5,
                  (select now_ms from clock)
@@ -119,7 +119,7 @@ const WRITE_VERSION: Sql = Sql {
                returning storage.version",
 };
 
-const DELETE_ANYTHING: Sql = Sql {
+pub(super) const DELETE_ANYTHING: Sql = Sql {
     sqlite: "delete from storage where (module, owner, collection, key) in (
                  select value ->> 0, value ->> 1, value ->> 2, value ->> 3 from json_each($1))
              returning module, owner, collection, key",
@@ -156,6 +156,18 @@ const READ: Sql = Sql::both(
     "select key, value, version from storage where module = $1 and owner = $2 and collection = $3 and key = $4",
 );
 
+/// Each row `[module, owner, collection, key, number]`. The limit keeps PostgreSQL to the index.
+const READ_MANY: Sql = Sql {
+    sqlite: "select r.value ->> 4 as no, s.key, s.value, s.version from json_each($1) as r cross join storage s
+             on s.module = r.value ->> 0 and s.owner = r.value ->> 1 and s.collection = r.value ->> 2
+                 and s.key = r.value ->> 3",
+    postgres: "select (r.v ->> 4)::bigint as no, s.key, s.value, s.version
+               from jsonb_array_elements($1::jsonb) as r (v), lateral (
+                   select key, value, version from storage
+                   where module = r.v ->> 0 and owner = r.v ->> 1 and collection = r.v ->> 2 and key = r.v ->> 3
+                   limit 1) as s",
+};
+
 /// On SQLite a prefix search also has a lower bound, so that the primary key serves it.
 const SCAN: Sql = Sql {
     sqlite: "select key, value, version from storage
@@ -172,8 +184,34 @@ impl Store {
     /// Repeating a write with an effect id gives the first answer. Without one, repeating a write that expects a
     /// version conflicts with its own first attempt.
     pub async fn write_value(&self, write: ValueWrite) -> Result<Result<WriteOutcome, Fenced>, StoreError> {
-        self.submit("write_value", |reply| Write::Value(Box::new(write), reply))
-            .await
+        let Some(effect) = write.effect else {
+            let written = self.submit("write_value", |reply| Write::Value(Box::new(write), reply));
+            return written.await.map(Ok);
+        };
+        let ValueWrite { key, value, expect, .. } = write;
+        let change = Change::Value(ValueChange { key, value, expect });
+        match self.apply_effect(effect, change).await? {
+            Ok(Changed::Value(outcome)) => Ok(Ok(outcome)),
+            Ok(Changed::Line(_)) => Err(StoreError::Damaged { column: "answer" }),
+            Err(fenced) => Ok(Err(fenced)),
+        }
+    }
+
+    /// Reads many values with one statement, and returns them in the order of the keys.
+    pub async fn read_values(&self, keys: &[&ValueKey]) -> Result<Vec<Option<ValueRow>>, StoreError> {
+        let possible = (0_u32..)
+            .zip(keys)
+            .filter(|(_, key)| key.may_be_in(&self.inner.database));
+        let asked = Arg::list(possible.map(|(no, key)| {
+            let [module, owner, collection, key] = key.columns();
+            (module, owner, collection, key, no)
+        }));
+        let mut values = vec![None; keys.len()];
+        for row in self.read("read_values", &READ_MANY, vec![asked]).await? {
+            let value = values.get_mut(row.unsigned("no")? as usize);
+            *value.ok_or(StoreError::Damaged { column: "no" })? = Some(value_row(&row)?);
+        }
+        Ok(values)
     }
 
     /// Reads one value.
@@ -212,7 +250,12 @@ pub struct Scan<'a> {
 }
 
 impl ValueKey {
-    fn columns(&self) -> [String; 4] {
+    /// Whether this database can have a value under the key. SQLite may have some from earlier versions that are not storable.
+    pub(super) fn may_be_in(&self, database: &Database) -> bool {
+        matches!(database, Database::Sqlite { .. }) || is_storable(&self.collection) && is_storable(&self.key)
+    }
+
+    pub(super) fn columns(&self) -> [String; 4] {
         [
             self.module.clone().unwrap_or_default(),
             self.owner.map(|owner| owner.to_string()).unwrap_or_default(),
@@ -226,60 +269,30 @@ impl ValueKey {
 pub(super) async fn write(
     transaction: &mut Transaction,
     writes: &[Box<ValueWrite>],
-) -> Result<Vec<Result<WriteOutcome, Fenced>>, StoreError> {
-    let mut answers: Vec<Option<Result<WriteOutcome, Fenced>>> = vec![None; writes.len()];
-    begin_effects(transaction, writes, &mut answers).await?;
+) -> Result<Vec<WriteOutcome>, StoreError> {
+    let mut answers: Vec<Option<WriteOutcome>> = vec![None; writes.len()];
     count_owned(transaction, writes, &mut answers).await?;
 
     let mut by_statement: BTreeMap<Statement, Vec<usize>> = BTreeMap::new();
     for (no, write) in writes.iter().enumerate().filter(|(no, _)| answers[*no].is_none()) {
         by_statement.entry(Statement::of(write)).or_default().push(no);
     }
-    let mut answered = Vec::new();
     for (statement, numbers) in by_statement {
         for (no, outcome) in statement.apply(transaction, writes, &numbers).await? {
-            if let Some((id, _)) = writes[no].effect {
-                answered.push((id, serde_json::to_string(&outcome).expect("an outcome is plain data")));
-            }
-            answers[no] = Some(Ok(outcome));
+            answers[no] = Some(outcome);
         }
     }
-    effects::answer(transaction, &answered).await?;
     answers
         .into_iter()
         .map(|answer| answer.ok_or(StoreError::Damaged { column: "version" }))
         .collect()
 }
 
-/// Answers the writes whose epoch is over and those that were applied before. Marks the others as applied.
-async fn begin_effects(
-    transaction: &mut Transaction,
-    writes: &[Box<ValueWrite>],
-    answers: &mut [Option<Result<WriteOutcome, Fenced>>],
-) -> Result<(), StoreError> {
-    let (numbers, asked): (Vec<usize>, Vec<_>) = writes
-        .iter()
-        .enumerate()
-        .filter_map(|(no, write)| write.effect.map(|effect| (no, effect)))
-        .unzip();
-    for (no, state) in numbers.into_iter().zip(effects::begin(transaction, &asked).await?) {
-        match state {
-            EffectState::Fresh => {}
-            EffectState::Fenced => answers[no] = Some(Err(Fenced)),
-            EffectState::Repeat(answer) => {
-                let outcome = answer.and_then(|answer| serde_json::from_str(&answer).ok());
-                answers[no] = Some(Ok(outcome.ok_or(StoreError::Damaged { column: "answer" })?));
-            }
-        }
-    }
-    Ok(())
-}
-
 /// Refuses writes of new values if their owner has as many as allowed.
 async fn count_owned(
     transaction: &mut Transaction,
     writes: &[Box<ValueWrite>],
-    answers: &mut [Option<Result<WriteOutcome, Fenced>>],
+    answers: &mut [Option<WriteOutcome>],
 ) -> Result<(), StoreError> {
     let adds = |(no, write): (usize, &ValueWrite)| {
         let owned_max = write.owned_max.filter(|_| write.value.is_some())?;
@@ -299,17 +312,12 @@ async fn count_owned(
     }
     let mut present = BTreeSet::new();
     for row in transaction.rows(&PRESENT, args![json!(keys).to_string()]).await? {
-        present.insert([
-            row.get::<String>("module")?,
-            row.get("owner")?,
-            row.get("collection")?,
-            row.get("key")?,
-        ]);
+        present.insert(key_columns(&row)?);
     }
     for (no, columns, owned_max) in adding.iter().filter(|(_, columns, _)| !present.contains(columns)) {
         let owned = owned.entry(columns[1].clone()).or_default();
         if *owned >= u64::from(*owned_max) {
-            answers[*no] = Some(Ok(WriteOutcome::TooMany { owned: *owned }));
+            answers[*no] = Some(WriteOutcome::TooMany { owned: *owned });
         } else {
             *owned += 1;
         }
@@ -346,10 +354,7 @@ impl Statement {
         writes: &[Box<ValueWrite>],
         numbers: &[usize],
     ) -> Result<Vec<(usize, WriteOutcome)>, StoreError> {
-        let versions: Vec<String> = numbers
-            .iter()
-            .map(|_| format!("{:016x}", rand::random::<u64>()))
-            .collect();
+        let versions: Vec<String> = numbers.iter().map(|_| new_version()).collect();
         let rows: Vec<_> = numbers
             .iter()
             .zip(&versions)
@@ -385,12 +390,7 @@ impl Statement {
                 };
                 let mut hits = BTreeSet::new();
                 for row in transaction.rows(sql, rows).await? {
-                    hits.insert([
-                        row.get("module")?,
-                        row.get("owner")?,
-                        row.get("collection")?,
-                        row.get("key")?,
-                    ]);
+                    hits.insert(key_columns(&row)?);
                 }
                 let is_hit = |&no: &usize| hits.contains(&writes[no].key.columns());
                 numbers
@@ -407,7 +407,7 @@ impl Statement {
 async fn written(
     transaction: &mut Transaction,
     sql: &Sql,
-    rows: Vec<super::sql::Arg>,
+    rows: Vec<Arg>,
     versions: Vec<String>,
 ) -> Result<Vec<WriteOutcome>, StoreError> {
     let mut made = BTreeSet::new();
@@ -422,6 +422,20 @@ async fn written(
         }
     });
     Ok(outcomes.collect())
+}
+
+pub(super) fn new_version() -> String {
+    format!("{:016x}", rand::random::<u64>())
+}
+
+/// The key of a row, as [`ValueKey::columns`] has it.
+pub(super) fn key_columns(row: &Row) -> Result<[String; 4], StoreError> {
+    Ok([
+        row.get("module")?,
+        row.get("owner")?,
+        row.get("collection")?,
+        row.get("key")?,
+    ])
 }
 
 fn value_row(row: &Row) -> Result<ValueRow, StoreError> {

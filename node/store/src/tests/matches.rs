@@ -405,9 +405,10 @@ async fn claims_and_names_are_one_name_space(place: &Place) {
     ));
 
     // Only the holder can release the name.
-    store.release_name("smith", other).await.unwrap();
+    store.release_name("smith", other, 1).await.unwrap().unwrap();
+    assert_eq!(store.release_name("smith", hall, 2).await.unwrap(), Err(Fenced));
     assert!(is_taken(store.claim_name("smith", other, 1).await));
-    store.release_name("smith", hall).await.unwrap();
+    store.release_name("smith", hall, 1).await.unwrap().unwrap();
     store.claim_name("smith", other, 1).await.unwrap();
 
     // When a match ends, its claimed names become free.

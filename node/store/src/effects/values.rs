@@ -1,0 +1,99 @@
+//! Applies many changes of values in their order, also several of one value, with at most three statements: it locks
+//! the values, works the changes out in memory, and writes what is left of each value.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
+use super::ValueChange;
+use crate::StoreError;
+use crate::matches::hex;
+use crate::sql::{Arg, Database, Sql, Transaction};
+use crate::values::{DELETE_ANYTHING, Expect, WRITE_ANYTHING, WriteOutcome, key_columns, new_version};
+
+/// Locks values in the order of the rows, each `[module, owner, collection, key]`, and returns their versions. An absent
+/// value cannot be locked, so it gets a row with an empty version, which the transaction replaces or deletes.
+const LOCK: Sql = Sql {
+    sqlite: "insert into storage (module, owner, collection, key, value, version, updated_at)
+             select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, x'', '', 0 from json_each($1) as r where true
+             on conflict (module, owner, collection, key) do update set updated_at = storage.updated_at
+             returning module, owner, collection, key, version",
+    postgres: "insert into storage (module, owner, collection, key, value, version, updated_at)
+               select r.v ->> 0, r.v ->> 1, r.v ->> 2, r.v ->> 3, '', '', 0
+               from jsonb_array_elements($1::jsonb) with ordinality as r (v, no) order by no
+               on conflict (module, owner, collection, key) do update set updated_at = storage.updated_at
+               returning module, owner, collection, key, version",
+};
+
+/// A locked value, as the changes so far have left it.
+#[derive(Debug, Default)]
+struct Locked<'a> {
+    /// None if the value is absent.
+    version: Option<String>,
+    /// None if the row has the value of this version already.
+    written: Option<&'a Bytes>,
+}
+
+impl<'a> Locked<'a> {
+    fn change(&mut self, change: &'a ValueChange) -> WriteOutcome {
+        let is_expected = match &change.expect {
+            Expect::Anything => true,
+            Expect::Absent => self.version.is_none(),
+            Expect::Version(version) => self.version.as_ref() == Some(version),
+        };
+        if !is_expected {
+            return WriteOutcome::Conflict;
+        }
+        self.written = change.value.as_ref();
+        if self.written.is_some() {
+            let version = self.version.insert(new_version()).clone();
+            return WriteOutcome::Stored { version };
+        }
+        match self.version.take() {
+            Some(_) => WriteOutcome::Deleted,
+            None => WriteOutcome::NotFound,
+        }
+    }
+}
+
+/// Returns the outcome of each change.
+pub(super) async fn apply(
+    database: &Database,
+    transaction: &mut Transaction,
+    changes: &[&ValueChange],
+) -> Result<Vec<WriteOutcome>, StoreError> {
+    // To delete a value under a key that the database cannot hold is no error: the value is absent.
+    let may_exist = |change: &&&ValueChange| change.value.is_some() || change.key.may_be_in(database);
+    let keys = changes.iter().filter(may_exist).map(|change| change.key.columns());
+    let mut values: BTreeMap<[String; 4], Locked> = keys.map(|key| (key, Locked::default())).collect();
+    if !values.is_empty() {
+        for row in transaction.rows(&LOCK, vec![Arg::list(values.keys())]).await? {
+            let locked = values.get_mut(&key_columns(&row)?);
+            let locked = locked.ok_or(StoreError::Damaged { column: "key" })?;
+            locked.version = Some(row.get::<String>("version")?).filter(|version| !version.is_empty());
+        }
+    }
+    let outcomes = changes
+        .iter()
+        .map(|change| match values.get_mut(&change.key.columns()) {
+            Some(locked) => locked.change(change),
+            None => Locked::default().change(change),
+        })
+        .collect();
+
+    let (mut written, mut absent) = (Vec::new(), Vec::new());
+    for (columns @ [module, owner, collection, key], locked) in &values {
+        match (&locked.version, locked.written) {
+            (Some(version), Some(value)) => written.push((module, owner, collection, key, hex(value), version)),
+            (Some(_), None) => {}
+            (None, _) => absent.push(columns),
+        }
+    }
+    if !written.is_empty() {
+        transaction.rows(&WRITE_ANYTHING, vec![Arg::list(written)]).await?;
+    }
+    if !absent.is_empty() {
+        transaction.rows(&DELETE_ANYTHING, vec![Arg::list(absent)]).await?;
+    }
+    Ok(outcomes)
+}

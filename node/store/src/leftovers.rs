@@ -1,0 +1,50 @@
+//! Deletes rows that nothing needs any more: the effects of matches that have ended, and nodes that are long gone.
+
+use super::by_clock::DELETION_PAUSE;
+use super::sql::{Sql, args};
+use super::{Store, StoreError};
+
+const SWEEP_EFFECTS: Sql = Sql {
+    sqlite: "delete from applied_effects where (match_id, incarnation, event, idx) in (
+                 select e.match_id, e.incarnation, e.event, e.idx
+                 from applied_effects e cross join matches m on m.id = e.match_id
+                 where m.ended_at <= (select now_ms from clock) - $1 limit $2)",
+    // One step through the index for each match, however many rows a live one has.
+    postgres: "with recursive known (id) as (
+                   select min(match_id) from applied_effects
+                   union all
+                   select (select min(match_id) from applied_effects where match_id > id) from known where id is not null)
+               delete from applied_effects where ctid = any (array(
+                   select e.ctid from known k, lateral (
+                       select ctid from applied_effects where match_id = k.id order by incarnation, event, idx limit $2) as e
+                   where (select ended_at from matches where id = k.id) <= (select now_ms from clock) - $1
+                   limit $2))",
+};
+
+/// To every statement a missing row says that the node's lives are over, as does the row of a node that has stopped in
+/// order (`renewed_at` is 0). Without a row the next generation is the clock's time, so the last one must lie far behind it.
+const SWEEP_NODES: Sql = Sql::both(
+    "delete from nodes
+     where renewed_at < (select now_ms from clock) - $1 and generation < (select now_ms from clock) - $1
+         and not exists (select 1 from matches m where m.owner = nodes.name and m.ended_at is null)
+         and not exists (select 1 from matches m where m.backup = nodes.name and m.backup is not null and m.ended_at is null)",
+);
+
+impl Store {
+    /// Forgets at most `limit` effects of matches that ended at least this long ago, and returns how many.
+    pub async fn sweep_effects(&self, over_for_ms: u64, limit: u32) -> Result<u64, StoreError> {
+        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+            transaction.change(&SWEEP_EFFECTS, args![over_for_ms, limit]).await
+        })
+        .await
+    }
+
+    /// Deletes the rows of nodes that have neither started nor renewed their row for this long, and that no live match
+    /// names. Returns how many.
+    pub async fn sweep_nodes(&self, silent_for_ms: u64) -> Result<u64, StoreError> {
+        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+            transaction.change(&SWEEP_NODES, args![silent_for_ms]).await
+        })
+        .await
+    }
+}
