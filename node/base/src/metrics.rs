@@ -352,6 +352,18 @@ metrics! {
         "rookery_records_dropped_total",
         "Players whom the record of a match does not name because the store was away for too long.",
     );
+    pub effects_waiting: IntGauge = gauge(
+        "rookery_effects_waiting",
+        "Requests of matches to storage, names and chat that have no definite answer yet.",
+    );
+    pub effects_repeated: IntCounter = counter(
+        "rookery_effects_repeated_total",
+        "Times that a request of a match got no definite answer from the store, and was queued again.",
+    );
+    pub matches_ending: IntGauge = gauge(
+        "rookery_matches_ending",
+        "Matches that are over, and whose record waits for their last writes, their last mail or the store.",
+    );
 
     pub chat_lines: IntCounter = counter("rookery_chat_lines_total", "Chat lines that this node wrote.");
     pub chat_copies: IntCounter = counter(

@@ -10,6 +10,7 @@ use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::{ClusterDirectory, Tenure};
 use rookery_cluster::member::node_id;
 use rookery_cluster::retry;
+use rookery_owner::Executor;
 use rookery_owner::executor::{Callbacks, EffectOf};
 use rookery_owner::lanes::Lanes;
 use rookery_owner::log_limit::one_line;
@@ -18,20 +19,18 @@ use rookery_owner::room::MatchEnd;
 use rookery_owner::saver::Saver;
 use rookery_protocol::peer::{self, Down, MailMessage, MailWord, MatchFailure, Receipt};
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
-use rookery_runtime::matches::effect::Effect;
+use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::event::TrapKind;
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::recording::MatchCapture;
 use rookery_store::{Cas, FinalStatus, Finish, Save, StoreError};
 use tokio::sync::mpsc;
 
+use super::forgetting::Forgetting;
 use super::mail::MailRouter;
 use super::recordings::{self, Recordings};
 use super::records::Records;
 use super::replication::Replicator;
-
-/// Effects of all matches that wait to be performed. Beyond this, a match is answered `busy`.
-const EFFECTS_MAX: usize = 16_384;
 
 /// Ends of matches that wait for the database. There is at most one for each match that is live here at the same time,
 /// so the queue never fills up.
@@ -39,9 +38,6 @@ const ENDS_MAX: usize = 1 << 20;
 
 /// Ends written at the same time. The store groups them.
 const ENDS_AT_ONCE: usize = 256;
-
-/// Chat lines of all matches that wait to be written. Beyond this, a match is answered `busy`.
-const LINES_MAX: usize = 4_096;
 
 /// Recordings of failed matches that wait to be written. If many matches fail at once, the first recordings are enough.
 const KEPT_MAX: usize = 16;
@@ -52,11 +48,14 @@ struct End {
     match_id: MatchId,
     epoch: u64,
     match_end: MatchEnd,
+    /// Its last state, if the first attempt to write that has failed.
+    save: Option<Save>,
 }
 
 /// The parts of the node that the callbacks use.
 pub struct ExecutorHostParts {
     pub context: Arc<NodeContext>,
+    pub executor: Executor,
     pub lanes: Arc<Lanes>,
     pub directory: Arc<ClusterDirectory>,
     pub mail: Arc<MailRouter>,
@@ -69,40 +68,38 @@ pub struct ExecutorHostParts {
 /// The node as the executor threads see it.
 pub struct ExecutorHost {
     parts: ExecutorHostParts,
-    effects: mpsc::Sender<EffectOf>,
-    lines: mpsc::Sender<EffectOf>,
+    effects: mpsc::UnboundedSender<EffectOf>,
+    forgetting: Arc<Forgetting>,
     ends: mpsc::Sender<End>,
     kept: mpsc::Sender<(MatchId, MatchCapture)>,
 }
 
 /// The requests of matches to the services, in order.
 pub struct Requests {
-    pub effects: mpsc::Receiver<EffectOf>,
-    /// Chat lines.
-    pub lines: mpsc::Receiver<EffectOf>,
+    /// Bounded by the outboxes of the matches: an effect stays in its outbox until it is answered, and a match whose outbox is
+    /// full is answered `busy`. A bound for the whole node would refuse one match for the others' sake, or refuse a repeat.
+    pub effects: mpsc::UnboundedReceiver<EffectOf>,
 }
 
 impl ExecutorHost {
     /// Starts the tasks that empty the queues. They end with the node.
     pub fn start(parts: ExecutorHostParts) -> (Arc<Self>, Requests) {
-        let (effects, performed) = mpsc::channel(EFFECTS_MAX);
-        let (lines, said) = mpsc::channel(LINES_MAX);
+        let (effects, performed) = mpsc::unbounded_channel();
         let (ends, ending) = mpsc::channel(ENDS_MAX);
         let (kept, keeping) = mpsc::channel(KEPT_MAX);
         let context = &parts.context;
-        context.spawn(write_ends(Arc::clone(context), Arc::clone(&parts.records), ending));
+        let (records, executor) = (Arc::clone(&parts.records), parts.executor.clone());
+        context.spawn(write_ends(Arc::clone(context), records, executor, ending));
+        let forgetting = Forgetting::start(context);
         context.spawn(keep(Arc::clone(context), Arc::clone(&parts.recordings), keeping));
         let host = Self {
             parts,
             effects,
-            lines,
+            forgetting,
             ends,
             kept,
         };
-        let requests = Requests {
-            effects: performed,
-            lines: said,
-        };
+        let requests = Requests { effects: performed };
         (Arc::new(host), requests)
     }
 }
@@ -142,11 +139,13 @@ impl Callbacks for ExecutorHost {
         self.parts.context.metrics().match_paused(PauseReason::Backup, pause);
     }
 
-    fn perform(&self, wanted: EffectOf) -> bool {
-        if let Effect::Say { .. } = wanted.effect {
-            return self.lines.try_send(wanted).is_ok();
-        }
-        self.effects.try_send(wanted).is_ok()
+    fn perform(&self, wanted: EffectOf) {
+        // Nobody receives while the node stops.
+        let _ = self.effects.send(wanted);
+    }
+
+    fn forget_effects(&self, match_id: MatchId, before: EffectId) {
+        self.forgetting.push(stored_id(match_id, before));
     }
 
     fn find_match(&self, sender: MatchId, name: String) {
@@ -178,13 +177,14 @@ impl Callbacks for ExecutorHost {
         self.parts.records.seated(match_id, player);
     }
 
-    fn match_over(&self, match_id: MatchId, epoch: u64, match_end: MatchEnd) {
+    fn match_over(&self, match_id: MatchId, epoch: u64, match_end: MatchEnd, save: Option<Save>) {
         if self
             .ends
             .try_send(End {
                 match_id,
                 epoch,
                 match_end,
+                save,
             })
             .is_err()
         {
@@ -250,6 +250,16 @@ impl Callbacks for ExecutorHost {
     }
 }
 
+/// The id of a match's effect in the store.
+pub fn stored_id(match_id: MatchId, id: EffectId) -> rookery_store::EffectId {
+    rookery_store::EffectId {
+        match_id,
+        incarnation: id.incarnation.into(),
+        event: id.event,
+        index: id.index,
+    }
+}
+
 /// Writes recordings of failed matches, one after the other: they may be large, and nobody waits for them.
 async fn keep(
     context: Arc<NodeContext>,
@@ -262,13 +272,22 @@ async fn keep(
 }
 
 /// Writes the ends of matches into their rows, as soon as the database accepts them.
-async fn write_ends(context: Arc<NodeContext>, records: Arc<Records>, mut ending: mpsc::Receiver<End>) {
+async fn write_ends(
+    context: Arc<NodeContext>,
+    records: Arc<Records>,
+    executor: Executor,
+    mut ending: mpsc::Receiver<End>,
+) {
     let mut writing = tokio::task::JoinSet::new();
     loop {
         tokio::select! {
             Some(end) = ending.recv(), if writing.len() < ENDS_AT_ONCE => {
-                let (context, records) = (Arc::clone(&context), Arc::clone(&records));
-                writing.spawn(async move { write_end(&context, &records, end).await });
+                let (context, records, executor) = (Arc::clone(&context), Arc::clone(&records), executor.clone());
+                writing.spawn(async move {
+                    let (match_id, epoch) = (end.match_id, end.epoch);
+                    write_end(&context, &records, end).await;
+                    executor.end_written(match_id, epoch);
+                });
             }
             Some(_) = writing.join_next() => {}
             else => return,
@@ -281,6 +300,7 @@ async fn write_end(context: &NodeContext, records: &Records, end: End) {
         match_id,
         epoch,
         match_end,
+        save,
     } = end;
     let (status, outcome, reason) = match match_end {
         MatchEnd::Ended { outcome } => (FinalStatus::Ended, Some(outcome), None),
@@ -297,6 +317,12 @@ async fn write_end(context: &NodeContext, records: &Records, end: End) {
         let error = error as &dyn std::error::Error;
         tracing::debug!(target = %match_id, error, "the end of a match waits for the store");
     };
+    if save.is_some()
+        && let Err(error) = retry::until_answered(|| context.store().save_matches(save.as_slice()), waits).await
+    {
+        let error = &error as &dyn std::error::Error;
+        tracing::error!(target = %match_id, error, "the last state of a match cannot be written");
+    }
     if let Err(error) = retry::until_answered(|| records.write_players_of(match_id), waits).await {
         // The record lacks these players, but the match is over all the same.
         let error = &error as &dyn std::error::Error;

@@ -5,6 +5,7 @@
 
 pub mod create;
 pub mod executor_host;
+mod forgetting;
 pub mod list;
 pub mod locate;
 mod lost;

@@ -25,6 +25,7 @@
 //! outage of more than 5 s, or the start of a node, every lease may look expired: then nothing is taken over for the
 //! length of one lease, so that living nodes renew theirs first.
 
+mod last_ends;
 mod last_saves;
 mod pause;
 
@@ -192,7 +193,7 @@ async fn retake(matches: &Arc<Matches>, missing: &mut BTreeMap<MatchId, u64>) ->
     let here = matches.executor.leased();
     let absent: BTreeMap<MatchId, u64> = ours
         .into_iter()
-        .filter(|(match_id, _)| !here.contains_key(match_id))
+        .filter(|(match_id, _)| !here.contains_key(match_id) && !matches.executor.is_ending(*match_id))
         .collect();
     let before = std::mem::replace(missing, absent.clone());
     let mut again = Vec::new();
@@ -293,6 +294,7 @@ async fn restore(matches: &Arc<Matches>, taken: Vec<MatchRow>) {
 /// Hands back the matches of a node that stops: they stop sending and are saved a last time, and other nodes may take
 /// them over at once.
 pub async fn hand_back(matches: &Arc<Matches>) -> Result<(), StoreError> {
+    last_ends::wait(matches, LAST_SAVES_WITHIN).await;
     matches.fence.seal();
     let soon = Instant::now() + LAST_SAVES_WITHIN;
     let until = matches.member.draining().until().map_or(soon, |until| until.max(soon));

@@ -336,9 +336,37 @@ impl Executor {
         }
     }
 
-    /// Gives a match the answer to an effect; none for effects that have no answer.
-    pub fn answer(&self, match_id: MatchId, id: EffectId, answer: Option<(u32, Result<Vec<Entry>, String>)>) {
-        self.send_always(match_id, RoomCommand::Answer { id, answer });
+    /// Gives a match the answer to an effect that was performed under this epoch; none for effects that have no answer.
+    pub fn answer(
+        &self,
+        match_id: MatchId,
+        epoch: u64,
+        id: EffectId,
+        answer: Option<(u32, Result<Vec<Entry>, String>)>,
+    ) {
+        self.send_always(match_id, RoomCommand::Answer { epoch, id, answer });
+    }
+
+    /// The store has refused a match's effects under this epoch: none of those that wait is answered. The match is dropped, unless it
+    /// has a later epoch here.
+    pub fn fenced(&self, match_id: MatchId, epoch: u64) {
+        self.control(match_id, ControlCommand::Fenced { epoch });
+    }
+
+    /// The store has answered the end of a match under this epoch.
+    pub fn end_written(&self, match_id: MatchId, epoch: u64) {
+        self.control(match_id, ControlCommand::EndWritten { epoch });
+    }
+
+    /// Whether a match is over here, and its row is still live because its last effects or its end are being written. It has no
+    /// listing any more, but is not missing.
+    pub fn is_ending(&self, match_id: MatchId) -> bool {
+        self.shard(match_id).ending().contains(&match_id)
+    }
+
+    /// How many matches are [ending](Self::is_ending).
+    pub fn ending(&self) -> usize {
+        self.threads.homes().iter().map(|shard| shard.ending().len()).sum()
     }
 
     /// The match as operators see it; none if it is not here.

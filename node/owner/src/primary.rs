@@ -233,6 +233,7 @@ impl Primary {
     pub fn hold(&mut self, room: &Room, effects: &mut Vec<RoomEffect>) {
         self.caused.extend(effects.extract_if(.., |effect| match effect {
             RoomEffect::Perform { .. }
+            | RoomEffect::Forget { .. }
             | RoomEffect::Mail(_)
             | RoomEffect::Receipt { .. }
             | RoomEffect::Arrived { .. }

@@ -7,7 +7,7 @@
 //!
 //! Here are the parts of a room and its requests. The files of `room/` have its other methods: `apply` (one event and
 //! its results), `schedule` (what is due when), `gateways` (messages of gateways), `mail` (messages of other matches),
-//! `resume` (saved states), `copy` (what a backup gets, and makes a room of).
+//! `resume` (saved states), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store may forget).
 
 #![deny(clippy::disallowed_methods)]
 
@@ -18,6 +18,7 @@ mod effect;
 mod gateways;
 mod mail;
 mod missed;
+mod repeats;
 mod resume;
 mod schedule;
 
@@ -35,6 +36,7 @@ pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedState};
 pub use self::mail::Absence;
 use self::mail::Mailbox;
+use self::repeats::Repeats;
 use super::log_limit::LogLimiter;
 use super::save_schedule::SaveSchedule;
 use super::stream::Stream;
@@ -85,6 +87,8 @@ pub struct Room {
     head: Arc<MatchHead>,
     phase: Phase,
     match_end: Option<MatchEnd>,
+    /// [`RoomEffect::Over`] was returned.
+    is_end_reported: bool,
     streams: Vec<Stream>,
     follow_ups: VecDeque<Event>,
     /// Events that came from outside before the match was released.
@@ -94,6 +98,7 @@ pub struct Room {
     /// Since when no player has been seated, present or away.
     empty_since_ms: Option<u64>,
     saving: Option<SaveSchedule>,
+    repeats: Repeats,
     mail: Mailbox,
     /// Set between loading a saved state and the release.
     resumption: Option<Resumption>,
@@ -140,6 +145,7 @@ impl Room {
             head,
             phase: Phase::Starting,
             match_end: None,
+            is_end_reported: false,
             streams: Vec::new(),
             follow_ups: VecDeque::new(),
             before_release: Vec::new(),
@@ -147,6 +153,7 @@ impl Room {
             tick_ms,
             empty_since_ms: Some(now_ms),
             saving,
+            repeats: Repeats::new(now_ms),
             mail: Mailbox::default(),
             resumption: None,
             reclaim_by_ms: None,
@@ -200,6 +207,11 @@ impl Room {
         self.match_end.as_ref()
     }
 
+    /// Whether the room has asked for its end to be written.
+    pub fn is_end_reported(&self) -> bool {
+        self.is_end_reported
+    }
+
     /// A recording of the match, to be replayed elsewhere.
     pub fn capture(&mut self) -> Result<MatchCapture, Arc<str>> {
         self.game.capture()
@@ -213,7 +225,10 @@ impl Room {
     /// Makes the current state the base from which a failed call is undone. This takes time, to be recorded with
     /// [`Room::base_took`].
     pub fn renew_base(&mut self) {
-        self.game.renew_base();
+        // A copy that began with a base from after the end would take the match for running.
+        if self.match_end.is_none() {
+            self.game.renew_base();
+        }
     }
 
     /// Records how long the last [`Room::renew_base`] took.
@@ -249,11 +264,12 @@ impl Room {
         }
         if self.match_end.is_some() {
             self.phase = Phase::Over { since_ms: now_ms };
-            if self.resumption.take() == Some(Resumption::Copied) {
-                // Its last writes and mail may not have left the previous owner.
+            if self.resumption.take().is_some() {
+                // Its last writes and mail may not have left the previous owner. The match logic is not called any more.
                 self.resume_play(now_ms, Resumption::Copied, out);
-                self.send_mail(now_ms, false, out);
             }
+            self.send_mail(now_ms, false, out);
+            self.report_end(now_ms, out);
             return;
         }
         self.phase = Phase::Running;
@@ -273,6 +289,7 @@ impl Room {
     pub fn saved(&mut self, written: bool) {
         if let Some(saving) = &mut self.saving {
             saving.ended(written);
+            self.repeats.save_ended(written);
         }
     }
 
@@ -292,6 +309,7 @@ impl Room {
         match state {
             Some(state) => {
                 saving.began(now_ms, event);
+                self.repeats.save_began(self.game.part());
                 let part = self.game.encode_part(IncludeRing::No);
                 out.push(RoomEffect::Save(Box::new(SavedState { event, state, part })));
             }

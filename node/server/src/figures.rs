@@ -30,6 +30,7 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
         let matches_max = matches.capacity().matches_max().unwrap_or_default();
         metrics.matches_max.set(i64::try_from(matches_max).unwrap_or(i64::MAX));
         metrics.matches_without_backup.set(matches.without_backup() as i64);
+        metrics.matches_ending.set(matches.executor().ending() as i64);
         metrics.held_requests.set(hub.held_requests() as i64);
         metrics.chat_channels.set(services.chat.open_count() as i64);
         metrics.leader.set(i64::from(leader.term().is_some()));

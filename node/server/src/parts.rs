@@ -122,6 +122,7 @@ pub(super) fn build(
     let recordings = Arc::new(Recordings::new(&context.config().node.data_dir));
     let (callbacks, requests) = ExecutorHost::start(ExecutorHostParts {
         context: Arc::clone(context),
+        executor: executor.clone(),
         lanes: Arc::clone(&lanes),
         directory: Arc::clone(&directory),
         mail: Arc::clone(&mail),
@@ -164,8 +165,7 @@ pub(super) fn build(
         content: Arc::clone(&services.content),
         chat: Arc::clone(&services.chat),
     });
-    context.spawn(Arc::clone(&effects).perform(requests.effects));
-    context.spawn(effects.say(requests.lines));
+    context.spawn(effects.perform(requests.effects));
 
     // Players: the hub connects their sessions to matches, and calls the services.
     let hub = Hub::start(

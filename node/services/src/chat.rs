@@ -40,7 +40,7 @@ use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_session::Session;
 use rookery_session::listener::Listener;
 use rookery_session::registry::Sessions;
-use rookery_store::{Fenced, NewLine, StoreError};
+use rookery_store::{Fenced, Line, NewLine, StoreError, WrittenLine};
 use tokio::sync::Notify;
 
 use self::channels::{LocalSession, PendingRequest, SharedChannels};
@@ -50,19 +50,13 @@ use self::name::ChannelName;
 /// Requests of one session that may wait. They are served one after the other.
 const WAITING_MAX: usize = 64;
 
-/// Why a match's line was not written.
+/// Why a match's line is not written.
 #[derive(Debug, thiserror::Error)]
 pub enum SayError {
     #[error("a match may write to rooms, to worlds and to its own channel")]
     Channel,
     #[error("a line may have {max} bytes, and has characters")]
     Text { max: usize },
-    /// Another node owns the match now.
-    #[error(transparent)]
-    Fenced(#[from] Fenced),
-    /// It is unknown whether the line was written. Writing it again is safe.
-    #[error(transparent)]
-    Store(#[from] StoreError),
 }
 
 /// What chat is made of.
@@ -182,11 +176,8 @@ impl Chat {
 
     // Lines
 
-    /// Writes a match's line. Each effect of a match is written once, however often this is called.
-    ///
-    /// # Errors
-    /// See [`SayError`].
-    pub async fn say(self: &Arc<Self>, match_id: MatchId, channel: &str, line: NewLine) -> Result<(), SayError> {
+    /// Checks a line that a match wants to say, and returns its channel.
+    pub(crate) fn check_line(&self, match_id: MatchId, channel: &str, text: &str) -> Result<ChannelName, SayError> {
         let name = ChannelName::parse(channel).ok_or(SayError::Channel)?;
         let may = match &name {
             ChannelName::Room(_) => true,
@@ -198,9 +189,15 @@ impl Chat {
             return Err(SayError::Channel);
         }
         let max = self.context.config().chat.text_max.as_usize();
-        requests::check_text(&line.text, max).map_err(|_| SayError::Text { max })?;
-        self.write(&name, line).await??;
-        Ok(())
+        requests::check_text(text, max).map_err(|_| SayError::Text { max })?;
+        Ok(name)
+    }
+
+    /// A match's line is written, as one of its effects.
+    pub(crate) fn said(self: &Arc<Self>, line: &Line, written: WrittenLine) {
+        if let Some(name) = ChannelName::parse(&line.channel) {
+            self.send_written(&name, line.sender.as_str().into(), line.text.as_str().into(), written);
+        }
     }
 
     /// Writes a line and sends it to everybody who is to receive it.
@@ -210,10 +207,17 @@ impl Chat {
         line: NewLine,
     ) -> Result<Result<ChatLine, Fenced>, StoreError> {
         let (from, text) = (Arc::from(line.sender.as_str()), Arc::from(line.text.as_str()));
-        let written = match self.context.store().append_line(line).await? {
-            Ok(written) => written,
-            Err(fenced) => return Ok(Err(fenced)),
-        };
+        let written = self.context.store().append_line(line).await?;
+        Ok(written.map(|written| self.send_written(name, from, text, written)))
+    }
+
+    fn send_written(
+        self: &Arc<Self>,
+        name: &ChannelName,
+        from: Arc<str>,
+        text: Arc<str>,
+        written: WrittenLine,
+    ) -> ChatLine {
         let line = ChatLine {
             message: written.number,
             from,
@@ -227,7 +231,7 @@ impl Chat {
             self.context.metrics().chat_lines.inc();
             self.send_committed(name, &line);
         }
-        Ok(Ok(line))
+        line
     }
 
     /// Sends a committed line to the sessions here and to the other nodes that need it.

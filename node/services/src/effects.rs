@@ -1,36 +1,47 @@
 //! Performs the effects that matches request of services: durable values of their module, claims of names, reads of shared content, and
-//! lines of chat. Each effect has an id, and the store applies it once, under the match's epoch at the time of the request.
+//! lines of chat. Each is repeated under its id until its answer is definite, and the store applies it once. This is the driver;
+//! `effects/queue.rs` decides what is attempted when.
 //!
 //! Not here: mail and transfers, which `hosting::mail` sends. An effect for a service that this node runs without (`node.without`) is
 //! answered `unavailable`: it has certainly not happened, and the match may try again later.
 
-use std::sync::Arc;
+mod queue;
+mod work;
 
-use futures_util::future::join_all;
-use parking_lot::Mutex;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use rookery_cluster::context::NodeContext;
-use rookery_cluster::retry;
-use rookery_config::Service;
+use rookery_hosting::executor_host::stored_id;
 use rookery_owner::Executor;
 use rookery_owner::executor::EffectOf;
-use rookery_protocol::PlayerId;
-use rookery_runtime::matches::effect::Effect;
 use rookery_runtime::matches::event::Entry;
-use rookery_store::{
-    ClaimError, EffectId, Expect, NewLine, Scan, StoreError, ValueKey, ValueRow, ValueWrite, WriteOutcome, is_storable,
-};
-use tokio::sync::mpsc;
+use rookery_store::{Change, Changed, ClaimError, EffectWrite, Fenced, Scan, StoreError, ValueRow, WriteOutcome};
+use tokio::sync::{Semaphore, mpsc};
 
-use super::chat::{Chat, SayError};
+use self::queue::{Attempt, Failure, Item, Queue, Run, Way};
+use self::work::{Job, Work};
+use super::chat::Chat;
 use super::content::Content;
 
 /// The most values that one scan returns, whatever limit the module sets.
 const SCAN_MAX: u32 = 1_000;
 
-/// Lines of matches that are written at once. The store commits them in groups.
-const LINES_AT_ONCE: usize = 256;
+/// Effects that are taken from the executor before the next attempt begins.
+const RECEIVED_AT_ONCE: usize = 1_024;
 
-type Answer = Result<Vec<Entry>, String>;
+/// Connections to the database that effects leave to others where there are enough: attempts that wait for locks must not keep the
+/// node from renewing its lease.
+const CONNECTIONS_LEFT: u32 = 2;
+
+/// What the match is told.
+type Answer = Result<Vec<Entry>, &'static str>;
+
+/// The answers of an attempt, in the order of its effects.
+type Answers = Vec<Result<Answer, Fenced>>;
 
 /// Performs the effects of matches until the node stops.
 pub struct Effects {
@@ -41,246 +52,205 @@ pub struct Effects {
 }
 
 impl Effects {
-    /// Performs effects in their order, and answers them.
-    pub async fn perform(self: Arc<Self>, mut wanted: mpsc::Receiver<EffectOf>) {
-        while let Some(wanted) = wanted.recv().await {
-            let (match_id, id, request) = (wanted.match_id, wanted.id, wanted.effect.request());
-            let outcome = self.perform_one(wanted).await;
-            self.executor
-                .answer(match_id, id, request.map(|request| (request, outcome)));
-        }
-    }
-
-    /// Writes the lines that matches say in chat, in their order, and retries each until it is written. Many lines wait for one commit.
-    pub async fn say(self: Arc<Self>, mut lines: mpsc::Receiver<EffectOf>) {
-        let mut received = Vec::new();
-        while lines.recv_many(&mut received, LINES_AT_ONCE).await > 0 {
-            let unwritten = Mutex::new(std::mem::take(&mut received));
-            let written = retry::until_answered(
-                || self.write_lines(&unwritten),
-                |error| {
-                    tracing::debug!(
-                        error = error as &dyn std::error::Error,
-                        "what matches say waits for the store"
-                    );
+    /// Performs the effects of each match in their order, and answers them.
+    pub async fn perform(self: Arc<Self>, mut wanted: mpsc::UnboundedReceiver<EffectOf>) {
+        let connections = self.context.config().store.connections.saturating_sub(CONNECTIONS_LEFT);
+        let (this, connections) = (&*self, &Semaphore::new(connections.max(1) as usize));
+        let (mut queue, mut attempts, mut received) = (Queue::new(), FuturesUnordered::new(), Vec::new());
+        loop {
+            while let Some(attempt) = queue.next_attempt(self.context.now_ms()) {
+                attempts.push(async move {
+                    let _connection = match attempt.way {
+                        Way::Write | Way::Read | Way::Single => connections.acquire().await.ok(),
+                        Way::Local => None,
+                    };
+                    (this.attempt(&attempt).await, attempt)
+                });
+            }
+            self.context.metrics().effects_waiting.set(queue.len() as i64);
+            let pause_ms = queue
+                .next_wake_ms()
+                .map(|wake_ms| wake_ms.saturating_sub(self.context.now_ms()));
+            tokio::select! {
+                count = wanted.recv_many(&mut received, RECEIVED_AT_ONCE) => {
+                    if count == 0 {
+                        return;
+                    }
+                    for wanted in received.drain(..) {
+                        queue.push(wanted.match_id, wanted.epoch, self.item(wanted));
+                    }
+                }
+                Some((answers, attempt)) = attempts.next() => match answers {
+                    Ok(answers) => self.succeeded(&mut queue, attempt, answers),
+                    Err(error) => self.failed(&mut queue, attempt, &error),
                 },
-            );
-            // The only errors are outages, which are retried.
-            let _ = written.await;
+                () = tokio::time::sleep(Duration::from_millis(pause_ms.unwrap_or_default())), if pause_ms.is_some() => {}
+            }
         }
     }
 
-    /// Writes lines and answers them. Those that an outage of the store kept from being written stay in the list, in their order.
-    ///
-    /// # Errors
-    /// The first outage.
-    async fn write_lines(&self, unwritten: &Mutex<Vec<EffectOf>>) -> Result<(), StoreError> {
-        let lines = std::mem::take(&mut *unwritten.lock());
-        let said = join_all(lines.iter().map(|wanted| self.say_one(wanted))).await;
-        let mut outage = None;
-        for (wanted, said) in lines.into_iter().zip(said) {
-            match said {
-                // A line that the store will never take does not hold up those behind it.
-                Err(SayError::Store(error)) if !error.is_lasting() => {
-                    outage.get_or_insert(error);
-                    unwritten.lock().push(wanted);
-                    continue;
-                }
-                Err(error) => {
-                    let match_id = wanted.match_id;
-                    tracing::warn!(target = %match_id, module = %wanted.module, %error, "what a match said was not written");
-                }
-                Ok(()) => {}
+    fn succeeded(&self, queue: &mut Queue<Work>, attempt: Attempt<Work>, answers: Answers) {
+        let mut fenced = BTreeSet::new();
+        for ((run, item), answer) in effects_of(&attempt).zip(answers) {
+            match answer {
+                Ok(answer) => self.answer(run, item, answer),
+                Err(Fenced) if fenced.insert(run.match_id) => self.executor.fenced(run.match_id, run.epoch),
+                Err(Fenced) => {}
             }
-            self.executor.answer(wanted.match_id, wanted.id, None);
         }
-        outage.map_or(Ok(()), Err)
+        queue.succeeded(attempt, &fenced);
     }
 
-    /// Performs one effect, and returns its answer to the match.
-    async fn perform_one(&self, wanted: EffectOf) -> Answer {
-        let EffectOf {
-            match_id,
-            epoch,
-            module,
-            id,
-            effect,
-        } = wanted;
-        if let Some(service) = service_of(&effect) {
-            let served = self.context.check_service(service);
-            served.map_err(|_| "unavailable".to_owned())?;
+    fn failed(&self, queue: &mut Queue<Work>, attempt: Attempt<Work>, error: &StoreError) {
+        let failure = match (error.is_lasting(), error.is_about_request()) {
+            (true, _) => Failure::Lasting,
+            (false, true) => Failure::Objection,
+            (false, false) => Failure::Outage,
+        };
+        let (error, count) = (error as &dyn std::error::Error, effects_of(&attempt).count());
+        match (failure, &attempt.runs[..]) {
+            (Failure::Objection, [run]) if count == 1 => {
+                tracing::warn!(target = %run.match_id, error, "the database holds up a request of a match: it is repeated");
+            }
+            _ => tracing::debug!(error, count, "effects of matches are repeated"),
         }
-        match effect {
-            Effect::StorageRead {
-                owner, collection, key, ..
-            } => {
-                let key = value_key(&module, owner, collection, key)?;
-                let row = self.context.store().read_value(&key).await.map_err(unavailable)?;
-                Ok(row.into_iter().map(entry).collect())
+        match queue.failed(self.context.now_ms(), rand::random(), attempt, failure) {
+            Some(run) => {
+                tracing::warn!(target = %run.match_id, error, "the database refuses a request of a match for good");
+                run.items
+                    .iter()
+                    .for_each(|item| self.answer(&run, item, Err("refused")));
             }
-            Effect::StorageWrite {
-                owner,
-                collection,
-                key,
-                value,
-                version,
-                ..
-            } => {
-                // Values that an earlier version stored under such a key on SQLite can still be read and deleted.
-                if value.is_some() && !(is_storable(&collection) && is_storable(&key)) {
-                    return Err("refused".into());
+            None => self.context.metrics().effects_repeated.inc_by(count as u64),
+        }
+    }
+
+    fn answer(&self, run: &Run<Work>, item: &Item<Work>, answer: Answer) {
+        let answer = item
+            .work
+            .request
+            .map(|request| (request, answer.map_err(str::to_owned)));
+        self.executor.answer(run.match_id, run.epoch, item.id, answer);
+    }
+
+    async fn attempt(&self, attempt: &Attempt<Work>) -> Result<Answers, StoreError> {
+        let effects: Vec<_> = effects_of(attempt).collect();
+        match attempt.way {
+            Way::Write => self.write(&effects).await,
+            Way::Read => self.read(&effects).await,
+            Way::Single | Way::Local => {
+                let mut answers = Vec::new();
+                for (run, item) in effects {
+                    answers.push(self.perform_one(run, item).await?);
                 }
-                let id = EffectId {
-                    match_id,
-                    incarnation: u64::from(id.incarnation),
-                    event: id.event,
-                    index: id.index,
-                };
-                let write = ValueWrite {
-                    key: value_key(&module, owner, collection, key.clone())?,
-                    value,
-                    expect: match version {
-                        None => Expect::Anything,
-                        Some(version) if version.is_empty() => Expect::Absent,
-                        Some(version) => Expect::Version(version),
-                    },
-                    effect: Some((id, epoch)),
-                    owned_max: None,
-                };
-                match self.context.store().write_value(write).await.map_err(unavailable)? {
-                    Ok(WriteOutcome::Stored { version }) => Ok(vec![Entry {
-                        key,
-                        data: Default::default(),
-                        version,
-                    }]),
-                    Ok(WriteOutcome::Deleted) => Ok(Vec::new()),
-                    Ok(WriteOutcome::Conflict) => Err("conflict".into()),
-                    Ok(WriteOutcome::NotFound) => Err("not_found".into()),
-                    Ok(WriteOutcome::TooMany { .. }) => Err("too_large".into()),
-                    // This node is not the owner any more, so the answer reaches nobody.
-                    Err(_) => Err("unavailable".into()),
-                }
+                Ok(answers)
             }
-            Effect::StorageScan {
-                owner,
-                collection,
-                prefix,
-                limit,
-                ..
-            } => {
-                let key = value_key(&module, owner, collection, String::new())?;
-                let scan = Scan {
-                    module: key.module.as_deref(),
-                    owner: key.owner,
-                    collection: &key.collection,
-                    prefix: &prefix,
-                    after: None,
-                    limit: limit.min(SCAN_MAX),
-                };
-                let rows = self.context.store().scan_values(&scan).await.map_err(unavailable)?;
-                Ok(rows.into_iter().map(entry).collect())
+        }
+    }
+
+    async fn write(&self, effects: &[(&Run<Work>, &Item<Work>)]) -> Result<Answers, StoreError> {
+        let write = |(run, item): &(&Run<Work>, &Item<Work>)| {
+            let Job::Write(change) = &item.work.job else {
+                unreachable!("an attempt has effects of one way");
+            };
+            EffectWrite {
+                id: stored_id(run.match_id, item.id),
+                epoch: run.epoch,
+                change: change.clone(),
             }
-            Effect::Claim { name, .. } if !is_storable(&name) => Err("refused".into()),
-            Effect::Claim { name, .. } => match self.context.store().claim_name(&name, match_id, epoch).await {
-                Ok(()) => Ok(Vec::new()),
-                Err(ClaimError::Store(error)) => Err(unavailable(error)),
-                Err(_) => Err("taken".into()),
+        };
+        let writes: Vec<EffectWrite> = effects.iter().map(write).collect();
+        let changed = self.context.store().apply_effects(&writes).await?;
+        let answers = writes.into_iter().zip(changed);
+        Ok(answers
+            .map(|(write, changed)| Ok(self.written(write.change, changed?)))
+            .collect())
+    }
+
+    /// Returns the answer to a write. A line is sent to those who listen.
+    fn written(&self, change: Change, changed: Changed) -> Answer {
+        match (change, changed) {
+            (Change::Value(change), Changed::Value(outcome)) => match outcome {
+                WriteOutcome::Stored { version } => Ok(vec![Entry {
+                    key: change.key.key,
+                    data: Default::default(),
+                    version,
+                }]),
+                WriteOutcome::Deleted => Ok(Vec::new()),
+                WriteOutcome::Conflict => Err("conflict"),
+                WriteOutcome::NotFound => Err("not_found"),
+                WriteOutcome::TooMany { .. } => Err("too_large"),
             },
-            // Such a name is never granted.
-            Effect::Release { name } if !is_storable(&name) => Ok(Vec::new()),
-            Effect::Release { name } => {
-                self.context
-                    .store()
-                    .release_name(&name, match_id)
-                    .await
-                    .map_err(unavailable)?;
+            (Change::Line(line), Changed::Line(written)) => {
+                self.chat.said(&line, written);
                 Ok(Vec::new())
             }
-            Effect::ContentRead { collection, key, .. } => {
-                let item = self.content.get(&collection, &key);
-                let item = item.map_err(|_| "unavailable".to_owned())?;
-                Ok(item
-                    .into_iter()
-                    .map(|item| Entry {
-                        key: key.clone(),
-                        data: item.value,
-                        version: item.version.to_string(),
-                    })
-                    .collect())
+            (Change::Value(_), Changed::Line(_)) | (Change::Line(_), Changed::Value(_)) => {
+                unreachable!("the store answers a change by its kind")
             }
-            // `Effects::say` and `hosting::mail` perform these.
-            Effect::Say { .. } | Effect::Tell { .. } | Effect::Transfer { .. } => Ok(Vec::new()),
         }
     }
 
-    /// Writes a match's line into a channel, in the match's name.
-    ///
-    /// # Errors
-    /// See [`SayError`].
-    async fn say_one(&self, wanted: &EffectOf) -> Result<(), SayError> {
-        let Effect::Say { channel, text } = &wanted.effect else {
-            return Ok(());
-        };
-        // A node without chat drops the line: the match gets no answer to it in any case.
-        if self.context.check_service(Service::Chat).is_err() {
-            return Ok(());
+    async fn read(&self, effects: &[(&Run<Work>, &Item<Work>)]) -> Result<Answers, StoreError> {
+        let mut keys = Vec::new();
+        for (_, item) in effects {
+            let Job::Read(key) = &item.work.job else {
+                unreachable!("an attempt has effects of one way");
+            };
+            keys.push(key);
         }
-        let id = EffectId {
-            match_id: wanted.match_id,
-            incarnation: u64::from(wanted.id.incarnation),
-            event: wanted.id.event,
-            index: wanted.id.index,
-        };
-        let line = NewLine {
-            channel: channel.clone(),
-            sender: format!("match:{}", wanted.match_id),
-            text: text.clone(),
-            effect: Some((id, wanted.epoch)),
-        };
-        self.chat.say(wanted.match_id, channel, line).await
+        let rows = self.context.store().read_values(&keys).await?;
+        Ok(rows.into_iter().map(|row| Ok(Ok(entries(row)))).collect())
+    }
+
+    async fn perform_one(&self, run: &Run<Work>, item: &Item<Work>) -> Result<Result<Answer, Fenced>, StoreError> {
+        let store = self.context.store();
+        Ok(Ok(match &item.work.job {
+            Job::Scan { prefix, limit } => {
+                let scan = Scan {
+                    module: prefix.module.as_deref(),
+                    owner: prefix.owner,
+                    collection: &prefix.collection,
+                    prefix: &prefix.key,
+                    after: None,
+                    limit: (*limit).min(SCAN_MAX),
+                };
+                Ok(entries(store.scan_values(&scan).await?))
+            }
+            Job::Claim(name) => match store.claim_name(name, run.match_id, run.epoch).await {
+                Ok(()) => Ok(Vec::new()),
+                Err(ClaimError::Taken { .. }) => Err("taken"),
+                Err(ClaimError::Fenced) => return Ok(Err(Fenced)),
+                Err(ClaimError::Store(error)) => return Err(error),
+            },
+            Job::Release(name) => match store.release_name(name, run.match_id, run.epoch).await? {
+                Ok(()) => Ok(Vec::new()),
+                Err(fenced) => return Ok(Err(fenced)),
+            },
+            Job::Content { collection, key } => match self.content.get(collection, key) {
+                Ok(item) => Ok(Vec::from_iter(item.map(|item| Entry {
+                    key: key.clone(),
+                    data: item.value,
+                    version: item.version.to_string(),
+                }))),
+                Err(_) => Err("unavailable"),
+            },
+            Job::Refuse(error) => Err(*error),
+            Job::Write(_) | Job::Read(_) => unreachable!("an attempt has effects of one way"),
+        }))
     }
 }
 
-/// The service that performs an effect; none if the store alone does.
-fn service_of(effect: &Effect) -> Option<Service> {
-    match effect {
-        Effect::Tell { .. } | Effect::Transfer { .. } => Some(Service::Mail),
-        Effect::Say { .. } => Some(Service::Chat),
-        Effect::ContentRead { .. } => Some(Service::Content),
-        Effect::StorageRead { .. }
-        | Effect::StorageWrite { .. }
-        | Effect::StorageScan { .. }
-        | Effect::Claim { .. }
-        | Effect::Release { .. } => None,
-    }
+fn effects_of(attempt: &Attempt<Work>) -> impl Iterator<Item = (&Run<Work>, &Item<Work>)> {
+    let runs = attempt.runs.iter();
+    runs.flat_map(|run| run.items.iter().map(move |item| (run, item)))
 }
 
-fn value_key(module: &str, owner: Option<String>, collection: String, key: String) -> Result<ValueKey, String> {
-    let owner: Option<PlayerId> = match owner {
-        None => None,
-        // No values are stored under a text that is no player's id.
-        Some(owner) => Some(owner.parse().map_err(|_| "not_found".to_owned())?),
-    };
-    Ok(ValueKey {
-        module: Some(module.to_owned()),
-        owner,
-        collection,
-        key,
-    })
-}
-
-fn entry(row: ValueRow) -> Entry {
-    Entry {
+fn entries(rows: impl IntoIterator<Item = ValueRow>) -> Vec<Entry> {
+    let entry = |row: ValueRow| Entry {
         key: row.key,
         data: row.value,
         version: row.version,
-    }
-}
-
-fn unavailable(error: StoreError) -> String {
-    tracing::debug!(
-        error = &error as &dyn std::error::Error,
-        "an effect could not be performed"
-    );
-    "unavailable".into()
+    };
+    rows.into_iter().map(entry).collect()
 }

@@ -29,6 +29,12 @@ const SWEEP_EVERY: Duration = Duration::from_secs(60);
 const SWEEP_SOONEST: Duration = Duration::from_secs(1);
 const SWEPT_AT_ONCE: u32 = 10_000;
 
+/// How long the effects of a match are kept after its end. Nodes of 0.1.0 may repeat a line of chat after they have written the end.
+const EFFECTS_FOR_MS: u64 = 10 * 60_000;
+
+/// How long the row of a node is kept that does not renew it, and that no live match names.
+const NODES_FOR_MS: u64 = 7 * 24 * 3_600_000;
+
 /// Whether this node leads, and who does. Shared by everything that runs on the leader only.
 pub struct Leader {
     context: Arc<NodeContext>,
@@ -168,21 +174,40 @@ impl Leader {
         self.member.is_ready()
     }
 
-    /// Deletes records of matches that ended long enough ago. If two nodes do it at once they only share the work.
+    /// Deletes what is not needed any more. If two nodes do it at once they only share the work.
     async fn sweep(self: Arc<Self>) {
         let records_for = self.context.config().matches.records_for;
-        let records_for_ms = records_for.as_millis() as u64;
         loop {
             tokio::time::sleep(records_for.clamp(SWEEP_SOONEST, SWEEP_EVERY)).await;
-            if self.term().is_none() {
-                continue;
-            }
-            match self.context.store().sweep_matches(records_for_ms, SWEPT_AT_ONCE).await {
-                Ok(0) => {}
-                Ok(swept) => tracing::debug!(swept, "records of old matches were forgotten"),
-                Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "old records were not swept"),
+            while self.term().is_some() {
+                match self.sweep_some(records_for.as_millis() as u64).await {
+                    Ok(true) => tokio::time::sleep(SWEEP_SOONEST).await,
+                    Ok(false) => break,
+                    Err(error) => {
+                        tracing::debug!(error = &error as &dyn std::error::Error, "old records were not swept");
+                        break;
+                    }
+                }
             }
         }
+    }
+
+    /// Deletes old nodes, and some effects and records of ended matches. Returns whether more are left.
+    async fn sweep_some(&self, records_for_ms: u64) -> Result<bool, StoreError> {
+        let store = self.context.store();
+        let nodes = store.sweep_nodes(NODES_FOR_MS).await?;
+        // First the effects: a record takes those of its match with it, and with millions of them would never be done in time.
+        let effects = store
+            .sweep_effects(EFFECTS_FOR_MS.min(records_for_ms), SWEPT_AT_ONCE)
+            .await?;
+        if effects == u64::from(SWEPT_AT_ONCE) {
+            return Ok(true);
+        }
+        let records = store.sweep_matches(records_for_ms, SWEPT_AT_ONCE).await?;
+        if nodes > 0 || records > 0 {
+            tracing::debug!(records, nodes, "records of old matches and nodes were forgotten");
+        }
+        Ok(records == SWEPT_AT_ONCE as usize)
     }
 }
 

@@ -27,8 +27,11 @@ pub trait Callbacks: Send + Sync + 'static {
     fn lag_changed(&self, by_events: i64);
     /// A match continues that had waited for a backup for so long after its players were told.
     fn waited_for_backup(&self, pause: Duration);
-    /// Performs an effect of a match. False if too many wait: the match is answered `busy`.
-    fn perform(&self, wanted: EffectOf) -> bool;
+    /// Performs an effect of a match, after its earlier ones. The result comes by [`Executor::answer`](super::Executor::answer)
+    /// or [`Executor::fenced`](super::Executor::fenced). No more wait than the match's outbox holds.
+    fn perform(&self, wanted: EffectOf);
+    /// Nobody can repeat the match's effects before this one any more.
+    fn forget_effects(&self, match_id: MatchId, before: EffectId);
     /// Writes a state of a match into the store; the result comes by [`Executor::saved`](super::Executor::saved). False if too many
     /// wait.
     fn save(&self, save: Save) -> bool;
@@ -43,8 +46,9 @@ pub trait Callbacks: Send + Sync + 'static {
     fn send_receipt(&self, to: &NodeLife, receipt: Receipt);
     /// A player was seated in the match who was not in it before.
     fn player_seated(&self, match_id: MatchId, player: PlayerId);
-    /// The match is over, which must be written into its row.
-    fn match_over(&self, match_id: MatchId, epoch: u64, match_end: MatchEnd);
+    /// The match is over and its effects are answered. Its last state, if that is not in the store yet, and its end must be
+    /// written; then [`Executor::end_written`](super::Executor::end_written) is called.
+    fn match_over(&self, match_id: MatchId, epoch: u64, match_end: MatchEnd, save: Option<Save>);
     fn log(&self, match_id: MatchId, module: &str, level: LogLevel, line: String);
     /// The match is live on this node, under this tenure.
     fn match_here(&self, match_id: MatchId, tenure: Tenure, name: Option<&str>);

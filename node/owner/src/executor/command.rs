@@ -92,6 +92,8 @@ pub(super) enum RoomCommand {
     },
     /// The answer to an effect; none if the effect has no answer and was performed.
     Answer {
+        /// The epoch under which it was performed.
+        epoch: u64,
         id: EffectId,
         answer: Option<(u32, Result<Vec<Entry>, String>)>,
     },
@@ -160,6 +162,14 @@ pub(super) enum MailCommand {
 
 /// What a thread does with one of its matches.
 pub(super) enum ControlCommand {
+    /// The store has refused the match's effects under this epoch.
+    Fenced {
+        epoch: u64,
+    },
+    /// The store has answered the end of the match under this epoch.
+    EndWritten {
+        epoch: u64,
+    },
     /// The match's row says `running`: the match may send.
     Release,
     /// Send what waits, update the listings, and answer.

@@ -1,6 +1,6 @@
 //! The part of an executor thread that other threads share: its inbox, how it is woken, and the listings of its matches.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::Thread;
@@ -51,6 +51,8 @@ pub(super) struct Shard {
     pub(super) wake_up: Notify,
     /// Of the matches whose home this thread is, also while they are on the slow one.
     listings: Mutex<BTreeMap<MatchId, Listing>>,
+    /// Matches that are over, and whose end is not written yet. One is added here before it leaves `listings`.
+    ending: Mutex<BTreeSet<MatchId>>,
     /// Matches owned, private ones included; counted as `listings` are.
     pub(super) owned: AtomicU64,
     pub(super) stop: AtomicBool,
@@ -97,6 +99,10 @@ impl Shard {
 
     pub(super) fn listings(&self) -> MutexGuard<'_, BTreeMap<MatchId, Listing>> {
         self.listings.lock()
+    }
+
+    pub(super) fn ending(&self) -> MutexGuard<'_, BTreeSet<MatchId>> {
+        self.ending.lock()
     }
 }
 

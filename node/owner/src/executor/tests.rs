@@ -30,6 +30,8 @@ pub(super) struct Recorder {
     ticker: ModuleMetrics,
     ticks: Mutex<Vec<u64>>,
     pub(super) sent: Mutex<Vec<Down>>,
+    pub(super) effects: Mutex<Vec<EffectOf>>,
+    pub(super) ends: Mutex<Vec<(u64, Option<Save>)>>,
 }
 
 impl Recorder {
@@ -38,6 +40,8 @@ impl Recorder {
             ticker: metrics.module("ticker"),
             ticks: Mutex::default(),
             sent: Mutex::default(),
+            effects: Mutex::default(),
+            ends: Mutex::default(),
         })
     }
 }
@@ -62,9 +66,10 @@ impl Callbacks for Recorder {
         true
     }
     fn flushed(&self, _: usize) {}
-    fn perform(&self, _: EffectOf) -> bool {
-        true
+    fn perform(&self, wanted: EffectOf) {
+        self.effects.lock().push(wanted);
     }
+    fn forget_effects(&self, _: MatchId, _: EffectId) {}
     fn save(&self, _: Save) -> bool {
         true
     }
@@ -75,7 +80,9 @@ impl Callbacks for Recorder {
     fn mail_not_here(&self, _: &NodeLife, _: &MailMessage) {}
     fn send_receipt(&self, _: &NodeLife, _: Receipt) {}
     fn player_seated(&self, _: MatchId, _: PlayerId) {}
-    fn match_over(&self, _: MatchId, _: u64, _: MatchEnd) {}
+    fn match_over(&self, _: MatchId, epoch: u64, _: MatchEnd, save: Option<Save>) {
+        self.ends.lock().push((epoch, save));
+    }
     fn log(&self, _: MatchId, _: &str, _: LogLevel, _: String) {}
     fn match_here(&self, _: MatchId, _: Tenure, _: Option<&str>) {}
     fn match_gone(&self, _: MatchId) {}

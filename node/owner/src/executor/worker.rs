@@ -2,7 +2,7 @@
 //!
 //! Here are the loop of the thread, how a room is stepped, and how its results leave. The files of `worker/` have the other methods of
 //! [`Worker`]: `commands` (what a command does), `pausing` (frozen matches, and matches whose lease has lapsed), `away` (matches that go
-//! to the slow thread, and come back), `replicating` (matches with a copy on another node).
+//! to the slow thread, and come back), `replicating` (matches with a copy on another node), `writes` (effects, and the end after them).
 
 mod away;
 mod commands;
@@ -12,6 +12,7 @@ mod replica_state;
 mod replicating;
 mod tallies;
 mod wakes;
+mod writes;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,8 +28,8 @@ use self::away::{AWAY_FOR, Away};
 use self::owned::Owned;
 use self::tallies::Tallies;
 use self::wakes::Wakes;
-use super::callbacks::{Callbacks, EffectOf};
-use super::command::{Command, ControlCommand, RoomCommand};
+use super::callbacks::Callbacks;
+use super::command::{Command, ControlCommand};
 use super::id_map::IdMap;
 use super::shard::{Shard, Threads};
 use crate::fence::{Fence, Holds};
@@ -405,30 +406,12 @@ impl Worker {
             return;
         };
         let (match_id, epoch) = (owned.room.id(), owned.room.epoch());
-        let released = owned.room.is_open();
         for effect in effects.drain(..) {
             match effect {
-                RoomEffect::Perform { id, effect } => {
-                    let request = effect.request();
-                    let wanted = EffectOf {
-                        match_id,
-                        epoch,
-                        module: owned.room.module().into(),
-                        id,
-                        effect,
-                    };
-                    if owned.is_paused(|| self.fence.holds()) {
-                        owned.held_effects.push(wanted);
-                        continue;
-                    }
-                    owned.performing += 1;
-                    if !self.callbacks.perform(wanted) {
-                        let answer = request.map(|request| (request, Err("busy".to_owned())));
-                        self.threads
-                            .home_of(match_id)
-                            .push_always(Command::Room(match_id, RoomCommand::Answer { id, answer }));
-                    }
-                }
+                RoomEffect::Perform { id, effect } => owned.writes.push(id, effect),
+                // A node that stops may have two saves of a match under way, and cannot tell which one is in the store.
+                RoomEffect::Forget { .. } if owned.is_paused(|| self.fence.holds()) => {}
+                RoomEffect::Forget { before } => self.callbacks.forget_effects(match_id, before),
                 RoomEffect::Save(saved) => {
                     let save = Save {
                         id: match_id,
@@ -439,6 +422,9 @@ impl Worker {
                         state: saved.state,
                         part: saved.part,
                     };
+                    if owned.room.match_end().is_some() {
+                        owned.writes.save_last(save.clone());
+                    }
                     if !self.callbacks.save(save) {
                         let written = false;
                         self.threads
@@ -469,9 +455,7 @@ impl Worker {
                     let lane = self.place.lane(match_id, &self.threads);
                     self.callbacks.down(lane, &to, arrived);
                 }
-                // The row of a match that was never released does not say `running`: its creator gets the error instead.
-                RoomEffect::Over(match_end) if released => self.callbacks.match_over(match_id, epoch, match_end),
-                RoomEffect::Over(_) => {}
+                RoomEffect::Over(match_end) => owned.writes.end(match_end),
                 RoomEffect::Seated { player } => self.callbacks.player_seated(match_id, player),
                 RoomEffect::Log { level, line } => self.callbacks.log(match_id, owned.room.module(), level, line),
                 RoomEffect::Keep(taken) => self.callbacks.keep_recording(match_id, *taken),
@@ -513,6 +497,7 @@ impl Worker {
 
     fn flush_room(&mut self, slot: usize) {
         self.flush_replicated(slot);
+        self.write(slot);
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
             return;
         };
@@ -532,11 +517,13 @@ impl Worker {
         if owned.room.is_open() {
             owned.update_listing(home, &**callbacks);
         }
-        if is_alone && owned.room.is_done(owned.match_ms(now_us)) {
+        let is_done = is_alone && owned.room.is_done(owned.match_ms(now_us));
+        if is_done && owned.writes.is_end_written() {
             self.remove(slot);
             return;
         }
-        let mut wake_us = owned.next_wake_us();
+        // A room that is done only waits for answers of the store.
+        let mut wake_us = owned.next_wake_us().filter(|_| !is_done || !owned.deferred.is_empty());
         if self.place == Place::Slow
             && let Some(until) = owned.away_until
         {
@@ -607,6 +594,7 @@ impl Worker {
         if home.listings().remove(&match_id).is_some() {
             self.callbacks.match_gone(match_id);
         }
+        home.ending().remove(&match_id);
         home.owned.fetch_sub(1, Ordering::Relaxed);
         self.tallies.owned(owned.tally).dec();
         if self.place == Place::Slow {

@@ -24,6 +24,10 @@ pub(super) const FAILED_INPUTS_MAX: usize = 64;
 /// For one that cost more, the thread decides where and when the match goes on.
 const COST_FREE: Duration = Duration::from_millis(4);
 
+/// How long the row of a match that is over stays live for its last mail. The row holds the match's name, and the target may
+/// be without a node for much longer. The mail is repeated after this time too, but no backup would take it over.
+pub(super) const MAIL_BEFORE_END_MS: u64 = 60_000;
+
 impl Room {
     /// Applies one event, and handles its results.
     pub(super) fn apply(&mut self, now_ms: u64, event: Event, out: &mut Vec<RoomEffect>) {
@@ -88,8 +92,13 @@ impl Room {
         }
         self.follow_ups.extend(self.applied.follow_ups.drain(..));
         if !self.applied.effects.is_empty() {
+            let mut writes = false;
             for (id, effect) in std::mem::take(&mut self.applied.effects) {
+                writes |= matches!(effect, Effect::StorageWrite { .. } | Effect::Say { .. });
                 self.dispatch(id, effect, out);
+            }
+            if writes {
+                self.forget_effects(out);
             }
         }
         if self.applied.failure.is_some() {
@@ -127,6 +136,7 @@ impl Room {
         if self.mail.is_due {
             self.send_mail(now_ms, false, out);
         }
+        self.report_end(now_ms, out);
     }
 
     /// A call of the match logic was cut off. The match was restored to its state before the call, or is over.
@@ -149,11 +159,12 @@ impl Room {
         }
     }
 
-    /// Has an effect performed. Mail is sent by the room's own rules.
+    /// Has an effect performed. Mail is sent by the room's own rules. Effects of `load` wait for the release: they come
+    /// after those of the saved outbox, and the row may not have this room's epoch yet.
     pub(super) fn dispatch(&mut self, id: EffectId, effect: Effect, out: &mut Vec<RoomEffect>) {
         if effect.is_mail() {
             self.resolve_target(id, &effect, out);
-        } else {
+        } else if self.resumption.is_none() {
             out.push(RoomEffect::Perform { id, effect });
         }
     }
@@ -189,9 +200,31 @@ impl Room {
         if self.phase == Phase::Running {
             self.phase = Phase::Over { since_ms: now_ms };
         }
-        self.match_end = Some(match_end.clone());
+        self.match_end = Some(match_end);
         self.is_changed = true;
-        out.push(RoomEffect::Over(match_end));
+    }
+
+    /// Has the end written, once the match is released and its last mail has arrived. As long as the row is live, a backup
+    /// would deliver that mail if this node died.
+    pub(super) fn report_end(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
+        if let Some(due_ms) = self.end_due_ms()
+            && now_ms >= due_ms
+            && let Some(match_end) = &self.match_end
+        {
+            self.is_end_reported = true;
+            out.push(RoomEffect::Over(match_end.clone()));
+        }
+    }
+
+    /// When the end is reported at the latest; none if the match is not over, or its end is reported.
+    pub(super) fn end_due_ms(&self) -> Option<u64> {
+        match self.phase {
+            Phase::Over { since_ms } if !self.is_end_reported => {
+                let has_mail = self.game.part().outbox().values().any(Effect::is_mail);
+                Some(if has_mail { since_ms + MAIL_BEFORE_END_MS } else { 0 })
+            }
+            Phase::Starting | Phase::Running | Phase::Over { .. } => None,
+        }
     }
 
     fn note_emptiness(&mut self, now_ms: u64) {

@@ -220,7 +220,7 @@ impl Room {
     /// The whole room as it is now; none if the match has no history.
     pub fn capture_room(&mut self, now_ms: u64) -> Option<CapturedRoom> {
         if !self.game.history()?.journal().is_empty() {
-            self.game.renew_base();
+            self.renew_base();
         }
         Some(CapturedRoom {
             history: self.game.history()?.clone(),

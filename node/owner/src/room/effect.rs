@@ -13,6 +13,8 @@ use rookery_runtime::matches::recording::MatchCapture;
 pub enum RoomEffect {
     /// Perform an effect of the match logic, and pass the answer to [`Room::answer`](super::Room::answer).
     Perform { id: EffectId, effect: Effect },
+    /// Nobody can repeat the effects before this one any more, so the store may forget them.
+    Forget { before: EffectId },
     /// Look up which match has this name. The result goes to [`Room::found`](super::Room::found).
     Find { name: String },
     /// Send this message to the match that it is for. The room resends it until a receipt comes.
@@ -21,7 +23,7 @@ pub enum RoomEffect {
     Receipt { to: NodeLife, receipt: Receipt },
     /// Write this state into the store.
     Save(Box<SavedState>),
-    /// The match is over, which must be written into its row.
+    /// The match is over, which must be written into its row once all its effects are answered.
     Over(MatchEnd),
     /// Tell the node of this session that its player has arrived here from that match.
     Arrived {

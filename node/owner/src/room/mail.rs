@@ -31,9 +31,6 @@ pub(crate) const IN_FLIGHT_MAX: usize = 64;
 /// moved.
 pub(crate) const RESEND_AFTER_MS: u64 = 1_000;
 
-/// How long a match that is over tries to deliver its last messages.
-const AFTER_THE_END_MS: u64 = 60_000;
-
 /// How long a player who has arrived may be without a connection before they count as away. The connection follows as
 /// soon as the match that they left has the receipt.
 const CLAIMED_WITHIN_MS: u64 = 10_000;
@@ -470,10 +467,9 @@ impl Room {
         self.mail.notify_at_ms = (!self.mail.arrivals.is_empty()).then_some(now_ms + NOTIFY_ARRIVAL_EVERY_MS);
     }
 
-    /// Until when a match that is over waits for the receipts of its last messages.
-    pub(super) fn mail_until_ms(&self, over_since_ms: u64) -> Option<u64> {
-        let waits = !self.mail.lookups.is_empty() || !self.game.part().posted().is_empty();
-        waits.then_some(over_since_ms + AFTER_THE_END_MS)
+    /// Whether mail waits for its target to be found, or for a receipt.
+    pub(super) fn has_mail(&self) -> bool {
+        !self.mail.lookups.is_empty() || !self.game.part().posted().is_empty()
     }
 }
 

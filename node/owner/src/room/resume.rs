@@ -33,6 +33,7 @@ impl Room {
         state: Bytes,
         out: &mut Vec<RoomEffect>,
     ) -> Result<(), Refusal> {
+        self.resumption = Some(why);
         self.apply(now_ms, Event::Load { saved_by, state }, out);
         if let Some(reason) = self.applied.refused.take() {
             let message = "the module does not go on from what was saved";
@@ -42,7 +43,6 @@ impl Room {
             let message = "the module failed to go on from what was saved";
             return Err(Refusal::new(ErrorCode::ModuleInvalid, message).with("reason", reason.as_str()));
         }
-        self.resumption = Some(why);
         Ok(())
     }
 

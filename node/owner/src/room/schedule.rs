@@ -37,10 +37,13 @@ impl Room {
         }
         match self.phase {
             Phase::Starting => None,
-            Phase::Over { since_ms } => match self.mail_until_ms(since_ms) {
-                Some(until_ms) => Some(self.mail_due_ms().map_or(until_ms, |due_ms| due_ms.min(until_ms))),
-                None => Some(since_ms + OVER_FOR_MS),
-            },
+            Phase::Over { since_ms } => {
+                let next = match self.has_mail() {
+                    true => self.mail_due_ms(),
+                    false => self.is_end_reported.then_some(since_ms + OVER_FOR_MS),
+                };
+                next.into_iter().chain(self.end_due_ms()).min()
+            }
             Phase::Running => {
                 let part = self.game.part();
                 let grace = part.first_away_since_ms().map(|since_ms| since_ms + self.grace_ms);
@@ -72,6 +75,7 @@ impl Room {
         if self.mail_due_ms().is_some_and(|due_ms| now_ms >= due_ms) {
             self.wake_mail(now_ms, out);
         }
+        self.report_end(now_ms, out);
         if self.phase != Phase::Running || !self.drain_follow_ups(now_ms, &has_time, out) {
             return;
         }
@@ -203,14 +207,12 @@ impl Room {
         }
     }
 
-    /// Whether the room may be dropped: the match is over, and all gateways have confirmed that, or had the time to.
+    /// Whether the room may be dropped: the match is over, its mail has arrived, and all gateways have confirmed the
+    /// end, or had the time to.
     pub fn is_done(&self, now_ms: u64) -> bool {
         match self.phase {
-            Phase::Over { .. } if self.is_busy() => false,
-            Phase::Over { since_ms } => match self.mail_until_ms(since_ms) {
-                Some(until_ms) => now_ms >= until_ms,
-                None => now_ms >= since_ms + OVER_FOR_MS || self.streams.iter().all(Stream::is_settled),
-            },
+            Phase::Over { .. } if self.is_busy() || self.has_mail() || !self.is_end_reported => false,
+            Phase::Over { since_ms } => now_ms >= since_ms + OVER_FOR_MS || self.streams.iter().all(Stream::is_settled),
             Phase::Starting | Phase::Running => false,
         }
     }

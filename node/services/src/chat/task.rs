@@ -37,6 +37,10 @@ const COMPARE_AGAIN: Duration = Duration::from_millis(500);
 const SWEEP_EVERY: Duration = Duration::from_secs(10);
 const SWEPT_CHANNELS: u32 = 200;
 
+/// The pause after a sweep that has deleted as many rows as it covers channels. Every match may have a channel, so more may
+/// come than the usual pace removes.
+const SWEEP_ON_AFTER: Duration = Duration::from_millis(100);
+
 /// When a `dm:` is opened on a node, lines that were written this shortly before may still be on their way here, and at most this many. Two
 /// players at their limit of 10 lines/s and 20 at once write 80 lines while the directory learns of a session.
 const BEFORE_FIRST_MS: u64 = 10_000;
@@ -145,9 +149,9 @@ impl Chat {
 
     /// Deletes old lines, some channels at a time.
     async fn sweep(self: Arc<Self>) {
-        let mut after = String::new();
+        let (mut after, mut pause) = (String::new(), SWEEP_EVERY);
         loop {
-            tokio::time::sleep(SWEEP_EVERY).await;
+            tokio::time::sleep(std::mem::replace(&mut pause, SWEEP_EVERY)).await;
             let config = &self.context.config().chat;
             let (keep_ms, keep_lines) = (config.keep.as_millis() as u64, u64::from(config.keep_lines));
             let swept = self
@@ -157,7 +161,10 @@ impl Chat {
             match swept.await {
                 Ok(swept) => {
                     if swept.deleted > 0 {
-                        tracing::debug!(lines = swept.deleted, "old lines were deleted");
+                        tracing::debug!(rows = swept.deleted, "old lines were deleted");
+                    }
+                    if swept.deleted >= SWEPT_CHANNELS.into() {
+                        pause = SWEEP_ON_AFTER;
                     }
                     after = swept.after.unwrap_or_default();
                 }

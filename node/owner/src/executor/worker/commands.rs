@@ -99,8 +99,10 @@ impl Worker {
 
     /// Delivers a command to the room of this match, or answers it if the match is not here.
     fn route(&mut self, match_id: MatchId, command: RoomCommand) {
-        if let RoomCommand::Answer { .. } = command {
-            self.performed(match_id);
+        if let RoomCommand::Answer { epoch, id, .. } = command
+            && !self.performed(match_id, epoch, id)
+        {
+            return;
         }
         match self.slot(match_id).filter(|slot| self.accepts(*slot, &command)) {
             // The lease has lapsed: the gateway keeps its numbered inputs, and resends them.
@@ -197,7 +199,7 @@ impl Worker {
             RoomCommand::Up { from, up } => {
                 self.finish_and_step(slot, |room, now_ms, out| room.up(now_ms, &from, up, out));
             }
-            RoomCommand::Answer { id, answer } => {
+            RoomCommand::Answer { id, answer, .. } => {
                 self.finish_and_step(slot, |room, now_ms, out| room.answer(now_ms, id, answer, out));
             }
             RoomCommand::Mail(mail) => {
@@ -256,7 +258,7 @@ impl Worker {
             }
             ControlCommand::Release => {
                 if let Some(slot) = slot {
-                    self.release(slot, match_id);
+                    self.release(slot);
                 }
             }
             ControlCommand::Saved { epoch, written } => {
@@ -266,7 +268,20 @@ impl Worker {
                         .is_some_and(|owned| owned.first_epoch <= epoch)
                 };
                 if let Some(slot) = slot.filter(is_its) {
+                    if let Some(owned) = &mut self.rooms[slot] {
+                        owned.writes.saved(written);
+                    }
                     self.step_room(slot, |room, _, _| room.saved(written));
+                }
+            }
+            ControlCommand::Fenced { epoch } => {
+                if let Some(slot) = slot {
+                    self.fenced(slot, epoch);
+                }
+            }
+            ControlCommand::EndWritten { epoch } => {
+                if let Some(slot) = slot {
+                    self.end_written(slot, epoch);
                 }
             }
             ControlCommand::Freeze { reply } => {
@@ -408,15 +423,8 @@ impl Worker {
         self.add_room(Box::new(owned))
     }
 
-    fn release(&mut self, slot: usize, match_id: MatchId) {
-        // The end of a match that finished in `start` was not reported yet.
-        let match_end = self.finish_and_step(slot, |room, now_ms, out| {
-            room.release(now_ms, out);
-            room.match_end().cloned().map(|match_end| (room.epoch(), match_end))
-        });
-        if let Some(Some((epoch, match_end))) = match_end {
-            self.callbacks.match_over(match_id, epoch, match_end);
-        }
+    fn release(&mut self, slot: usize) {
+        self.finish_and_step(slot, |room, now_ms, out| room.release(now_ms, out));
         self.begin_replicating(slot);
     }
 

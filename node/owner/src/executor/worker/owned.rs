@@ -11,7 +11,8 @@ use rookery_protocol::peer::{Budget, MatchView};
 
 use super::replica_state::Replicating;
 use super::tallies::TallyIndex;
-use crate::executor::callbacks::{Callbacks, EffectOf};
+use super::writes::Writes;
+use crate::executor::callbacks::Callbacks;
 use crate::executor::command::RoomCommand;
 use crate::executor::shard::{Listing, Shard};
 use crate::fence::Holds;
@@ -32,10 +33,9 @@ pub(super) struct Owned {
     pub(super) replicating: Option<Box<Replicating>>,
     /// The epoch under which the match came to this node. Each new backup means a later one.
     pub(super) first_epoch: u64,
-    /// Effects that are being performed, and have no answer yet.
-    pub(super) performing: u32,
-    /// Effects that the match asked for while it was paused.
-    pub(super) held_effects: Vec<EffectOf>,
+    pub(super) writes: Writes,
+    /// The lists and the directory know that the match is over.
+    is_unlisted: bool,
     /// Commands that came since the match was frozen; none while it is not frozen.
     pub(super) frozen: Option<VecDeque<RoomCommand>>,
     /// Commands that came while the room was busy or throttled; empty while the match is frozen.
@@ -70,10 +70,10 @@ impl Owned {
         Self {
             replicating: None,
             first_epoch: room.epoch(),
-            performing: 0,
+            writes: Writes::default(),
+            is_unlisted: false,
             origin_us: origin_us(now_us, began_ms, room.game().part().start().tick_hz),
             room,
-            held_effects: Vec::new(),
             frozen: None,
             deferred: VecDeque::new(),
             paused_for: None,
@@ -95,6 +95,15 @@ impl Owned {
             .as_ref()
             .and_then(|replicating| replicating.waits_for());
         view.waits = self.paused_for.or(waits).map(str::to_owned);
+        // Whoever reads `ended` may count on the match's last writes.
+        if self.room.match_end().is_some() && self.room.is_open() {
+            let is_held = self.primary().is_some_and(|primary| !primary.is_settled());
+            if is_held || self.writes.has_effects() {
+                view.status = "running".into();
+                view.waits
+                    .get_or_insert(if is_held { "backup" } else { "store" }.into());
+            }
+        }
         view.backup = self.backup().map(|backup| backup.name.clone());
         if let Some(usage) = &mut view.usage {
             let limit_us = self.room.game().part().start().limits.call_cpu_us;
@@ -162,6 +171,9 @@ impl Owned {
 
     /// Updates how the match is shown in lists and in the directory, if that changed since the last call.
     pub(super) fn update_listing(&mut self, shard: &Shard, callbacks: &dyn Callbacks) {
+        if self.room.match_end().is_some() {
+            return self.unlist(shard, callbacks);
+        }
         let is_current = self
             .listing
             .as_ref()
@@ -187,23 +199,26 @@ impl Owned {
             lacks_backup: self.room.config().backups == BackupRule::Impossible
                 || self.primary().is_some_and(|primary| primary.machine().is_degraded()),
         };
-        let over = self.room.match_end().is_some();
         let tenure = listing.tenure;
-        let before = {
-            let mut listings = shard.listings();
-            match over {
-                true => listings.remove(&start.match_id),
-                false => listings.insert(start.match_id, listing),
-            }
-        };
-        match (over, before) {
-            (true, Some(_)) => callbacks.match_gone(start.match_id),
-            (false, before) if before.as_ref().is_none_or(|before| before.tenure.epoch != tenure.epoch) => {
-                callbacks.match_here(start.match_id, tenure, start.name.as_deref());
-            }
-            (true, None) | (false, _) => {}
+        let before = shard.listings().insert(start.match_id, listing);
+        if before.is_none_or(|before| before.tenure.epoch != tenure.epoch) {
+            callbacks.match_here(start.match_id, tenure, start.name.as_deref());
         }
         self.listing = Some(listed);
+    }
+
+    /// Takes a match that is over out of the lists and the directory.
+    fn unlist(&mut self, shard: &Shard, callbacks: &dyn Callbacks) {
+        if std::mem::replace(&mut self.is_unlisted, true) {
+            return;
+        }
+        let match_id = self.room.id();
+        if !self.writes.is_end_written() {
+            shard.ending().insert(match_id);
+        }
+        if shard.listings().remove(&match_id).is_some() {
+            callbacks.match_gone(match_id);
+        }
     }
 }
 

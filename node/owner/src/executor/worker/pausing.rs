@@ -7,10 +7,8 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{Down, DownFrame};
 
 use super::Worker;
-use crate::executor::callbacks::EffectOf;
 use crate::executor::command::{Frozen, MailCommand, RoomCommand};
 use crate::primary::OwnerInput;
-use crate::room::RoomEffect;
 use rookery_runtime::wasm::Module;
 
 impl Worker {
@@ -59,7 +57,6 @@ impl Worker {
             }
         }
         self.touch(slot);
-        self.perform_held(slot);
         // Mail that the match sent while it was frozen was dropped.
         self.deliver(slot, RoomCommand::Mail(MailCommand::Resend));
         queued.into_iter().for_each(|command| self.deliver(slot, command));
@@ -128,26 +125,12 @@ impl Worker {
         if !owned.room.config().leased {
             return;
         }
-        let (was_notified, is_frozen) = (owned.paused_for.take().is_some(), owned.frozen.is_some());
+        let was_notified = owned.paused_for.take().is_some();
         self.touch(slot);
         self.ownership(slot, OwnerInput::Wake);
         if was_notified {
             self.send_pause_state(slot, None);
         }
-        if !is_frozen {
-            self.perform_held(slot);
-        }
-    }
-
-    fn perform_held(&mut self, slot: usize) {
-        let Some(Some(owned)) = self.rooms.get_mut(slot) else {
-            return;
-        };
-        let held = owned.held_effects.drain(..);
-        let mut held: Vec<RoomEffect> = held
-            .map(|EffectOf { id, effect, .. }| RoomEffect::Perform { id, effect })
-            .collect();
-        self.perform(slot, &mut held);
     }
 }
 

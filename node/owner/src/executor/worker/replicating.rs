@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use rookery_ownership::row::FIRST_EPOCH;
+use rookery_protocol::NodeLife;
 use rookery_protocol::peer::{Down, MoveCause};
-use rookery_protocol::{MatchId, NodeLife};
 use tokio::sync::oneshot;
 
 use super::Worker;
@@ -69,15 +69,6 @@ impl Worker {
         }
     }
 
-    /// An effect was performed. A swap may wait for that, also while the room does not take the answer.
-    pub(super) fn performed(&mut self, match_id: MatchId) {
-        let Some(slot) = self.slot(match_id) else { return };
-        if let Some(owned) = &mut self.rooms[slot] {
-            owned.performing = owned.performing.saturating_sub(1);
-        }
-        self.touch(slot);
-    }
-
     pub(super) fn begin_move(&mut self, slot: usize, to: NodeLife, cause: MoveCause, reply: oneshot::Sender<Duration>) {
         let Some(owned) = &mut self.rooms[slot] else { return };
         let is_moving = owned.primary().is_some_and(Primary::is_moving);
@@ -130,7 +121,7 @@ impl Worker {
         };
         let pass = Pass {
             moment: lease.at(owned.match_ms(self.clock.as_micros() as u64)),
-            is_writing: owned.performing > 0,
+            is_writing: owned.writes.is_performing(),
             is_frozen: owned.frozen.is_some(),
         };
         let (room, primary, callbacks) = (&mut owned.room, &mut replicating.primary, &*self.callbacks);
@@ -150,7 +141,7 @@ impl Worker {
             |gateway, frame| callbacks.down(lane, gateway, Down::Frame(frame)),
             &mut effects,
         );
-        let is_over = room.match_end().is_some() && primary.is_settled();
+        let is_over = room.is_end_reported() && primary.is_settled();
         if let Some(command) = replicating.after_swap.take_if(|_| !primary.machine().is_swapping()) {
             self.threads
                 .home_of(match_id)

@@ -1,0 +1,151 @@
+//! A thread that is stepped here, with one match that asks for an effect when somebody joins.
+
+use std::sync::Arc;
+
+use rookery_base::metrics::Metrics;
+use rookery_runtime::matches::event::EndReason;
+use rookery_runtime::wasm::{Engine, EngineConfig};
+use rookery_test_guest::Guest;
+use tokio::sync::oneshot;
+
+use super::*;
+use crate::executor::Executor;
+use crate::executor::command::{Command, ControlCommand, RoomCommand};
+use crate::executor::tests::{Recorder, join, life, new_match};
+use crate::executor::worker::{Did, Place};
+use crate::fence::Fence;
+use crate::room::RoomConfig;
+
+struct Thread {
+    id: MatchId,
+    executor: Executor,
+    worker: Worker,
+    recorder: Arc<Recorder>,
+    fence: Fence,
+}
+
+impl Thread {
+    /// The match is held under the lease, and has asked for its effect.
+    fn new(save_every_ms: Option<u64>) -> (Self, EffectId) {
+        let guest = Guest::new("clerk")
+            .on("join", "(call $claim (i32.const 1) @'desk') (call $ok)")
+            .on(
+                "answer",
+                "(if (local.get $is_error) (then (call $claim (i32.const 2) @'chair')))",
+            );
+        let engine = Engine::new(EngineConfig::default()).unwrap();
+        let (module, metrics) = (engine.compile(&guest.component()).unwrap(), Metrics::new());
+        let (executor, recorder, fence) = (Executor::new(1), Recorder::new(&metrics), Fence::default());
+        fence.open_until(u64::MAX / 2);
+        let worker = executor.worker(Place::Home(0), Arc::clone(&recorder) as _, fence.clone());
+        let mut new = Box::new(new_match(1, &module, &metrics));
+        new.config = RoomConfig {
+            leased: true,
+            save_every_ms,
+            ..new.config
+        };
+        let (id, reply) = (MatchId::from_u128(1), oneshot::channel().0);
+        worker.shard.push_always(Command::Create { new, reply });
+        executor.release(id);
+        assert!(executor.up(life(), join(1)));
+        let mut thread = Self {
+            id,
+            executor,
+            worker,
+            recorder,
+            fence,
+        };
+        let (_, effect) = thread.performed()[0];
+        (thread, effect)
+    }
+
+    /// Runs the thread, and returns the effects that it has handed on since the last call, with their epochs.
+    fn performed(&mut self) -> Vec<(u64, EffectId)> {
+        while self.worker.pass() != Did::Nothing {}
+        let mut effects = self.recorder.effects.lock();
+        effects.drain(..).map(|wanted| (wanted.epoch, wanted.id)).collect()
+    }
+
+    /// Runs the thread, and returns the ends that it has handed on: their epochs, and whether they have a state.
+    fn ends(&mut self) -> Vec<(u64, bool)> {
+        while self.worker.pass() != Did::Nothing {}
+        let ends = self.recorder.ends.lock();
+        ends.iter().map(|(epoch, save)| (*epoch, save.is_some())).collect()
+    }
+
+    fn end(&self) {
+        let (reason, reply) = (EndReason::Operator, oneshot::channel().0);
+        assert!(self.executor.send(self.id, RoomCommand::End { reason, reply }));
+    }
+
+    fn answer(&self, epoch: u64, id: EffectId) {
+        self.executor.answer(self.id, epoch, id, Some((1, Ok(Vec::new()))));
+    }
+}
+
+#[test]
+fn the_end_waits_for_the_effects_and_the_match_is_ending_until_it_is_written() {
+    let (mut thread, effect) = Thread::new(None);
+    thread.end();
+    assert_eq!(thread.ends(), []);
+    assert!(thread.executor.is_ending(thread.id) && thread.executor.leased().is_empty());
+    thread.answer(1, effect);
+    assert_eq!((thread.ends(), thread.executor.ending()), (vec![(1, false)], 1));
+    thread.executor.end_written(thread.id, 1);
+    assert_eq!((thread.ends().len(), thread.executor.ending()), (1, 0));
+}
+
+#[test]
+fn the_end_does_not_pass_effects_that_wait_for_the_lease() {
+    let (mut thread, effect) = Thread::new(None);
+    thread.fence.open_until(1);
+    thread
+        .executor
+        .answer(thread.id, 1, effect, Some((1, Err("taken".into()))));
+    thread.end();
+    assert_eq!((thread.performed(), thread.ends()), (vec![], vec![]));
+    thread.fence.open_until(u64::MAX / 2);
+    thread.executor.lease_restored();
+    let (_, second) = thread.performed()[0];
+    assert_eq!(thread.ends(), []);
+    thread.answer(1, second);
+    assert_eq!(thread.ends(), [(1, false)]);
+}
+
+#[test]
+fn a_last_state_that_was_not_written_goes_with_the_end() {
+    for written in [false, true] {
+        let (mut thread, effect) = Thread::new(Some(60_000));
+        thread.executor.saved(thread.id, 1, true);
+        thread.answer(1, effect);
+        thread.end();
+        assert_eq!(thread.ends(), []);
+        thread.executor.saved(thread.id, 1, written);
+        assert_eq!(thread.ends(), [(1, !written)]);
+    }
+}
+
+#[test]
+fn effects_are_repeated_under_the_epoch_that_a_failed_move_leaves() {
+    let (mut thread, effect) = Thread::new(None);
+    let reply = oneshot::channel().0;
+    thread.executor.control(thread.id, ControlCommand::Freeze { reply });
+    thread.executor.fenced(thread.id, 1);
+    assert_eq!(thread.performed(), []);
+    thread.executor.thaw(thread.id, 2);
+    assert_eq!(thread.performed(), [(2, effect)]);
+    thread.end();
+    thread.answer(1, effect);
+    assert_eq!(thread.ends(), [], "the repeat is still on its way");
+    thread.answer(2, effect);
+    assert_eq!(thread.ends(), [(2, false)]);
+}
+
+#[test]
+fn a_match_whose_effects_are_fenced_is_dropped_without_an_end() {
+    let (mut thread, _) = Thread::new(None);
+    thread.end();
+    thread.executor.fenced(thread.id, 1);
+    assert_eq!(thread.ends(), []);
+    assert_eq!((thread.executor.owned(), thread.executor.ending()), (0, 0));
+}

@@ -1,0 +1,160 @@
+//! The order of a room's effects, which of them the store may forget, and when its end is reported.
+
+use rookery_protocol::peer::Receipt;
+
+use super::*;
+use crate::room::apply::MAIL_BEFORE_END_MS;
+use crate::room::repeats::FORGET_EVERY_MS;
+
+/// Claims a name when it is loaded, and says a line for each message. A message with a payload also has it write to `post`, and finish.
+fn clerk() -> &'static Module {
+    static CLERK: OnceLock<Module> = OnceLock::new();
+    CLERK.get_or_init(|| {
+        let guest = Guest::new("clerk")
+            .on("load", "(call $claim (i32.const 1) @'desk') (call $ok)")
+            .on(
+                "message",
+                "(call $say @'room:hall' @'hello')
+                 (if (local.get $len) (then (call $tell (i32.const 3) @'post' @'bye') (call $finish @'')))",
+            );
+        let engine = Engine::new(EngineConfig::default()).unwrap();
+        engine.compile(&guest.component()).unwrap()
+    })
+}
+
+fn seated() -> Room {
+    let mut room = room_of(clerk());
+    join(&mut room, "a", 1);
+    room
+}
+
+fn input(room: &mut Room, now_ms: u64, data: &'static str) -> Vec<RoomEffect> {
+    let body = UpBody::Input {
+        seat: 1,
+        attachment: 1,
+        n: 0,
+        id: None,
+        data: data.into(),
+    };
+    say(room, now_ms, "a", body)
+}
+
+fn performed(out: &[RoomEffect]) -> Vec<EffectId> {
+    let ids = out.iter().filter_map(|effect| match effect {
+        RoomEffect::Perform { id, .. } => Some(*id),
+        _ => None,
+    });
+    ids.collect()
+}
+
+fn forgotten(out: &[RoomEffect]) -> Option<EffectId> {
+    out.iter().find_map(|effect| match effect {
+        RoomEffect::Forget { before } => Some(*before),
+        _ => None,
+    })
+}
+
+fn has_end(out: &[RoomEffect]) -> bool {
+    out.iter().any(|effect| matches!(effect, RoomEffect::Over(_)))
+}
+
+/// What a room does that continues from this state.
+fn continued(saved: SavedState) -> Vec<RoomEffect> {
+    let part = HostPart::decode(&saved.part).unwrap().resumed(1, 0);
+    let (mut next, mut out) = (Room::new(Match::restore(clerk(), part).unwrap(), config(2)), Vec::new());
+    next.load(0, Resumption::Restored, "1.0.0".into(), saved.state, &mut out)
+        .unwrap();
+    assert!(performed(&out).is_empty(), "the row may have another epoch still");
+    next.release(0, &mut out);
+    out
+}
+
+#[test]
+fn what_load_asks_for_is_performed_once_and_after_what_was_saved() {
+    let mut room = seated();
+    let first = performed(&input(&mut room, 0, ""))[0];
+    let mut out = Vec::new();
+    room.save_now(0, &mut out);
+    let again = performed(&continued(saved(&out).unwrap()));
+    assert!(
+        matches!(again[..], [old, new] if old == first && new.incarnation == 1),
+        "{again:?}"
+    );
+}
+
+#[test]
+fn a_match_that_is_restored_from_its_last_state_repeats_its_last_effects() {
+    let out = input(&mut seated(), 0, "last");
+    let again = continued(saved(&out).unwrap());
+    assert_eq!(performed(&again)[0], performed(&out)[0]);
+    assert!(again.iter().any(|effect| matches!(effect, RoomEffect::Find { .. })));
+    assert!(!has_end(&again), "its mail has not arrived");
+}
+
+#[test]
+fn nothing_is_forgotten_that_the_save_in_the_store_would_repeat() {
+    let (mut room, mut out) = (seated(), Vec::new());
+    let first = input(&mut room, FORGET_EVERY_MS, "");
+    assert_eq!(forgotten(&first), None, "an earlier owner's save may be in the store");
+    let first = performed(&first)[0];
+    room.save_now(FORGET_EVERY_MS, &mut out);
+    room.saved(true);
+    room.answer(FORGET_EVERY_MS, first, None, &mut out);
+    for (round, written) in [(2, false), (3, true)] {
+        room.save_now(round * FORGET_EVERY_MS, &mut out);
+        assert_eq!(forgotten(&input(&mut room, round * FORGET_EVERY_MS, "")), Some(first));
+        room.saved(written);
+    }
+    let open = *room.game().part().outbox().keys().next().unwrap();
+    assert_eq!(forgotten(&input(&mut room, 4 * FORGET_EVERY_MS - 1, "")), None);
+    assert_eq!(forgotten(&input(&mut room, 4 * FORGET_EVERY_MS, "")), Some(open));
+}
+
+#[test]
+fn a_match_that_is_never_saved_has_all_before_its_outbox_forgotten() {
+    let mut room = seated();
+    room.saving = None;
+    let [answered, open] = [0, 1].map(|now_ms| performed(&input(&mut room, now_ms, ""))[0]);
+    room.answer(1, answered, None, &mut Vec::new());
+    assert_eq!(forgotten(&input(&mut room, FORGET_EVERY_MS, "")), Some(open));
+}
+
+/// A room that has finished with a message to `post`, which is on its way.
+fn finished_with_mail() -> (Room, Receipt) {
+    let (mut room, post) = (seated(), MatchId::from_u128(9));
+    let mut out = input(&mut room, 0, "last");
+    room.found(0, "post", Ok(post), &mut out);
+    assert!(room.match_end().is_some() && !has_end(&out));
+    let receipt = Receipt {
+        from: post,
+        to: room.id(),
+        last: 1,
+        refused: Vec::new(),
+        is_over: false,
+        epoch: 1,
+    };
+    (room, receipt)
+}
+
+#[test]
+fn the_end_is_reported_when_the_last_mail_has_arrived() {
+    let ((mut room, receipt), mut out) = (finished_with_mail(), Vec::new());
+    room.receipt(5, &life("b"), receipt, &mut out);
+    assert!(has_end(&out));
+}
+
+#[test]
+fn last_mail_is_repeated_until_it_arrives_but_holds_the_end_up_only_for_a_while() {
+    let (mut room, receipt) = finished_with_mail();
+    let (mut now_ms, mut ends) = (0, Vec::new());
+    while now_ms < 3 * MAIL_BEFORE_END_MS {
+        now_ms = room.next_wake_ms().unwrap();
+        let mut out = Vec::new();
+        room.wake(now_ms, || true, &mut out);
+        assert!(out.iter().any(|effect| matches!(effect, RoomEffect::Mail(_))) && !room.is_done(now_ms));
+        ends.extend(has_end(&out).then_some(now_ms));
+    }
+    assert_eq!(ends, [MAIL_BEFORE_END_MS]);
+    room.receipt(now_ms, &life("b"), receipt, &mut Vec::new());
+    assert!(room.is_done(now_ms));
+}

@@ -1,0 +1,131 @@
+//! What an effect asks of the node, once its arguments are checked.
+
+use bytes::Bytes;
+use rookery_config::Service;
+use rookery_owner::executor::EffectOf;
+use rookery_protocol::{MatchId, PlayerId};
+use rookery_runtime::matches::effect::Effect;
+use rookery_store::{Change, Expect, Line, ValueChange, ValueKey, is_storable};
+
+use super::Effects;
+use super::queue::{Item, Way};
+
+/// An effect that is ready to be performed.
+#[derive(Debug)]
+pub(super) struct Work {
+    /// The number under which the match expects an answer, if it does.
+    pub(super) request: Option<u32>,
+    pub(super) job: Job,
+}
+
+#[derive(Debug)]
+pub(super) enum Job {
+    Write(Change),
+    Read(ValueKey),
+    /// The key is the prefix.
+    Scan {
+        prefix: ValueKey,
+        limit: u32,
+    },
+    Claim(String),
+    Release(String),
+    Content {
+        collection: String,
+        key: String,
+    },
+    /// It is not performed, and the match gets this error.
+    Refuse(&'static str),
+}
+
+impl Effects {
+    /// Checks an effect, and says how it is performed.
+    pub(super) fn item(&self, wanted: EffectOf) -> Item<Work> {
+        let (request, bytes) = (wanted.effect.request(), wanted.effect.bytes());
+        let job = self.job(wanted.match_id, &wanted.module, wanted.effect);
+        let job = job.unwrap_or_else(Job::Refuse);
+        let way = match job {
+            Job::Write(_) => Way::Write,
+            Job::Read(_) => Way::Read,
+            Job::Scan { .. } | Job::Claim(_) | Job::Release(_) => Way::Single,
+            Job::Content { .. } | Job::Refuse(_) => Way::Local,
+        };
+        Item {
+            id: wanted.id,
+            way,
+            bytes,
+            work: Work { request, job },
+        }
+    }
+
+    fn job(&self, match_id: MatchId, module: &str, effect: Effect) -> Result<Job, &'static str> {
+        let served = |service| self.context.check_service(service).map_err(|_| "unavailable");
+        Ok(match effect {
+            Effect::StorageRead {
+                owner, collection, key, ..
+            } => Job::Read(value_key(module, owner, collection, key)?),
+            Effect::StorageWrite {
+                owner,
+                collection,
+                key,
+                value,
+                version,
+                ..
+            } => write(value_key(module, owner, collection, key)?, value, version)?,
+            Effect::StorageScan {
+                owner,
+                collection,
+                prefix,
+                limit,
+                ..
+            } => Job::Scan {
+                prefix: value_key(module, owner, collection, prefix)?,
+                limit,
+            },
+            Effect::Claim { name, .. } | Effect::Release { name } if !is_storable(&name) => return Err("refused"),
+            Effect::Claim { name, .. } => Job::Claim(name),
+            Effect::Release { name } => Job::Release(name),
+            Effect::ContentRead { collection, key, .. } => {
+                served(Service::Content)?;
+                Job::Content { collection, key }
+            }
+            Effect::Say { channel, text } => {
+                served(Service::Chat)?;
+                let name = self.chat.check_line(match_id, &channel, &text).map_err(|error| {
+                    tracing::warn!(target = %match_id, module, %error, "what a match said was not written");
+                    "refused"
+                })?;
+                Job::Write(Change::Line(Line {
+                    channel: name.to_string(),
+                    sender: format!("match:{match_id}"),
+                    text,
+                }))
+            }
+            // Rooms send mail themselves, by `hosting::mail`.
+            Effect::Tell { .. } | Effect::Transfer { .. } => return Err("unavailable"),
+        })
+    }
+}
+
+fn write(key: ValueKey, value: Option<Bytes>, version: Option<String>) -> Result<Job, &'static str> {
+    // Values that an earlier version stored under such a key on SQLite can still be read and deleted.
+    if value.is_some() && !(is_storable(&key.collection) && is_storable(&key.key)) {
+        return Err("refused");
+    }
+    let expect = match version {
+        None => Expect::Anything,
+        Some(version) if version.is_empty() => Expect::Absent,
+        Some(version) => Expect::Version(version),
+    };
+    Ok(Job::Write(Change::Value(ValueChange { key, value, expect })))
+}
+
+fn value_key(module: &str, owner: Option<String>, collection: String, key: String) -> Result<ValueKey, &'static str> {
+    // No values are stored under a text that is no player's id.
+    let owner = owner.map(|owner| owner.parse::<PlayerId>().map_err(|_| "not_found"));
+    Ok(ValueKey {
+        module: Some(module.to_owned()),
+        owner: owner.transpose()?,
+        collection,
+        key,
+    })
+}
