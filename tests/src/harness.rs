@@ -7,6 +7,7 @@
 mod binary;
 mod client;
 mod cluster;
+mod database_proxy;
 mod modules;
 mod ops;
 mod postgres;
@@ -17,6 +18,7 @@ mod tokens;
 pub use binary::rookery_binary;
 pub use client::{Account, Client, Refused, Trouble};
 pub use cluster::{Builder, Outage, TestCluster};
+pub use database_proxy::DatabaseProxy;
 pub use modules::{bundled, counter, courier, hostile, ledger, lobby, mirror};
 pub use ops::Ops;
 pub use process::{NodeProcess, NodeSpec};

@@ -16,6 +16,7 @@ mod cluster {
     mod deploy;
     mod discovery;
     mod drain;
+    mod effects;
     mod hostile;
     mod intruders;
     mod leaving;

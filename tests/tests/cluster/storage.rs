@@ -322,8 +322,8 @@ async fn check_outage(cluster: &TestCluster, reads: bool) {
     ana.send_unnumbered(&game_match, json!({"ask": true})).await;
     ana.push_where("the match plays on", |push| push["data"]["held"] == json!(0))
         .await;
-    assert_eq!(kept(&ana).await, "Unavailable");
     outage.end().await;
+    assert_eq!(kept(&ana).await[0], "coin", "a match's write waits for the store");
 
     // What was refused may have been done all the same, but nothing between.
     for player in [&ana, &ben] {
