@@ -169,7 +169,7 @@ export interface Context<T extends MatchTypes = MatchTypes> {
   setJoinable(joinable: boolean): void;
   /** Sets the label that match lists show and filter by; at most 16 keys. */
   setLabel(label: Record<string, string> | [string, string][]): void;
-  /** Ends the match after this call. */
+  /** Ends the match after this call. Its writes, chat and mail still happen, and its record is written after them. */
   finish(result: T["result"]): void;
   /** Milliseconds since the match began, as `performance.now()`. The value is constant within a call. */
   readonly nowMs: number;
@@ -221,7 +221,10 @@ export interface Mail {
   release(name: string): void;
 }
 
-/** A collection of durable values. With `ifVersion` a value is changed only if it has that version; with "" only if there is none. */
+/**
+ * A collection of durable values. With `ifVersion` a value is changed only if it has that version; with "" only if there is none.
+ * Requests happen once and in order, also after `finish`. A database that is away only delays the answer.
+ */
 export interface Storage {
   read(request: number, key: string): void;
   write(request: number, key: string, value: unknown, ifVersion?: string): void;

@@ -160,7 +160,7 @@ impl Context {
         self.host.set_label(label);
     }
 
-    /// Ends the match after this call. The outcome is stored and sent to the players.
+    /// Ends the match after this call. The outcome is sent to the players, and stored after the match's last writes.
     pub fn finish(&mut self, outcome: &[u8]) {
         self.host.finish(outcome);
     }
@@ -414,7 +414,7 @@ impl<'a> If<'a> {
     }
 }
 
-/// One collection of durable values. Every request is answered in [`Match::answer`](crate::Match::answer).
+/// Durable values. Requests happen once and in order, also after `finish`, and are answered in [`Match::answer`](crate::Match::answer).
 pub struct Storage<'a> {
     host: &'a mut Host,
     place: Place<'a>,

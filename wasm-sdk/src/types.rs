@@ -214,7 +214,7 @@ pub enum Failure {
     Taken,
     /// Too many requests of this match are under way.
     Busy,
-    /// The database cannot be reached. A write may still have been applied.
+    /// The node runs without this service. Nothing happened. A database that is away only delays the answer.
     Unavailable,
     /// A reason that this version of the SDK does not know.
     Other(String),
