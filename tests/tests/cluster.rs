@@ -18,6 +18,7 @@ mod cluster {
     mod deploy;
     mod discovery;
     mod drain;
+    mod effects;
     mod hostile;
     mod intruders;
     mod issuer;

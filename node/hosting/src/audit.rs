@@ -37,15 +37,15 @@ impl Matches {
     }
 
     async fn compare(&self, audit: &mut Audit<MatchId>) -> Result<Vec<(MatchId, Finding)>, StoreError> {
-        let running = self.executor.epochs(|_| true);
+        let mut running = self.executor.epochs(|_| true);
+        running.extend(self.executor.ending());
         let rows = self.context.store().running_on(self.context.local()).await?;
         let mut absent = BTreeSet::new();
         // In the order in which a match passes through these forms, so that it is not missed between two of them.
         for &match_id in rows.keys().filter(|match_id| !running.contains_key(match_id)) {
             let is_here = self.replicator.has_copy(match_id)
                 || self.under_way.contains(match_id)
-                || self.executor.holds(match_id).await != Some(false)
-                || self.under_way.contains(match_id);
+                || self.executor.holds(match_id).await != Some(false);
             if !is_here {
                 absent.insert(match_id);
             }

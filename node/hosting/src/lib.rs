@@ -6,6 +6,7 @@
 mod audit;
 pub mod create;
 pub mod executor_host;
+mod forgetting;
 pub mod list;
 pub mod locate;
 mod lost;
@@ -22,7 +23,7 @@ pub mod shedding;
 mod start;
 pub mod start_record;
 pub mod takeover;
-pub mod under_way;
+mod under_way;
 pub mod upgrading;
 
 pub use rookery_owner as owner;

@@ -117,7 +117,7 @@ impl Matches {
 
     /// Another node has announced that it owns the match under this epoch.
     pub fn owned_elsewhere(&self, match_id: MatchId, epoch: u64) {
-        if self.executor.epoch_of(match_id).is_some_and(|ours| ours < epoch) {
+        if self.executor.held_epoch_of(match_id).is_some_and(|ours| ours < epoch) {
             self.executor.drop_match(match_id, epoch - 1);
         }
     }
@@ -135,7 +135,7 @@ impl Matches {
 
     /// Drops a match if it is not ours according to the store, and has its players told.
     pub(super) async fn drop_if_lost(&self, match_id: MatchId) -> Result<(), StoreError> {
-        let Some(epoch) = self.executor.epoch_of(match_id) else {
+        let Some(epoch) = self.executor.held_epoch_of(match_id) else {
             return Ok(());
         };
         // Read after the epoch. The row may have a later one because the match has got another backup.

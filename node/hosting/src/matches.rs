@@ -142,11 +142,6 @@ impl Matches {
         self.fence.seal();
     }
 
-    /// The matches that are this node's and do not run.
-    pub fn under_way(&self) -> &UnderWay {
-        &self.under_way
-    }
-
     /// What the other ready nodes together lack to take over this node's matches that have backups, if anything.
     pub fn others_lack(&self) -> Option<&'static str> {
         let members = self.context.cluster().members().borrow().clone();

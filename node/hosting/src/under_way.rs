@@ -1,5 +1,5 @@
 //! The matches that this node is responsible for although they do not run: copies that wait to be rebuilt, and matches that are being
-//! created or whose end is being written. Without this list they would count as missing (`audit`).
+//! created. Without this list they would count as missing (`audit`).
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -10,17 +10,17 @@ use rookery_protocol::MatchId;
 
 /// The list. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub struct UnderWay(Arc<Mutex<HashMap<MatchId, u32>>>);
+pub(crate) struct UnderWay(Arc<Mutex<HashMap<MatchId, u32>>>);
 
 /// Keeps a match on the list until it is dropped.
 #[derive(Debug)]
-pub struct Mark {
+pub(crate) struct Mark {
     list: UnderWay,
     match_id: MatchId,
 }
 
 impl UnderWay {
-    pub fn mark(&self, match_id: MatchId) -> Mark {
+    pub(crate) fn mark(&self, match_id: MatchId) -> Mark {
         *self.0.lock().entry(match_id).or_default() += 1;
         Mark {
             list: self.clone(),
@@ -28,7 +28,7 @@ impl UnderWay {
         }
     }
 
-    pub fn contains(&self, match_id: MatchId) -> bool {
+    pub(crate) fn contains(&self, match_id: MatchId) -> bool {
         self.0.lock().contains_key(&match_id)
     }
 }

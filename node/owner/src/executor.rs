@@ -340,9 +340,39 @@ impl Executor {
         }
     }
 
-    /// Gives a match the answer to an effect; none for effects that have no answer.
-    pub fn answer(&self, match_id: MatchId, id: EffectId, answer: Option<(u32, Result<Vec<Entry>, String>)>) {
-        self.send_always(match_id, RoomCommand::Answer { id, answer });
+    /// Gives a match the answer to an effect that was performed under this epoch; none for effects that have no answer.
+    pub fn answer(
+        &self,
+        match_id: MatchId,
+        epoch: u64,
+        id: EffectId,
+        answer: Option<(u32, Result<Vec<Entry>, String>)>,
+    ) {
+        self.send_always(match_id, RoomCommand::Answer { epoch, id, answer });
+    }
+
+    /// The store has refused a match's effects under this epoch: none of those that wait is answered. The match is dropped, unless it
+    /// has a later epoch here.
+    pub fn fenced(&self, match_id: MatchId, epoch: u64) {
+        self.control(match_id, ControlCommand::Fenced { epoch });
+    }
+
+    /// The store has answered the end of a match under this epoch.
+    pub fn end_written(&self, match_id: MatchId, epoch: u64) {
+        self.control(match_id, ControlCommand::EndWritten { epoch });
+    }
+
+    /// The matches that are over here and their epochs, while their rows are still live: their backups have to confirm the end, or their
+    /// last effects or their ends are being written. They have no listings any more.
+    pub fn ending(&self) -> BTreeMap<MatchId, u64> {
+        let homes = self.threads.homes().iter();
+        homes.flat_map(|shard| shard.ending().clone()).collect()
+    }
+
+    /// The epoch of a match that is released or [ending](Self::ending). Another node may take over either.
+    pub fn held_epoch_of(&self, match_id: MatchId) -> Option<u64> {
+        self.epoch_of(match_id)
+            .or_else(|| self.shard(match_id).ending().get(&match_id).copied())
     }
 
     /// The match as operators see it; none if it is not here.

@@ -2,15 +2,17 @@
 
 use std::os::fd::AsFd;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::get;
 use rookery_admin::ops;
+use rookery_auth::OpenError;
+use rookery_base::backoff;
 use rookery_base::metrics::Metrics;
 use rookery_config::Config;
-use rookery_store::{OPERATIONS, Store, StoreOptions};
+use rookery_store::{OPERATIONS, Store, StoreError, StoreOptions};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -19,6 +21,35 @@ const ANSWER_AFTER: Duration = Duration::from_secs(2);
 
 /// Requests that arrived while the node waited are answered within this time.
 const FINISH_WITHIN: Duration = Duration::from_millis(500);
+
+/// Takes a step of the node's start, and takes it again while the database is away, for as long as `store.wait` allows.
+pub(super) async fn patiently<T, F>(
+    config: &Config,
+    stop: &CancellationToken,
+    step: impl Fn() -> F,
+) -> anyhow::Result<T>
+where
+    F: Future<Output = anyhow::Result<T>>,
+{
+    let (began, mut backoff) = (Instant::now(), backoff::STORE);
+    loop {
+        match step().await {
+            Err(error) if is_outage(&error) && began.elapsed() < config.store.wait => {
+                tracing::warn!(error = format!("{error:#}"), "waiting for the database");
+                stop.run_until_cancelled(backoff.pause()).await.ok_or(error)?;
+            }
+            done => return done,
+        }
+    }
+}
+
+fn is_outage(error: &anyhow::Error) -> bool {
+    let cause = match error.downcast_ref() {
+        Some(OpenError::Store(cause)) => Some(cause),
+        _ => error.downcast_ref::<StoreError>(),
+    };
+    cause.is_some_and(StoreError::is_unavailable)
+}
 
 /// Opens the store. If that takes long, the operators' listener answers meanwhile: a supervisor must not kill a node
 /// that is configured to wait.

@@ -38,6 +38,7 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
         metrics
             .cut_off
             .set(i64::from(hub.member().standing() == Standing::CutOff));
+        metrics.matches_ending.set(matches.executor().ending().len() as i64);
         metrics.held_requests.set(hub.held_requests() as i64);
         metrics.chat_channels.set(services.chat.open_count() as i64);
         metrics.leader.set(i64::from(leader.term().is_some()));

@@ -190,11 +190,12 @@ impl Node {
             peer: config.advertised_peer(addresses.peer),
             version: env!("CARGO_PKG_VERSION").into(),
         };
+        let register = || registration::register(&store, &registration, &config.node.data_dir, &orders.end);
         let Registered {
             local,
             asked_ms,
             life_file,
-        } = registration::register(&store, &registration, &config.node.data_dir, &orders.end).await?;
+        } = database::patiently(&config, &orders.end, register).await?;
         let engine = Engine::new(EngineConfig {
             cache_dir: Some(config.node.data_dir.join("modules")),
             shared_cache_dir: Some(config.node.data_dir.join(SHARED_CODE_DIR)),
@@ -235,7 +236,8 @@ impl Node {
         if let Some(zone) = zone_fact(config.node.zone.as_deref()) {
             publish(&cluster, ZONE, &zone)?;
         }
-        let accounts = Accounts::open(store.clone(), accounts::auth_options(&config, &metrics)?).await?;
+        let open = || async { Ok(Accounts::open(store.clone(), accounts::auth_options(&config, &metrics)?).await?) };
+        let accounts = database::patiently(&config, &orders.end, open).await?;
         figures::collect(&parts, &metrics);
         node.spawn_upkeep(&fault, accounts.clone(), asked_ms);
         let operator = Arc::new(Operator::new(operator_parts(&parts)));
@@ -345,10 +347,11 @@ impl Node {
             services,
             ..
         } = &self.parts;
-        matches
-            .lose_earlier_life()
-            .await
-            .context("cannot clear up after the node's earlier life")?;
+        database::patiently(config, &self.stopping, || async {
+            Ok(matches.lose_earlier_life().await?)
+        })
+        .await
+        .context("cannot clear up after the node's earlier life")?;
         if !config.cluster.seeds.is_empty() || !config.cluster.dns.is_empty() {
             let mut members = cluster.members();
             let met = members.wait_for(|members| members.len() > 1);

@@ -19,6 +19,7 @@ mod effects;
 mod error;
 mod health;
 mod leases;
+mod leftovers;
 mod matches;
 mod migrate;
 mod modules;
@@ -48,10 +49,10 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument;
 
-pub use self::chat::{ChannelView, ChatSweep, NewLine, WrittenLine};
+pub use self::chat::{ChannelView, ChatSweep, Line, NewLine, WrittenLine};
 pub use self::claims::AccountClaim;
 pub use self::content::{ContentHead, ContentOutcome, ContentPage, ContentRow, ContentWrite, cost as content_cost};
-pub use self::effects::{EffectId, Fenced};
+pub use self::effects::{Change, Changed, EffectId, EffectWrite, Fenced, ValueChange};
 pub use self::error::{Outage, StoreError};
 pub use self::leases::LeaseRow;
 pub use self::matches::{
@@ -105,6 +106,7 @@ pub type Observe = Arc<dyn Fn(&'static str, Duration) + Send + Sync>;
 pub const OPERATIONS: &[&str] = &[
     "acquire_lease",
     "append_line",
+    "apply_effects",
     "batch",
     "claim_name",
     "claim_tickets",
@@ -114,6 +116,7 @@ pub const OPERATIONS: &[&str] = &[
     "create_match",
     "create_party",
     "finish_match",
+    "forget_effects",
     "forget_node",
     "join_party",
     "join_queue",

@@ -78,6 +78,7 @@ suite! {
 mod chat;
 mod content;
 mod copy;
+mod effects;
 mod matches;
 mod modules;
 mod opening;

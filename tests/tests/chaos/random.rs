@@ -66,7 +66,7 @@ async fn run(plan: Plan) {
 
 /// Carries out the plan, and then looks until nothing waits any more or the time is over.
 async fn play(plan: &Plan, logs: PathBuf) -> (Record, Vec<Violation>) {
-    let database = Database::new().await;
+    let database = Database::empty().await;
     let mut director = Director::start(plan, database.url(), logs.clone()).await;
     let audit = Audit::install(database.url()).await;
     let tables = Tables::seat(plan.seed, &director.places(), &logs).await;

@@ -120,3 +120,20 @@ async fn rows_and_matches_that_disagree_are_settled() {
     .await;
     assert_eq!((&over["status"], &over["reason"]), (&json!("lost"), &json!("missing")));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_node_waits_for_a_database_that_fails_in_the_middle_of_its_start() {
+    let mut cluster = TestCluster::builder(1).postgres().start().await;
+    cluster.node_mut(0).kill();
+    let mut connection = sqlx::PgConnection::connect(cluster.store_url()).await.unwrap();
+    let lock = sqlx::raw_sql("begin; lock table nodes in share mode");
+    lock.execute(&mut connection).await.unwrap();
+    let mut node = cluster.node_mut(0).restart();
+    eventually("it has tried in vain", async || {
+        node.log().contains("waiting for the database")
+    })
+    .await;
+    drop(connection);
+    node.ready().await;
+}

@@ -53,6 +53,8 @@ pub(super) struct Shard {
     pub(super) wake_up: Notify,
     /// Of the matches whose home this thread is, also while they are on the slow one.
     listings: Mutex<BTreeMap<MatchId, Listing>>,
+    /// Matches that are over, and whose end is not written yet, with their epochs. One is added here before it leaves `listings`.
+    ending: Mutex<BTreeMap<MatchId, u64>>,
     /// Matches owned, private ones included; counted as `listings` are.
     pub(super) owned: AtomicU64,
     pub(super) stop: AtomicBool,
@@ -99,6 +101,10 @@ impl Shard {
 
     pub(super) fn listings(&self) -> MutexGuard<'_, BTreeMap<MatchId, Listing>> {
         self.listings.lock()
+    }
+
+    pub(super) fn ending(&self) -> MutexGuard<'_, BTreeMap<MatchId, u64>> {
+        self.ending.lock()
     }
 }
 
