@@ -36,6 +36,9 @@ const SETTINGS: &str = concat!(
 const RETRY_EVERY: Duration = Duration::from_millis(250);
 const RETRY_EVERY_MAX: Duration = Duration::from_secs(2);
 
+/// How long the first attempt to connect and migrate may take: an answer can be lost. The time doubles, for migrations that are just slow.
+const FIRST_ATTEMPT_WITHIN: Duration = Duration::from_secs(15);
+
 /// The timeout of each attempt to connect. Migrations may take all of the remaining time.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 
@@ -85,12 +88,22 @@ pub(super) async fn open(
     let target = Target::of_url(url)?;
     let place = target.place();
     let (mut pause, mut logged, mut last) = (RETRY_EVERY, None::<Instant>, None);
+    let mut within = FIRST_ATTEMPT_WITHIN;
     loop {
-        let cause = match tokio::time::timeout_at(until, attempt(&target, options, schema)).await {
+        let deadline = until.min(Instant::now() + within);
+        let cause = match tokio::time::timeout_at(deadline, attempt(&target, options, schema)).await {
             Ok(Ok(database)) => return Ok(database),
             Ok(Err(StoreError::Unavailable { cause })) => cause,
             Ok(Err(StoreError::Statement { cause })) => Outage::Database(cause),
             Ok(Err(error)) => return Err(error),
+            Err(_) if deadline < until => {
+                let deadline = within;
+                within *= 2;
+                Outage::Late {
+                    operation: "migrating",
+                    deadline,
+                }
+            }
             Err(_) => last.take().unwrap_or(Outage::Late {
                 operation: "connecting",
                 deadline: options.reach_within,
