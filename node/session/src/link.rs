@@ -98,6 +98,10 @@ pub struct MatchLink<L> {
     next_req: u64,
     /// Why the match is paused, as its players were told. None while it runs.
     paused_for: Option<String>,
+    /// The owner was taken for dead or could not be found, and has sent nothing since.
+    is_in_doubt: bool,
+    /// Since when a word of the owner is due, or it was last reminded of the seats.
+    silent_since_ms: Option<u64>,
     /// How the match ended, once it has. From then on only connections that follow a transferred player still wait for
     /// an answer.
     ending: Option<ServerMessage>,
@@ -121,6 +125,8 @@ impl<L: Listener> MatchLink<L> {
             detaching: BTreeMap::new(),
             next_req: 1,
             paused_for: None,
+            is_in_doubt: false,
+            silent_since_ms: None,
             ending: None,
             over: false,
             retired: false,
@@ -172,6 +178,7 @@ impl<L: Listener> MatchLink<L> {
     /// Whether [`MatchLink::wake`] has anything to do.
     pub fn needs_wake(&self) -> bool {
         self.confirmed < self.last
+            || self.is_in_doubt
             || !self.pending.is_empty()
             || !self.detaching.is_empty()
             || self.resuming_since_ms.is_some()
@@ -198,6 +205,9 @@ impl<L: Listener> MatchLink<L> {
             Route::Known { owner, .. } => Some(owner.clone()),
             Route::Locating { .. } => None,
         };
+        if let Some(owner) = &owner {
+            self.remind_silent_owner(now_ms, owner, uplink);
+        }
         for (number, local) in &mut self.seats {
             if local
                 .ack

@@ -129,6 +129,7 @@ struct Received {
     acked: u64,
     resets: u64,
     ends: u64,
+    is_waiting: bool,
     from: BTreeMap<String, u64>,
 }
 
@@ -165,9 +166,11 @@ impl Received {
                     self.last_seq = int("seq");
                 }
                 "match.ack" => {
-                    assert!(int("n") > self.acked, "an acknowledgement does not rise");
+                    let was_waiting = std::mem::take(&mut self.is_waiting);
+                    assert!(int("n") > self.acked || was_waiting, "an acknowledgement does not rise");
                     self.acked = int("n");
                 }
+                "match.waiting" => self.is_waiting = true,
                 "match.resend" => self.next_n = int("n"),
                 "match.reset" => {
                     assert!(int("seq") >= self.last_seq);
@@ -606,4 +609,46 @@ fn a_gateway_that_was_given_up_and_comes_back_is_told_what_its_players_missed() 
         resets > 0 || std::env::var("ROOKERY_SEED").is_ok(),
         "nobody was told of a gap"
     );
+}
+
+#[test]
+fn a_gateway_that_was_given_up_gets_its_seats_back_although_its_report_was_lost() {
+    for is_paused in [false, true] {
+        let mut simulation = Simulation::new(1, 0);
+        match is_paused {
+            true => simulation.heal(),
+            false => (0..10).for_each(|_| simulation.step(false)),
+        }
+        let (now_ms, gateway) = (simulation.now_ms, &mut simulation.gateways[0]);
+        simulation
+            .room
+            .gateway_gone(now_ms, &gateway.life.name, 1, &mut Vec::new());
+        if is_paused {
+            gateway.link.notify_paused("owner");
+        }
+        simulation.heal();
+        for (_, received) in &simulation.gateways[0].clients {
+            assert_eq!((received.acked, received.is_waiting), (INPUTS, false));
+        }
+    }
+}
+
+#[test]
+fn an_answer_to_an_earlier_connections_detach_leaves_the_seat_alone() {
+    let mut simulation = Simulation::new(1, 0);
+    (0..10).for_each(|_| simulation.step(false));
+    let gateway = &mut simulation.gateways[0];
+    let seat = gateway.clients[0].0.seat.lock().unwrap();
+    let again = Up {
+        target: gateway.link.match_id(),
+        stream: 1,
+        body: UpBody::Detach {
+            req: 99,
+            seat,
+            attachment: 0,
+        },
+    };
+    gateway.uplink.queue.lock().push_back((0, again));
+    simulation.heal();
+    assert_eq!(simulation.gateways[0].clients[0].1.acked, INPUTS);
 }

@@ -33,8 +33,9 @@ impl<L: Listener> MatchLink<L> {
                 is_new_owner = true;
             }
         }
+        (self.is_in_doubt, self.silent_since_ms) = (false, None);
         if let Some(why) = &frame.waits {
-            return self.notify_paused(why);
+            return self.tell_paused(why);
         }
         if incarnation_of(frame.last) > incarnation_of(self.last) {
             self.begin_incarnation();
@@ -160,7 +161,10 @@ impl<L: Listener> MatchLink<L> {
                         .session
                         .send(pending.id, &ServerMessage::MatchLeft { target: self.match_id });
                 }
-                if let Some(mut local) = self.seats.remove(&seat) {
+                // A request that was resent is answered twice, and the second answer may find a later connection too.
+                if self.seats.get(&seat).is_some_and(|local| local.is_leaving)
+                    && let Some(mut local) = self.seats.remove(&seat)
+                {
                     local.refuse_waiting(&not_joined());
                 }
             }
@@ -218,8 +222,14 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// Tells the players that the match is paused, once for each reason.
+    /// Tells the players that the match is paused, without a word from its owner.
     pub fn notify_paused(&mut self, why: &str) {
+        self.is_in_doubt = true;
+        self.tell_paused(why);
+    }
+
+    /// Tells the players that the match is paused, once for each reason.
+    fn tell_paused(&mut self, why: &str) {
         if self.paused_for.as_deref() == Some(why) {
             return;
         }

@@ -5,7 +5,8 @@ use rookery_protocol::peer::UpBody;
 
 use super::frames::incarnation_of;
 use super::input_queue::Pace;
-use super::{MatchLink, Route, Uplink};
+use super::seats::LocalSeat;
+use super::{MatchLink, RESEND_AFTER_MS, Route, Uplink};
 use crate::listener::Listener;
 
 impl<L: Listener> MatchLink<L> {
@@ -87,6 +88,17 @@ impl<L: Listener> MatchLink<L> {
         if let (Route::Known { owner, .. }, Some(_)) = (&self.route, self.resuming_since_ms) {
             self.resuming_since_ms = Some(now_ms);
             uplink.send(owner, self.match_id, self.stream, UpBody::Resume { last: self.last });
+        }
+    }
+
+    /// An owner that has given this node up answers nothing until it is told the seats, and that report can be lost like any message.
+    pub(super) fn remind_silent_owner(&mut self, now_ms: u64, owner: &NodeLife, uplink: &impl Uplink) {
+        let waits = |local: &LocalSeat<L>| local.inputs.unacked().next().is_some();
+        if !self.is_in_doubt && !self.seats.values().any(waits) {
+            self.silent_since_ms = None;
+        } else if now_ms >= *self.silent_since_ms.get_or_insert(now_ms) + RESEND_AFTER_MS {
+            self.silent_since_ms = Some(now_ms);
+            self.report_seats(owner, uplink);
         }
     }
 

@@ -198,6 +198,7 @@ impl<L: Listener> MatchLink<L> {
             return false;
         };
         self.send_held_inputs(now_ms, seat, uplink);
+        self.seats.entry(seat).and_modify(|local| local.is_leaving = true);
         let (session, until_ms) = (Arc::clone(session), now_ms + HOLD_MS);
         self.add_pending(
             Pending {

@@ -34,6 +34,8 @@ pub(super) struct LocalSeat<L> {
     pub(super) last_resent: Option<(u64, u64)>,
     /// The match was restored from an older state, and the client has not been told yet from which input it continues.
     pub(super) awaits_reset: bool,
+    /// The session has asked to leave.
+    pub(super) is_leaving: bool,
 }
 
 /// An input without a number whose client wants an answer.
@@ -260,6 +262,7 @@ impl<L: Listener> MatchLink<L> {
             sent_at_ms: 0,
             last_resent: None,
             awaits_reset: false,
+            is_leaving: false,
         };
         self.seats.insert(joined.seat, local);
     }
