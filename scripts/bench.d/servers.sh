@@ -28,6 +28,7 @@ prepare_servers() {
     local file tools=(--bin floor --bin machine)
     case $mode in
         hostile) tools+=(--bin hostile) ;;
+        writes) tools+=(--bin writes) ;;
         scripts) tools+=(--bin runtime) ;;
     esac
     build -p rookery --bin rookery -p rookery-tests "${tools[@]}"

@@ -77,6 +77,7 @@ head_of_rows() {
 #   WHO:RATIO                  Rookery's figure is at most this multiple of that contender's
 #   before:cost|rate|latency   it is as good as the other build's, within the tolerance
 #   most:VALUE                 it is at most this; for memory and for promises, never for speed
+#   least:VALUE                it is at least this; for a rate that does not depend on the machine
 row() {
     local text=$1 name=$2 figure=$3 unit=$4 who limit value kind held=yes wanted='' line
     shift 4
@@ -90,9 +91,9 @@ row() {
     done
     for limit in "$@"; do
         who=${limit%%:*} value=${limit#*:} kind=most
-        if [[ $who == most ]]; then
-            wanted+="${wanted:+, }at most $value${unit:+ $unit}"
-            holds "$(figures rookery "$name" "$figure" | median)" "$value" most || held='**no**'
+        if [[ $who == most || $who == least ]]; then
+            wanted+="${wanted:+, }at $who $value${unit:+ $unit}"
+            holds "$(figures rookery "$name" "$figure" | median)" "$value" "$who" || held='**no**'
         elif [[ " ${contenders[*]} " == *" $who "* ]]; then
             [[ $value != rate ]] || kind=least
             [[ $who != before ]] || value=$(tolerance "$value")
