@@ -268,6 +268,36 @@ async fn the_store_forgets_the_effects_of_a_match_that_plays_on() {
     .await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn writes_that_are_under_way_while_their_match_moves_happen_once_and_in_order() {
+    // With backups the match moves as a copy, and without them by its saved state.
+    for builder in [TestCluster::builder(2), TestCluster::builder(2).without_backups()] {
+        let mut cluster = start(builder).await;
+        DatabaseProxy::before(&mut cluster, 1, Duration::from_millis(5)).await;
+        let (game_match, ana) = played(&cluster, "courier", 0).await;
+        for round in 0..4 {
+            let inputs = round * 20 + 1..=round * 20 + 20;
+            let (ops, path) = (cluster.ops(0), format!("/v1/matches/{game_match}/move"));
+            let moving = ops.post(&path, json!({"to": cluster.node((round as usize + 1) % 2).name()}));
+            let writing = async {
+                for n in inputs.clone() {
+                    // A second application would be a conflict.
+                    ana.send(&game_match, n, json!({"keep": n.to_string(), "version": ""}))
+                        .await;
+                    tokio::time::sleep(Duration::from_millis(20)).await;
+                }
+            };
+            let ((status, answer), ()) = tokio::join!(moving, writing);
+            assert_eq!(status, 200, "{answer}");
+            for n in inputs {
+                let written = kept(&ana).await;
+                assert_eq!(written[0], n.to_string(), "{written}");
+            }
+        }
+    }
+}
+
 /// Signals a node while the cluster is borrowed by its outage.
 fn signal(pid: u32, signal: rustix::process::Signal) {
     let pid = rustix::process::Pid::from_raw(pid as i32).expect("a process has an id");
