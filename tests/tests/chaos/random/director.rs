@@ -61,6 +61,7 @@ impl Director {
                 .set("listen.peer", relays.listen(index))
                 .set("advertise.peer", relays.advertised(index))
                 .set("store.url", line.url())
+                .set("store.wait", "20s")
                 .set("drain.deadline", format!("{DRAIN_DEADLINE_MS}ms"))
                 .set("matches.empty_after", "1h")
                 .set("limits.match_cpu", "20s");
