@@ -33,7 +33,11 @@ create function audit.note_write() returns trigger language plpgsql as $$ begin
     insert into audit.writes (transaction, key, value) values (txid_current(), new.key, new.value);
     return null;
 end $$;
-create trigger audit after insert or update on storage for each row when (new.key not like '%/last') execute function audit.note_write();
+-- A transaction may lock a key by an empty row, or by an update that keeps the version. Neither is a write.
+create trigger audit_new after insert on storage for each row
+    when (new.key not like '%/last' and new.value <> '') execute function audit.note_write();
+create trigger audit_changed after update on storage for each row
+    when (new.key not like '%/last' and new.version <> old.version) execute function audit.note_write();
 
 create view audit.stored as select jsonb_build_object(
     'rows', (select coalesce(jsonb_object_agg(id, list), '{}') from (

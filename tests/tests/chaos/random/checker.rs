@@ -126,6 +126,11 @@ impl History<'_> {
         self.row().incarnation > self.rows[0].incarnation
     }
 
+    fn was_heard_by(&self, at: Ms) -> bool {
+        let mut heard = self.table.into_iter().flat_map(|table| table.heard.iter().flatten());
+        heard.any(|(heard_at, _)| *heard_at <= at)
+    }
+
     fn inputs(&self) -> impl Iterator<Item = (u64, &Input)> {
         (1..).zip(self.table.into_iter().flat_map(|table| &table.inputs))
     }

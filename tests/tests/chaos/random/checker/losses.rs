@@ -33,7 +33,10 @@ pub(super) fn check(record: &Record, history: &History, verdict: &mut Verdict) {
             Status::Ended if !history.inputs().any(|(_, input)| input.has("finish")) => {
                 (Kind::Lost, format!("ended unasked ({reason})"), false)
             }
-            _ if row.incarnation > before.incarnation => (Kind::Reset, "reset".into(), row.is_saved()),
+            // A start whose answer was lost may be repeated. Nobody has seen the match by then.
+            _ if row.incarnation > before.incarnation && history.was_heard_by(row.at) => {
+                (Kind::Reset, "reset".into(), row.is_saved())
+            }
             Status::Starting | Status::Running | Status::Ended => continue,
         };
         if !may_happen {

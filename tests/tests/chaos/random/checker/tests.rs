@@ -326,6 +326,13 @@ fn a_stored_match_is_reset_only_with_both_of_its_nodes_and_never_lost() {
 }
 
 #[test]
+fn a_match_may_start_again_until_somebody_has_heard_it() {
+    let again = |at| Run::of("replicated").then(at, |row| row.incarnation = 1);
+    again(1_500).finds(&[]);
+    again(2_500).finds(&[Kind::Reset]);
+}
+
+#[test]
 fn a_pair_that_was_dissolved_with_reason_may_be_reset_after_its_owner_has_returned() {
     let dissolved = |at| {
         let run = Run::of("stored").kill(1, 20_000).fault(20_000, 40_000, Fault::Stop(0));
