@@ -175,8 +175,12 @@ async fn a_join_that_nobody_waits_for_takes_no_seat() {
     })
     .await;
     let game = server.guest().await;
-    let joining = tokio::time::timeout(Duration::from_millis(1), game.quick("x", ()));
-    assert!(joining.await.is_err());
+    // The driver gets a turn first: it does not send a request that was given up.
+    tokio::select! {
+        biased;
+        _ = game.quick("x", ()) => panic!("the server has not had its turn"),
+        () = tokio::task::yield_now() => {}
+    }
     server
         .eventually("the seat is given up", |heard| says(heard, "match.leave"))
         .await;
