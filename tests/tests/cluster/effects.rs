@@ -303,3 +303,18 @@ fn signal(pid: u32, signal: rustix::process::Signal) {
     let pid = rustix::process::Pid::from_raw(pid as i32).expect("a process has an id");
     rustix::process::kill_process(pid, signal).expect("our own child can be signalled");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_player_who_returns_before_the_record_is_written_still_gets_the_result() {
+    let cluster = start(TestCluster::builder(1)).await;
+    let (game_match, ana) = played(&cluster, "courier", 0).await;
+    let held = lock(&cluster, "lock table storage").await;
+    ana.send(&game_match, 1, json!({"keep": "prize", "finish": true})).await;
+    ana.push_of("match.ended").await;
+    assert_eq!(ana.join(&game_match).await.unwrap_err().code, "unavailable");
+    drop(held);
+    values_at_the_end(&cluster, &game_match).await;
+    let refused = ana.join(&game_match).await.unwrap_err();
+    assert_eq!(refused.details, json!({"status": "ended", "result": "done"}));
+}

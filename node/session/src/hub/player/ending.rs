@@ -95,16 +95,24 @@ impl Hub {
         Ok(ending)
     }
 
-    /// Adds to the refusal of a join how the match ended, if that is recorded.
+    /// Adds to the refusal of a join how the match ended. The record waits for the match's last writes; until it can be read the client
+    /// is told to try again, since it would not ask for the result after `match.closed`.
     pub async fn with_ending(&self, match_id: MatchId, player: PlayerId, refusal: Refusal) -> Refusal {
         for _ in 0..LOOKS {
-            match self.ending_of(match_id, player).await {
-                Ok(Some(ending)) => return ending.refusal(),
-                Ok(None) => tokio::time::sleep(LOOK_AGAIN).await,
+            match self.context().store().read_match(match_id).await {
+                Ok(None) => return refusal,
+                Ok(Some(row)) if row.status.is_live() => tokio::time::sleep(LOOK_AGAIN).await,
+                Ok(Some(row)) => match self.ending(&row, player).await {
+                    Ok(ending) => return ending.refusal(),
+                    Err(_) => break,
+                },
                 Err(_) => break,
             }
         }
-        refusal
+        Refusal::new(
+            ErrorCode::Unavailable,
+            "the match is over, and its record is not available yet",
+        )
     }
 }
 
