@@ -77,6 +77,7 @@ async fn play(plan: &Plan, logs: PathBuf) -> (Record, Vec<Violation>) {
     tables.ask_for_reports();
     let forgets = !plan.keeps_a_majority() || setting("ROOKERY_CHAOS_FORGET").unwrap_or(false);
     loop {
+        tables.guide(&director.places()).await;
         director.idle(LOOK_EVERY).await;
         if forgets {
             director.forget_the_dead().await;

@@ -95,8 +95,13 @@ impl Director {
         }
     }
 
+    /// Where the nodes listen, without those that stay dead.
     pub(super) fn places(&self) -> Vec<Place> {
-        self.nodes.iter().map(|node| node.place.clone()).collect()
+        self.nodes
+            .iter()
+            .filter(|node| !node.is_gone())
+            .map(|node| node.place.clone())
+            .collect()
     }
 
     /// Returns when the plan's time is over and every fault has ended.

@@ -12,9 +12,9 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
-use rookery_client::{Applied, Code, Error, Event, Match, Over, Rookery, Tap, Tapped};
+use rookery_client::{Applied, Code, Error, Event, LinkState, Match, Over, Rookery, Tap, Tapped};
 use rookery_protocol::ErrorCode;
-use rookery_tests::harness::{eventually, until, witness};
+use rookery_tests::harness::{until, until_within, witness};
 use serde_json::json;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -37,6 +37,9 @@ const OPEN_INPUTS_MAX: usize = 12;
 const BUSY_MS: std::ops::Range<Ms> = 100..500;
 const QUIET_MS: std::ops::Range<Ms> = 6_000..25_000;
 const BRIEF_LIFE_MS: std::ops::Range<Ms> = 1_000..9_000;
+
+/// Nodes compile at a low priority, which takes a minute on a machine that runs too many seeds at once.
+const SEATED_WITHIN: Duration = Duration::from_secs(180);
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
@@ -101,16 +104,23 @@ impl Tables {
             };
             tokio::spawn(tables.clone().keep(kind, pace, StdRng::seed_from_u64(seed << 8 | slot)));
         }
-        eventually("every match plays", async || {
-            tables.0.lasting.lock().unwrap().len() == lasting
-        })
-        .await;
+        let all_play = async || (tables.0.lasting.lock().unwrap().len() == lasting).then_some(());
+        until_within(SEATED_WITHIN, "every match plays", all_play).await;
         tables
     }
 
     /// From now on every match is asked for its report once a second, and for nothing else.
     pub(super) fn ask_for_reports(&self) {
         self.0.healed.cancel();
+    }
+
+    /// Sends the clients without a connection to these nodes, as a load balancer would. All nodes that a client knows may be dead for good.
+    pub(super) async fn guide(&self, places: &[Place]) {
+        for (player, place) in self.0.players.iter().zip(places.iter().cycle()) {
+            if player.status().link == LinkState::Retrying {
+                player.prefer(format!("http://{}", place.client)).await;
+            }
+        }
     }
 
     pub(super) fn record(&self) -> Vec<Table> {

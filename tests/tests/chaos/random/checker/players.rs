@@ -114,6 +114,7 @@ fn check_end(record: &Record, history: &History, chair: usize, heard: &[(Ms, Hea
             );
         }
         // The nodes failed between the end and its record. `losses` has judged that.
+        Some(Heard::Failed(_)) if row.status == Status::Lost => return,
         Some(Heard::Ended(_)) if row.status == Status::Lost || history.was_restored() => return,
         Some(Heard::Ended(_)) => Status::Ended,
         Some(Heard::Lost) => Status::Lost,

@@ -445,6 +445,10 @@ fn rows_agree_with_nodes_and_players() {
     run().with(view(|view| view.matches[0].epoch += 1)).finds(&[Kind::Row]);
     run().with(view(|view| view.owns += 1)).finds(&[Kind::Row]);
     run().told(30_000, &Heard::Lost).finds(&[Kind::Row]);
+    let failed = Heard::Failed("draining".into());
+    run().told(30_000, &failed).finds(&[Kind::Row]);
+    let unrecorded = Run::of("memory").kill(0, 31_000).lost(35_000);
+    unrecorded.told(30_000, &failed).finds(&[]);
     run().with(view(|view| view.ready -= 1)).finds(&[Kind::Waits]);
 }
 
