@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2034
 # `scripts/chaos random`: runs seeds side by side, each as a process of the test binary beside a PostgreSQL of its own.
 
 refuse() {

@@ -39,7 +39,7 @@ fn setting<T: std::str::FromStr>(name: &str) -> Option<T> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 #[ignore = "needs PostgreSQL"]
 async fn a_seed_costs_only_what_its_faults_may_cost() {
-    let seed = setting("ROOKERY_SEED").unwrap_or(1);
+    let seed = setting("ROOKERY_SEED").unwrap_or(11);
     run(Plan::new(seed, setting("ROOKERY_CHAOS_SECONDS").unwrap_or(20))).await;
 }
 
