@@ -35,6 +35,7 @@ else
 fi
 if [[ -z ${ROOKERY_CHAOS_RUNS:-} ]]; then
     echo "building the runs" >&2
+    # shellcheck disable=SC2034 # `program` reads it.
     built=$(cargo test --locked --no-run -p rookery-tests --test chaos --message-format json-render-diagnostics)
     ROOKERY_CHAOS_RUNS=$(program 'chaos-[0-9a-f]*')
 fi

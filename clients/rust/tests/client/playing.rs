@@ -167,20 +167,23 @@ async fn a_match_that_is_dropped_or_left_is_given_up() {
 
 #[tokio::test]
 async fn a_join_that_nobody_waits_for_takes_no_seat() {
-    let server = Server::start(|connection, asked| {
-        if asked["type"] == "match.quick" {
-            std::thread::sleep(Duration::from_millis(50));
+    // The answer to the join is held back until the next request.
+    let held = std::sync::Mutex::new(Vec::new());
+    let server = Server::start(move |connection, asked| match asked["type"].as_str() {
+        Some("match.quick") => std::mem::replace(&mut *held.lock().unwrap(), echo(connection, asked)),
+        Some("match.list") => {
+            let listed = json!({"type": "match.listed", "id": asked["id"], "matches": []});
+            held.lock().unwrap().drain(..).chain([listed]).collect()
         }
-        echo(connection, asked)
+        _ => echo(connection, asked),
     })
     .await;
     let game = server.guest().await;
-    // The driver gets a turn first: it does not send a request that was given up.
     tokio::select! {
-        biased;
-        _ = game.quick("x", ()) => panic!("the server has not had its turn"),
-        () = tokio::task::yield_now() => {}
+        _ = game.quick("x", ()) => panic!("the join is not answered yet"),
+        () = server.eventually("the join is sent", |heard| says(heard, "match.quick")) => {}
     }
+    game.request("match.list", json!({})).await.unwrap();
     server
         .eventually("the seat is given up", |heard| says(heard, "match.leave"))
         .await;

@@ -31,7 +31,7 @@ async fn filled() -> (Place, MatchRow) {
     let new = NewMatch {
         seed: u64::MAX,
         private: true,
-        params: (0..=255).collect::<Vec<u8>>().repeat(20_000).into(),
+        params: (0..=255).collect::<Vec<u8>>().repeat(100).into(),
         ..named("hall")
     };
     let id = store.create_match(new).await.unwrap().id;
@@ -40,6 +40,7 @@ async fn filled() -> (Place, MatchRow) {
         r#"insert into channels (name, last) values ('room:ä "🦀''', 5000);
            with recursive n(i) as (select 1 union all select i + 1 from n where i < 5000)
            insert into channel_lines (channel, number, sender, text, at) select name, i, '', 'line \ ' || i, -i from n, channels;
+           update matches set params = cast(params || zeroblob(5000000) as blob);
            update content_state set last = 17"#,
     )
     .await;
