@@ -168,7 +168,8 @@ impl MailRouter {
             } => {
                 self.matches.executor.mail_not_received(sender, number);
                 let mut routes = self.routes();
-                if routes.get(&match_id).is_some_and(|owner| owner.node == *from) {
+                // Messages go to a name, so the answer may come from a later life than the route names.
+                if routes.get(&match_id).is_some_and(|owner| owner.node.name == from.name) {
                     let stale = routes.remove(&match_id);
                     drop(routes);
                     self.search(sender, match_id, stale);

@@ -652,3 +652,14 @@ fn an_answer_to_an_earlier_connections_detach_leaves_the_seat_alone() {
     simulation.heal();
     assert_eq!(simulation.gateways[0].clients[0].1.acked, INPUTS);
 }
+
+#[test]
+fn a_link_looks_for_its_match_when_a_later_life_of_the_owner_does_not_have_it() {
+    let gateway = &mut Simulation::new(1, 0).gateways[0];
+    let later = NodeLife {
+        generation: 2,
+        ..life("owner")
+    };
+    gateway.link.not_here(&later, 1, 0, &gateway.uplink);
+    assert_eq!(gateway.link.route(), &Route::Locating { epoch: 1 });
+}

@@ -25,8 +25,10 @@ impl<L: Listener> MatchLink<L> {
         if stream != self.stream {
             return;
         }
+        // Messages go to a name, so the answer may come from a later life than the route names.
+        let is_asked = self.is_owned_by(&from.name, from.generation);
         match &self.route {
-            Route::Known { owner, epoch: known } if owner == from && epoch <= *known => {
+            Route::Known { epoch: known, .. } if is_asked && epoch <= *known => {
                 self.route = Route::Locating { epoch: *known };
                 uplink.locate(self.match_id);
             }
