@@ -11,9 +11,8 @@ use std::sync::Arc;
 use rookery_protocol::client::ChatLine;
 use serde_json::json;
 
-use super::batch::Write;
 use super::by_clock::DELETION_PAUSE;
-use super::effects::{Change, Changed, EffectId, Fenced};
+use super::effects::EffectId;
 use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError};
 
@@ -150,28 +149,6 @@ const SWEEP_CHANNELS: Sql = Sql {
 const SWEPT_AT_ONCE: u32 = 500;
 
 impl Store {
-    /// Writes a line and returns its number. Lines of one channel are numbered in the order in which they are queued.
-    ///
-    /// If this fails with an outage, the line may have been written all the same. Only an effect may be repeated.
-    pub async fn append_line(&self, line: NewLine) -> Result<Result<WrittenLine, Fenced>, StoreError> {
-        let NewLine {
-            channel,
-            sender,
-            text,
-            effect,
-        } = line;
-        let line = Line { channel, sender, text };
-        let Some(effect) = effect else {
-            let written = self.submit("append_line", |reply| Write::Line(Box::new(line), reply));
-            return written.await.map(Ok);
-        };
-        match self.apply_effect(effect, Change::Line(line)).await? {
-            Ok(Changed::Line(written)) => Ok(Ok(written)),
-            Ok(Changed::Value(_)) => Err(StoreError::Damaged { column: "answer" }),
-            Err(fenced) => Ok(Err(fenced)),
-        }
-    }
-
     /// A channel's last number, and at most `limit` of the newest lines above `since`.
     pub async fn view_channel(&self, channel: &str, since: u64, limit: u32) -> Result<ChannelView, StoreError> {
         let rows = self.read("read_lines", &VIEW, args![channel, since, limit]).await?;

@@ -8,31 +8,18 @@
 //!
 //! Not here: when an effect is repeated, and which ids can still be asked for. The match's owner knows both.
 
+mod id;
 mod values;
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use rookery_protocol::MatchId;
 
+pub use self::id::{EffectId, Fenced};
 use super::chat::{self, Line, WrittenLine};
 use super::sql::{Arg, Database, Sql, Transaction};
 use super::values::{Expect, ValueKey, WriteOutcome};
 use super::{Store, StoreError};
-
-/// The id of an effect. The store applies each only once.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct EffectId {
-    pub match_id: MatchId,
-    pub incarnation: u64,
-    pub event: u64,
-    pub index: u32,
-}
-
-/// The match produced the effect under an epoch that is over, or its end is written. Nothing was written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the write was made under an epoch that is over")]
-pub struct Fenced;
 
 /// An effect to be applied.
 #[derive(Debug, Clone)]

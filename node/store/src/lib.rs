@@ -32,6 +32,7 @@ mod recordings;
 mod records;
 mod roll;
 mod saves;
+mod single_writes;
 mod sql;
 mod succession;
 mod text;

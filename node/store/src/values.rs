@@ -10,8 +10,7 @@ use rookery_protocol::PlayerId;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::batch::Write;
-use super::effects::{Change, Changed, EffectId, Fenced, ValueChange};
+use super::effects::EffectId;
 use super::matches::hex;
 use super::sql::{Arg, Database, Row, Sql, Transaction, args};
 use super::text::is_storable;
@@ -179,24 +178,6 @@ const SCAN: Sql = Sql {
 };
 
 impl Store {
-    /// Writes or deletes a value if the write's condition is met.
-    ///
-    /// Repeating a write with an effect id gives the first answer. Without one, repeating a write that expects a
-    /// version conflicts with its own first attempt.
-    pub async fn write_value(&self, write: ValueWrite) -> Result<Result<WriteOutcome, Fenced>, StoreError> {
-        let Some(effect) = write.effect else {
-            let written = self.submit("write_value", |reply| Write::Value(Box::new(write), reply));
-            return written.await.map(Ok);
-        };
-        let ValueWrite { key, value, expect, .. } = write;
-        let change = Change::Value(ValueChange { key, value, expect });
-        match self.apply_effect(effect, change).await? {
-            Ok(Changed::Value(outcome)) => Ok(Ok(outcome)),
-            Ok(Changed::Line(_)) => Err(StoreError::Damaged { column: "answer" }),
-            Err(fenced) => Ok(Err(fenced)),
-        }
-    }
-
     /// Reads many values with one statement, and returns them in the order of the keys.
     pub async fn read_values(&self, keys: &[&ValueKey]) -> Result<Vec<Option<ValueRow>>, StoreError> {
         let possible = (0_u32..)

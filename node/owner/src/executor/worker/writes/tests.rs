@@ -8,10 +8,13 @@ use rookery_runtime::wasm::{Engine, EngineConfig};
 use rookery_test_guest::Guest;
 use tokio::sync::oneshot;
 
+use rookery_protocol::MatchId;
+
 use super::*;
 use crate::executor::Executor;
 use crate::executor::command::{Command, ControlCommand, RoomCommand};
 use crate::executor::tests::{Recorder, join, life, new_match};
+use crate::executor::worker::Worker;
 use crate::executor::worker::{Did, Place};
 use crate::fence::Fence;
 use crate::room::RoomConfig;
