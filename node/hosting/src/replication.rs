@@ -402,11 +402,11 @@ impl PrimaryIo for Replicator {
     }
 
     fn find_backup(&self, except: Option<&NodeLife>) -> BackupChoice {
-        self.choose_backup(None, except)
+        self.choose_backup(None, 0, except)
     }
 
-    fn find_backup_for(&self, module: Digest, except: Option<&NodeLife>) -> BackupChoice {
-        self.choose_backup(Some(module), except)
+    fn find_backup_for(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
+        self.choose_backup(Some(module), bytes, except)
     }
 
     fn keep_copy(&self, next: &NodeLife, match_id: MatchId, epoch: u64, room: CapturedRoom) -> bool {

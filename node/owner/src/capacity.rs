@@ -41,6 +41,10 @@ const MATCHES_PERCENT: u64 = 80;
 const COPIES_PERCENT: u64 = 85;
 const STARTS_PERCENT: u64 = 90;
 
+/// A snapshot for a new backup takes about four times its match's memory until it is sent. A node that is more than half full begins in
+/// one second as many as fit below this share, and one at least while it is below [`MATCHES_PERCENT`].
+const SNAPSHOTS_PERCENT: u64 = 95;
+
 /// How long a refusal counts, of a copy by this node or of a match by the kernel.
 const REFUSED_FOR_MS: u64 = 10_000;
 
@@ -102,6 +106,9 @@ struct Figures {
     starting_bytes: u64,
     refused_copy_until_ms: u64,
     exhausted_until_ms: u64,
+    /// What the snapshots for new backups take that were begun in the second up to this time.
+    snapshot_bytes: u64,
+    snapshots_until_ms: u64,
 }
 
 impl Figures {
@@ -131,6 +138,19 @@ impl Figures {
     fn may_start(&self, matches: u64, bytes: u64) -> bool {
         matches + self.starting < self.kernel_last
             && self.memory_left(STARTS_PERCENT, self.memory_used + self.starting_bytes) > bytes
+    }
+
+    fn admit_snapshot(&mut self, now_ms: u64, bytes: u64) -> bool {
+        if now_ms >= self.snapshots_until_ms {
+            (self.snapshot_bytes, self.snapshots_until_ms) = (0, now_ms + 1_000);
+        }
+        let is_below = |percent, more| self.memory_left(percent, self.memory_used) > more;
+        let is_admitted = bytes == 0
+            || is_below(50, 0)
+            || is_below(SNAPSHOTS_PERCENT, self.snapshot_bytes + 4 * bytes)
+            || self.snapshot_bytes == 0 && is_below(MATCHES_PERCENT, 0);
+        self.snapshot_bytes += if is_admitted { 4 * bytes } else { 0 };
+        is_admitted
     }
 
     fn headroom(&self, now_ms: u64, matches: u64) -> Headroom {
@@ -215,6 +235,8 @@ impl Capacity {
             starting_bytes: 0,
             refused_copy_until_ms: 0,
             exhausted_until_ms: 0,
+            snapshot_bytes: 0,
+            snapshots_until_ms: 0,
         })))
     }
 
@@ -236,6 +258,11 @@ impl Capacity {
             figures.refused_copy_until_ms = boot_ms() + REFUSED_FOR_MS;
         }
         fits
+    }
+
+    /// Whether a match with so much memory may begin to copy itself to a new backup now. When a node dies, many want to at once.
+    pub fn admit_snapshot(&self, bytes: u64) -> bool {
+        self.measured().admit_snapshot(boot_ms(), bytes)
     }
 
     /// Reserves what it takes to make a match of a copy, if a node with this many matches has that.
@@ -356,6 +383,24 @@ mod tests {
                 ..figures(86, 0)
             }),
             [false, false, false]
+        );
+    }
+
+    #[test]
+    fn the_fuller_a_node_the_fewer_new_backups_it_begins_in_a_second() {
+        let begun = |figures: &mut Figures, now_ms, mib: u64| {
+            (0..30).filter(|_| figures.admit_snapshot(now_ms, mib * MIB)).count()
+        };
+        assert_eq!(begun(&mut figures(40, 0), 0, 2), 30);
+        assert_eq!(begun(&mut figures(60, 0), 0, 2), 4);
+        let large = &mut figures(75, 0);
+        assert_eq!(
+            [begun(large, 0, 10), begun(large, 999, 10), begun(large, 1_000, 10)],
+            [1, 0, 1]
+        );
+        assert_eq!(
+            [begun(&mut figures(90, 0), 0, 2), begun(&mut figures(99, 0), 0, 0)],
+            [0, 30]
         );
     }
 

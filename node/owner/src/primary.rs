@@ -58,8 +58,9 @@ pub trait PrimaryIo {
     fn ask_row(&self, match_id: MatchId, swap: Option<Swap<NodeLife>>);
     fn find_backup(&self, except: Option<&NodeLife>) -> BackupChoice;
 
-    /// Like [`PrimaryIo::find_backup`], preferring nodes that have compiled this module.
-    fn find_backup_for(&self, _module: Digest, except: Option<&NodeLife>) -> BackupChoice {
+    /// Like [`PrimaryIo::find_backup`], preferring nodes that have compiled this module. `bytes` is the match's memory, or 0 for
+    /// a match that has had no backup yet.
+    fn find_backup_for(&self, _module: Digest, _bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
         self.find_backup(except)
     }
 
@@ -355,7 +356,12 @@ impl Primary {
                 Effect::Swap(swap) => self.swap = Some(swap),
                 Effect::ReadRow => io.ask_row(match_id, None),
                 Effect::FindBackup { except } => {
-                    found = Some(io.find_backup_for(room.game().part().start().digest, except.as_ref()))
+                    let budgets = room.game().usage().budgets;
+                    let memory = budgets.iter().find(|budget| budget.name == "memory_bytes");
+                    let bytes = memory
+                        .filter(|_| room.epoch() > rookery_ownership::row::FIRST_EPOCH)
+                        .map_or(0, |memory| memory.used);
+                    found = Some(io.find_backup_for(room.game().part().start().digest, bytes, except.as_ref()))
                 }
                 Effect::Stayed => self.moving = None,
                 Effect::Stop => self.is_stopped = true,

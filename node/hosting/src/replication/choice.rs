@@ -13,13 +13,15 @@ use super::{Replicator, takes_copies};
 const REPLACED_AT_ONCE: usize = 8;
 
 impl Replicator {
-    pub(super) fn choose_backup(&self, module: Option<Digest>, except: Option<&NodeLife>) -> BackupChoice {
+    pub(super) fn choose_backup(&self, module: Option<Digest>, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
         let others = |state| {
             let mut others = self.candidates(state, module);
             others.retain(|(life, _)| Some(life) != except);
             others
         };
         match placement::choose_backup(others(MemberState::Ready), rand::random()) {
+            // The match plays on alone, and asks again in a second.
+            Some(_) if !self.parts.capacity.admit_snapshot(bytes) => BackupChoice::Nobody,
             Some(node) => BackupChoice::Node(node),
             None if except.is_some()
                 && (!self.parts.member.trusts_view() || !others(MemberState::Suspect).is_empty()) =>
