@@ -669,9 +669,9 @@ export interface Answers {
 
 /** The fields of what the server says by itself. */
 export interface Pushes {
-  /** Push. The node is leaving the cluster. Resume the session on one of `nodes` within `within_ms`; the socket is then closed with 1001. */
+  /** Push. The node sends its players on. Resume the session on one of `nodes` within `within_ms`; the socket is then closed with 1001, unless the reason is `rebalance`. */
   "session.going_away": {
-    /** `draining`: the node was told to leave. `shutdown`: it stops at once. */
+    /** `draining`: the node was told to leave. `shutdown`: it stops at once. `unreachable`: it is cut off from the other nodes. `rebalance`: another node has fewer players; a client that stays is served as before. */
     reason: string;
     /** The time left until the socket is closed. */
     within_ms: number;
