@@ -1,8 +1,10 @@
 //! Measures the writes of matches to PostgreSQL, for `scripts/bench writes`. It starts one node of `ROOKERY_BIN` with a database of its
 //! own on the private server of `ROOKERY_TEST_POSTGRES`, and prints one line of JSON.
 //!
-//!     writes rate SECONDS    20 matches behind a proxy that delays each direction by 2 ms; before that, lone writes of one
-//!     writes zone WRITES     one zone makes so many writes and half as many again, while the database's size is watched
+//! ```text
+//! writes rate SECONDS    20 matches behind a proxy that delays each direction by 2 ms; before that, lone writes of one
+//! writes zone WRITES     one zone makes so many writes and half as many again, while the database's size is watched
+//! ```
 
 use std::time::Duration;
 
