@@ -108,7 +108,7 @@ fn backup_line(node: &NodeView) -> Option<String> {
     ))
 }
 
-/// What a node has no room for, and whether the others would have room for its matches.
+/// The warnings of `status` about a node's capacity: what it has no room for, and whether the others could take over its matches.
 fn room_lines(node: &NodeView) -> impl Iterator<Item = String> {
     let name = &node.name;
     let waiting = node

@@ -22,7 +22,7 @@ pub const MODULES: &str = "mods";
 /// The modules that fit into one fact. Of a node that has more, the others count as not compiled.
 const MODULES_MAX: usize = 100;
 
-/// What a node could still take over.
+/// A node's spare memory, match slots and processor time: how much it could still take over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Headroom {
     pub memory_mib: u64,
@@ -34,7 +34,7 @@ pub struct Headroom {
 }
 
 impl Headroom {
-    /// What a node has that knows no limits.
+    /// The headroom of a node without known limits.
     pub const UNLIMITED: Self = Self {
         memory_mib: 1 << 40,
         matches: 1 << 40,
@@ -42,7 +42,7 @@ impl Headroom {
         pressure: 0,
     };
 
-    /// What a member states. One of an earlier version counts as unlimited until it is full.
+    /// The headroom that a member states in gossip. A member of an earlier version counts as unlimited until it is full.
     pub fn of(member: &Member) -> Self {
         let stated = member.facts.get(HEADROOM).and_then(|text| {
             let mut numbers = text

@@ -25,7 +25,7 @@ pub struct LocalMember {
     joined: AtomicBool,
     draining: Draining,
     pub(super) roll: Roll,
-    /// What the node still does before it joins.
+    /// The step of its start that keeps the node from being ready, as `/readyz` reports it.
     pub(super) preparing: Mutex<Option<String>>,
 }
 

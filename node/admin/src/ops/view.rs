@@ -99,7 +99,7 @@ pub struct NodeView {
     /// Matches that it took over and has no room to run; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub awaiting_room: Option<u64>,
-    /// What the other nodes together lack to take over its matches: `memory`, `mappings` or `processor time`.
+    /// The resource that the other nodes together lack to take over this node's matches: `memory`, `mappings` or `processor time`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub others_lack: Option<String>,
     /// Its `node.zone`.
