@@ -232,6 +232,10 @@ pub struct DownFrame {
     /// Sent with the first join of a stream.
     #[serde(rename = "h", default, skip_serializing_if = "Option::is_none")]
     pub head: Option<Arc<MatchHead>>,
+    /// The seats that the stream serves, whenever it starts or starts again. Each comes with the `seq` behind which the owner has attached
+    /// it again on the gateway's report, or with 0. Owners of earlier versions do not say it.
+    #[serde(rename = "v", default, skip_serializing_if = "Option::is_none")]
+    pub served: Option<Box<[(Seat, u64)]>>,
     #[serde(rename = "i")]
     pub items: Vec<Item>,
     /// Why the match is paused. Such a frame has no items and is outside the order of the stream; gateways of earlier versions take it for an empty

@@ -410,6 +410,7 @@ impl Stream {
             epoch,
             prev: self.sent,
             last: self.collected,
+            served: (self.head_due || self.sent == 0).then(|| self.served()),
             head: std::mem::take(&mut self.head_due).then(|| Arc::clone(head)),
             items,
             waits: None,
@@ -417,6 +418,14 @@ impl Stream {
         self.sent = self.collected;
         self.check_due = false;
         Some(frame)
+    }
+
+    /// See [`DownFrame::served`]. A seat that was attached again has no join request.
+    fn served(&self) -> Box<[(Seat, u64)]> {
+        let seats = self.seats.iter();
+        seats
+            .map(|(number, seat)| (*number, if seat.req == 0 { seat.since } else { 0 }))
+            .collect()
     }
 
     /// The transport had no room for the frame with this `prev`.

@@ -184,6 +184,7 @@ impl<L: Listener> MatchLink<L> {
             || self.resuming_since_ms.is_some()
             || self.seats.values().any(|local| {
                 local.ack.is_some()
+                    || local.is_unserved
                     || local.resend_at_ms.is_some()
                     || !local.unnumbered.is_empty()
                     || local.inputs.unacked().next().is_some()

@@ -506,6 +506,7 @@ fn a_question_for_what_was_missed_is_asked_again_over_the_next_connection() {
         prev: 1 << 30,
         last: 1 << 30,
         head: None,
+        served: None,
         items: vec![],
         waits: None,
     };
@@ -631,6 +632,38 @@ fn a_gateway_that_was_given_up_gets_its_seats_back_although_its_report_was_lost(
             assert_eq!((received.acked, received.is_waiting), (INPUTS, false));
         }
     }
+}
+
+#[test]
+fn a_seat_that_was_given_up_hears_nothing_before_its_reset_although_a_neighbour_opens_the_stream_again() {
+    let mut simulation = Simulation::new(1, 0);
+    (0..30).for_each(|_| simulation.step(false));
+    let name = simulation.gateways[0].life.name.clone();
+    simulation
+        .room
+        .gateway_gone(simulation.now_ms, &name, 1, &mut Vec::new());
+    // The others play on.
+    (0..30).for_each(|_| simulation.step(false));
+    let GatewayNode {
+        link, clients, uplink, ..
+    } = &mut simulation.gateways[0];
+    let request = SeatRequest {
+        session: Arc::clone(&clients[0].0),
+        id: None,
+        options: JoinOptions {
+            role: JoinRole::Player,
+            ctx: WirePayload::Absent,
+            moved_from: None,
+            returning: None,
+        },
+        reply: None,
+    };
+    link.join(simulation.now_ms, request, uplink);
+    // Who joins again takes the lines as they come.
+    clients[0].1.from.clear();
+    simulation.heal();
+    let neighbour = &simulation.gateways[0].clients[1].1;
+    assert_eq!((neighbour.resets, neighbour.acked), (1, INPUTS));
 }
 
 #[test]

@@ -377,8 +377,6 @@ impl Room {
         players: &[(PlayerId, SessionId)],
         out: &mut Vec<RoomEffect>,
     ) {
-        // A gateway that still has its stream learns from the stream what became of its seats.
-        let is_forgotten = self.stream_index(from, number).is_none();
         for (index, (seat, attachment)) in seats.iter().enumerate() {
             let is_known = self
                 .stream_index(from, number)
@@ -398,7 +396,8 @@ impl Room {
                         is_resumed: false,
                     },
                 ),
-                SeatClaim::Unknown if is_forgotten => self.send_item(
+                // The same: the stream may be a new one, which another player's join has opened.
+                SeatClaim::Unknown => self.send_item(
                     from,
                     number,
                     Item::Gone {
@@ -406,7 +405,6 @@ impl Room {
                         attachment: *attachment,
                     },
                 ),
-                SeatClaim::Unknown => {}
             }
         }
     }

@@ -26,7 +26,7 @@ impl<L: Listener> MatchLink<L> {
                 };
                 let mut shared = EncodedOnce::default();
                 for (seat, local) in &mut self.seats {
-                    if output.audience.includes(*seat, local.role) {
+                    if local.hears(*seat, output) {
                         local.flush_ack(match_id);
                         let frame = shared.frame(local.session.encoding(), |encoding| {
                             encode_match_data(encoding, match_id, output.seq, output.at_ms, None, Some(&out), false)
@@ -42,7 +42,7 @@ impl<L: Listener> MatchLink<L> {
                 });
                 let mut shared = EncodedOnce::default();
                 for (seat, local) in &mut self.seats {
-                    if output.audience.includes(*seat, local.role) {
+                    if local.hears(*seat, output) {
                         local.flush_ack(match_id);
                         let frame = shared.frame(local.session.encoding(), |encoding| {
                             let removed = out.is_none();
@@ -69,7 +69,7 @@ impl<L: Listener> MatchLink<L> {
                 };
                 let mut shared = EncodedOnce::default();
                 for (seat, local) in &self.seats {
-                    if output.audience.includes(*seat, local.role) {
+                    if local.hears(*seat, output) {
                         let frame = shared.frame(local.session.encoding(), |encoding| message.encode(None, encoding));
                         local.session.push(frame);
                     }

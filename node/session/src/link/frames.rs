@@ -70,8 +70,16 @@ impl<L: Listener> MatchLink<L> {
             }
             self.head = Some(head);
         }
+        for (seat, local) in &mut self.seats {
+            let Some(served) = &frame.served else { break };
+            let index = served.binary_search_by_key(seat, |(seat, _)| *seat);
+            local.is_unserved = index.map_or(true, |index| served[index].1 >= self.last);
+        }
         for item in frame.items {
             self.handle_item(now_ms, item, from, uplink);
+        }
+        if frame.served.is_some() && self.ending.is_none() && self.seats.values().any(|local| local.is_unserved) {
+            self.report_seats(from, uplink);
         }
         self.last = self.last.max(frame.last);
         if self.paused_for.take().is_some() && !reset {

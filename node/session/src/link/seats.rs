@@ -34,6 +34,9 @@ pub(super) struct LocalSeat<L> {
     pub(super) last_resent: Option<(u64, u64)>,
     /// The match was restored from an older state, and the client has not been told yet from which input it continues.
     pub(super) awaits_reset: bool,
+    /// The owner had given the seat up, and the stream that runs now was opened for other seats. What comes in it would follow a gap, so
+    /// the client gets nothing before its reset.
+    pub(super) is_unserved: bool,
     /// The session has asked to leave.
     pub(super) is_leaving: bool,
 }
@@ -47,6 +50,11 @@ pub(super) struct UnnumberedInput {
 }
 
 impl<L: Listener> LocalSeat<L> {
+    /// Whether the client of this seat gets the output.
+    pub(super) fn hears(&self, seat: Seat, output: &Output) -> bool {
+        !self.is_unserved && output.audience.includes(seat, self.role)
+    }
+
     /// Tells the client that outputs are missing, and from where the match continues.
     pub(super) fn reset(
         &mut self,
@@ -66,7 +74,7 @@ impl<L: Listener> LocalSeat<L> {
         }
         self.inputs.restart(n);
         self.ack = None;
-        self.awaits_reset = false;
+        (self.awaits_reset, self.is_unserved) = (false, false);
         self.session.send(
             None,
             &ServerMessage::MatchReset {
@@ -262,6 +270,7 @@ impl<L: Listener> MatchLink<L> {
             sent_at_ms: 0,
             last_resent: None,
             awaits_reset: false,
+            is_unserved: false,
             is_leaving: false,
         };
         self.seats.insert(joined.seat, local);

@@ -109,6 +109,7 @@ impl Worker {
                 prev: 0,
                 last: 0,
                 head: None,
+                served: None,
                 items: Vec::new(),
                 waits: paused_for.map(str::to_owned),
             };
