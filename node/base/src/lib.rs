@@ -5,4 +5,5 @@ pub mod backoff;
 pub mod clock;
 pub mod log;
 pub mod metrics;
+pub mod standstill;
 pub mod traces;

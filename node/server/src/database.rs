@@ -9,8 +9,8 @@ use axum::http::StatusCode;
 use axum::routing::get;
 use rookery_admin::ops;
 use rookery_auth::OpenError;
-use rookery_base::backoff;
 use rookery_base::metrics::Metrics;
+use rookery_base::{backoff, standstill};
 use rookery_config::Config;
 use rookery_store::{OPERATIONS, Store, StoreError, StoreOptions};
 use tokio::net::TcpListener;
@@ -31,12 +31,15 @@ pub(super) async fn patiently<T, F>(
 where
     F: Future<Output = anyhow::Result<T>>,
 {
-    let (began, mut backoff) = (Instant::now(), backoff::STORE);
+    let (mut until, mut backoff) = (Instant::now() + config.store.wait, backoff::STORE);
     loop {
-        match step().await {
-            Err(error) if is_outage(&error) && began.elapsed() < config.store.wait => {
+        let (done, stood_still) = standstill::during(step()).await;
+        until += stood_still;
+        match done {
+            Err(error) if is_outage(&error) && Instant::now() < until => {
                 tracing::warn!(error = format!("{error:#}"), "waiting for the database");
-                stop.run_until_cancelled(backoff.pause()).await.ok_or(error)?;
+                let paused = stop.run_until_cancelled(standstill::during(backoff.pause())).await;
+                until += paused.ok_or(error)?.1;
             }
             done => return done,
         }

@@ -137,3 +137,22 @@ async fn a_node_waits_for_a_database_that_fails_in_the_middle_of_its_start() {
     drop(connection);
     node.ready().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn time_in_which_a_starting_node_stood_still_is_no_time_for_its_database_to_come() {
+    let cluster = TestCluster::builder(1).postgres().start().await;
+    let outage = cluster.take_store().await;
+    let mut node = cluster.newcomer("late").set("store.wait", "6s").spawn();
+    eventually("it has tried in vain", async || {
+        node.log().contains("waiting for the database")
+    })
+    .await;
+    node.stop();
+    tokio::time::sleep(Duration::from_secs(6)).await;
+    node.cont();
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    assert_eq!(node.try_exited(), None, "{}", node.log());
+    outage.end().await;
+    node.ready().await;
+}

@@ -6,6 +6,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use rookery_base::standstill;
 use sqlx::postgres::{PgConnectOptions, PgPoolOptions, PgSslMode};
 use sqlx::{ConnectOptions, Connection, PgConnection, PgPool, Row};
 use tokio::sync::Semaphore;
@@ -83,7 +84,7 @@ pub(super) async fn open(
     url: &str,
     options: &StoreOptions,
     schema: Schema,
-    until: Instant,
+    mut until: Instant,
 ) -> Result<Database, StoreError> {
     let target = Target::of_url(url)?;
     let place = target.place();
@@ -91,7 +92,10 @@ pub(super) async fn open(
     let mut within = FIRST_ATTEMPT_WITHIN;
     loop {
         let deadline = until.min(Instant::now() + within);
-        let cause = match tokio::time::timeout_at(deadline, attempt(&target, options, schema)).await {
+        let attempt = tokio::time::timeout_at(deadline, Box::pin(attempt(&target, options, schema)));
+        let (attempted, stood_still) = standstill::during(attempt).await;
+        until += stood_still;
+        let cause = match attempted {
             Ok(Ok(database)) => return Ok(database),
             Ok(Err(StoreError::Unavailable { cause })) => cause,
             Ok(Err(StoreError::Statement { cause })) => Outage::Database(cause),
@@ -119,7 +123,7 @@ pub(super) async fn open(
             let error = &cause as &dyn std::error::Error;
             tracing::warn!(%place, error, remedy, left_s, "waiting for the database");
         }
-        tokio::time::sleep(pause).await;
+        until += standstill::during(tokio::time::sleep(pause)).await.1;
         pause = (pause * 2).min(RETRY_EVERY_MAX);
         last = Some(cause);
     }
