@@ -9,6 +9,7 @@
 //! counted. A field called `target` is a match's id, as on the wire.
 
 mod chat;
+pub mod insight;
 mod mail;
 pub mod replication;
 
@@ -396,6 +397,10 @@ pub enum PeerRequest {
     Holdings,
     /// Give some of them to other nodes. Answered when that is done, as far as it was possible.
     Shed { orders: Vec<Shed> },
+    /// The lines of a match's log that the receiver has not written to the store yet.
+    Log { target: MatchId, after_us: u64 },
+    /// Sample a match that the receiver runs for so long, and answer then.
+    Profile { target: MatchId, for_ms: u64 },
 }
 
 /// The answer to [`PeerRequest::Holdings`].
@@ -530,6 +535,8 @@ pub enum PeerAnswer {
         bytes: u64,
     },
     Piece(Bytes),
+    Log(Vec<insight::LogLine>),
+    Profile(insight::MatchProfile),
 }
 
 /// Whether a player has a seat in a match, as its owner knows.

@@ -11,6 +11,10 @@ extern JSContext *js;
 /* sources.c: takes a bundle (script/src/bundle.rs), which must stay where it is. Returns the name of its first module. */
 const char *sources_open(const uint32_t *bundle);
 
+/* frames.h: lines for the node, which say where the frames are and what a frame's place is. They hold until the next one. */
+const char *frames_chain(JSContext *ctx);
+const char *frames_place(JSContext *ctx, uint32_t place);
+
 /* imports.c: the `Host` of sdk/host.ts. */
 JSValue imports_object(void);
 

@@ -1,6 +1,7 @@
 /* The exports of match.wit, which call the `Runner` of sdk/runner.ts, and the evaluation of a script before its image is taken
  * (runtime/src/wasm/preinit.rs). What a call throws is logged and becomes a trap, so the node undoes the call. */
 #include <stdlib.h>
+#include <string.h>
 
 #define ROOKERY_EXPORTS
 #define ROOKERY_LIBC
@@ -154,9 +155,24 @@ void match_message(uint32_t seat, uint32_t n, rookery_bytes data) { call(method_
 void match_tick(uint32_t elapsed_ms) { call(method_tick, VALUES(number(elapsed_ms))); }
 void match_timer(uint32_t id) { call(method_timer, VALUES(number(id))); }
 void match_receive(rookery_bytes sender, rookery_bytes data) { call(method_receive, VALUES(text(sender), payload(data))); }
-void match_signal(rookery_bytes topic, rookery_bytes data) { call(method_signal, VALUES(text(topic), text(data))); }
 void match_resync(uint32_t seat) { call(method_resync, VALUES(number(seat))); }
 rookery_bytes match_save(void) { return take_bytes(call(method_save, 0, NULL)); }
+
+/* The node asks a fresh instance what the places in this array are (runtime/src/wasm/stack.rs). */
+static void name_places(rookery_bytes array) {
+    rookery_log(ROOKERY_DEBUG, rookery_text(frames_chain(js)));
+    uint32_t place = 0;
+    for (uint32_t i = 0; i < array.len; i++) {
+        if (array.at[i] >= '0' && array.at[i] <= '9') place = 10 * place + array.at[i] - '0';
+        else if (place) rookery_log(ROOKERY_DEBUG, rookery_text(frames_place(js, place))), place = 0;
+    }
+}
+
+void match_signal(rookery_bytes topic, rookery_bytes data) {
+    static const char stack[] = "rookery.stack";
+    if (topic.len == sizeof(stack) - 1 && !memcmp(topic.at, stack, topic.len)) name_places(data);
+    else call(method_signal, VALUES(text(topic), text(data)));
+}
 
 void match_answer(uint32_t request, const rookery_outcome *outcome) {
     JSValue *rows = rookery_scratch(outcome->len * sizeof(JSValue));

@@ -21,6 +21,9 @@
         js_free_shape_null((ctx)->rt, oldest); \
     }
 
+/* `js_poll_interrupts` after a jump. With every ten thousandth the frame notes where it is. */
+#define ROOKERY_POLL(ctx, frame, pc) (unlikely(--(ctx)->interrupt_counter <= 0) && ((frame)->cur_pc = (pc) + 1, __js_poll_interrupts(ctx)))
+
 /* Turns a place in a module's JavaScript into the place in the author's file. */
 void rookery_original_place(const char *module, int *line, int *column);
 

@@ -15,6 +15,8 @@ const DEFAULTS: Required<Manifest> = {
   graceMs: 15_000,
   quickPlay: true,
   listed: true,
+  cpuMs: 0,
+  stateCpuMs: 0,
   extra: {},
 };
 
@@ -50,7 +52,8 @@ function refusePrivateFields(kind: unknown): void {
 }
 
 /** The values as engine/exports.c reads them: in the order of `DEFAULTS`, then the number of extras, then these. */
-export function manifestRow({ extra, ...manifest }: Required<Manifest>): unknown[] {
+export function manifestRow({ extra: own, cpuMs, stateCpuMs, ...manifest }: Required<Manifest>): unknown[] {
+  const extra = { ...own, ...(cpuMs > 0 && { "cpu-ms": cpuMs }), ...(stateCpuMs > 0 && { "state-cpu-ms": stateCpuMs }) };
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);
   return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)];
 }

@@ -1,5 +1,6 @@
 // Plays one match without a node.
 
+import { Budgets } from "./budgets.ts";
 import { CODECS, type Codec } from "./codec.ts";
 import { enter } from "./globals.ts";
 import { engine, LEAVE_REASONS, type Pairs, type Payload, ROLES } from "./host.ts";
@@ -26,10 +27,11 @@ export interface JoinOptions {
   transferredFrom?: string;
 }
 
-/** A match that has started. What it throws or refuses is thrown to the test, and not undone. It has no budgets. */
+/** A match that has started. What it throws or refuses is thrown to the test, and not undone. What a node would cut is a warning. */
 export class MockHost<M extends object> {
   readonly #codec: Codec;
   readonly #node: Recorder;
+  readonly #budgets: Budgets;
   readonly #setup: SetupRow;
   readonly #inputs = new Map<Seat, number>();
   #runner: Runner;
@@ -44,7 +46,8 @@ export class MockHost<M extends object> {
     this.#node = new Recorder(this.#codec, manifest, BigInt(seed), unixMs);
     const rows: SetupRow[3] = invited.map((one) => [one.playerId, one.team, one.party, JSON.stringify(one.properties)]);
     this.#setup = ["mock", name, this.#payload(params), rows, []];
-    this.#runner = new Runner(logic, this.#node);
+    this.#budgets = new Budgets(this.#node);
+    this.#runner = new Runner(logic, this.#budgets.host);
     refuse(this.#call((runner) => runner.start(this.#setup)));
   }
 
@@ -143,7 +146,7 @@ export class MockHost<M extends object> {
   upgrade(next: MatchClass<object> = this.logic): void {
     const { version } = this.#runner.manifest;
     const saved = this.#call((runner) => runner.save());
-    this.#runner = new Runner(next, this.#node);
+    this.#runner = new Runner(next, this.#budgets.host);
     refuse(this.#call((runner) => runner.load(this.#setup, version, saved)));
     this.signal({ topic: "match.resumed", reason: "upgrade" });
   }
@@ -156,8 +159,7 @@ export class MockHost<M extends object> {
     if (this.#node.finished) throw new Error("the match is over");
     enter(this.#runner);
     engine.setClock(this.#node.unix());
-    const result = call(this.#runner);
-    engine.settle();
+    const result = call(this.#budgets.around(this.#runner));
     for (const [seat, reason] of this.#node.leaving.splice(0)) if (!this.#node.finished) this.leave(seat, reason);
     return result;
   }

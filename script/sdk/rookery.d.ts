@@ -45,6 +45,10 @@ export interface Manifest {
   quickPlay?: boolean;
   /** Whether its matches are shown in lists. Default: true. */
   listed?: boolean;
+  /** The CPU time at which a call is cut and undone, up to what the operator allows (5,000 by default). Default: 250. */
+  cpuMs?: number;
+  /** The same for `start`, `save` and `load`. Default: 2,000. */
+  stateCpuMs?: number;
   extra?: Record<string, string>;
 }
 

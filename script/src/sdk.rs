@@ -6,6 +6,7 @@ macro_rules! files {
 
 /// Names and texts.
 pub static SDK: &[(&str, &str)] = files!(
+    "budgets.ts",
     "codec.ts",
     "context.ts",
     "globals.ts",

@@ -20,6 +20,7 @@ mod cluster {
     mod drain;
     mod effects;
     mod hostile;
+    mod insight;
     mod intruders;
     mod issuer;
     mod leaving;

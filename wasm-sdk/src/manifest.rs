@@ -118,6 +118,16 @@ impl Manifest {
         self
     }
 
+    /// Sets the CPU time at which a call is cut and undone, up to what the operator allows (5,000 by default). Without it that is 250.
+    pub fn cpu_ms(self, ms: u32) -> Self {
+        self.extra("cpu-ms", &ms.to_string())
+    }
+
+    /// The same for `start`, `save` and `load`, which have 2,000 without it.
+    pub fn state_cpu_ms(self, ms: u32) -> Self {
+        self.extra("state-cpu-ms", &ms.to_string())
+    }
+
     /// Adds a property for newer nodes; nodes that do not know it ignore it.
     pub fn extra(mut self, name: &str, value: &str) -> Self {
         self.extra.push((name.to_owned(), value.to_owned()));

@@ -1,11 +1,12 @@
 //! Carries out operators' requests for the whole cluster, on whichever node they arrive: asks the node concerned, or the store.
 
+mod insight;
 mod silent;
 mod views;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::body::Bytes;
 use rookery_cluster::channels::MODULES_GROUP;
@@ -21,6 +22,7 @@ use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::{Publication, unavailable};
 use rookery_hosting::recordings;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::insight::MatchProfile;
 use rookery_protocol::peer::{self, MoveCause, PeerAnswer, PeerRequest};
 use rookery_protocol::{Digest, MatchId, NodeName, PlayerId};
 use rookery_runtime::wasm::Manifest;
@@ -35,6 +37,7 @@ use self::views::{
 use crate::balance::task::Balancer;
 use crate::ops::Operations;
 use crate::ops::content::PutContent;
+use crate::ops::insight::LogPage;
 use crate::ops::view::{
     ClusterView, ContentCollection, ContentEntry, ContentPage, ContentPageRequest, ContentSummary, DrainOrdered,
     DrainRequest, KickRequest, LocalView, MatchPage, MatchView, ModuleView, ModulesView, MoveRequest, Moved, NodeView,
@@ -48,6 +51,9 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the view of the cluster waits for a node that does not answer. The view is mostly used when something is
 /// wrong, and it shows what the mesh knows of such a node anyway. Suspected and dead nodes are not asked at all.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long the view of a match that has just ended waits for its record.
+const END_WRITTEN_WITHIN: Duration = Duration::from_secs(1);
 
 /// The parts of the node that operators' requests need.
 pub struct OperatorParts {
@@ -81,6 +87,26 @@ impl Operator {
             .await
             .map_err(|error| unavailable(&error))?;
         row.ok_or_else(|| Refusal::new(ErrorCode::MatchNotFound, format!("there is no match {target}")))
+    }
+
+    /// A match that is over, with its record.
+    async fn view_of_record(&self, row: MatchRow) -> Result<MatchView, Refusal> {
+        let players = self.parts.context.store().players_of(&[row.id]).await;
+        let players = players.map_err(|error| unavailable(&error))?.remove(&row.id);
+        let mut record = record_view(RecordRow {
+            row: row.clone(),
+            players: players.unwrap_or_default(),
+        });
+        let saved = self.parts.context.store().read_save(row.id).await;
+        let saved = saved.map_err(|error| unavailable(&error))?;
+        let failures = self.logged_failures(row.id).await?;
+        record.failure = failures.last().filter(|failure| !failure.undone).cloned();
+        Ok(MatchView {
+            failures,
+            record: Some(record),
+            saved: saved.map(saved_view),
+            ..view_of_row(row)
+        })
     }
 
     /// Notifies every node that the versions of a module have changed. A node that misses the message uses the older
@@ -275,7 +301,7 @@ impl Operations for Operator {
     }
 
     async fn match_view(&self, target: &str) -> Result<MatchView, Refusal> {
-        let row = self.row(target).await?;
+        let mut row = self.row(target).await?;
         if row.status.is_live() {
             let request = PeerRequest::View { target: row.id };
             if let Ok(PeerAnswer::View(view)) = self
@@ -284,7 +310,16 @@ impl Operations for Operator {
                 .ask(&row.configuration.owner.name, &request, ASK_TIMEOUT)
                 .await
             {
-                return Ok(view_of_peer(*view));
+                // Only the row has the outcome of a match that is over, and it is about to be written.
+                let until = Instant::now() + END_WRITTEN_WITHIN;
+                while ["ended", "failed"].contains(&&*view.status) && row.status.is_live() && Instant::now() < until {
+                    tokio::time::sleep(END_WRITTEN_WITHIN / 50).await;
+                    row = self.row(&row.id.to_string()).await?;
+                }
+                return match row.status.is_live() {
+                    true => Ok(view_of_peer(*view)),
+                    false => self.view_of_record(row).await,
+                };
             }
             // The match may have ended meanwhile.
             let row = self.row(target).await?;
@@ -294,24 +329,20 @@ impl Operations for Operator {
                 ..view_of_row(row)
             });
         }
-        let players = self.parts.context.store().players_of(&[row.id]).await;
-        let players = players.map_err(|error| unavailable(&error))?.remove(&row.id);
-        let record = record_view(RecordRow {
-            row: row.clone(),
-            players: players.unwrap_or_default(),
-        });
-        let saved = self.parts.context.store().read_save(row.id).await;
-        let saved = saved.map_err(|error| unavailable(&error))?;
-        Ok(MatchView {
-            record: Some(record),
-            saved: saved.map(saved_view),
-            ..view_of_row(row)
-        })
+        self.view_of_record(row).await
     }
 
     async fn recording(&self, target: &str) -> Result<Bytes, Refusal> {
         let row = self.row(target).await?;
         recordings::fetch(&self.parts.matches, &row).await
+    }
+
+    async fn log(&self, target: &str, after_us: u64) -> Result<LogPage, Refusal> {
+        self.log_page(target, after_us).await
+    }
+
+    async fn profile(&self, target: &str, time: Duration) -> Result<MatchProfile, Refusal> {
+        self.sample(target, time).await
     }
 
     async fn records(&self, request: RecordRequest) -> Result<RecordPage, Refusal> {
@@ -337,11 +368,18 @@ impl Operations for Operator {
             limit,
         };
         let records = self.parts.context.store().list_records(&query).await;
-        let records: Vec<RecordView> = records
+        let mut records: Vec<RecordView> = records
             .map_err(|error| unavailable(&error))?
             .into_iter()
             .map(record_view)
             .collect();
+        let failed = records.iter().filter(|record| record.status == "failed");
+        let failed: Vec<MatchId> = failed.map(|record| record.id).collect();
+        let failures = self.parts.context.store().last_failures(&failed).await;
+        let mut failures = failures.map_err(|error| unavailable(&error))?;
+        for record in &mut records {
+            record.failure = failures.remove(&record.id).filter(|failure| !failure.undone);
+        }
         let last = records.last().filter(|_| records.len() == limit as usize);
         Ok(RecordPage {
             cursor: last.map(|last| format!("{}.{}", last.ended_at, last.id)),

@@ -4,6 +4,7 @@
 
 mod access;
 pub mod content;
+pub mod insight;
 pub mod modules;
 pub mod view;
 
@@ -13,6 +14,7 @@ mod tests;
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Json;
 use axum::Router;
@@ -28,6 +30,7 @@ use rookery_base::metrics::Metrics;
 use rookery_hosting::modules::Publication;
 use rookery_protocol::ErrorCode;
 use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::insight::MatchProfile;
 use rookery_services::content::Item;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -62,6 +65,16 @@ pub trait Operations: Send + Sync + 'static {
     /// A recording of a match, live or failed, for `rookery match replay`.
     fn recording(&self, target: &str) -> impl Future<Output = Result<Bytes, Refusal>> + Send {
         let message = format!("no recording of match {target} is kept here");
+        async { Err(Refusal::new(ErrorCode::MatchNotFound, message)) }
+    }
+    /// The lines of a match's log after this time, in Unix microseconds.
+    fn log(&self, target: &str, _after_us: u64) -> impl Future<Output = Result<insight::LogPage, Refusal>> + Send {
+        let message = format!("no log of match {target} is kept here");
+        async { Err(Refusal::new(ErrorCode::MatchNotFound, message)) }
+    }
+    /// Samples a live match for this long.
+    fn profile(&self, target: &str, _time: Duration) -> impl Future<Output = Result<MatchProfile, Refusal>> + Send {
+        let message = format!("match {target} cannot be profiled here");
         async { Err(Refusal::new(ErrorCode::MatchNotFound, message)) }
     }
     fn end_match(&self, target: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
@@ -148,6 +161,7 @@ pub fn router<O: Operations>(operations: Arc<O>, metrics: Arc<Metrics>, token: O
         .route("/v1/nodes/{name}/drain", post(drain::<O>))
         .route("/v1/records", get(records::<O>))
         .merge(content::routes::<O>())
+        .merge(insight::routes::<O>())
         .merge(modules::routes::<O>())
         .route("/console/", get(not_served))
         .with_state(operations.clone())

@@ -249,6 +249,11 @@ metrics! {
         "Ticks that began more than one interval late.",
         &["module"],
     );
+    match_ticks_skipped: IntCounterVec = counters(
+        "rookery_match_ticks_skipped_total",
+        "Ticks that were left out because the one before took too long, or the node was busy.",
+        &["module"],
+    );
     match_tick_late_seconds: HistogramVec = histograms(
         "rookery_match_tick_late_seconds",
         "Time between the moment at which a tick was due and the one in which it began, rounded up to a millisecond.",
@@ -425,6 +430,7 @@ pub struct ModuleMetrics {
     pub event_seconds: Histogram,
     pub undo_seconds: Histogram,
     pub ticks_late: IntCounter,
+    pub ticks_skipped: IntCounter,
     pub tick_late_seconds: Histogram,
     pub rest_seconds: Histogram,
     pub log_dropped: IntCounter,
@@ -477,6 +483,7 @@ impl Metrics {
             event_seconds: self.match_event_seconds.with_label_values(&[module]),
             undo_seconds: self.match_undo_seconds.with_label_values(&[module]),
             ticks_late: self.match_tick_late.with_label_values(&[module]),
+            ticks_skipped: self.match_ticks_skipped.with_label_values(&[module]),
             tick_late_seconds: self.match_tick_late_seconds.with_label_values(&[module]),
             rest_seconds: self.match_rest_seconds.with_label_values(&[module]),
             log_dropped: self.match_log_dropped.with_label_values(&[module]),

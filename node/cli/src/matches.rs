@@ -6,10 +6,11 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use rookery_admin::ops::view::{KickRequest, MatchPage, MatchView, MoveRequest, Moved, UpgradeRequest, Upgraded};
-use rookery_protocol::peer::MatchFailure;
 use rookery_tools::operator::{OpsClient, OpsError, OpsOptions, pretty, segment};
 use serde_json::{Value, json};
 
+use super::logs::{Logs, failure_lines};
+use super::profile::Profile;
 use super::records::time;
 use super::replay::Replay;
 use super::say;
@@ -27,6 +28,8 @@ pub(super) struct Match {
 enum MatchCommand {
     List(List),
     Show(Show),
+    Logs(Logs),
+    Profile(Profile),
     End(End),
     Move(Move),
     Upgrade(Upgrade),
@@ -40,6 +43,8 @@ impl Match {
         match self.command {
             MatchCommand::List(command) => command.run(),
             MatchCommand::Show(command) => command.run(),
+            MatchCommand::Logs(command) => command.run(),
+            MatchCommand::Profile(command) => command.run(),
             MatchCommand::End(command) => command.run(),
             MatchCommand::Move(command) => command.run(),
             MatchCommand::Upgrade(command) => command.run(),
@@ -166,24 +171,30 @@ impl Show {
         entries.extend(lacks_backup.then(|| ("warning", "no other node has a copy of this match".to_owned())));
         entries.extend(shown.outcome.map(|outcome| ("outcome", outcome.to_string())));
         entries.extend(shown.reason.map(|reason| ("reason", reason)));
-        for failure in shown.failures {
-            let MatchFailure {
-                event,
-                at_ms,
-                call,
-                input,
-                kind,
-                message,
-                backtrace,
-                undone,
-                ..
-            } = failure;
-            let undone = if undone { "undone" } else { "the end" };
+        let budgets = shown.usage.map(|usage| usage.budgets).unwrap_or_default();
+        let budget = |name: &str| budgets.iter().find(|budget| budget.name == name);
+        let ms = |us: u64| us as f64 / 1_000.0;
+        if let (Some(tick), Some(rate)) = (budget("tick_us"), budget("ticks_per_second")) {
+            let (took, rate, asked) = (ms(tick.used), rate.used, rate.limit);
             entries.push((
-                "failure",
-                format!("event {event} at {at_ms} ms, {call} {input}: {kind}, {message} ({undone})"),
+                "ticks",
+                format!("{rate} of {asked} a second, {took:.1} ms of CPU time each"),
             ));
-            entries.extend(backtrace.into_iter().map(|frame| ("", frame)));
+        }
+        if let Some(call) = budget("call_us") {
+            let (took, cut) = (ms(call.used), ms(call.limit));
+            entries.push((
+                "calls",
+                format!("up to {took:.1} ms of CPU time; one is cut at {cut} ms"),
+            ));
+        }
+        for failure in &shown.failures {
+            entries.extend(
+                ["failure"]
+                    .into_iter()
+                    .chain(std::iter::repeat(""))
+                    .zip(failure_lines(failure)),
+            );
         }
         if let Some(record) = shown.record {
             let players: Vec<_> = record.players.iter().map(ToString::to_string).collect();

@@ -7,6 +7,7 @@ use clap::Args;
 use rookery_admin::ops::view::{RecordPage, RecordView};
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 
+use super::logs::printable;
 use super::say;
 use super::table::{or_dash, table};
 
@@ -69,7 +70,10 @@ impl Records {
 fn row(record: &RecordView) -> Vec<String> {
     let what = match (&record.outcome, &record.reason) {
         (Some(outcome), _) => Some(outcome.to_string()),
-        (None, Some(reason)) => Some(reason.clone()),
+        (None, Some(reason)) => Some(match &record.failure {
+            Some(failure) => printable(&format!("{reason}: {}", failure.message)),
+            None => reason.clone(),
+        }),
         (None, None) => None,
     };
     vec![

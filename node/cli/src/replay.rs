@@ -18,10 +18,12 @@ use rookery_runtime::matches::output::{Body, Output};
 use rookery_runtime::matches::recording::{Playback, Recording};
 use rookery_runtime::wasm::{Engine, EngineConfig};
 
+use super::logs::failure_lines;
+
 /// The exit code if the replay differs from the recording (EX_DATAERR): the data is at fault, not the command.
 const EXIT_DIVERGED: u8 = 65;
 
-/// Play a recording of a match again. The last line is the state hash and the number of the last event.
+/// Play a recording of a match again. Failed calls are shown on stderr, with their stacks. The last line is the state hash and the number of the last event.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery match replay arena.recording --until 1200 --effects")]
 pub(super) struct Replay {
@@ -73,9 +75,19 @@ impl Replay {
             self.until.is_some_and(|until| event >= until)
         };
         while !is_enough(player) {
+            let failure = player.failure_ahead();
             let Some(played) = player.next(&mut applied) else {
                 return Ok(player.finish().map(shown));
             };
+            match (failure, &applied.failure) {
+                (Some(failure), _) => eprintln!("failure: {}", failure_lines(&failure).join("\n    ")),
+                (None, Some(recorded)) => eprintln!(
+                    "failure: event {} was cut off when it was recorded ({}), and is not here",
+                    applied.record.no,
+                    recorded.kind.as_str()
+                ),
+                (None, None) => {}
+            }
             if self.effects {
                 print_effects(&applied, out)?;
             }

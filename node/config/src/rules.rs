@@ -391,7 +391,8 @@ fn check_limits(config: &Config, faults: &mut Faults) {
     }
     let waits = [
         ("drain.deadline", config.drain.deadline),
-        ("limits.match_cpu", limits.match_cpu),
+        ("limits.match_cpu", limits.match_cpu.unwrap_or_default()),
+        ("limits.match_cpu_max", limits.match_cpu_max.unwrap_or_default()),
         ("queues.reserve", config.queues.reserve),
     ];
     for (key, duration) in waits.iter().filter(|(_, duration)| *duration > WAIT_MAX) {
@@ -401,11 +402,18 @@ fn check_limits(config: &Config, faults: &mut Faults) {
     if !(1..=10_000).contains(&limits.match_failures) {
         faults.rule("limits.match_failures", "must be 1 to 10000");
     }
+    if limits.match_cpu_max.is_some_and(|max| Some(max) < limits.match_cpu) {
+        faults.rule("limits.match_cpu_max", "must be at least limits.match_cpu");
+    }
+    if config.matches.log.bytes() > 256 << 10 {
+        faults.rule("matches.log", "must be at most 256KiB");
+    }
     if config.listen.gather.as_millis() > 50 {
         faults.rule("listen.gather", "must be at most 50ms");
     }
     let durations = [
-        ("limits.match_cpu", limits.match_cpu),
+        ("limits.match_cpu", limits.match_cpu.unwrap_or(WAIT_MAX)),
+        ("limits.match_cpu_max", limits.match_cpu_max.unwrap_or(WAIT_MAX)),
         ("matches.empty_after", config.matches.empty_after),
         ("matches.store_every", config.matches.store_every),
         ("matches.records_for", config.matches.records_for),

@@ -290,8 +290,12 @@ section! {
         modules_ahead: Size = Size::mib(128),
         /// Linear memory of one match.
         match_memory: Size = Size::mib(64),
-        /// Processor time of one call of a match. Raise it for modules with a heavy tick.
-        match_cpu: Duration = Duration::from_millis(10),
+        /// Processor time at which any call of a match is cut. Unless it is set, that is 250 ms, and 2 s for `start`, `save` and `load`.
+        /// Whatever it is, a call gives way to other matches after 10 ms.
+        match_cpu: Option<Duration> = None,
+        /// The most processor time for one call that a module's manifest may ask for. Unless it is set, that is `limits.match_cpu`, or
+        /// 5 s without that.
+        match_cpu_max: Option<Duration> = None,
         /// A match fails for good with so many failed calls within a minute. Fewer are undone, for a second a minute at most,
         /// or one for every 50.
         match_failures: u32 = 50,
@@ -307,6 +311,9 @@ section! {
         store_every: Duration = Duration::from_secs(1),
         /// How long ended, lost and failed matches stay findable, with outcome and last state.
         records_for: Duration = Duration::from_secs(7 * 86_400),
+        /// The newest log lines of a match that are kept for `rookery match logs`, for as long as its record; 256 KiB at most. With `0B`
+        /// nothing is written to the database, and records do not say how calls have failed.
+        log: Size = Size::kib(64),
         /// Threads that run match logic; 0 is one a processor. Lower it to leave processors to other programs.
         threads: u32 = 0,
     }

@@ -27,6 +27,7 @@ use rookery_store::{Cas, FinalStatus, Finish, Save, StoreError};
 use tokio::sync::mpsc;
 
 use super::forgetting::Forgetting;
+use super::logs::Logs;
 use super::mail::MailRouter;
 use super::recordings::{self, Recordings};
 use super::records::Records;
@@ -60,6 +61,7 @@ pub struct ExecutorHostParts {
     pub directory: Arc<ClusterDirectory>,
     pub mail: Arc<MailRouter>,
     pub records: Arc<Records>,
+    pub logs: Arc<Logs>,
     pub recordings: Arc<Recordings>,
     pub saver: Saver,
     pub replicator: Arc<Replicator>,
@@ -89,7 +91,8 @@ impl ExecutorHost {
         let (kept, keeping) = mpsc::channel(KEPT_MAX);
         let context = &parts.context;
         let (records, executor) = (Arc::clone(&parts.records), parts.executor.clone());
-        context.spawn(write_ends(Arc::clone(context), records, executor, ending));
+        let logs = Arc::clone(&parts.logs);
+        context.spawn(write_ends(Arc::clone(context), records, logs, executor, ending));
         let forgetting = Forgetting::start(context);
         context.spawn(keep(Arc::clone(context), Arc::clone(&parts.recordings), keeping));
         let host = Self {
@@ -199,6 +202,7 @@ impl Callbacks for ExecutorHost {
             LogLevel::Warn => tracing::warn!(target: "module", target = %match_id, module, "{}", one_line(&line)),
             LogLevel::Error => tracing::error!(target: "module", target = %match_id, module, "{}", one_line(&line)),
         }
+        self.parts.logs.line(match_id, level, line);
     }
 
     fn match_here(&self, match_id: MatchId, tenure: Tenure, name: Option<&str>) {
@@ -230,6 +234,7 @@ impl Callbacks for ExecutorHost {
         if !failure.undone {
             self.parts.context.metrics().matches_failed.inc();
         }
+        self.parts.logs.failure(match_id, failure);
         let MatchFailure {
             event,
             call,
@@ -275,6 +280,7 @@ async fn keep(
 async fn write_ends(
     context: Arc<NodeContext>,
     records: Arc<Records>,
+    logs: Arc<Logs>,
     executor: Executor,
     mut ending: mpsc::Receiver<End>,
 ) {
@@ -283,8 +289,10 @@ async fn write_ends(
         tokio::select! {
             Some(end) = ending.recv(), if writing.len() < ENDS_AT_ONCE => {
                 let (context, records, executor) = (Arc::clone(&context), Arc::clone(&records), executor.clone());
+                let logs = Arc::clone(&logs);
                 writing.spawn(async move {
                     let (match_id, epoch) = (end.match_id, end.epoch);
+                    logs.write_of(match_id).await;
                     write_end(&context, &records, end).await;
                     executor.end_written(match_id, epoch);
                 });

@@ -9,6 +9,7 @@ pub mod executor_host;
 mod forgetting;
 pub mod list;
 pub mod locate;
+pub mod logs;
 mod lost;
 pub mod mail;
 pub mod matches;

@@ -9,12 +9,19 @@ use rookery_store::{self as store, Configuration, MatchRow, NewMatch};
 
 /// The limits for a match that is created now, as text for its row. The match keeps them for its whole life.
 pub fn limits_text(config: &Config) -> String {
-    let limits = Limits {
+    let mut limits = Limits {
         memory_bytes: config.limits.match_memory.bytes(),
-        call_cpu_us: config.limits.match_cpu.as_micros() as u64,
         traps_max: config.limits.match_failures,
         ..Limits::default()
     };
+    if let Some(cpu) = config.limits.match_cpu {
+        limits.set_cpu_us(cpu.as_micros() as u64);
+    }
+    if let Some(max_us) = config.limits.match_cpu_max.map(|max| max.as_micros() as u64) {
+        limits.call_cpu_us = limits.call_cpu_us.min(max_us);
+        limits.state_cpu_us = limits.state_cpu_us.map(|state_us| state_us.min(max_us));
+        limits.cpu_max_us = Some(max_us);
+    }
     serde_json::to_string(&limits).expect("limits are plain numbers")
 }
 

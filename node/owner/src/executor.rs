@@ -4,15 +4,17 @@
 //! Each match lives on one thread, chosen by its id. A thread takes all commands of its inbox at once, applies them to the rooms, and then
 //! sends one frame for each stream that has something to send: the busier the node, the larger the batch.
 //!
-//! A match whose call was cut off after it took long continues on the slow thread, which runs at the lowest priority, and returns a
-//! minute after the last such call (`worker/away.rs`). So it plays on at once, and neither its neighbours nor sockets wait for it. That thread exists only
-//! while it has matches: a killed process ends with its last thread, and on a busy host one of the lowest priority takes most of a minute.
+//! A call that has taken 10 ms gives way: another thread goes on with its neighbours (`worker/giving_way.rs`). Its match continues on a
+//! slow thread, which has a low priority, and returns a minute after the last such call (`worker/away.rs`). So it plays on at once, and
+//! neither its neighbours nor sockets wait for it. A slow thread exists only while it has matches: a killed process ends with its last
+//! thread, and on a busy host one of a low priority takes long for that.
 
 mod callbacks;
 mod command;
 mod id_map;
 mod new_match;
 mod shard;
+mod slow_places;
 mod worker;
 
 use std::collections::BTreeMap;
@@ -39,8 +41,10 @@ use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::event::{EndReason, Entry};
 use rookery_runtime::matches::recording::MatchCapture;
 use rookery_runtime::wasm::Module;
+use rookery_runtime::wasm::profile::Samples;
 
 use self::shard::{Shard, Threads};
+use self::worker::station::Station;
 use self::worker::{Place, Worker};
 use super::fence::Fence;
 use super::primary::OwnerInput;
@@ -57,7 +61,7 @@ pub struct Executor {
 }
 
 impl Executor {
-    /// A handle to this many threads and the slow one, which [`Executor::start`] starts. Commands that are sent before wait for them.
+    /// A handle to this many threads and the slow ones, which [`Executor::start`] starts. Commands that are sent before wait for them.
     pub fn new(threads: usize) -> Self {
         Self {
             threads: Arc::new(Threads::new(threads)),
@@ -72,20 +76,9 @@ impl Executor {
     /// The system could not start a thread.
     pub fn start(&self, callbacks: &Arc<dyn Callbacks>, fence: &Fence, tasks: &TaskTracker) -> std::io::Result<()> {
         let homes = (0..self.threads.homes().len()).map(Place::Home);
-        for (shard, place) in self.threads.all().zip(homes.chain([Place::Slow])) {
+        for place in homes.chain((0..self.threads.slow.len()).map(Place::Slow)) {
             let worker = self.worker(place, Arc::clone(callbacks), fence.clone());
-            let worker = Arc::new(Mutex::new(Some(worker)));
-            let (running, own) = (Arc::clone(&self.running), (Arc::clone(shard), Arc::clone(&worker)));
-            let start = move || start_thread(place, &own.0, &own.1, &running);
-            match place {
-                Place::Home(_) => start()?,
-                Place::Slow => {
-                    shard.asleep.store(true, Ordering::Release);
-                    // For what was sent before.
-                    shard.wake_up.notify_one();
-                }
-            }
-            tasks.spawn(worker::wake(Arc::clone(shard), worker, start));
+            Station::open(worker, Arc::clone(&self.running), tasks.clone())?;
         }
         Ok(())
     }
@@ -387,6 +380,32 @@ impl Executor {
         capture.flatten()
     }
 
+    /// Samples the calls of a match for this long. None if it is not here, or not for all of that time.
+    ///
+    /// # Errors
+    /// `unavailable`: the match is being sampled already, or the node has too much to do.
+    pub async fn profile(&self, match_id: MatchId, time: Duration) -> Result<Option<Samples>, Refusal> {
+        /// Ends the sampling also if nobody waits for it any more.
+        struct Ending<'a>(&'a Executor, MatchId, Option<oneshot::Sender<Option<Samples>>>);
+        impl Drop for Ending<'_> {
+            fn drop(&mut self) {
+                if let Some(reply) = self.2.take() {
+                    self.0.control(self.1, ControlCommand::EndProfile { reply });
+                }
+            }
+        }
+        let (reply, samples) = oneshot::channel();
+        let mut ending = Ending(self, match_id, Some(reply));
+        let begun = self.ask(match_id, |reply| ControlCommand::BeginProfile { reply }).await;
+        let Some(Ok(())) = begun else {
+            ending.2 = None;
+            return begun.transpose().map(|_| None);
+        };
+        tokio::time::sleep(time).await;
+        drop(ending);
+        samples.await.map_err(|_| busy())
+    }
+
     /// Has the recording of a match kept that others have marked as lost.
     pub fn keep_recording(&self, match_id: MatchId) {
         self.control(match_id, ControlCommand::KeepRecording);
@@ -518,48 +537,6 @@ impl Executor {
         found.sort_unstable_by_key(|listed| listed.target);
         found.truncate(limit);
         found
-    }
-}
-
-/// Starts the thread of a worker, unless it runs or the executor has stopped.
-fn start_thread(
-    place: Place,
-    shard: &Arc<Shard>,
-    worker: &Arc<Mutex<Option<Worker>>>,
-    running: &Mutex<Vec<JoinHandle<()>>>,
-) -> std::io::Result<()> {
-    let mut current = shard.thread.lock();
-    if current.is_some() || shard.stop.load(Ordering::Acquire) {
-        return Ok(());
-    }
-    let name = match place {
-        Place::Home(number) => format!("matches-{number}"),
-        Place::Slow => "matches-slow".to_owned(),
-    };
-    let (shard, worker) = (Arc::clone(shard), Arc::clone(worker));
-    let thread = std::thread::Builder::new().name(name).spawn(move || {
-        if place == Place::Slow {
-            give_way();
-        }
-        worker::run(&shard, &worker);
-    })?;
-    *current = Some(thread.thread().clone());
-    let mut running = running.lock();
-    running.retain(|thread| !thread.is_finished());
-    running.push(thread);
-    Ok(())
-}
-
-/// Gives the calling thread the lowest priority, below every other thread of this process. Elsewhere than on Linux, a priority is one of
-/// the whole process.
-fn give_way() {
-    #[cfg(target_os = "linux")]
-    if let Err(error) = rustix::process::setpriority_process(Some(rustix::thread::gettid()), 19) {
-        let error = &error as &dyn std::error::Error;
-        tracing::warn!(
-            error,
-            "the thread for matches that take too long runs at the priority of the others"
-        );
     }
 }
 

@@ -124,6 +124,8 @@ pub struct Primary {
     first_backup_by_ms: Option<u64>,
     moving: Option<Move>,
     refresh: RefreshSchedule,
+    /// The time that events have taken since the last pass. An answer that came meanwhile still waits in the thread's inbox.
+    busy: Duration,
     is_stopped: bool,
 }
 
@@ -154,6 +156,7 @@ impl Primary {
             first_backup_by_ms: None,
             moving: None,
             refresh: RefreshSchedule::default(),
+            busy: Duration::ZERO,
             is_stopped: false,
         }
     }
@@ -252,6 +255,7 @@ impl Primary {
     /// Counts the time that events took: a replay takes as long.
     pub fn took(&mut self, took: Duration) {
         self.refresh.played(took);
+        self.busy += took;
     }
 
     /// Takes those effects of a step that others would notice. The rest may be performed at once.
@@ -301,7 +305,8 @@ impl Primary {
 
     fn wake(&mut self, moment: Moment, room: &mut Room, io: &dyn PrimaryIo) {
         let now_ms = moment.now_ms;
-        if self.owner.next_wake_ms().is_some_and(|wake_ms| now_ms >= wake_ms) {
+        let listened_ms = now_ms.saturating_sub(std::mem::take(&mut self.busy).as_millis() as u64);
+        if self.owner.next_wake_ms().is_some_and(|wake_ms| listened_ms >= wake_ms) {
             self.step(moment, Input::Wake, room, io);
         }
         if let Some(moving) = &mut self.moving

@@ -21,6 +21,7 @@ mod missed;
 mod repeats;
 mod resume;
 mod schedule;
+mod tick_pace;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -37,6 +38,7 @@ pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedState};
 pub use self::mail::Absence;
 use self::mail::Mailbox;
 use self::repeats::Repeats;
+use self::tick_pace::TickPace;
 use super::log_limit::LogLimiter;
 use super::save_schedule::SaveSchedule;
 use super::stream::Stream;
@@ -46,6 +48,7 @@ use rookery_runtime::matches::incident::Incidents;
 use rookery_runtime::matches::machine::{Applied, IncludeRing, Match};
 use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::matches::recording::MatchCapture;
+use rookery_runtime::wasm::profile::Samples;
 
 /// Answers and signals that are queued until a match is released: as many as a full outbox has, and as many changes of
 /// content.
@@ -72,6 +75,10 @@ pub struct Counts {
     /// How many of these events failed in the guest and were undone.
     pub undone: u64,
     pub ticks_late: u64,
+    /// Ticks that were left out, because the one before came too late or took too long.
+    pub ticks_skipped: u64,
+    /// Processor time of the guest's calls.
+    pub cpu: Duration,
     /// How late the tick began, if there was one.
     pub tick_late_ms: Option<u64>,
     /// Log lines that the rate limit has dropped.
@@ -95,6 +102,7 @@ pub struct Room {
     before_release: Vec<Event>,
     grace_ms: u64,
     tick_ms: u64,
+    tick_pace: TickPace,
     /// Since when no player has been seated, present or away.
     empty_since_ms: Option<u64>,
     saving: Option<SaveSchedule>,
@@ -151,6 +159,7 @@ impl Room {
             before_release: Vec::new(),
             grace_ms,
             tick_ms,
+            tick_pace: TickPace::default(),
             empty_since_ms: Some(now_ms),
             saving,
             repeats: Repeats::new(now_ms),
@@ -234,6 +243,20 @@ impl Room {
     /// Records how long the last [`Room::renew_base`] took.
     pub fn base_took(&mut self, took: Duration) {
         self.game.note_base_time(took);
+    }
+
+    /// The step that ends now had a tick, and took this long.
+    pub fn tick_took(&mut self, now_ms: u64, took: Duration) {
+        self.tick_pace.leave_room(now_ms, took);
+    }
+
+    /// See [`Match::begin_profile`].
+    pub fn begin_profile(&mut self) -> std::io::Result<bool> {
+        self.game.begin_profile()
+    }
+
+    pub fn end_profile(&mut self) -> Option<Samples> {
+        self.game.end_profile()
     }
 
     /// Returns the counts since the last call, and resets them.
@@ -463,6 +486,8 @@ impl Room {
         let state_hash = self.game.state_hash().map(|hash| hash.to_string());
         let part = self.game.part();
         let start = part.start();
+        let mut usage = self.game.usage();
+        usage.budgets.extend(self.tick_pace.budgets(start.tick_hz));
         MatchView {
             target: start.match_id,
             module: start.module.clone(),
@@ -483,7 +508,7 @@ impl Room {
             state_hash,
             outcome: None,
             failures: self.incidents.kept().cloned().collect(),
-            usage: Some(self.game.usage()),
+            usage: Some(usage),
             waits: None,
         }
     }

@@ -1,13 +1,13 @@
-//! What calls that were cut off have cost, by module, and what follows from it.
+//! What long calls have cost, by module, and what follows from it.
 //!
-//! A match whose call cost too much goes on at once, but on the slow thread, which gives way to all others (see
-//! [`Executor`](super::executor::Executor)). So the matches beside it are held up by one such call. That is not enough: whoever finds
-//! a message on which the match logic loops can send it to every match of the module again and again, and can create new matches for
-//! it. So the matches of a module share an account, with two rules:
+//! A match whose call took long goes on at once, but on a slow thread, which gives way to all others (see
+//! [`Executor`](super::executor::Executor)). So the matches beside it are held up by the beginning of one such call. That is not enough:
+//! whoever finds a message on which the match logic loops can send it to every match of the module again and again, and can create new
+//! matches for it. So the matches of a module share an account, with two rules:
 //!
-//! - On the slow thread they use a quarter of a processor. Half a second of its time they may use ahead; then a match whose call is cut
-//!   off rests until the account is balanced, and no new match of the module is started before.
-//! - Ordinary threads give them a hundredth of a processor. While they have had more, new matches begin on the slow thread.
+//! - Their failing calls use a quarter of a processor, each counted with [`COUNTED_MAX`] at most. Half a second they may use ahead; then a
+//!   match whose call fails rests until the account is balanced, and no new match of the module is started before.
+//! - Ordinary threads give their long calls a hundredth of a processor. While they have had more, new matches begin on a slow thread.
 //!
 //! Invariant: matches of other modules never wait for it, and nobody rests longer than [`REST_MAX`].
 
@@ -21,11 +21,15 @@ use rookery_protocol::Digest;
 /// The longest time for which a match rests, or a new one waits.
 pub const REST_MAX: Duration = Duration::from_secs(5);
 
-/// The share of a processor that the failing calls of a module have on the slow thread: one of this many parts. A call that is
-/// cut off and undone takes up to twice its budget of 10 ms, and its match must go on within 100 ms.
+/// The most that one call counts. What is beyond it was spent at a low priority, as honest logic may do too. If it counted, one match
+/// with a loop would keep all new ones of its module waiting, and would never have enough failures within a minute to end.
+const COUNTED_MAX: Duration = Duration::from_millis(25);
+
+/// The share of a processor that the failing calls of a module have: one of this many parts. After such a call a match must go on within
+/// 100 ms.
 const PARTS: u32 = 4;
 
-/// How far ahead of its share a module may be. In half a second of processor time, calls of 25 matches can be cut off twice each.
+/// How far ahead of its share a module may be. In half a second of processor time, twenty calls can be cut off.
 const AHEAD_MAX: Duration = Duration::from_millis(500 * PARTS as u64);
 
 /// The same share on ordinary threads: 99 of 100 ticks of the other matches are on time.
@@ -56,18 +60,28 @@ pub enum CutOn {
 impl Throttle {
     /// Adds a call that was cut off, and cost this much. Returns how long its match must rest.
     pub fn add(&mut self, module: Digest, cost: Duration, on: CutOn, now: Duration) -> Duration {
-        self.0
-            .retain(|_, account| account.balanced_at > now || account.suspected_until > now);
-        let account = self.0.entry(module).or_insert(Account {
-            balanced_at: now,
-            suspected_until: now,
-        });
-        account.balanced_at = (account.balanced_at.max(now) + cost * PARTS).min(now + AHEAD_MAX + REST_MAX);
+        let account = self.account(module, now);
+        account.balanced_at =
+            (account.balanced_at.max(now) + cost.min(COUNTED_MAX) * PARTS).min(now + AHEAD_MAX + REST_MAX);
         if on == CutOn::Ordinary {
-            account.suspected_until =
-                (account.suspected_until.max(now) + cost * ORDINARY_PARTS).min(now + SUSPECTED_MAX);
+            self.held_up(module, cost, now);
         }
         self.rest(module, now)
+    }
+
+    /// Adds a call for which other matches have waited so long.
+    pub fn held_up(&mut self, module: Digest, waited: Duration, now: Duration) {
+        let until = &mut self.account(module, now).suspected_until;
+        *until = ((*until).max(now) + waited * ORDINARY_PARTS).min(now + SUSPECTED_MAX);
+    }
+
+    fn account(&mut self, module: Digest, now: Duration) -> &mut Account {
+        self.0
+            .retain(|_, account| account.balanced_at > now || account.suspected_until > now);
+        self.0.entry(module).or_insert(Account {
+            balanced_at: now,
+            suspected_until: now,
+        })
     }
 
     /// For how much longer matches of the module rest whose calls are cut off now, and no new one may be started.
@@ -106,6 +120,14 @@ mod tests {
         }
         let share = used.as_secs_f64() / (now - BEGAN).as_secs_f64();
         assert!((0.24..0.3).contains(&share), "{share}");
+    }
+
+    #[test]
+    fn a_match_that_loops_for_its_whole_budget_again_and_again_keeps_no_new_match_waiting() {
+        let (mut throttle, cut) = (Throttle::default(), Duration::from_millis(250));
+        for calls in 1..=50 {
+            assert_eq!(throttle.add(A, cut, CutOn::Slow, BEGAN + cut * calls), Duration::ZERO);
+        }
     }
 
     #[test]

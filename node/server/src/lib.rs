@@ -454,6 +454,7 @@ impl Node {
                 context.cluster().leave().await;
                 return;
             }
+            self.parts.logs.write_all().await;
             if let Err(error) = records.write_all().await {
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,

@@ -16,6 +16,7 @@ use rookery_cluster::member::LocalMember;
 use rookery_cluster::peers::{AnswerPeers, Peers};
 use rookery_config::Config;
 use rookery_hosting::executor_host::{ExecutorHost, ExecutorHostParts};
+use rookery_hosting::logs::Logs;
 use rookery_hosting::mail::MailRouter;
 use rookery_hosting::matches::{Matches, MatchesParts};
 use rookery_hosting::modules::Modules;
@@ -54,6 +55,7 @@ pub(super) struct Parts {
     pub clocks: Arc<Clocks>,
     pub matches: Arc<Matches>,
     pub records: Arc<Records>,
+    pub logs: Arc<Logs>,
     pub hub: Arc<Hub>,
     pub services: Arc<Services>,
     pub balancer: Arc<Balancer>,
@@ -126,6 +128,7 @@ pub(super) fn build(
     ));
     let mail = MailRouter::new(&matches);
     let records = Records::start(context);
+    let logs = Logs::start(context);
     let recordings = Arc::new(Recordings::new(&context.config().node.data_dir));
     let (callbacks, requests) = ExecutorHost::start(ExecutorHostParts {
         context: Arc::clone(context),
@@ -134,6 +137,7 @@ pub(super) fn build(
         directory: Arc::clone(&directory),
         mail: Arc::clone(&mail),
         records: Arc::clone(&records),
+        logs: Arc::clone(&logs),
         recordings: Arc::clone(&recordings),
         saver,
         replicator,
@@ -207,6 +211,7 @@ pub(super) fn build(
         matches: Arc::clone(&matches),
         mail,
         recordings,
+        logs: Arc::clone(&logs),
         hub: Arc::clone(&hub),
         services: Arc::clone(&services),
         balancer: Arc::clone(&balancer),
@@ -220,6 +225,7 @@ pub(super) fn build(
         clocks,
         matches,
         records,
+        logs,
         hub,
         services,
         balancer,

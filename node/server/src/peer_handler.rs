@@ -15,6 +15,7 @@ use rookery_cluster::directory::ClusterDirectory;
 use rookery_cluster::member::{LocalMember, life_of};
 use rookery_cluster::peers::AnswerPeers;
 use rookery_gossip::{BoxFuture, Channel, Inbound, LinkEvent, Peer};
+use rookery_hosting::logs::Logs;
 use rookery_hosting::mail::MailRouter;
 use rookery_hosting::matches::Matches;
 use rookery_hosting::recordings::{self, Recordings};
@@ -22,6 +23,7 @@ use rookery_hosting::{moving, upgrading};
 use rookery_owner::executor::Listing;
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::insight::PROFILE_MAX;
 use rookery_protocol::peer::{self, Down, NodeSummary, PeerAnswer, PeerRequest, Up, Whereabouts};
 use rookery_runtime::matches::event::EndReason;
 use rookery_services::dispatch::Services;
@@ -38,6 +40,7 @@ pub(super) struct Receivers {
     pub matches: Arc<Matches>,
     pub mail: Arc<MailRouter>,
     pub recordings: Arc<Recordings>,
+    pub logs: Arc<Logs>,
     pub hub: Arc<Hub>,
     pub services: Arc<Services>,
     pub balancer: Arc<Balancer>,
@@ -247,6 +250,8 @@ async fn answer(node: Arc<Receivers>, request: PeerRequest) -> PeerAnswer {
             Some(bytes) => PeerAnswer::Piece(bytes),
             None => PeerAnswer::NotHere,
         },
+        PeerRequest::Log { target, after_us } => PeerAnswer::Log(node.logs.waiting(target, after_us)),
+        PeerRequest::Profile { target, for_ms } => profile(&node.matches, target, Duration::from_millis(for_ms)).await,
         PeerRequest::End { target: match_id } => {
             found(node.matches.executor().end(match_id, EndReason::Operator).await)
         }
@@ -291,6 +296,17 @@ async fn answer(node: Arc<Receivers>, request: PeerRequest) -> PeerAnswer {
             let here = node.services.worlds.here(targets, player).await;
             PeerAnswer::Zones(Box::new(here))
         }
+    }
+}
+
+async fn profile(matches: &Matches, match_id: MatchId, time: Duration) -> PeerAnswer {
+    match matches.executor().profile(match_id, time.min(PROFILE_MAX)).await {
+        Ok(Some(samples)) => {
+            let profile = tokio::task::spawn_blocking(move || samples.profile()).await;
+            profile.map_or(PeerAnswer::NotHere, PeerAnswer::Profile)
+        }
+        Ok(None) => PeerAnswer::NotHere,
+        Err(refusal) => PeerAnswer::Refused(refusal),
     }
 }
 

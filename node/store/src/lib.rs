@@ -20,6 +20,7 @@ mod error;
 mod health;
 mod leases;
 mod leftovers;
+mod logs;
 mod matches;
 mod migrate;
 mod modules;
@@ -107,6 +108,7 @@ pub type Observe = Arc<dyn Fn(&'static str, Duration) + Send + Sync>;
 pub const OPERATIONS: &[&str] = &[
     "acquire_lease",
     "append_line",
+    "append_logs",
     "apply_effects",
     "batch",
     "claim_name",
@@ -144,6 +146,7 @@ pub const OPERATIONS: &[&str] = &[
     "read_parties",
     "read_player",
     "read_pool",
+    "read_log",
     "read_recording",
     "read_save",
     "read_tickets",

@@ -113,7 +113,7 @@ pub fn test(path: &Path, print: fn(&str)) -> anyhow::Result<()> {
             path.display()
         );
     }
-    engine()?.preinit(ENGINE, &sources(&root).tests(&files)?, TESTS, print)?;
+    engine()?.run_tests(ENGINE, &sources(&root).tests(&files)?, TESTS, print)?;
     Ok(())
 }
 

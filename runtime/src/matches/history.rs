@@ -6,9 +6,11 @@
 
 #![deny(clippy::disallowed_methods)]
 
+use std::borrow::Cow;
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::event::Record;
+use super::event::{Outcome, Record};
 use super::journal::{Checksum, Journal, JournalError};
 use super::machine::{Applied, Diverged, Divergence, Match};
 use super::part::HostPart;
@@ -38,6 +40,9 @@ const TICK_BYTES_MAX: usize = 16;
 /// longer than a long journal.
 const EVENT_TIME_PER_BASE_TIME: u32 = 10;
 
+/// Events that took this long are worth a profile.
+const TELLING: Duration = Duration::from_millis(2);
+
 /// A base and the records since.
 #[derive(Debug, Clone)]
 pub struct History {
@@ -51,6 +56,10 @@ pub struct History {
     event_time: Duration,
     /// The time that the base took to make; zero for a fresh instance.
     base_time: Duration,
+    /// The journal has a call that failed or took long.
+    is_telling: bool,
+    /// What came before the base, if it was so. Such a call is followed by a new base at once, and recordings would never have it.
+    earlier: Option<Arc<History>>,
 }
 
 impl History {
@@ -62,6 +71,8 @@ impl History {
             part: Box::new(part),
             event_time: Duration::ZERO,
             base_time: Duration::ZERO,
+            is_telling: false,
+            earlier: None,
         }
     }
 
@@ -71,13 +82,37 @@ impl History {
             0 => JOURNAL_BYTES_IDLE,
             _ => BUFFER_BYTES_BUSY,
         };
+        if !self.journal.is_empty() {
+            self.earlier = None;
+            self.earlier = std::mem::take(&mut self.is_telling).then(|| Arc::new(self.clone()));
+        }
         self.journal.restart(part.event_no(), part.now_ms(), keep_bytes);
         (self.image, *self.part) = (Some(image), part);
         self.event_time = Duration::ZERO;
     }
 
     pub(super) fn note(&mut self, record: &Record, sum: Checksum) {
+        self.is_telling |= matches!(record.outcome, Outcome::Trapped(_));
         self.journal.push(record, sum.value());
+    }
+
+    /// The same from the base before, if that is kept.
+    pub(super) fn for_recording(&self) -> Cow<'_, History> {
+        let Some(earlier) = &self.earlier else {
+            return Cow::Borrowed(self);
+        };
+        let mut whole = History::clone(earlier);
+        for recorded in self.journal.records().flatten() {
+            let record = Record {
+                no: recorded.no,
+                at_ms: recorded.at_ms,
+                event: recorded.event,
+                outcome: recorded.outcome,
+                answers: Vec::new(),
+            };
+            whole.journal.push(&record, recorded.sum);
+        }
+        Cow::Owned(whole)
     }
 
     /// Adds the time that the last events took. Returns whether a new base is due. After an undo, which has just made
@@ -87,6 +122,7 @@ impl History {
             return false;
         }
         self.event_time += took;
+        self.is_telling |= took >= TELLING;
         let is_due =
             self.event_time > EVENT_TIME_MAX || is_idle && self.journal.len() > JOURNAL_BYTES_IDLE - TICK_BYTES_MAX;
         is_due && self.event_time > self.base_time * EVENT_TIME_PER_BASE_TIME || self.journal.len() > JOURNAL_BYTES_MAX
@@ -141,7 +177,7 @@ impl History {
 mod tests {
     use rookery_protocol::{Digest, MatchId};
 
-    use super::super::event::{Event, Outcome};
+    use super::super::event::Event;
     use super::super::part::StartRecord;
     use super::*;
     use crate::wasm::Manifest;

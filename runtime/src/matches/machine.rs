@@ -15,6 +15,7 @@
 #![deny(clippy::disallowed_methods)]
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_protocol::Digest;
@@ -31,6 +32,7 @@ use crate::prefetch::Region;
 use crate::wasm::host::HostState;
 use crate::wasm::host::bindings::MatchLogic;
 use crate::wasm::instance::Instance;
+use crate::wasm::limits::CpuBudgets;
 use crate::wasm::module::digest_of;
 use crate::wasm::{Image, Module};
 
@@ -38,6 +40,7 @@ mod applied;
 mod commit;
 mod copy;
 mod events;
+mod insight;
 mod seating;
 mod undo;
 mod upgrade;
@@ -56,6 +59,7 @@ pub struct Match {
     module: Module,
     state: State,
     call_mode: CallMode,
+    cpu: CpuBudgets,
     undo_time: UndoTime,
     /// What the match can be rebuilt from, or why there is nothing.
     history: Result<History, Arc<str>>,
@@ -117,6 +121,7 @@ impl Match {
         instance.state_mut().roll_back();
         instance.state_mut().call.log.clear();
         Ok(Match {
+            cpu: instance.state().part.start.limits.cpu(module.manifest()),
             instance,
             module: module.clone(),
             state: State::Running,
@@ -182,6 +187,8 @@ impl Match {
                 Budget::new("call_host_calls", peak.host_calls.into(), limits.host_calls.into()),
                 Budget::new("call_bytes", peak.bytes, limits.bytes_out),
                 Budget::new("call_log_lines", peak.log_lines.into(), limits.log_lines.into()),
+                Budget::new("call_us", peak.call_us.into(), self.cpu.call.as_micros() as u64),
+                Budget::new("call_state_us", peak.state_us.into(), self.cpu.state.as_micros() as u64),
             ],
         }
     }
@@ -239,7 +246,8 @@ impl Match {
                 uncopied.push(&applied.record, sum.value());
             }
         }
-        if applied.failure.is_some() {
+        if let Some(failure) = &mut applied.failure {
+            self.name_frames(failure);
             self.undo(applied);
         }
     }
@@ -291,14 +299,28 @@ impl Match {
             .and_then(|index| part.pending.remove(index))
             .map_or(0, |follow_up| follow_up.depth);
         let was_empty = self.part().human_count() == 0;
+        let is_of_state = matches!(
+            event,
+            Event::Start | Event::Load { .. } | Event::Upgrade { .. } | Event::Save
+        );
+        let budget = if is_of_state { self.cpu.state } else { self.cpu.call };
         let call = &mut self.host().call;
         (call.depth, call.was_empty) = (depth, was_empty);
+        (call.cpu_budget, call.cpu_used) = (budget, Duration::ZERO);
         call.host_works_first = event.input_bytes() > MUCH_INPUT_BYTES;
         let call_result = match self.state {
             State::Running => self.run(&event),
             State::Ended | State::Failed => self.run_after_end(&event),
         };
         self.commit(event, call_result, applied);
+        let HostState { call, peak, .. } = self.host();
+        applied.cpu = call.cpu_used;
+        let peak_us = if is_of_state {
+            &mut peak.state_us
+        } else {
+            &mut peak.call_us
+        };
+        *peak_us = (*peak_us).max(u32::try_from(applied.cpu.as_micros()).unwrap_or(u32::MAX));
     }
 
     /// Calls the guest, unless the record says that this call was aborted.

@@ -488,6 +488,11 @@ impl HostPart {
         self.traps_at_ms.len() >= max as usize
     }
 
+    /// The number of aborted calls within the window that ended with the last one.
+    pub fn recent_traps(&self) -> usize {
+        self.traps_at_ms.len()
+    }
+
     /// The number of aborted calls, by kind.
     pub fn traps(&self) -> &BTreeMap<TrapKind, u32> {
         &self.traps
@@ -500,8 +505,12 @@ impl HostPart {
 
     /// When the match has to be woken if nothing else happens, in match time.
     pub fn next_wake_ms(&self) -> Option<u64> {
-        let timer = self.timers.first().map(|(due_ms, _)| due_ms);
-        [timer, self.next_tick_ms()].into_iter().flatten().min()
+        [self.next_timer_ms(), self.next_tick_ms()].into_iter().flatten().min()
+    }
+
+    /// When the first timer is due.
+    pub fn next_timer_ms(&self) -> Option<u64> {
+        self.timers.first().map(|(due_ms, _)| due_ms)
     }
 
     /// The first timer that is due.

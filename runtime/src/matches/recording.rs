@@ -8,11 +8,13 @@
 use bytes::Bytes;
 use ring::digest::{Context, SHA256, digest};
 use rookery_protocol::Digest;
+use rookery_protocol::peer::MatchFailure;
 
+use super::event::Outcome;
 use super::journal::{JournalError, Records};
 use super::machine::{Applied, Diverged, Divergence, Match};
 use super::part::{DecodeError, HostPart};
-use crate::wasm::{Engine, Failure, Image, ImageError, ModuleError};
+use crate::wasm::{Engine, Failure, Image, ImageError, Module, ModuleError};
 
 /// The start of every recording. The last byte is the version.
 const MAGIC: [u8; 8] = *b"rookrec\x01";
@@ -159,13 +161,17 @@ impl Recording {
 
     /// Sets the match up as it was at the base.
     pub fn play(&self, engine: &Engine) -> Result<Playback, UnplayableError> {
+        self.play_on(&engine.compile(&self.component).map_err(UnplayableError::Module)?)
+    }
+
+    /// The same with the recording's component, compiled.
+    pub fn play_on(&self, module: &Module) -> Result<Playback, UnplayableError> {
         let base = HostPart::decode(&self.base).map_err(UnplayableError::Part)?;
         let last = HostPart::decode(&self.last).map_err(UnplayableError::Part)?;
         let image = match self.image.is_empty() {
             true => None,
             false => Some(Image::decode(&self.image).map_err(UnplayableError::Image)?),
         };
-        let module = engine.compile(&self.component).map_err(UnplayableError::Module)?;
         let digest = module.digest();
         if base.start().digest != digest || image.as_ref().is_some_and(|image| image.module() != digest) {
             return Err(UnplayableError::AnotherModule);
@@ -174,7 +180,7 @@ impl Recording {
         if records.after() != (base.event_no(), base.now_ms()) {
             return Err(UnplayableError::Gap);
         }
-        let game = Match::assemble(&module, base, image.as_ref()).map_err(UnplayableError::Instance)?;
+        let game = Match::assemble(module, base, image.as_ref()).map_err(UnplayableError::Instance)?;
         Ok(Playback {
             game,
             records,
@@ -223,6 +229,14 @@ impl Playback {
             }
         };
         Some(self.game.replay(recorded, applied))
+    }
+
+    /// If the next event's call was aborted when it was recorded, makes that call on a copy. A replay itself skips it. None for other
+    /// events, and if it does not fail here: a call that was cut for its time may be in time on a faster machine.
+    pub fn failure_ahead(&mut self) -> Option<MatchFailure> {
+        let recorded = self.records.clone().next()?.ok()?;
+        matches!(recorded.outcome, Outcome::Trapped(_))
+            .then(|| self.game.fail_on_copy(recorded.at_ms, recorded.event))?
     }
 
     /// The match as far as it was replayed.

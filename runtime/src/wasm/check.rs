@@ -2,18 +2,22 @@
 //! of a short match. A module that passes can still have errors; one that fails here would fail with its first player.
 
 use std::fmt;
+use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_protocol::client::{LeaveReason, PayloadCodec, Role};
 use rookery_protocol::{Digest, MatchId, NodeName, PlayerId, SessionId};
 
 use super::engine::Engine;
-use super::host::LogLevel;
-use super::manifest::Manifest;
+use super::limits::Limits;
+use super::manifest::{CPU_KEYS, Manifest};
 use super::module::digest_of;
 use crate::matches::event::{Attachment, Event, Occupant, Outcome, Topic};
 use crate::matches::machine::{Applied, Match};
 use crate::matches::part::{Admission, StartRecord};
+
+/// The innermost frames of a failure that a report shows.
+const FRAMES_SHOWN_MAX: usize = 8;
 
 impl Engine {
     /// Compiles a component and plays a short match with it. Returns what `rookery module check` prints.
@@ -105,9 +109,14 @@ fn check(engine: &Engine, component: &[u8]) -> Report {
         severity: Severity::Warning,
         text: text.into(),
     }));
+    report.findings.extend(asked_cpu(module.manifest()).map(|text| Finding {
+        severity: Severity::Warning,
+        text,
+    }));
     let start = StartRecord::new(MatchId::from_u128(0), &module, 1, 0);
     match Match::create(&module, start) {
         Ok(game_match) => DryRun {
+            manifest: module.manifest(),
             game_match,
             findings: &mut report.findings,
             at_ms: 0,
@@ -123,7 +132,26 @@ fn check(engine: &Engine, component: &[u8]) -> Report {
     report
 }
 
+/// What is wrong with the CPU time that a manifest asks for, on a node with default settings.
+fn asked_cpu(manifest: &Manifest) -> impl Iterator<Item = String> {
+    let max_ms = Limits::default().cpu_max_us.unwrap_or(0) / 1_000;
+    let asked = manifest
+        .extra
+        .iter()
+        .filter(|(key, _)| CPU_KEYS.contains(&key.as_str()));
+    asked.filter_map(move |(key, value)| match manifest.millis(key) {
+        None => Some(format!(
+            "{key} is ignored: {value:?} is no whole number of milliseconds above 0"
+        )),
+        Some(ms) if u64::from(ms) > max_ms => Some(format!(
+            "{key} asks for {ms} ms, and gets {max_ms} unless the operator raises limits.match_cpu_max"
+        )),
+        Some(_) => None,
+    })
+}
+
 struct DryRun<'a> {
+    manifest: &'a Manifest,
     game_match: Match,
     findings: &'a mut Vec<Finding>,
     at_ms: u64,
@@ -225,12 +253,9 @@ impl DryRun<'_> {
         let mut applied = Applied::default();
         self.game_match.apply(self.at_ms, event, &mut applied);
         if let Some(failure) = applied.failure {
-            // The message of a panic is the last line that the guest logged.
-            let words = match applied.log.last() {
-                Some((LogLevel::Error, words)) => format!("; its log says: {words}"),
-                Some(_) | None => String::new(),
-            };
-            self.add_finding(Severity::Error, format!("{name} failed, {failure}{words}"));
+            let frames = failure.backtrace.iter().take(FRAMES_SHOWN_MAX);
+            let frames: String = frames.map(|frame| format!("\n    at {frame}")).collect();
+            self.add_finding(Severity::Error, format!("{name} failed, {failure}{frames}"));
         } else if applied.record.outcome == Outcome::Refused {
             let reason = applied.refused.unwrap_or_default();
             let severity = if name == "start" {
@@ -243,10 +268,35 @@ impl DryRun<'_> {
         } else if applied.ended.is_some() {
             self.add_finding(Severity::Note, format!("the match ended at {name}"));
         }
+        self.note_time(name, applied.cpu);
         for event in applied.follow_ups {
             self.step("leave", event)?;
         }
         self.game_match.is_running().then_some(())
+    }
+
+    /// Says once for each export what a node does about a call that took so long.
+    fn note_time(&mut self, name: &str, cpu: Duration) {
+        let (start, ms) = (self.game_match.part().start(), cpu.as_millis());
+        let (hz, cpu_budgets) = (start.tick_hz, start.limits.cpu(self.manifest));
+        let budget = match name {
+            "start" | "save" => cpu_budgets.state,
+            _ => cpu_budgets.call,
+        };
+        let took = format!("{name} took ");
+        let consequence = if cpu > budget || self.findings.iter().any(|finding| finding.text.starts_with(&took)) {
+            return;
+        } else if cpu > budget / 2 {
+            format!(
+                "it is cut at {} ms, which a slower machine may reach",
+                budget.as_millis()
+            )
+        } else if name == "tick" && cpu * hz > Duration::from_secs(1) {
+            format!("the match would tick less often than {hz} times a second")
+        } else {
+            return;
+        };
+        self.add_finding(Severity::Warning, format!("{took}{ms} ms of CPU time: {consequence}"));
     }
 
     fn add_finding(&mut self, severity: Severity, text: String) {

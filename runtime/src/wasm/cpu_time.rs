@@ -13,17 +13,16 @@ use super::ticker::TICK;
 const FRESH_FOR: Duration = TICK;
 
 /// The processor time that the calling thread has used.
-pub(crate) fn thread_cpu_time() -> Duration {
+pub fn thread_cpu_time() -> Duration {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
     Duration::try_from(time).unwrap_or_default()
 }
 
 /// The same for the beginning of a call: the true value, or a little more.
-pub(super) fn thread_cpu_time_at_most() -> Duration {
+pub(super) fn thread_cpu_time_at_most(now: Instant) -> Duration {
     thread_local! {
         static LAST: Cell<Option<Reading>> = const { Cell::new(None) };
     }
-    let now = Instant::now();
     let bound = LAST.get().and_then(|last| last.bound_at(now));
     bound.unwrap_or_else(|| {
         let used = thread_cpu_time();
@@ -67,7 +66,7 @@ mod tests {
     fn the_bound_is_never_below_what_was_used() {
         for _ in 0..10_000 {
             let before = thread_cpu_time();
-            assert!(thread_cpu_time_at_most() >= before);
+            assert!(thread_cpu_time_at_most(Instant::now()) >= before);
         }
     }
 }

@@ -6,12 +6,16 @@
 //! Invariants: no function here blocks, no function allocates before it has charged the call's budget, and a guest can
 //! observe nothing that is not part of the match.
 
+use std::time::Duration;
+
 use rookery_protocol::Seat;
 use rookery_protocol::client::{LeaveReason, PayloadCodec, Role};
 use wasmtime::component::WasmList;
 
 use self::call::{Call, Undo};
 use self::guard::ResourceGuard;
+use super::profile::Samples;
+use super::stack::Stack;
 use super::trap::Failure;
 use crate::matches::effect::Effect;
 use crate::matches::event::{Event, TrapKind};
@@ -54,11 +58,19 @@ pub struct HostState {
     /// The piece of linear memory that the accessor has just passed to the host.
     pub(crate) memory_view: Option<WasmList<u8>>,
     pub(crate) peak: PeakUsage,
+    /// Of a guest that is an interpreter.
+    pub(super) stack: Option<Box<Stack>>,
+    /// While the match is profiled.
+    pub(crate) samples: Option<Box<Samples>>,
 }
 
 /// The peak usage of single calls of this instance.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct PeakUsage {
+    /// CPU time of one call, without those of `start`, `save` and `load`.
+    pub(crate) call_us: u32,
+    /// CPU time of one of these.
+    pub(crate) state_us: u32,
     pub(crate) host_calls: u32,
     pub(crate) bytes: u64,
     pub(crate) log_lines: u32,
@@ -67,7 +79,10 @@ pub(crate) struct PeakUsage {
 impl HostState {
     pub(crate) fn new(part: HostPart) -> HostState {
         let guard = ResourceGuard::new(&part.start.limits);
-        let call = Call::new(part.random.clone());
+        let call = Call::new(
+            part.random.clone(),
+            Duration::from_micros(part.start.limits.call_cpu_us),
+        );
         let peak = PeakUsage::default();
         HostState {
             part,
@@ -75,6 +90,8 @@ impl HostState {
             guard,
             memory_view: None,
             peak,
+            stack: None,
+            samples: None,
         }
     }
 

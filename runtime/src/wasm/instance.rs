@@ -3,18 +3,21 @@
 //! more: its memory may be inconsistent.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::Instant;
 
 use rookery_protocol::Digest;
 use wasmtime::component::InstancePre;
-use wasmtime::{Store, StoreContextMut, UpdateDeadline};
+use wasmtime::{AsContext, Store, StoreContextMut, UpdateDeadline, WasmBacktrace};
 
 use super::cpu_time::thread_cpu_time;
 use super::engine::Engine;
+use super::give_way::{GIVE_WAY_AFTER, give_way};
 use super::host::HostState;
 use super::host::bindings::{MatchLogic, MatchLogicIndices};
 use super::image::Image;
 use super::image::capture::{Access, Capture};
+use super::stack::{Chain, Stack};
+use super::ticker::TICK;
 use super::trap::Failure;
 use crate::matches::event::TrapKind;
 use crate::matches::part::HostPart;
@@ -184,8 +187,27 @@ impl Instance {
         &mut self,
         call: impl FnOnce(&MatchLogic, &mut Store<HostState>) -> wasmtime::Result<R>,
     ) -> Result<R, Failure> {
+        let state = self.state();
+        let bytes = state.guard.memory_bytes();
+        if state.stack.as_ref().is_some_and(|stack| stack.memory_bytes != bytes) {
+            self.watch_memory(bytes);
+        }
         let guest = &self.guest;
         with_budgets(&self.engine, &mut self.store, |store| call(guest, store))
+    }
+
+    /// Has the host follow the frames of a guest that is an interpreter.
+    pub(super) fn follow(&mut self, chain: Chain) {
+        self.state_mut().stack = Some(Box::new(Stack::new(chain)));
+    }
+
+    /// The accessor cannot be called in the middle of a call, or after a trap. What it has shown before can be read then.
+    fn watch_memory(&mut self, bytes: u64) {
+        let (capture, component) = (self.capture.clone(), self.component);
+        let memory = capture.and_then(|capture| self.as_host(|store| capture.view(store, &component, bytes)));
+        if let Some(stack) = &mut self.state_mut().stack {
+            (stack.memory, stack.memory_bytes) = (memory, bytes);
+        }
     }
 
     /// Asks for the logical state, which may be larger than other results.
@@ -217,29 +239,66 @@ fn with_budgets<R>(
     call: impl FnOnce(&mut Store<HostState>) -> wasmtime::Result<R>,
 ) -> Result<R, Failure> {
     let state = store.data_mut();
-    let _running = engine.running(Duration::from_micros(state.part.start.limits.call_cpu_us));
-    state.call.begin();
+    let _running = engine.running(state.call.cpu_budget);
+    let began = Instant::now();
+    state.call.begin(began);
     state.guard.memory_refused = false;
+    if let Some(samples) = &mut state.samples {
+        samples.skip();
+    }
     store.set_epoch_deadline(1);
     let answer = call(store);
-    store.data_mut().note_peak();
+    let (state, took) = (store.data_mut(), began.elapsed());
+    // To ask for the CPU time costs more than a short call.
+    let used = if took < TICK {
+        took
+    } else {
+        state.call.cpu_until(thread_cpu_time())
+    };
+    state.call.cpu_used += used;
+    if let Some(samples) = &mut state.samples {
+        samples.count_call(used);
+    }
+    state.note_peak();
     answer.map_err(|error| {
+        let places = places(store);
         let state = store.data_mut();
-        state.call.note_cpu_used(thread_cpu_time());
+        state.call.places = places.unwrap_or_default();
         let memory_refused = state
             .guard
             .memory_refused
             .then_some(state.part.start.limits.memory_bytes);
-        Failure::from_wasmtime(&error, state.call.abort_reason.take(), memory_refused)
+        let abort_reason = state.call.abort_reason.take();
+        let words = state.call.last_words().filter(|_| abort_reason.is_none());
+        Failure::from_wasmtime(&error, abort_reason, memory_refused).with_last_words(&error, words)
     })
+}
+
+/// Where the guest is, if it is an interpreter.
+fn places(store: &impl AsContext<Data = HostState>) -> Option<Vec<u32>> {
+    let store = store.as_context();
+    let stack = store.data().stack.as_ref()?;
+    Some(stack.chain.walk(stack.memory.as_ref()?.as_le_slice(store)))
 }
 
 /// Runs on the guest's thread, at its first check point after the epoch has moved.
 fn check_time(mut store: StoreContextMut<'_, HostState>) -> wasmtime::Result<UpdateDeadline> {
-    let cpu_now = thread_cpu_time();
-    let state = store.data_mut();
-    Ok(match state.call.is_over_time(cpu_now, &state.part.start.limits) {
-        true => UpdateDeadline::Interrupt,
-        false => UpdateDeadline::Continue(1),
-    })
+    if let Some(mut samples) = store.data_mut().samples.take() {
+        if samples.skip() {
+            match places(&store) {
+                Some(places) => samples.add(places),
+                None => samples.add_compiled(&WasmBacktrace::force_capture(&store)),
+            }
+        }
+        store.data_mut().samples = Some(samples);
+    }
+    let call = &mut store.data_mut().call;
+    let used = call.cpu_until(thread_cpu_time());
+    if call.is_over_time(used) {
+        return Ok(UpdateDeadline::Interrupt);
+    }
+    if used > GIVE_WAY_AFTER {
+        give_way();
+    }
+    Ok(UpdateDeadline::Continue(1))
 }

@@ -1,7 +1,11 @@
 //! The budgets of calls and matches. They are stored in the match's start record, because a replay on another node,
 //! with another configuration, must stop at the same place.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
+
+use super::manifest::Manifest;
 
 /// The guest's stack. An executor thread needs this much, and some 256 KiB for the host's own frames.
 pub const WASM_STACK_BYTES: usize = 512 << 10;
@@ -11,8 +15,14 @@ pub const WASM_STACK_BYTES: usize = 512 << 10;
 #[serde(default)]
 pub struct Limits {
     /// Per call: CPU time of the calling thread in microseconds. Time in which the thread was not scheduled does not
-    /// count, so a busy machine aborts no calls. Raise it for match logic with long computations (path finding, chess).
+    /// count, so a busy machine aborts no calls.
     pub call_cpu_us: u64,
+    /// The same for `start`, `save` and `load`. None if they have no more than other calls.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state_cpu_us: Option<u64>,
+    /// The most that a manifest may ask for in place of either. None if it may only ask for less.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cpu_max_us: Option<u64>,
     /// All linear memories of the match together.
     pub memory_bytes: u64,
     /// All tables of the match together.
@@ -50,7 +60,9 @@ pub struct Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            call_cpu_us: 10_000,
+            call_cpu_us: 250_000,
+            state_cpu_us: Some(2_000_000),
+            cpu_max_us: Some(5_000_000),
             memory_bytes: 64 << 20,
             table_elements: 100_000,
             instances: 64,
@@ -70,9 +82,59 @@ impl Default for Limits {
     }
 }
 
+/// The CPU time after which calls of one version of a module are cut.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CpuBudgets {
+    pub call: Duration,
+    /// Of `start`, `save` and `load`.
+    pub state: Duration,
+}
+
+impl Limits {
+    /// Gives every call this much CPU time, whatever more its manifest asks for.
+    pub fn set_cpu_us(&mut self, cpu_us: u64) {
+        (self.call_cpu_us, self.state_cpu_us, self.cpu_max_us) = (cpu_us, None, None);
+    }
+
+    /// What the manifest asks for, as far as it may, and otherwise these limits.
+    pub fn cpu(&self, manifest: &Manifest) -> CpuBudgets {
+        let granted = |asked_ms: Option<u32>, usual_us: u64| {
+            let max_us = self.cpu_max_us.unwrap_or(0).max(usual_us);
+            asked_ms.map_or(usual_us, |ms| (u64::from(ms) * 1_000).min(max_us))
+        };
+        let call_us = granted(manifest.cpu_ms(), self.call_cpu_us);
+        let state_us = self.state_cpu_us.unwrap_or(self.call_cpu_us).max(call_us);
+        CpuBudgets {
+            call: Duration::from_micros(call_us),
+            state: Duration::from_micros(granted(manifest.state_cpu_ms(), state_us)),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::Limits;
+    use super::*;
+
+    #[test]
+    fn a_manifest_gets_the_time_that_it_asks_for_up_to_the_operators_cap() {
+        let granted = |limits: &Limits, call: &str, state: &str| {
+            let extra = vec![("cpu-ms".into(), call.into()), ("state-cpu-ms".into(), state.into())];
+            let budgets = limits.cpu(&Manifest {
+                extra,
+                ..Manifest::unknown()
+            });
+            (budgets.call.as_millis(), budgets.state.as_millis())
+        };
+        let usual = Limits::default();
+        assert_eq!(granted(&usual, "", "0"), (250, 2_000));
+        assert_eq!(granted(&usual, " 20 ", "100"), (20, 100));
+        assert_eq!(granted(&usual, "3000", ""), (3_000, 3_000));
+        assert_eq!(granted(&usual, "60000", "60000"), (5_000, 5_000));
+        // The row of a match that an earlier version has created.
+        let earlier: Limits = serde_json::from_str(r#"{"call_cpu_us":10000}"#).unwrap();
+        assert_eq!(granted(&earlier, "", ""), (10, 10));
+        assert_eq!(granted(&earlier, "5", "500"), (5, 10));
+    }
 
     /// The SDK compares the same page with the budgets of its mock host.
     #[test]
@@ -82,8 +144,9 @@ mod tests {
         let mib = |bytes: u64| format!("{} MiB", bytes >> 20);
         for row in [
             format!(
-                "| processor time | {} ms (`limits.match_cpu`)",
-                limits.call_cpu_us / 1_000
+                "| processor time | {} ms; {} s for `start`, `save` and `load`",
+                limits.call_cpu_us / 1_000,
+                limits.state_cpu_us.unwrap() / 1_000_000
             ),
             format!(
                 "| memory of the match | {} (`limits.match_memory`), {} table elements |",

@@ -40,7 +40,10 @@ impl Durability {
     }
 }
 
-/// The highest tick rate. At 128 Hz there are 7.8 ms for a tick, which is less than one call may take.
+/// The keys of `extra` by which a manifest asks for CPU time, in milliseconds: for a call, and for `start`, `save` and `load`.
+pub const CPU_KEYS: [&str; 2] = ["cpu-ms", "state-cpu-ms"];
+
+/// The highest tick rate. At 128 Hz there are 7.8 ms for a tick.
 pub const TICK_HZ_MAX: u32 = 128;
 
 /// The most seats of one role in one match. A seat costs the host a few hundred bytes, so this bounds what a manifest
@@ -75,6 +78,21 @@ impl Manifest {
     /// Whether the author declines images. Matches of such a module are restored only by `save` and `load`.
     pub fn declines_images(&self) -> bool {
         self.extra.iter().any(|(key, value)| key == "image" && value == "none")
+    }
+
+    /// The CPU time that the author asks for, for each call.
+    pub fn cpu_ms(&self) -> Option<u32> {
+        self.millis(CPU_KEYS[0])
+    }
+
+    /// The same for `start`, `save` and `load`.
+    pub fn state_cpu_ms(&self) -> Option<u32> {
+        self.millis(CPU_KEYS[1])
+    }
+
+    pub(super) fn millis(&self, key: &str) -> Option<u32> {
+        let (_, value) = self.extra.iter().rfind(|(name, _)| name == key)?;
+        value.trim().parse().ok().filter(|ms| *ms > 0)
     }
 
     /// A summary for the author, in one line.

@@ -14,6 +14,7 @@ use super::accessor::{self, Layout, NotCapturable};
 use super::bounds::{self, OutOfBounds};
 use super::cache::Cache;
 use super::engine::Engine;
+use super::give_way::GIVE_WAY_AFTER;
 use super::host::HostState;
 use super::host::bindings::{self, MatchLogic, MatchLogicIndices};
 use super::image::Image;
@@ -21,6 +22,7 @@ use super::image::capture::{Access, Capture, add_to_linker};
 use super::instance::{Instance, Template};
 use super::manifest::{Durability, Manifest};
 use super::shared_code;
+use super::stack::{self, Chain, Place};
 use super::trap::Failure;
 use crate::matches::part::{HostPart, StartRecord};
 
@@ -38,6 +40,8 @@ struct Inner {
     digest: Digest,
     manifest: Manifest,
     capture: Result<Arc<Capture>, NotCapturable>,
+    /// Of an interpreter that says where its frames are.
+    chain: Option<Chain>,
 }
 
 /// Spare instances would keep the compiled code in memory.
@@ -106,10 +110,13 @@ impl Module {
         let shown = split.as_ref().map_or(shown, |split| &split.component);
         let component: Component = Cache::load_or_compile(engine.cache(), engine.wasmtime(), digest, shown)
             .map_err(|error| ModuleError::Compile(format!("{error:#}")))?;
+        let is_interpreter = split.is_some();
         let template = link(engine, &component, split.map(|split| split.code))
             .map_err(|error| ModuleError::World(format!("{error:#}")))?;
         // A temporary instance. Whatever it does besides returning its manifest is discarded.
-        let start = StartRecord::of_manifest(MatchId::from_u128(0), &Manifest::unknown(), digest, 0, 0);
+        let mut start = StartRecord::of_manifest(MatchId::from_u128(0), &Manifest::unknown(), digest, 0, 0);
+        // An instance that is being made cannot give way to other matches.
+        start.limits.set_cpu_us(GIVE_WAY_AFTER.as_micros() as u64);
         let mut fresh = Instance::new(&template, None, HostPart::new(start)).map_err(describe_error)?;
         let capture = match accessor {
             Ok(accessor) => capture(&component, digest, &accessor.layout, &mut fresh)?,
@@ -127,12 +134,14 @@ impl Module {
         if !faults.is_empty() {
             return Err(ModuleError::Manifest(faults));
         }
+        let answer = is_interpreter.then(|| ask_stack(&mut fresh, &[]));
         Ok(Module {
             inner: Arc::new(Inner {
                 template,
                 digest,
                 manifest,
                 capture,
+                chain: answer.and_then(|lines| Chain::parse(lines.first()?)),
             }),
         })
     }
@@ -176,7 +185,31 @@ impl Module {
     /// Creates a fresh instance.
     pub(crate) fn instantiate(&self, part: HostPart) -> Result<Instance, Failure> {
         let capture = self.inner.capture.as_ref().ok().cloned();
-        Instance::new(&self.inner.template, capture, part)
+        let mut instance = Instance::new(&self.inner.template, capture, part)?;
+        if let Some(chain) = self.inner.chain {
+            instance.follow(chain);
+        }
+        Ok(instance)
+    }
+
+    /// Whether the host can follow the frames of its matches' interpreter.
+    pub(crate) fn is_interpreter(&self) -> bool {
+        self.inner.chain.is_some() && self.captures().is_ok()
+    }
+
+    /// What these places of an interpreter's frames are in the author's files, each or none. A fresh instance is asked.
+    pub(crate) fn name_places(&self, places: &[u32]) -> Vec<Option<Place>> {
+        let start = StartRecord::of_manifest(MatchId::from_u128(0), self.manifest(), self.digest(), 0, 0);
+        let mut fresh = self.instantiate(HostPart::new(start)).ok();
+        let name = |some: &[u32]| {
+            let lines = fresh.as_mut().map(|fresh| ask_stack(fresh, some)).unwrap_or_default();
+            (1..=some.len()).map(move |index| Place::parse(lines.get(index)?))
+        };
+        places.chunks(stack::ASKED_MAX).flat_map(name).collect()
+    }
+
+    pub(super) fn engine(&self) -> &Engine {
+        &self.inner.template.engine
     }
 
     /// Creates an instance whose memory is that of the image, bit for bit.
@@ -185,6 +218,14 @@ impl Module {
         instance.restore(image)?;
         Ok(instance)
     }
+}
+
+/// The lines with which an interpreter answers [`stack::TOPIC`].
+fn ask_stack(fresh: &mut Instance, places: &[u32]) -> Vec<String> {
+    fresh.state_mut().call.log.clear();
+    let asked = fresh.call(|guest, store| guest.call_signal(store, stack::TOPIC, &format!("{places:?}")));
+    let lines = fresh.state_mut().call.log.drain(..).map(|(_, line)| line);
+    lines.filter(|_| asked.is_ok()).collect()
 }
 
 /// The digest that identifies a component.

@@ -2,7 +2,7 @@
 //! component's initial memory. Matches share these pages until they write to them. (The technique is that of Wizer.)
 //!
 //! The interpreter is a core module of `match.wit`, with its stack first in memory and no mutable global but the stack pointer. It also
-//! exports `preinit_input(len) -> address` and `preinit(address)`. These may log and call nothing else. It fails by logging an error and
+//! exports `preinit_input(len) -> address` and `preinit(address)`. These may log and call nothing else, but tests may read their CPU time. It fails by logging an error and
 //! then trapping.
 //!
 //! Invariant: the same interpreter and input give the same component.
@@ -45,6 +45,7 @@ struct Evaluation {
     log: fn(&str),
     /// The last line, if it is an error: it may be the reason of a trap.
     error: Option<String>,
+    has_clock: bool,
 }
 
 impl Evaluation {
@@ -64,6 +65,28 @@ impl Engine {
         budget: Budget,
         log: fn(&str),
     ) -> Result<Vec<u8>, PreinitError> {
+        self.run_input(interpreter, input, budget, log, false)
+    }
+
+    /// Evaluates an input that runs tests. For them `clock.now` is the CPU time, by which they can hold calls against a node's budgets.
+    pub fn run_tests(
+        &self,
+        interpreter: &[u8],
+        input: &[u8],
+        budget: Budget,
+        log: fn(&str),
+    ) -> Result<(), PreinitError> {
+        self.run_input(interpreter, input, budget, log, true).map(drop)
+    }
+
+    fn run_input(
+        &self,
+        interpreter: &[u8],
+        input: &[u8],
+        budget: Budget,
+        log: fn(&str),
+        has_clock: bool,
+    ) -> Result<Vec<u8>, PreinitError> {
         let limits = StoreLimitsBuilder::new().memory_size(budget.memory_bytes).build();
         let mut store = Store::new(
             self.wasmtime(),
@@ -71,6 +94,7 @@ impl Engine {
                 limits,
                 log,
                 error: None,
+                has_clock,
             },
         );
         store.limiter(|evaluation| &mut evaluation.limits);
@@ -116,6 +140,11 @@ impl Engine {
             }
         };
         linker.func_wrap("rookery:game/log@1.0.0", "write", write)?;
+        let now = |caller: Caller<'_, Evaluation>| match caller.data().has_clock {
+            true => thread_cpu_time().as_secs_f64() * 1_000.0,
+            false => 0.0,
+        };
+        linker.func_wrap("rookery:game/clock@1.0.0", "now", now)?;
         linker.define_unknown_imports_as_traps(&code)?;
 
         let _running = self.running(cpu);

@@ -361,13 +361,13 @@ fn a_check_finds_what_breaks_in_play() {
         (
             "tick",
             "(loop $again (br $again))",
-            "error: tick failed, time: used more than 10 ms",
+            "error: tick failed, time: used more than 250 ms",
         ),
         ("leave", "unreachable", "error: leave failed, trap: "),
         (
             "tick",
             "(call $log (i32.const 3) @'nobody sits there') unreachable",
-            "; its log says: nobody sits there",
+            "error: tick failed, trap: nobody sits there",
         ),
         ("save", "unreachable", "error: save failed, trap: "),
         (

@@ -8,7 +8,7 @@ use wasmtime::WasmBacktrace;
 use crate::matches::event::TrapKind;
 
 /// The most stack frames that are kept. An endless recursion has thousands that are all the same.
-const FRAMES_MAX: usize = 32;
+pub(crate) const FRAMES_MAX: usize = 32;
 
 /// The most characters that are kept of a function's name. Names of generic functions are long.
 const NAME_CHARS_MAX: usize = 120;
@@ -48,6 +48,26 @@ impl Failure {
             is_system_error: abort_reason.is_none() && is_system_error(error),
             ..Self::cause(error, abort_reason, memory_refused)
         }
+    }
+
+    /// If the guest has logged an error and then trapped on purpose, that error is the cause. Lines at its end that begin with `at` are
+    /// the stack in the guest's own language.
+    pub(super) fn with_last_words(mut self, error: &wasmtime::Error, words: Option<&str>) -> Failure {
+        let is_on_purpose = error.downcast_ref() == Some(&wasmtime::Trap::UnreachableCodeReached);
+        let Some(words) = words.filter(|_| is_on_purpose) else {
+            return self;
+        };
+        let lines: Vec<&str> = words.lines().collect();
+        let frames = lines.iter().rev().take_while(|line| line.starts_with("    at "));
+        let (said, frames) = lines.split_at(lines.len() - frames.count());
+        if self.kind == TrapKind::Trap {
+            self.message = printable(&said.join(" "));
+        }
+        if !frames.is_empty() {
+            let frames = frames.iter().take(FRAMES_MAX);
+            self.backtrace = frames.map(|frame| printable(&frame["    at ".len()..])).collect();
+        }
+        self
     }
 
     fn cause(error: &wasmtime::Error, abort_reason: Option<Failure>, memory_refused: Option<u64>) -> Failure {
@@ -91,17 +111,44 @@ fn causes(error: &wasmtime::Error) -> String {
 }
 
 fn frame_lines(backtrace: &WasmBacktrace) -> Vec<String> {
-    let line = |frame: &wasmtime::FrameInfo| {
-        let name: Option<String> = frame
-            .func_name()
-            .map(|name| name.chars().take(NAME_CHARS_MAX).collect());
-        let name = name.unwrap_or_else(|| format!("function {}", frame.func_index()));
-        match frame.func_offset() {
-            Some(offset) => format!("{name} +{offset:#x}"),
-            None => name,
-        }
+    let line = |frame: &wasmtime::FrameInfo| match frame.func_offset() {
+        Some(offset) => format!("{} +{offset:#x}", function_name(frame)),
+        None => function_name(frame),
     };
-    backtrace.frames().iter().take(FRAMES_MAX).map(line).collect()
+    let lines = backtrace.frames().iter().map(line);
+    lines.skip_while(|line| is_panicking(line)).take(FRAMES_MAX).collect()
+}
+
+/// Whether this is one of the functions through which a Rust program goes from a panic to its trap.
+fn is_panicking(function: &str) -> bool {
+    [
+        "__rustc::",
+        "__rust_",
+        "rust_panic",
+        "std::panicking::",
+        "core::panicking::",
+        "std::sys::",
+        "std::process::abort",
+    ]
+    .iter()
+    .any(|start| function.starts_with(start))
+}
+
+/// The name of a compiled function, as its author wrote it.
+pub(super) fn function_name(frame: &wasmtime::FrameInfo) -> String {
+    match frame.func_name() {
+        Some(name) => short_name(&format!("{:#}", rustc_demangle::demangle(name))),
+        None => format!("function {}", frame.func_index()),
+    }
+}
+
+pub(super) fn short_name(name: &str) -> String {
+    printable(&name.chars().take(NAME_CHARS_MAX).collect::<String>())
+}
+
+/// A guest's text on one line, with nothing that controls a terminal.
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, " ")
 }
 
 #[cfg(test)]

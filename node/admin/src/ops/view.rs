@@ -274,6 +274,9 @@ pub struct RecordView {
     pub outcome: Option<serde_json::Value>,
     /// Why the match failed or was lost.
     pub reason: Option<String>,
+    /// The call with which it failed for good.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<MatchFailure>,
     /// The players, at most 256.
     pub players: Vec<PlayerId>,
     /// The node that owned the match at the end.

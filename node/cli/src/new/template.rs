@@ -47,7 +47,7 @@ opt-level = "s"
 lto = true
 codegen-units = 1
 panic = "abort"
-strip = true
+strip = "debuginfo"
 "#;
 
 /// The dependency versions with which the templates were tested. Cargo removes those that a new crate does not need

@@ -16,6 +16,7 @@ use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::event::{EndReason, Entry};
 use rookery_runtime::matches::recording::MatchCapture;
 use rookery_runtime::wasm::Module;
+use rookery_runtime::wasm::profile::Samples;
 
 /// A command for one thread.
 pub(super) enum Command {
@@ -37,7 +38,7 @@ pub(super) enum Command {
     MayReturn(MatchId),
     /// From its home to the slow thread: give the match back. Nothing more will come for it.
     GiveBack(MatchId),
-    /// The answer to [`Command::GiveBack`].
+    /// The answer to [`Command::GiveBack`]; or a call that has given way is over.
     GivenBack(MatchId, Option<Box<Parcel>>),
 }
 
@@ -216,6 +217,13 @@ pub(super) enum ControlCommand {
     /// Take a recording, with all that is needed to replay the match.
     Capture {
         reply: oneshot::Sender<Option<Result<MatchCapture, Arc<str>>>>,
+    },
+    /// Sample the match's calls from now on. The answer is why not, if not.
+    BeginProfile {
+        reply: oneshot::Sender<Result<(), Refusal>>,
+    },
+    EndProfile {
+        reply: oneshot::Sender<Option<Samples>>,
     },
     /// The match is lost: have its recording kept.
     KeepRecording,

@@ -12,6 +12,7 @@ use rookery_protocol::{Digest, MatchId, NodeLife};
 use tokio::sync::Notify;
 
 use super::command::Command;
+use super::slow_places::SlowPlaces;
 use crate::throttle::Throttle;
 
 /// Commands that wait for one thread. A full inbox refuses: a client's input is resent, a request is answered `unavailable`.
@@ -45,11 +46,11 @@ pub(super) struct Shard {
     pub(super) inbox: Mutex<Vec<Command>>,
     /// Set by the thread before it sleeps, so that only the first command has to wake it.
     pub(super) asleep: AtomicBool,
-    /// None before the thread runs, and while the slow one does not.
+    /// None before the thread runs, and while a slow one does not.
     pub(super) thread: Mutex<Option<Thread>>,
     /// When the sleeping thread wakes by itself, on the worker's clock.
     pub(super) sleeps_until_us: AtomicU64,
-    /// Notified in place of unparking the thread directly; see [`wake`](super::worker::wake).
+    /// Notified in place of unparking the thread directly; see `worker/station.rs`.
     pub(super) wake_up: Notify,
     /// Of the matches whose home this thread is, also while they are on the slow one.
     listings: Mutex<BTreeMap<MatchId, Listing>>,
@@ -112,18 +113,21 @@ impl Shard {
 pub(super) struct Threads {
     /// The ordinary ones. Each match has one of them for its home, and all that concerns the match goes through the home's inbox.
     homes: Vec<Arc<Shard>>,
-    /// The slow one, for matches whose calls cost too much; see `worker/away.rs`.
-    pub(super) slow: Arc<Shard>,
-    /// Locked only when a call was cut off, and when a match is created.
+    /// The slow ones, for matches whose calls take long; see `worker/away.rs`.
+    pub(super) slow: Vec<Arc<Shard>>,
+    pub(super) slow_places: Mutex<SlowPlaces>,
+    /// Locked only when a call took long, and when a match is created.
     throttle: Mutex<Throttle>,
 }
 
 impl Threads {
-    /// This many ordinary threads, one at least, and the slow one.
+    /// This many ordinary threads, one at least, and the slow ones.
     pub(super) fn new(homes: usize) -> Self {
+        let slow_places = SlowPlaces::new(homes.max(1));
         Self {
             homes: (0..homes.max(1)).map(|_| Arc::default()).collect(),
-            slow: Arc::default(),
+            slow: (0..slow_places.threads()).map(|_| Arc::default()).collect(),
+            slow_places: Mutex::new(slow_places),
             throttle: Mutex::default(),
         }
     }
@@ -133,7 +137,7 @@ impl Threads {
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &Arc<Shard>> {
-        self.homes.iter().chain([&self.slow])
+        self.homes.iter().chain(&self.slow)
     }
 
     /// The number of the match's home, which is also the number of its lane.

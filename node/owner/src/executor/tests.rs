@@ -28,7 +28,7 @@ const LOOPERS: u64 = 30;
 /// off.
 pub(super) struct Recorder {
     ticker: ModuleMetrics,
-    ticks: Mutex<Vec<u64>>,
+    pub(super) ticks: Mutex<Vec<u64>>,
     pub(super) sent: Mutex<Vec<Down>>,
     pub(super) effects: Mutex<Vec<EffectOf>>,
     pub(super) ends: Mutex<Vec<(u64, Option<Save>)>>,
@@ -101,7 +101,9 @@ pub(super) fn life() -> NodeLife {
 }
 
 pub(super) fn new_match(number: u64, module: &Module, metrics: &Metrics) -> NewMatch {
-    let start = StartRecord::new(MatchId::from_u128(number.into()), module, 1, 0);
+    let mut start = StartRecord::new(MatchId::from_u128(number.into()), module, 1, 0);
+    // Long enough to give way, and short enough for many.
+    start.limits.set_cpu_us(20_000);
     NewMatch {
         module: module.clone(),
         metrics: metrics.module(&start.module),

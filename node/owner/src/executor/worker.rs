@@ -1,35 +1,41 @@
 //! One executor thread: its rooms, when each wakes next, and what they send.
 //!
-//! Here are the loop of the thread, how a room is stepped, and how its results leave. The files of `worker/` have the other methods of
-//! [`Worker`]: `commands` (what a command does), `pausing` (frozen matches, and matches whose lease has lapsed), `away` (matches that go
-//! to the slow thread, and come back), `replicating` (matches with a copy on another node), `writes` (effects, and the end after them).
+//! Here are a pass, how a room is stepped, and how its results leave. The files of `worker/` have the other methods of [`Worker`]:
+//! `commands` (what a command does), `pausing` (frozen matches, and matches whose lease has lapsed), `giving_way` (calls that take long),
+//! `away` (matches that go to a slow thread, and come back), `replicating` (matches with a copy on another node), `writes` (effects, and
+//! the end after them). `station` has the thread and the task that run a worker.
 
 mod away;
 mod commands;
+mod giving_way;
 pub(super) mod owned;
 mod pausing;
 mod replica_state;
 mod replicating;
+pub(super) mod station;
 mod tallies;
 mod wakes;
 mod writes;
 
-use std::sync::Arc;
+use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use rookery_protocol::MatchId;
 use rookery_protocol::peer::{Down, DownFrame};
 use rookery_runtime::prefetch::Region;
+use rookery_runtime::wasm::cpu_time::thread_cpu_time;
+use rookery_runtime::wasm::give_way::GIVE_WAY_AFTER;
 use rookery_store::Save;
 
 use self::away::{AWAY_FOR, Away};
 use self::owned::Owned;
+use self::station::Station;
 use self::tallies::Tallies;
 use self::wakes::Wakes;
 use super::callbacks::Callbacks;
-use super::command::{Command, ControlCommand};
+use super::command::{Command, ControlCommand, EachMatch};
 use super::id_map::IdMap;
 use super::shard::{Shard, Threads};
 use crate::fence::{Fence, Holds};
@@ -45,8 +51,8 @@ const PREFETCHED: usize = 16;
 /// Commands handled before their results are sent.
 const PASS: usize = 1_024;
 
-/// How long a thread works without running due wake-ups and sending results. With short calls `PASS` is reached first. A call that uses
-/// up its whole budget is a turn of its own, so that ticks of other matches wait for one such call, and not for all that have come in.
+/// How long a thread works without running due wake-ups and sending results. With short calls `PASS` is reached first. A call that goes
+/// on until it gives way is a turn of its own, so that ticks of other matches wait for one such call, and not for all that have come in.
 const TURN: Duration = Duration::from_millis(4);
 
 /// A step that takes longer than this is no brief work. Most take some microseconds, and one after which the match gets a new base takes
@@ -58,9 +64,6 @@ const NOT_BRIEF_FOR: Duration = Duration::from_secs(1);
 
 /// Commands that are brief work together, some 2 µs each.
 const BRIEF_COMMANDS: usize = 256;
-
-/// The pause after a thread could not be started.
-const START_AGAIN: Duration = Duration::from_secs(1);
 
 /// What a pass had to do beside wake-ups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,15 +77,22 @@ pub(super) enum Did {
 pub(super) enum Place {
     /// An ordinary one, with this number.
     Home(usize),
-    Slow,
+    /// A slow one, with this number.
+    Slow(usize),
+    /// One that has left its other matches to another thread, and only finishes what it was doing for this one.
+    Aside(MatchId),
 }
 
 impl Place {
+    fn is_slow(self) -> bool {
+        matches!(self, Self::Slow(_))
+    }
+
     /// The lane of a match that is here: that of its home, so that its frames keep their order wherever it is.
     fn lane(self, match_id: MatchId, threads: &Threads) -> usize {
         match self {
             Self::Home(number) => number,
-            Self::Slow => threads.home_number(match_id),
+            Self::Slow(_) | Self::Aside(_) => threads.home_number(match_id),
         }
     }
 }
@@ -117,73 +127,16 @@ pub(super) struct Worker {
     wakes: Wakes,
     dirty: Vec<usize>,
     effects: Vec<RoomEffect>,
-    /// The buffer of commands that were taken from the inbox.
-    taken: Vec<Command>,
+    /// Commands that were taken from the inbox, and are not carried out yet. What is left of a pass is here and in `every`, and not on the
+    /// stack: another thread may have to go on with it.
+    taken: VecDeque<Command>,
+    /// The command for every match that is under way, and the next slot.
+    every: Option<(Arc<EachMatch>, usize)>,
+    /// Of a home that has a thread: where it is between passes, and the empty worker that is in its place during a call.
+    station: Weak<Station>,
+    stand_in: Option<Box<Worker>>,
     /// Until then nothing counts as brief: something took long a moment ago.
     brief_from: Duration,
-}
-
-/// Has the commands of a sleeping thread handled: here if they are brief work, since to wake a thread costs more than most calls of match
-/// logic, and otherwise by the thread.
-///
-/// Either way the tasks that are ready run first. If a push did the work itself, it would do so for a single command, under a lock that the
-/// pusher holds, and send a frame for each.
-pub(super) async fn wake(
-    shard: Arc<Shard>,
-    worker: Arc<Mutex<Option<Worker>>>,
-    start_thread: impl Fn() -> std::io::Result<()>,
-) {
-    while !shard.stop.load(Ordering::Acquire) {
-        shard.wake_up.notified().await;
-        tokio::task::yield_now().await;
-        let is_done = match worker.try_lock().as_deref_mut() {
-            Some(Some(worker)) => worker.pass_briefly(),
-            Some(None) | None => false,
-        };
-        if !is_done {
-            while let Err(error) = start_thread() {
-                tracing::error!(
-                    error = &error as &dyn std::error::Error,
-                    "a thread for matches cannot be started"
-                );
-                tokio::time::sleep(START_AGAIN).await;
-            }
-            shard.unpark();
-        }
-    }
-}
-
-/// The loop of an executor thread. It locks the worker while it works, and drops it at the end.
-pub(super) fn run(shard: &Shard, worker: &Mutex<Option<Worker>>) {
-    while !shard.stop.load(Ordering::Acquire) {
-        let sleep = {
-            let mut worker = worker.lock();
-            let Some(worker) = worker.as_mut() else { return };
-            if worker.pass() == Did::Commands || !worker.may_sleep() {
-                continue;
-            }
-            if worker.place == Place::Slow && worker.by_id.is_empty() {
-                // A command that comes from now on finds no thread, and has one started.
-                let mut thread = shard.thread.lock();
-                if shard.asleep.load(Ordering::Acquire) {
-                    *thread = None;
-                    return;
-                }
-                continue;
-            }
-            let until_us = worker.next_wake_us();
-            shard.sleeps_until_us.store(until_us, Ordering::Release);
-            let until = (until_us < u64::MAX).then_some(Duration::from_micros(until_us));
-            until.map(|until| until.saturating_sub(worker.clock))
-        };
-        match sleep {
-            Some(Duration::ZERO) => {}
-            Some(sleep) => std::thread::park_timeout(sleep),
-            None => std::thread::park(),
-        }
-        shard.asleep.store(false, Ordering::Release);
-    }
-    drop(worker.lock().take());
 }
 
 impl Worker {
@@ -196,7 +149,8 @@ impl Worker {
     ) -> Self {
         let shard = match place {
             Place::Home(number) => &threads.homes()[number],
-            Place::Slow => &threads.slow,
+            Place::Slow(number) => &threads.slow[number],
+            Place::Aside(_) => &Arc::default(),
         };
         Self {
             place,
@@ -219,7 +173,10 @@ impl Worker {
             wakes: Wakes::default(),
             dirty: Vec::new(),
             effects: Vec::new(),
-            taken: Vec::new(),
+            taken: VecDeque::new(),
+            every: None,
+            station: Weak::new(),
+            stand_in: None,
             brief_from: Duration::ZERO,
         }
     }
@@ -230,9 +187,9 @@ impl Worker {
     }
 
     /// Makes a pass on the caller's thread while this worker's own thread sleeps: to wake that costs more than most calls of match logic take.
-    /// False if the thread is to be woken: after a call or a new base that took long, with many commands, and on the slow thread.
+    /// False if the thread is to be woken: after a call or a new base that took long, with many commands, and on a slow thread.
     pub(super) fn pass_briefly(&mut self) -> bool {
-        let is_brief = self.place != Place::Slow
+        let is_brief = !self.place.is_slow()
             && self.clock_start.elapsed() >= self.brief_from
             && self.shard.inbox.lock().len() <= BRIEF_COMMANDS;
         if !is_brief {
@@ -245,25 +202,36 @@ impl Worker {
 
     /// Runs what is due, carries out what has come in, and sends what comes of it.
     pub(super) fn pass(&mut self) -> Did {
-        let mut taken = std::mem::take(&mut self.taken);
-        std::mem::swap(&mut taken, &mut *self.shard.inbox.lock());
+        if self.taken.is_empty() {
+            let mut taken = Vec::from(std::mem::take(&mut self.taken));
+            std::mem::swap(&mut taken, &mut *self.shard.inbox.lock());
+            self.taken = taken.into();
+        }
         self.read_clock();
         self.turn_began = self.clock;
         self.check_fence();
+        self.continue_every();
+        self.send_away();
         self.run_due();
-        let did = if taken.is_empty() { Did::Nothing } else { Did::Commands };
+        let did = if self.taken.is_empty() {
+            Did::Nothing
+        } else {
+            Did::Commands
+        };
         if did == Did::Commands {
-            self.handle_all(taken.drain(..));
+            self.handle_taken();
             self.run_due();
         }
         self.flush();
-        self.taken = taken;
         did
     }
 
     /// Carries out commands in order. Between them, due wake-ups run and results are sent.
-    fn handle_all(&mut self, commands: impl IntoIterator<Item = Command>) {
-        for (index, command) in commands.into_iter().enumerate() {
+    fn handle_taken(&mut self) {
+        for index in 0.. {
+            if self.taken.is_empty() {
+                return;
+            }
             if index % SLICE == SLICE - 1 || self.is_turn_over() {
                 self.read_clock();
                 self.run_due();
@@ -271,7 +239,9 @@ impl Worker {
             if index % PASS == PASS - 1 || self.is_turn_over() {
                 self.flush();
             }
-            self.handle(command);
+            if let Some(command) = self.taken.pop_front() {
+                self.handle(command);
+            }
         }
     }
 
@@ -371,10 +341,11 @@ impl Worker {
     /// is under way; all others use [`Worker::finish_and_step`].
     fn step_room<T>(&mut self, slot: usize, step: impl FnOnce(&mut Room, u64, &mut Vec<RoomEffect>) -> T) -> Option<T> {
         let began = self.clock;
-        let owned = self.rooms.get_mut(slot)?.as_mut()?;
+        let mut owned = self.rooms.get_mut(slot)?.take()?;
         let now_ms = owned.match_ms(began.as_micros() as u64);
         let mut effects = std::mem::take(&mut self.effects);
-        let result = step(&mut owned.room, now_ms, &mut effects);
+        let result = self.giving_way(slot, &mut owned, |room| step(room, now_ms, &mut effects));
+        let owned = self.rooms[slot].insert(owned);
         if !owned.dirty {
             owned.dirty = true;
             self.dirty.push(slot);
@@ -382,32 +353,38 @@ impl Worker {
         let counts = owned.room.take_counts();
         self.clock = self.clock_start.elapsed();
         if counts.events > 0 {
-            let took = (self.clock - began) / counts.events as u32;
-            owned.longest_event = owned.longest_event.max(took);
-            self.tallies.count(owned.tally, &counts, took);
-            if counts.cut_cost > Duration::ZERO {
-                let on = match self.place {
-                    Place::Home(_) => CutOn::Ordinary,
-                    Place::Slow => CutOn::Slow,
-                };
-                let module = owned.room.game().part().start().digest;
-                let rest = self.threads.throttle().add(module, counts.cut_cost, on, self.clock);
-                owned.room.throttle(owned.match_ms(self.clock.as_micros() as u64), rest);
-                self.tallies.rested(owned.tally, rest);
-                owned.away_until = Some(self.clock + AWAY_FOR);
-                if on == CutOn::Ordinary && !std::mem::replace(&mut owned.is_leaving, true) {
-                    self.leaving.push(slot);
-                }
-            }
+            let took = self.clock - began;
+            self.tallies.count(owned.tally, &counts, took / counts.events as u32);
             if let Some(replicating) = &mut owned.replicating {
-                replicating.primary.took(self.clock - began);
+                replicating.primary.took(took);
             }
-            if owned.room.took(self.clock - began) {
-                let since = self.clock;
+            let mut cpu = counts.cpu.max(counts.cut_cost);
+            if owned.room.took(took) {
+                let (since, cpu_before) = (self.clock, thread_cpu_time());
                 owned.room.renew_base();
+                cpu += thread_cpu_time().saturating_sub(cpu_before);
                 // This time must not count for the next event.
                 self.clock = self.clock_start.elapsed();
                 owned.room.base_took(self.clock - since);
+            }
+            let ended_ms = owned.match_ms(self.clock.as_micros() as u64);
+            if counts.tick_late_ms.is_some() {
+                owned.room.tick_took(ended_ms, self.clock - began);
+            }
+            if counts.cut_cost > Duration::ZERO || cpu > GIVE_WAY_AFTER {
+                let (module, mut throttle) = (owned.room.game().part().start().digest, self.threads.throttle());
+                if counts.cut_cost > Duration::ZERO {
+                    let rest = throttle.add(module, counts.cut_cost, CutOn::Slow, self.clock);
+                    owned.room.throttle(ended_ms, rest);
+                    self.tallies.rested(owned.tally, rest);
+                }
+                owned.away_until = Some(self.clock + AWAY_FOR);
+                if let Place::Home(_) = self.place {
+                    throttle.held_up(module, cpu, self.clock);
+                    if !std::mem::replace(&mut owned.is_leaving, true) {
+                        self.leaving.push(slot);
+                    }
+                }
             }
         }
         if let Some(replicating) = &mut owned.replicating {
@@ -546,7 +523,7 @@ impl Worker {
         }
         // A room that is done only waits for answers of the store.
         let mut wake_us = owned.next_wake_us().filter(|_| !is_done || !owned.deferred.is_empty());
-        if self.place == Place::Slow
+        if self.place.is_slow()
             && let Some(until) = owned.away_until
         {
             if until <= self.clock {
@@ -581,7 +558,9 @@ impl Worker {
     fn deliver_sent(&self) {
         match self.place {
             Place::Home(lane) => self.callbacks.flushed(lane),
-            Place::Slow => (0..self.threads.homes().len()).for_each(|lane| self.callbacks.flushed(lane)),
+            Place::Slow(_) | Place::Aside(_) => {
+                (0..self.threads.homes().len()).for_each(|lane| self.callbacks.flushed(lane))
+            }
         }
     }
 
@@ -619,7 +598,7 @@ impl Worker {
         home.ending().remove(&match_id);
         home.owned.fetch_sub(1, Ordering::Relaxed);
         self.tallies.owned(owned.tally).dec();
-        if self.place == Place::Slow {
+        if self.place.is_slow() {
             home.push_always(Command::MayReturn(match_id));
         }
         owned.room.into_game().retire();

@@ -15,6 +15,7 @@ use crate::log_limit;
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::{EndReason, Event, Outcome};
 use rookery_runtime::matches::machine::{Applied, Ending, GivenUp, IncludeRing, LogLevel};
+use rookery_runtime::wasm::Limits;
 
 /// How many failed inputs are remembered for gateways that missed a frame. A gateway that is further behind is told
 /// that its input was applied.
@@ -53,6 +54,7 @@ impl Room {
     /// Handles the results of an event. `left` is the seat that the event freed, with its last input.
     pub(super) fn handle_results(&mut self, now_ms: u64, left: Option<(Seat, u64)>, out: &mut Vec<RoomEffect>) {
         self.counts.events += 1;
+        self.counts.cpu += self.applied.cpu;
         for output in &self.applied.outputs {
             for stream in &mut self.streams {
                 missed::collect(stream, self.game.part(), output);
@@ -108,7 +110,7 @@ impl Room {
                 // At least the rest of this step waits.
                 self.throttle(now_ms, Duration::from_millis(1));
             }
-            self.note_failure(out);
+            self.note_failure(now_ms, out);
         }
         let match_end = match (&self.applied.given_up, self.applied.ended.take()) {
             (Some(given_up), _) => Some(MatchEnd::Failed {
@@ -140,10 +142,23 @@ impl Room {
     }
 
     /// A call of the match logic was cut off. The match was restored to its state before the call, or is over.
-    fn note_failure(&mut self, out: &mut Vec<RoomEffect>) {
+    fn note_failure(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         self.incidents.note(self.game.part().start(), &self.applied);
         if let Some(incident) = self.incidents.last() {
             out.push(RoomEffect::Failure(Box::new(incident.clone())));
+        }
+        // `rookery dev` allows more, so that the match is still there when its author has mended it.
+        let usual = Limits::default().traps_max;
+        if self.applied.given_up.is_none() && self.game.part().recent_traps() == usual as usize {
+            let line = format!(
+                "{usual} calls have failed within a minute: on a node with default settings that ends the match"
+            );
+            let level = LogLevel::Warn;
+            out.extend(
+                self.log_limiter
+                    .allow(now_ms, level)
+                    .map(|_| RoomEffect::Log { level, line }),
+            );
         }
         if let (Event::Message { seat, n, .. }, Some(failure)) = (&self.applied.record.event, &self.applied.failure)
             && *n > 0

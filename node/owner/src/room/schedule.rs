@@ -53,7 +53,9 @@ impl Room {
                     .and_then(|after_ms| self.empty_since_ms.map(|since_ms| since_ms + after_ms));
                 let save = self.saving.as_ref().and_then(|saving| saving.due_ms(part.event_no()));
                 let reserved = self.reserved_until_ms.filter(|_| !part.reservations().is_empty());
-                let play = part.next_wake_ms().filter(|_| !part.is_finishing());
+                let tick = part.next_tick_ms().map(|due_ms| self.tick_pace.not_before(due_ms));
+                let play = part.next_timer_ms().into_iter().chain(tick).min();
+                let play = play.filter(|_| !part.is_finishing());
                 let (empty, mail) = (empty.filter(|_| !part.is_finishing()), self.mail_due_ms());
                 [play, grace, empty, save, reserved, self.reclaim_by_ms, mail]
                     .into_iter()
@@ -143,9 +145,11 @@ impl Room {
         }
         if !self.game.part().is_finishing()
             && let Some(due) = self.game.part().due_tick(now_ms)
+            && now_ms >= self.tick_pace.not_before(due.due_ms)
         {
             if self.tick_ms > 0 && now_ms >= due.due_ms + self.tick_ms {
                 self.counts.ticks_late += 1;
+                self.counts.ticks_skipped += (now_ms - due.due_ms) / self.tick_ms;
             }
             self.counts.tick_late_ms = Some(now_ms.saturating_sub(due.due_ms));
             self.apply(
@@ -155,6 +159,10 @@ impl Room {
                 },
                 out,
             );
+            let hz = self.game.part().start().tick_hz;
+            if let Some((level, line)) = self.tick_pace.ticked(now_ms, self.applied.cpu, hz) {
+                out.push(RoomEffect::Log { level, line });
+            }
             self.drain_follow_ups(now_ms, has_time, out);
         }
     }

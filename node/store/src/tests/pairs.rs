@@ -1,6 +1,7 @@
 //! Matches with an owner and a backup, and what is kept of those that are lost.
 
 use rookery_ownership::row::Swap;
+use rookery_protocol::peer::insight::LogLine;
 
 use super::*;
 
@@ -8,6 +9,7 @@ suite! {
     of_an_owner_and_its_backup_that_swap_many_rows_at_once_one_wins_each,
     a_third_node_changes_a_pair_only_when_both_are_over,
     recordings_are_bounded_and_go_with_their_match,
+    a_log_keeps_its_newest_lines_as_they_were_and_goes_with_its_match,
 }
 
 async fn pair(store: &Store, durability: Durability, owner: &NodeLife, backup: &NodeLife) -> MatchId {
@@ -123,4 +125,34 @@ async fn recordings_are_bounded_and_go_with_their_match(place: &Place) {
     assert_eq!(store.sweep_matches(0, 10).await.unwrap(), 1);
     assert_eq!(store.read_recording(id).await.unwrap(), None);
     assert!(store.keep_recording(other, b"second", 10).await.unwrap());
+}
+
+async fn a_log_keeps_its_newest_lines_as_they_were_and_goes_with_its_match(place: &Place) {
+    let store = place.open().await;
+    let id = store.create_match(new_match()).await.unwrap().id;
+    let line = |at_us: u64| LogLine {
+        at_us,
+        level: "info".into(),
+        text: format!("{at_us} \0'\"\n😀"),
+        failure: None,
+    };
+    for first in [1, 3, 5, 5, 7] {
+        let logs = [(id, vec![line(first), line(first + 1)]), (match_id(), vec![line(1)])];
+        store.append_logs(&logs, 4 * line(1).bytes() as u64).await.unwrap();
+    }
+    assert_eq!(store.read_log(id, 0).await.unwrap(), [5, 6, 7, 8].map(line));
+    assert_eq!(store.read_log(id, 7).await.unwrap(), [line(8)]);
+    assert_eq!(store.read_log(id, u64::MAX).await.unwrap(), []);
+    assert!(store.last_failures(&[id]).await.unwrap().is_empty());
+    let finish = Finish {
+        id,
+        epoch: 1,
+        status: FinalStatus::Failed,
+        outcome: None,
+        reason: None,
+    };
+    store.finish_match(finish).await.unwrap();
+    tokio::time::sleep(Duration::from_millis(20)).await;
+    assert_eq!(store.sweep_matches(0, 10).await.unwrap(), 1);
+    assert_eq!(store.read_log(id, 0).await.unwrap(), []);
 }

@@ -29,6 +29,8 @@ pub struct Applied {
     pub ended: Option<Ending>,
     /// Why the guest's share was undone.
     pub failure: Option<Failure>,
+    /// Processor time of the guest's calls. Below a millisecond it is the time that has passed.
+    pub cpu: Duration,
     /// Processor time of the failed call and of undoing it.
     pub cost: Duration,
     /// Set when the match cannot continue after the failure.

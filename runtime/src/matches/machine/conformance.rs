@@ -287,7 +287,7 @@ impl<'a> Play<'a> {
         start.name = (name != "-").then(|| name.to_owned());
         start.params = Bytes::copy_from_slice(params.as_bytes());
         start.invited = std::mem::take(&mut self.invited);
-        start.limits.call_cpu_us = CALL_CPU_US;
+        start.limits.set_cpu_us(CALL_CPU_US);
         let mut game = Match::create(self.module, start).unwrap();
         game.keep_history();
         self.stage = Some(Stage {

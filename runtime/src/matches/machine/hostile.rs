@@ -98,7 +98,7 @@ fn time_for(kind: Option<TrapKind>) -> u64 {
 }
 
 fn with_history(guest: &Guest, call_cpu_us: u64) -> Stage {
-    let mut stage = Stage::with(guest, |start| start.limits.call_cpu_us = call_cpu_us);
+    let mut stage = Stage::with(guest, |start| start.limits.set_cpu_us(call_cpu_us));
     stage.game.keep_history();
     stage
 }

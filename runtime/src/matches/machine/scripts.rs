@@ -1,6 +1,7 @@
 //! Scripts (the crate `rookery_script`) as matches. The conformance suite has the calls of `match.wit`; here is what only a script can do.
 
 mod hostile;
+mod insight;
 
 use std::path::Path;
 use std::time::Duration;

@@ -16,6 +16,10 @@ use crate::matches::part::HostPart;
 use crate::matches::recording::MatchCapture;
 use crate::wasm::Limits;
 use crate::wasm::cpu_time::thread_cpu_time;
+use crate::wasm::give_way::give_way;
+
+/// To restore more memory than this takes longer than other matches should wait.
+const QUICK_UNDO_BYTES_MAX: u64 = 8 << 20;
 
 /// The processor time spent on undoing failed calls, as a leaky bucket: [`UNDO_TIME_MAX`] drains within a minute. It is
 /// not part of the match's state, like the processor time of a call: it only decides whether the match continues, and a
@@ -66,7 +70,7 @@ impl Match {
     /// No history is kept; says why.
     pub fn capture(&mut self) -> Result<MatchCapture, Arc<str>> {
         let hash = self.state_hash();
-        let history = self.history.as_ref().map_err(Arc::clone)?;
+        let history = self.history.as_ref().map_err(Arc::clone)?.for_recording();
         Ok(MatchCapture {
             image: history.image().cloned(),
             base: history.part().clone(),
@@ -126,6 +130,9 @@ impl Match {
             self.state = State::Failed;
             return;
         }
+        if self.instance.state().guard.memory_bytes() > QUICK_UNDO_BYTES_MAX {
+            give_way();
+        }
         let began = thread_cpu_time();
         self.rebuild_guest(applied);
         let took = thread_cpu_time().saturating_sub(began);
@@ -167,6 +174,7 @@ impl Match {
             return Err(Diverged { event, how });
         }
         again.host().peak = self.host().peak;
+        again.host().samples = self.host().samples.take();
         std::mem::swap(&mut self.host().part, &mut again.host().part);
         self.instance = again.instance;
         Ok(())

@@ -1,7 +1,7 @@
 //! What the running event has requested so far, and the usage of its current call.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -12,7 +12,6 @@ use crate::matches::effect::Effect;
 use crate::matches::event::{Event, TrapKind};
 use crate::matches::output::{Audience, Body, PublishedValue};
 use crate::wasm::cpu_time::thread_cpu_time_at_most;
-use crate::wasm::limits::Limits;
 use crate::wasm::trap::Failure;
 
 /// What one event has requested so far, and how to roll back what took effect already. Empty between events.
@@ -48,15 +47,21 @@ pub(crate) struct Call {
     /// The thread's CPU time from which the call's budget counts; none until the first check of a call for which the
     /// host works first.
     cpu_from: Option<Duration>,
-    /// The CPU time since then that the last call used, if it was aborted.
+    /// The CPU time that the calls of this event have used.
     pub(crate) cpu_used: Duration,
+    /// The CPU time at which a call of this event is cut.
+    pub(crate) cpu_budget: Duration,
+    /// Where an interpreter was when its call was aborted; see [`stack`](crate::wasm::stack).
+    pub(crate) places: Vec<u32>,
+    /// The number of the host call that wrote the last log line.
+    pub(super) logged_at: u32,
     pub(super) host_calls: u32,
     pub(super) bytes: u64,
     pub(super) log_lines: u32,
 }
 
 impl Call {
-    pub(super) fn new(random: Xoshiro256PlusPlus) -> Call {
+    pub(super) fn new(random: Xoshiro256PlusPlus, cpu_budget: Duration) -> Call {
         Call {
             outputs: Vec::new(),
             effects: Vec::new(),
@@ -77,6 +82,9 @@ impl Call {
             host_works_first: true,
             cpu_from: None,
             cpu_used: Duration::ZERO,
+            cpu_budget,
+            places: Vec::new(),
+            logged_at: 0,
             host_calls: 0,
             bytes: 0,
             log_lines: 0,
@@ -84,21 +92,25 @@ impl Call {
     }
 
     /// Resets the budgets for a call. What the event has collected stays.
-    pub(crate) fn begin(&mut self) {
+    pub(crate) fn begin(&mut self, now: Instant) {
         self.abort_reason = None;
-        self.cpu_from = (!self.host_works_first).then(thread_cpu_time_at_most);
-        self.cpu_used = Duration::ZERO;
+        self.cpu_from = (!self.host_works_first).then(|| thread_cpu_time_at_most(now));
+        self.logged_at = 0;
         self.outbox_bytes = None;
         self.host_calls = 0;
         self.bytes = 0;
         self.log_lines = 0;
     }
 
-    /// Stores the CPU time of a call that was just aborted.
-    pub(crate) fn note_cpu_used(&mut self, cpu_now: Duration) {
-        self.cpu_used = self
-            .cpu_from
-            .map_or(Duration::ZERO, |from| cpu_now.saturating_sub(from));
+    /// The CPU time of the call so far.
+    pub(crate) fn cpu_until(&mut self, cpu_now: Duration) -> Duration {
+        cpu_now.saturating_sub(*self.cpu_from.get_or_insert(cpu_now))
+    }
+
+    /// The error that the guest has logged with its last call of the host. So SDKs tell of a panic or an exception before they trap.
+    pub(crate) fn last_words(&self) -> Option<&str> {
+        let (level, line) = self.log.last()?;
+        (*level == LogLevel::Error && self.logged_at > 0 && self.logged_at == self.host_calls).then_some(line)
     }
 
     /// Whether the call has called any host function.
@@ -107,13 +119,9 @@ impl Call {
     }
 
     /// Checks the call's CPU time against its budget.
-    pub(crate) fn is_over_time(&mut self, cpu_now: Duration, limits: &Limits) -> bool {
-        if self.is_untimed {
-            return false;
-        }
-        let from = *self.cpu_from.get_or_insert(cpu_now);
-        let budget = Duration::from_micros(limits.call_cpu_us);
-        if cpu_now.saturating_sub(from) <= budget {
+    pub(crate) fn is_over_time(&mut self, used: Duration) -> bool {
+        let budget = self.cpu_budget;
+        if self.is_untimed || used <= budget {
             return false;
         }
         self.abort_reason.get_or_insert_with(|| {

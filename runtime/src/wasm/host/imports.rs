@@ -227,6 +227,7 @@ impl bindings::rookery::game::log::Host for HostState {
             bindings::Level::Error => LogLevel::Error,
         };
         self.call.log.push((level, line));
+        self.call.logged_at = self.call.host_calls;
         Ok(())
     }
 }

@@ -174,6 +174,23 @@ impl Capture {
         Some(Region::at(memory.addr() + top as usize, 1))
     }
 
+    /// The first bytes of the guest's first memory, to be read at any later time.
+    pub(in crate::wasm) fn view(
+        &self,
+        store: &mut Store<HostState>,
+        instance: &Instance,
+        bytes: u64,
+    ) -> Option<WasmList<u8>> {
+        let [memory] = &self.access.memories[..] else {
+            return None;
+        };
+        let show = instance.get_typed_func::<(u32, u32), ()>(&mut *store, &memory.show);
+        show.ok()?
+            .call(&mut *store, (0, bytes.min(READ_BYTES_MAX) as u32))
+            .ok()?;
+        store.data_mut().memory_view.take()
+    }
+
     /// Takes an image: what differs from a fresh instance. Pages that did not change since `previous` are shared with
     /// it.
     pub(in crate::wasm) fn image(

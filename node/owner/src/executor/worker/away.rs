@@ -1,4 +1,4 @@
-//! Matches that go to the slow thread because a call of theirs took too long, and come back.
+//! Matches that go to a slow thread because a call of theirs took too long, and come back.
 //!
 //! A match has one home for ever, and all that concerns it comes into the home's inbox. While the match is away its home passes
 //! everything on to the slow thread's inbox, in order, so nobody else needs to know where a match is. Listings, counts and the lane of its
@@ -17,7 +17,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use rookery_protocol::MatchId;
+use rookery_protocol::{Digest, MatchId};
 
 use super::commands::WAITING_MAX;
 use super::owned::Parcel;
@@ -30,9 +30,9 @@ pub(super) const AWAY_FOR: Duration = Duration::from_secs(60);
 
 /// Where a match is that is not at home.
 pub(super) enum Away {
-    /// On the slow thread.
-    There,
-    /// It was called back. These commands came since then.
+    /// On the slow thread of this number.
+    There(usize),
+    /// It was called back, or a call of it has given way. These commands came since then.
     Returning(VecDeque<Command>),
 }
 
@@ -43,23 +43,28 @@ impl Worker {
             return Some(command);
         };
         if !self.away.contains_key(&match_id) {
-            if !self.begins_away(&command) {
+            let Some(module) = self.begins_away(&command) else {
                 return Some(command);
-            }
-            self.away.insert(match_id, Away::There);
+            };
+            self.choose_slow(match_id, module);
         }
-        if let Some(Away::Returning(waiting)) = self.away.get_mut(&match_id) {
-            if waiting.len() < WAITING_MAX || !command.is_resent() {
-                waiting.push_back(command);
+        match self.away.get_mut(&match_id)? {
+            Away::Returning(waiting) if waiting.len() < WAITING_MAX || !command.is_resent() => {
+                waiting.push_back(command)
             }
-            return None;
-        }
-        match command.is_resent() {
+            Away::Returning(_) => {}
             // If the inbox is full it is lost, and comes again.
-            true => drop(self.threads.slow.push(command)),
-            false => self.threads.slow.push_always(command),
+            Away::There(slow) if command.is_resent() => drop(self.threads.slow[*slow].push(command)),
+            Away::There(slow) => self.threads.slow[*slow].push_always(command),
         }
         None
+    }
+
+    /// Notes that a match is on a slow thread from now on. Returns its number.
+    fn choose_slow(&mut self, match_id: MatchId, module: Digest) -> usize {
+        let slow = self.threads.slow_places.lock().take(module);
+        self.away.insert(match_id, Away::There(slow));
+        slow
     }
 
     /// Passes a command for every match on to those that are away.
@@ -70,19 +75,17 @@ impl Worker {
         }
     }
 
-    /// Whether this command creates a match of a module whose matches have lately held up others too often.
-    fn begins_away(&self, command: &Command) -> bool {
-        let Command::Create { new, .. } = command else {
-            return false;
+    /// The module of which this command creates a match, if its matches have lately held up others too often.
+    fn begins_away(&self, command: &Command) -> Option<Digest> {
+        let (Command::Create { new, .. }, Place::Home(_)) = (command, self.place) else {
+            return None;
         };
         let Origin::Start(start) = &new.origin else {
-            return false;
+            return None;
         };
-        let is_suspected = || {
-            let throttle = self.threads.throttle();
-            throttle.suspected_until(new.module.digest(), self.clock).is_some()
-        };
-        self.place != Place::Slow && self.slot(start.match_id).is_none() && is_suspected()
+        let module = new.module.digest();
+        let is_suspected = || self.threads.throttle().suspected_until(module, self.clock).is_some();
+        (self.slot(start.match_id).is_none() && is_suspected()).then_some(module)
     }
 
     /// Sends the matches to the slow thread that have to leave.
@@ -95,19 +98,20 @@ impl Worker {
             if !std::mem::take(&mut owned.is_leaving) || owned.room.match_end().is_some() {
                 continue;
             }
-            let match_id = owned.room.id();
+            let (match_id, module) = (owned.room.id(), owned.room.game().part().start().digest);
             if let Some(parcel) = self.pack(slot) {
-                self.away.insert(match_id, Away::There);
-                self.threads.slow.push_always(Command::TakeIn(parcel));
+                let slow = self.choose_slow(match_id, module);
+                self.threads.slow[slow].push_always(Command::TakeIn(parcel));
             }
         }
     }
 
     /// The slow thread says that a match may return, or is not there any more.
     pub(super) fn call_back(&mut self, match_id: MatchId) {
-        if let Some(away @ Away::There) = self.away.get_mut(&match_id) {
-            *away = Away::Returning(VecDeque::new());
-            self.threads.slow.push_always(Command::GiveBack(match_id));
+        if let Some(&Away::There(slow)) = self.away.get(&match_id) {
+            self.away.insert(match_id, Away::Returning(VecDeque::new()));
+            self.threads.slow_places.lock().leave(slow);
+            self.threads.slow[slow].push_always(Command::GiveBack(match_id));
         }
     }
 
@@ -124,7 +128,10 @@ impl Worker {
             self.take_in(*parcel);
         }
         if let Some(Away::Returning(waiting)) = self.away.remove(&match_id) {
-            self.handle_all(waiting);
+            waiting
+                .into_iter()
+                .rev()
+                .for_each(|command| self.taken.push_front(command));
         }
     }
 
@@ -145,8 +152,10 @@ impl Worker {
         owned.tally = self.tallies.of(owned.room.module(), metrics);
         // The next flush sets its wake-up.
         owned.dirty = true;
+        let is_leaving = owned.is_leaving;
         let slot = self.add_room(owned);
         self.dirty.push(slot);
+        self.leaving.extend(is_leaving.then_some(slot));
         self.check_fence();
     }
 }

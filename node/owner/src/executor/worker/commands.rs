@@ -1,6 +1,7 @@
 //! What each command does: those for a room, which may have to wait, and those for the thread itself.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use rookery_base::metrics::ModuleMetrics;
@@ -10,9 +11,9 @@ use rookery_protocol::{MatchId, NodeLife};
 use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::HostPart;
 
+use super::Worker;
 use super::owned::Owned;
 use super::pausing::cannot_upgrade;
-use super::{Place, Worker};
 use crate::executor::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, Seats, busy};
 use crate::executor::new_match::{NewMatch, Origin, Restored};
 use crate::primary::Primary;
@@ -41,17 +42,15 @@ impl Worker {
             Command::Create { new, reply } => {
                 let match_id = new.origin.start().match_id;
                 let created = self.create(*new);
-                if created.is_err() && self.place == Place::Slow {
+                if created.is_err() && self.place.is_slow() {
                     self.threads.home_of(match_id).push_always(Command::MayReturn(match_id));
                 }
                 let _ = reply.send(created);
             }
             Command::Every(command) => {
-                self.check_fence();
-                for slot in 0..self.rooms.len() {
-                    self.each(slot, &command);
-                }
                 self.pass_on_to_all(&command);
+                self.every = Some((Arc::new(command), 0));
+                self.continue_every();
             }
             Command::One(match_id, command) => {
                 self.check_fence();
@@ -64,6 +63,19 @@ impl Worker {
             Command::GiveBack(match_id) => self.give_back(match_id),
             Command::GivenBack(match_id, parcel) => self.given_back(match_id, parcel),
         }
+    }
+
+    /// Carries out the command for every match that is under way, if one is.
+    pub(super) fn continue_every(&mut self) {
+        let Some((command, _)) = self.every.clone() else { return };
+        self.check_fence();
+        while let Some((_, next)) = &mut self.every
+            && *next < self.rooms.len()
+        {
+            let slot = std::mem::replace(next, *next + 1);
+            self.each(slot, &command);
+        }
+        self.every = None;
     }
 
     /// What a command for every match does to one.
@@ -305,6 +317,22 @@ impl Worker {
                 let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
                 let _ = reply.send(owned.map(|owned| owned.room.capture()));
             }
+            ControlCommand::BeginProfile { reply } => {
+                if let Some(owned) = slot.and_then(|slot| self.rooms[slot].as_mut()) {
+                    let _ = reply.send(match owned.room.begin_profile() {
+                        Ok(true) => Ok(()),
+                        Ok(false) => Err(Refusal::new(
+                            ErrorCode::Unavailable,
+                            "the match is being profiled already",
+                        )),
+                        Err(_) => Err(busy()),
+                    });
+                }
+            }
+            ControlCommand::EndProfile { reply } => {
+                let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
+                let _ = reply.send(owned.and_then(|owned| owned.room.end_profile()));
+            }
             ControlCommand::KeepRecording => {
                 let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
                 if let Some(Ok(taken)) = owned.map(|owned| owned.room.capture()) {
@@ -428,7 +456,7 @@ impl Worker {
             room.game().part().start().digest,
         );
         let mut owned = Owned::new(room, self.clock.as_micros() as u64, now_ms, tally);
-        if self.place == Place::Slow {
+        if self.place.is_slow() {
             let suspected_until = self.threads.throttle().suspected_until(digest, self.clock);
             owned.away_until = Some(suspected_until.unwrap_or(self.clock));
         }

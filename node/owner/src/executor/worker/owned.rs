@@ -7,7 +7,7 @@ use rookery_base::metrics::ModuleMetrics;
 use rookery_cluster::directory::Tenure;
 use rookery_protocol::NodeLife;
 use rookery_protocol::client::ListedMatch;
-use rookery_protocol::peer::{Budget, MatchView};
+use rookery_protocol::peer::MatchView;
 
 use super::replica_state::Replicating;
 use super::tallies::TallyIndex;
@@ -50,11 +50,9 @@ pub(super) struct Owned {
     pub(super) dirty: bool,
     /// How the match is shown in lists; none before the first flush.
     pub(super) listing: Option<Option<ListedMatch>>,
-    /// The longest time that an event has taken here.
-    pub(super) longest_event: Duration,
     /// Where its module is counted.
     pub(super) tally: TallyIndex,
-    /// A call took too long here: the match goes to the slow thread next.
+    /// A call took too long here: the match goes to a slow thread next.
     pub(super) is_leaving: bool,
     /// Until when it stays on the slow thread; none once that thread has said that it may return.
     pub(super) away_until: Option<Duration>,
@@ -83,7 +81,6 @@ impl Owned {
             wake_us: None,
             dirty: false,
             listing: None,
-            longest_event: Duration::ZERO,
             tally,
             is_leaving: false,
             away_until: None,
@@ -108,11 +105,6 @@ impl Owned {
             }
         }
         view.backup = self.backup().map(|backup| backup.name.clone());
-        if let Some(usage) = &mut view.usage {
-            let limit_us = self.room.game().part().start().limits.call_cpu_us;
-            let longest = Budget::new("call_us", self.longest_event.as_micros() as u64, limit_us);
-            usage.budgets.push(longest);
-        }
         view
     }
 

@@ -73,6 +73,7 @@ impl Tallies {
         (0..counts.undone).for_each(|_| tally.metrics.undo_seconds.observe(seconds));
         if counts.ticks_late > 0 {
             tally.metrics.ticks_late.inc_by(counts.ticks_late);
+            tally.metrics.ticks_skipped.inc_by(counts.ticks_skipped);
         }
         if counts.log_dropped > 0 {
             tally.metrics.log_dropped.inc_by(counts.log_dropped);

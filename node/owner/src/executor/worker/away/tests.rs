@@ -48,7 +48,7 @@ impl Threads {
         let recorder = Recorder::new(&metrics);
         let executor = Executor::new(1);
         let worker = |place| executor.worker(place, Arc::clone(&recorder) as Arc<dyn Callbacks>, Fence::default());
-        let (home, slow) = (worker(Place::Home(0)), worker(Place::Slow));
+        let (home, slow) = (worker(Place::Home(0)), worker(Place::Slow(0)));
         Self {
             executor,
             home,

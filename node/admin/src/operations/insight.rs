@@ -1,0 +1,65 @@
+//! What authors learn of a match, through any node: its log, its failed calls and its profile.
+
+use std::time::Duration;
+
+use rookery_hosting::logs;
+use rookery_protocol::MatchId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::insight::MatchProfile;
+use rookery_protocol::peer::{MatchFailure, PeerAnswer, PeerRequest};
+
+use super::Operator;
+use crate::ops::insight::LogPage;
+
+/// As many as a live match keeps.
+const FAILURES_MAX: usize = 8;
+
+/// For the call that runs when the sampling ends, and for naming the functions.
+const PROFILED_WITHIN: Duration = Duration::from_secs(20);
+
+impl Operator {
+    pub(super) async fn log_page(&self, target: &str, after_us: u64) -> Result<LogPage, Refusal> {
+        // First, so that the lines of a match that is over by then are all there.
+        let row = self.row(target).await?;
+        let lines = logs::read(&self.parts.peers, self.parts.context.store(), row.id, after_us).await?;
+        Ok(LogPage {
+            id: row.id,
+            status: row.status.as_str().into(),
+            cursor: lines.last().map_or(after_us, |line| line.at_us).to_string(),
+            lines,
+        })
+    }
+
+    /// The last failed calls that the log of a match tells of, oldest first.
+    pub(super) async fn logged_failures(&self, match_id: MatchId) -> Result<Vec<MatchFailure>, Refusal> {
+        let lines = logs::read(&self.parts.peers, self.parts.context.store(), match_id, 0).await?;
+        let mut failures: Vec<MatchFailure> = lines.into_iter().filter_map(|line| Some(*line.failure?)).collect();
+        failures.drain(..failures.len().saturating_sub(FAILURES_MAX));
+        Ok(failures)
+    }
+
+    pub(super) async fn sample(&self, target: &str, time: Duration) -> Result<MatchProfile, Refusal> {
+        let row = self.row(target).await?;
+        if !row.status.is_live() {
+            let message = "the match is over; one that has failed has a recording, which can be exported and profiled";
+            return Err(Refusal::new(ErrorCode::MatchClosed, message).with("status", row.status.as_str()));
+        }
+        let request = PeerRequest::Profile {
+            target: row.id,
+            for_ms: time.as_millis() as u64,
+        };
+        let owner = &row.configuration.owner.name;
+        match self.parts.peers.ask(owner, &request, time + PROFILED_WITHIN).await? {
+            PeerAnswer::Profile(profile) => Ok(profile),
+            PeerAnswer::Refused(refusal) if refusal.code == ErrorCode::UnknownType => {
+                let message = format!("node {owner} runs the match, and its version takes no profiles");
+                Err(Refusal::new(ErrorCode::Unavailable, message))
+            }
+            PeerAnswer::Refused(refusal) => Err(refusal),
+            _ => Err(Refusal::new(
+                ErrorCode::Unavailable,
+                "the match has ended, or was moved or upgraded, while it was sampled",
+            )),
+        }
+    }
+}

@@ -1,0 +1,256 @@
+//! The logs of matches, for their authors. Lines wait here for some seconds, and are then written to the store, those of many matches
+//! together. Whoever reads a log asks all nodes for what waits, and then the store.
+//!
+//! Invariant: a line leaves this node's memory only when the store has it, or when it is among the oldest of too many. What waits is lost
+//! with the node.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::peers::Peers;
+use rookery_protocol::MatchId;
+use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::insight::LogLine;
+use rookery_protocol::peer::{MatchFailure, PeerAnswer, PeerRequest};
+use rookery_runtime::matches::machine::LogLevel;
+use rookery_store::{Store, StoreError};
+
+use crate::modules::unavailable;
+
+/// How long the first of a match's lines waits for more, and how often that is looked at.
+const WRITE_AFTER: Duration = Duration::from_secs(5);
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// The lines of all matches that wait. Beyond this, as in a long outage of the store, each match keeps no more than it has.
+const WAITING_BYTES_MAX: usize = 32 << 20;
+
+/// What one statement writes.
+const WRITTEN_BYTES_MAX: usize = 512 << 10;
+
+/// How long a reader waits for a node. The lines of one that does not answer come with the store's.
+const ASK_WITHIN: Duration = Duration::from_secs(1);
+
+/// Lines that are not written yet.
+#[derive(Debug, Default)]
+struct Waiting {
+    by_match: BTreeMap<MatchId, Lines>,
+    bytes: usize,
+    last_us: u64,
+}
+
+#[derive(Debug, Default)]
+struct Lines {
+    lines: VecDeque<LogLine>,
+    bytes: usize,
+}
+
+impl Waiting {
+    fn add(&mut self, match_id: MatchId, mut line: LogLine, bytes_max: usize) {
+        self.last_us = line.at_us.max(self.last_us + 1);
+        line.at_us = self.last_us;
+        let own = self.by_match.entry(match_id).or_default();
+        // An SDK logs what was thrown before it traps, and the failure says it again.
+        if let Some(failure) = &line.failure
+            && let Some(words) = own.lines.pop_back_if(|last| is_cause(last, failure))
+        {
+            (own.bytes, self.bytes) = (own.bytes - words.bytes(), self.bytes - words.bytes());
+        }
+        (own.bytes, self.bytes) = (own.bytes + line.bytes(), self.bytes + line.bytes());
+        own.lines.push_back(line);
+        self.drop_oldest(match_id, |_, own, all| own > bytes_max || all > WAITING_BYTES_MAX);
+    }
+
+    /// Drops lines of a match while `is_dropped` says so, of the oldest, the size of the match's lines, and that of all.
+    fn drop_oldest(&mut self, match_id: MatchId, is_dropped: impl Fn(&LogLine, usize, usize) -> bool) {
+        let Some(own) = self.by_match.get_mut(&match_id) else {
+            return;
+        };
+        while let Some(line) = own.lines.pop_front_if(|line| is_dropped(line, own.bytes, self.bytes)) {
+            (own.bytes, self.bytes) = (own.bytes - line.bytes(), self.bytes - line.bytes());
+        }
+        if own.lines.is_empty() {
+            self.by_match.remove(&match_id);
+        }
+    }
+
+    fn of(&self, match_id: MatchId, after_us: u64) -> Vec<LogLine> {
+        let lines = self.by_match.get(&match_id).into_iter().flat_map(|own| &own.lines);
+        lines.filter(|line| line.at_us > after_us).cloned().collect()
+    }
+
+    /// The lines of some matches that have one from before this time, or have failed for good.
+    fn due(&self, before_us: u64) -> Vec<(MatchId, Vec<LogLine>)> {
+        let is_due = |lines: &VecDeque<LogLine>| {
+            let failure = lines.back().and_then(|line| line.failure.as_ref());
+            lines.front().is_some_and(|line| line.at_us <= before_us) || failure.is_some_and(|failure| !failure.undone)
+        };
+        let mut bytes = 0;
+        let due = self.by_match.iter().filter(|(_, own)| is_due(&own.lines));
+        let some = due.take_while(|(_, own)| {
+            let before = bytes;
+            bytes += own.bytes;
+            before < WRITTEN_BYTES_MAX
+        });
+        some.map(|(id, own)| (*id, own.lines.iter().cloned().collect()))
+            .collect()
+    }
+}
+
+fn is_cause(line: &LogLine, failure: &MatchFailure) -> bool {
+    let first = line.text.lines().next().filter(|first| !first.is_empty());
+    line.failure.is_none() && line.level == "error" && first.is_some_and(|first| failure.message.starts_with(first))
+}
+
+/// The lines of this node's matches on their way to the store.
+pub struct Logs {
+    context: Arc<NodeContext>,
+    waiting: Mutex<Waiting>,
+}
+
+impl Logs {
+    pub fn start(context: &Arc<NodeContext>) -> Arc<Self> {
+        let logs = Arc::new(Self {
+            context: Arc::clone(context),
+            waiting: Mutex::default(),
+        });
+        let writing = Arc::clone(&logs);
+        context.spawn(async move {
+            loop {
+                tokio::time::sleep(LOOK_EVERY).await;
+                let before_us = (writing.context.unix_ms() * 1_000).saturating_sub(WRITE_AFTER.as_micros() as u64);
+                writing.write_due(before_us).await;
+            }
+        });
+        logs
+    }
+
+    /// A match has logged a line.
+    pub fn line(&self, match_id: MatchId, level: LogLevel, text: String) {
+        let level = match level {
+            LogLevel::Debug => "debug",
+            LogLevel::Info => "info",
+            LogLevel::Warn => "warn",
+            LogLevel::Error => "error",
+        };
+        self.add(match_id, level, text, None);
+    }
+
+    /// A call of a match has failed.
+    pub fn failure(&self, match_id: MatchId, failure: &MatchFailure) {
+        let text = format!("{} failed, {}: {}", failure.call, failure.kind, failure.message);
+        self.add(match_id, "error", text, Some(Box::new(failure.clone())));
+    }
+
+    fn add(&self, match_id: MatchId, level: &str, text: String, failure: Option<Box<MatchFailure>>) {
+        let line = LogLine {
+            at_us: self.context.unix_ms() * 1_000,
+            level: level.to_owned(),
+            text,
+            failure,
+        };
+        self.waiting.lock().add(match_id, line, self.bytes_max() as usize);
+    }
+
+    fn bytes_max(&self) -> u64 {
+        self.context.config().matches.log.bytes()
+    }
+
+    /// The lines of a match that wait here and were written after this time.
+    pub fn waiting(&self, match_id: MatchId, after_us: u64) -> Vec<LogLine> {
+        self.waiting.lock().of(match_id, after_us)
+    }
+
+    /// Writes the lines of a match that is over. If the store does not take them they wait as others do.
+    pub async fn write_of(&self, match_id: MatchId) {
+        let lines = self.waiting(match_id, 0);
+        if !lines.is_empty() {
+            let _ = self.write(vec![(match_id, lines)]).await;
+        }
+    }
+
+    /// Writes all lines, before the node stops.
+    pub async fn write_all(&self) {
+        let last_us = self.waiting.lock().last_us;
+        self.write_due(last_us).await;
+    }
+
+    async fn write_due(&self, before_us: u64) {
+        loop {
+            let due = self.waiting.lock().due(before_us);
+            if due.is_empty() || self.write(due).await.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn write(&self, logs: Vec<(MatchId, Vec<LogLine>)>) -> Result<(), StoreError> {
+        let written = self.context.store().append_logs(&logs, self.bytes_max()).await;
+        written.inspect_err(|error| {
+            let error = error as &dyn std::error::Error;
+            tracing::debug!(error, "the logs of matches are not written yet");
+        })?;
+        let mut waiting = self.waiting.lock();
+        for (match_id, lines) in logs {
+            let last_us = lines.last().map_or(0, |line| line.at_us);
+            waiting.drop_oldest(match_id, |line, _, _| line.at_us <= last_us);
+        }
+        Ok(())
+    }
+}
+
+/// The lines of a match after this time, in order, wherever it runs or ran.
+///
+/// # Errors
+/// `unavailable` without the store.
+pub async fn read(peers: &Peers, store: &Store, match_id: MatchId, after_us: u64) -> Result<Vec<LogLine>, Refusal> {
+    let request = PeerRequest::Log {
+        target: match_id,
+        after_us,
+    };
+    let others = peers.ask_all_within(&request, ASK_WITHIN).await;
+    let mut lines = Vec::new();
+    for answer in [peers.ask_here(request).await]
+        .into_iter()
+        .chain(others.into_iter().map(|(_, answer)| answer))
+    {
+        if let PeerAnswer::Log(waiting) = answer {
+            lines.extend(waiting);
+        }
+    }
+    // In this order: a line that has left a node meanwhile is in the store.
+    let written = store.read_log(match_id, after_us).await;
+    lines.extend(written.map_err(|error| unavailable(&error))?);
+    lines.sort_by_key(|line| line.at_us);
+    lines.dedup();
+    Ok(lines)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn line(at_us: u64, bytes: usize) -> LogLine {
+        LogLine {
+            at_us,
+            level: "info".into(),
+            text: "x".repeat(bytes),
+            failure: None,
+        }
+    }
+
+    #[test]
+    fn what_waits_is_bounded_and_the_newest_lines_stay() {
+        let (mut waiting, id) = (Waiting::default(), MatchId::from_u128);
+        (0..100).for_each(|_| waiting.add(id(1), line(7, 1_000), 10_000));
+        let times: Vec<u64> = waiting.of(id(1), 0).iter().map(|line| line.at_us).collect();
+        assert_eq!(times, Vec::from_iter(98..=106), "no two lines have one time");
+        assert_eq!((waiting.due(97).len(), waiting.due(98).len()), (0, 1));
+        (2..20_000).for_each(|number| waiting.add(id(number), line(7, 4_000), 10_000));
+        assert!(waiting.bytes <= WAITING_BYTES_MAX && waiting.due(u64::MAX).len() < 200);
+        (1..20_000).for_each(|number| waiting.drop_oldest(id(number), |_, _, _| true));
+        assert_eq!((waiting.bytes, waiting.by_match.len()), (0, 0));
+    }
+}

@@ -1,0 +1,217 @@
+//! The thread and the task that run a worker. Whichever makes a pass takes the worker from its station, and puts it back.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
+use tokio_util::task::TaskTracker;
+
+use super::{Did, Place, Worker};
+use crate::executor::shard::Shard;
+
+/// The pause after a thread could not be started.
+const START_AGAIN: Duration = Duration::from_secs(1);
+
+/// How often a thread that waits for its worker looks whether it should end.
+const STOP_WITHIN: Duration = Duration::from_millis(100);
+
+/// The nice value of slow threads. One of them has a tenth of an ordinary thread's claim to a processor: it delays none, and is not
+/// starved on a host that is busy with other things.
+#[cfg(target_os = "linux")]
+const SLOW_NICE: i32 = 10;
+
+/// Where a worker is between two passes.
+pub(in crate::executor) struct Station {
+    place: Place,
+    shard: Arc<Shard>,
+    worker: Mutex<Option<Box<Worker>>>,
+    is_back: Condvar,
+    running: Arc<Mutex<Vec<JoinHandle<()>>>>,
+    tasks: TaskTracker,
+}
+
+impl Station {
+    /// Starts the task of a worker, and the thread of a home. Threads are added to `running`.
+    pub(in crate::executor) fn open(
+        worker: Worker,
+        running: Arc<Mutex<Vec<JoinHandle<()>>>>,
+        tasks: TaskTracker,
+    ) -> std::io::Result<()> {
+        let mut worker = Box::new(worker);
+        let station = Arc::new(Self {
+            place: worker.place,
+            shard: Arc::clone(&worker.shard),
+            worker: Mutex::default(),
+            is_back: Condvar::new(),
+            running,
+            tasks,
+        });
+        if station.place.is_slow() {
+            station.put(worker);
+            station.shard.asleep.store(true, Ordering::Release);
+            // For what was sent before.
+            station.shard.wake_up.notify_one();
+        } else {
+            worker.begin_giving_way(Arc::downgrade(&station));
+            station.put(worker);
+            station.start_thread()?;
+        }
+        station.start_task();
+        Ok(())
+    }
+
+    fn put(&self, worker: Box<Worker>) {
+        *self.worker.lock() = Some(worker);
+        self.is_back.notify_one();
+    }
+
+    /// Waits for the worker; none once the executor has stopped.
+    fn take(&self) -> Option<Box<Worker>> {
+        let mut worker = self.worker.lock();
+        while worker.is_none() && !self.is_stopped() {
+            self.is_back.wait_for(&mut worker, STOP_WITHIN);
+        }
+        worker.take().filter(|_| !self.is_stopped())
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.shard.stop.load(Ordering::Acquire)
+    }
+
+    /// Whether the caller is the worker's own thread, and not its task.
+    pub(super) fn is_own_thread(&self) -> bool {
+        let own = self.shard.thread.lock();
+        own.as_ref().is_some_and(|own| own.id() == std::thread::current().id())
+    }
+
+    /// Takes the worker from a thread or a task that is in the middle of a call, and starts another in its place.
+    pub(super) fn relieve(self: &Arc<Self>, worker: Box<Worker>) {
+        self.put(worker);
+        if !self.is_own_thread() {
+            self.start_task();
+            return self.shard.unpark();
+        }
+        *self.shard.thread.lock() = None;
+        if self.start_thread().is_err() {
+            // The task tries again, and says why it fails.
+            self.shard.wake_up.notify_one();
+        }
+        // Only now: a new thread has the priority of the one that starts it.
+        lower_priority();
+    }
+
+    fn start_task(self: &Arc<Self>) {
+        self.tasks.spawn(Arc::clone(self).wake());
+    }
+
+    /// Has the commands of a sleeping thread handled: here if they are brief work, since to wake a thread costs more than most calls of
+    /// match logic, and otherwise by the thread.
+    ///
+    /// Either way the tasks that are ready run first. If a push did the work itself, it would do so for a single command, under a lock that
+    /// the pusher holds, and send a frame for each.
+    async fn wake(self: Arc<Self>) {
+        while !self.is_stopped() {
+            self.shard.wake_up.notified().await;
+            tokio::task::yield_now().await;
+            let worker = self.worker.lock().take();
+            if let Some(mut worker) = worker {
+                let is_done = self.shard.thread.lock().is_some() && !self.is_stopped();
+                let is_done = is_done && worker.pass_briefly();
+                if let Place::Aside(match_id) = worker.place {
+                    return worker.end_aside(match_id);
+                }
+                self.put(worker);
+                if is_done {
+                    continue;
+                }
+            }
+            while let Err(error) = self.start_thread() {
+                tracing::error!(
+                    error = &error as &dyn std::error::Error,
+                    "a thread for matches cannot be started"
+                );
+                tokio::time::sleep(START_AGAIN).await;
+            }
+            self.shard.unpark();
+        }
+    }
+
+    /// Starts the worker's thread, unless it runs or the executor has stopped.
+    fn start_thread(self: &Arc<Self>) -> std::io::Result<()> {
+        let mut current = self.shard.thread.lock();
+        if current.is_some() || self.is_stopped() {
+            return Ok(());
+        }
+        let name = match self.place {
+            Place::Home(number) => format!("matches-{number}"),
+            Place::Slow(_) | Place::Aside(_) => "matches-slow".to_owned(),
+        };
+        let station = Arc::clone(self);
+        let thread = std::thread::Builder::new().name(name).spawn(move || station.run())?;
+        *current = Some(thread.thread().clone());
+        let mut running = self.running.lock();
+        running.retain(|thread| !thread.is_finished());
+        running.push(thread);
+        Ok(())
+    }
+
+    /// The loop of the thread. It drops the worker when the executor stops.
+    fn run(&self) {
+        if self.place.is_slow() {
+            lower_priority();
+        }
+        while let Some(mut worker) = self.take() {
+            loop {
+                let did = worker.pass();
+                if let Place::Aside(match_id) = worker.place {
+                    return worker.end_aside(match_id);
+                }
+                if self.is_stopped() {
+                    return;
+                }
+                if did == Did::Nothing && worker.may_sleep() {
+                    break;
+                }
+            }
+            let (is_empty, until_us) = (worker.by_id.is_empty(), worker.next_wake_us());
+            let sleep = (until_us < u64::MAX).then(|| Duration::from_micros(until_us).saturating_sub(worker.clock));
+            self.shard.sleeps_until_us.store(until_us, Ordering::Release);
+            self.put(worker);
+            if self.place.is_slow() && is_empty {
+                // A command that comes from now on finds no thread, and has one started.
+                let mut thread = self.shard.thread.lock();
+                if self.shard.asleep.load(Ordering::Acquire) {
+                    *thread = None;
+                    return;
+                }
+                continue;
+            }
+            match sleep {
+                Some(Duration::ZERO) => {}
+                Some(sleep) => std::thread::park_timeout(sleep),
+                None => std::thread::park(),
+            }
+            self.shard.asleep.store(false, Ordering::Release);
+        }
+    }
+}
+
+/// Gives the calling thread a priority below that of the ordinary threads of this process, for good. Elsewhere than on Linux, a priority is
+/// one of the whole process.
+fn lower_priority() {
+    #[cfg(target_os = "linux")]
+    {
+        use rustix::process::{getpriority_process, setpriority_process};
+        let thread = Some(rustix::thread::gettid());
+        let lowered = getpriority_process(thread).and_then(|nice| setpriority_process(thread, nice + SLOW_NICE));
+        if let Err(error) = lowered {
+            let error = &error as &dyn std::error::Error;
+            tracing::warn!(
+                error,
+                "a thread for matches that take long runs at the priority of the others"
+            );
+        }
+    }
+}

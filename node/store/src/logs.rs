@@ -1,0 +1,104 @@
+//! The logs of matches. They are kept for as long as the row of their match, the newest lines of each.
+
+use std::collections::BTreeMap;
+
+use rookery_protocol::MatchId;
+use rookery_protocol::peer::MatchFailure;
+use rookery_protocol::peer::insight::LogLine;
+use serde_json::json;
+
+use super::sql::{Arg, Sql, args};
+use super::{Store, StoreError};
+
+/// The most rows of one match. Their sizes are added up for each new one.
+const ROWS_MAX: u64 = 500;
+
+/// Each row `[match, last_us, bytes, lines, failure]`. Matches whose row is deleted already are skipped.
+const APPEND: Sql = Sql {
+    sqlite: "insert into match_logs (match_id, last_us, bytes, lines, failure)
+             select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4
+             from jsonb_each($1) as r join matches m on m.id = r.value ->> 0 where true
+             on conflict do nothing",
+    postgres: "insert into match_logs (match_id, last_us, bytes, lines, failure)
+               select m.id, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, r.v ->> 3, r.v ->> 4
+               from jsonb_array_elements($1::jsonb) as r (v) join matches m on m.id = r.v ->> 0
+               order by m.id
+               on conflict do nothing",
+};
+
+/// A statement about the rows `l` of the matches in the array `$1`.
+macro_rules! of_matches {
+    ($before:literal, $after:literal) => {
+        Sql {
+            sqlite: concat!(
+                $before,
+                " json_each($1) as r join match_logs l on l.match_id = r.value ",
+                $after
+            ),
+            postgres: concat!(
+                $before,
+                " jsonb_array_elements_text($1::jsonb) as r (id) join match_logs l on l.match_id = r.id ",
+                $after
+            ),
+        }
+    };
+}
+
+const TRIM: Sql = of_matches!(
+    "delete from match_logs where (match_id, last_us) in (select match_id, last_us from (
+         select l.match_id, l.last_us, sum(l.bytes) over newest - l.bytes as newer, row_number() over newest as no from",
+    "window newest as (partition by l.match_id order by l.last_us desc)) as counted where newer >= $2 or no > $3)"
+);
+
+const LAST_FAILURES: Sql = of_matches!(
+    "select match_id, failure from (
+         select l.match_id, l.failure, row_number() over (partition by l.match_id order by l.last_us desc) as no from",
+    "where l.failure is not null) as numbered where no = 1"
+);
+
+const READ: Sql = Sql::both("select lines from match_logs where match_id = $1 and last_us > $2 order by last_us");
+
+impl Store {
+    /// Adds lines to the logs of these matches. Older ones go as soon as `bytes_max` of newer ones are there.
+    pub async fn append_logs(&self, logs: &[(MatchId, Vec<LogLine>)], bytes_max: u64) -> Result<(), StoreError> {
+        let row = |(id, lines): &(MatchId, Vec<LogLine>)| {
+            let failure = lines.iter().rev().find_map(|line| line.failure.as_deref());
+            let failure = failure.map(|failure| json!(failure).to_string());
+            let bytes: usize = lines.iter().map(LogLine::bytes).sum();
+            Some((*id, lines.last()?.at_us, bytes, json!(lines).to_string(), failure))
+        };
+        let rows = Arg::list(logs.iter().filter_map(row));
+        let ids = Arg::list(logs.iter().map(|(id, _)| id));
+        self.write("append_logs", async |transaction| {
+            transaction.rows(&APPEND, vec![rows]).await?;
+            let args = [vec![ids], args![bytes_max, ROWS_MAX]].concat();
+            transaction.rows(&TRIM, args).await.map(|_| ())
+        })
+        .await
+    }
+
+    /// The lines of a match that were written after this time. A line may come twice, if a write was repeated.
+    pub async fn read_log(&self, id: MatchId, after_us: u64) -> Result<Vec<LogLine>, StoreError> {
+        let mut lines: Vec<LogLine> = Vec::new();
+        let args = args![id.to_string(), after_us.min(i64::MAX as u64)];
+        for row in self.read("read_log", &READ, args).await? {
+            lines.extend(serde_json::from_str::<Vec<LogLine>>(&row.get::<String>("lines")?).unwrap_or_default());
+        }
+        lines.retain(|line| line.at_us > after_us);
+        Ok(lines)
+    }
+
+    /// The last failed call of each of these matches whose log has one.
+    pub async fn last_failures(&self, ids: &[MatchId]) -> Result<BTreeMap<MatchId, MatchFailure>, StoreError> {
+        let mut failures = BTreeMap::new();
+        if ids.is_empty() {
+            return Ok(failures);
+        }
+        for row in self.read("read_log", &LAST_FAILURES, vec![Arg::list(ids)]).await? {
+            if let Ok(failure) = serde_json::from_str(&row.get::<String>("failure")?) {
+                failures.insert(row.parse("match_id")?, failure);
+            }
+        }
+        Ok(failures)
+    }
+}

@@ -1,0 +1,57 @@
+//! What authors learn of a match: its log, and where its time goes.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::MatchFailure;
+
+/// The longest time for which a match is sampled at once.
+pub const PROFILE_MAX: Duration = Duration::from_secs(60);
+
+/// One line of a match's log.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogLine {
+    /// When it was written, in Unix microseconds. It rises from line to line of one node.
+    pub at_us: u64,
+    /// `debug`, `info`, `warn` or `error`.
+    pub level: String,
+    pub text: String,
+    /// Of a line that tells of a failed call.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<Box<MatchFailure>>,
+}
+
+impl LogLine {
+    /// About what it takes as JSON.
+    pub fn bytes(&self) -> usize {
+        let failure = self.failure.as_ref().map_or(0, |failure| {
+            let frames: usize = failure.backtrace.iter().map(String::len).sum();
+            200 + failure.input.len() + failure.message.len() + frames
+        });
+        50 + self.text.len() + failure
+    }
+}
+
+/// Samples of a match's call stack, by function.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MatchProfile {
+    /// The calls that were sampled, and their CPU time together.
+    pub calls: u64,
+    pub cpu_us: u64,
+    pub samples: u64,
+    /// Those with the most time, by `total`.
+    pub functions: Vec<FunctionTime>,
+}
+
+/// The samples of one function.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FunctionTime {
+    pub name: String,
+    /// Its file and first line, if they are known.
+    pub place: Option<String>,
+    /// Samples in which it was the innermost of the author's functions.
+    pub own: u64,
+    /// Samples in which it was on the stack.
+    pub total: u64,
+}

@@ -1,0 +1,87 @@
+// Holds the calls of a match in a test against a node's default budgets (docs/modding.md), and warns of what a node would have done.
+
+import { engine, type Host, LEVELS } from "./host.ts";
+import type { Runner } from "./runner.ts";
+
+const CPU_MS = 250;
+const STATE_CPU_MS = 2_000;
+const CPU_MS_MAX = 5_000;
+const HOST_CALLS = 10_000;
+const BYTES = 1 << 20;
+const LOG_LINES = 100;
+
+export class Budgets {
+  /** The mock's host, which counts what it is asked. */
+  readonly host: Host;
+  #used = { calls: 0, bytes: 0, lines: 0, hostMs: 0 };
+  /** Each warning comes once for a match. */
+  readonly #said = new Set<string>();
+
+  constructor(host: Host) {
+    this.host = intercepted(host, (name, call, values) => {
+      const [used, beganMs] = [this.#used, cpuMs()];
+      used.calls += 1;
+      used.lines += name === "log" ? 1 : 0;
+      for (const value of values) used.bytes += bytesOf(value);
+      const result = call();
+      // The mock takes longer than a node.
+      used.hostMs += cpuMs() - beganMs;
+      return result;
+    });
+  }
+
+  /** The runner, with each call and the jobs of its promises measured. */
+  around(runner: Runner): Runner {
+    return intercepted(runner, (name, call) => {
+      this.#used = { calls: 0, bytes: 0, lines: 0, hostMs: 0 };
+      const beganMs = cpuMs();
+      const result = call();
+      engine.settle();
+      this.#judge(name, cpuMs() - beganMs - this.#used.hostMs, runner.manifest);
+      return result;
+    });
+  }
+
+  #judge(name: string, tookMs: number, manifest: Runner["manifest"]): void {
+    const callMs = Math.min(manifest.cpuMs || CPU_MS, CPU_MS_MAX);
+    const stateMs = Math.min(manifest.stateCpuMs || Math.max(STATE_CPU_MS, callMs), CPU_MS_MAX);
+    const budgets: [used: number, most: number, what: string][] = [
+      [tookMs, ["start", "save", "load"].includes(name) ? stateMs : callMs, "ms of CPU time"],
+      [this.#used.calls, HOST_CALLS, "calls of the host"],
+      [this.#used.bytes, BYTES, "bytes to the host"],
+      [this.#used.lines, LOG_LINES, "log lines"],
+    ];
+    for (const [used, most, what] of budgets) {
+      if (used > most) this.#warn(`${name} ${what}`, `\`${name}\` used ${Math.ceil(used)} ${what}: a node would have cut it at ${most}`);
+    }
+    if (name === "tick" && tookMs * manifest.tickHz > 1_000) {
+      const took = `\`tick\` took ${Math.ceil(tookMs)} ms of CPU time`;
+      this.#warn("pace", `${took}: if that is usual, a node ticks less often than ${manifest.tickHz} times a second`);
+    }
+  }
+
+  #warn(kind: string, text: string): void {
+    if (!this.#said.has(kind)) engine.host.log(LEVELS.warn, `warning: ${text}`);
+    this.#said.add(kind);
+  }
+}
+
+/** Outside of a match the node's clock is the CPU time of the tests. */
+function cpuMs(): number {
+  return engine.host.now();
+}
+
+function bytesOf(value: unknown): number {
+  return typeof value === "string" ? engine.encode(value).length : value instanceof Uint8Array ? value.length : 0;
+}
+
+/** The object, with each call of a method made by `through`. */
+function intercepted<T extends object>(target: T, through: (name: string, call: () => unknown, values: unknown[]) => unknown): T {
+  return new Proxy(target, {
+    get(_, key): unknown {
+      const member: unknown = Reflect.get(target, key);
+      if (typeof member !== "function") return member;
+      return (...values: unknown[]): unknown => through(String(key), () => member.apply(target, values), values);
+    },
+  });
+}
