@@ -16,7 +16,7 @@ export class RealNode {
   ) {}
 
   /** Starts a node that keeps its files in `folder`, in the cluster of `seed` if there is one. */
-  static async start(binary: string, folder: string, name: string, seed?: RealNode): Promise<RealNode> {
+  static async start(binary: string, folder: string, name: string, seed?: RealNode, more: object = {}): Promise<RealNode> {
     const settings = {
       NODE__NAME: name,
       NODE__DATA_DIR: join(folder, name),
@@ -27,6 +27,9 @@ export class RealNode {
       LISTEN__PEER: "127.0.0.1:0",
       LISTEN__OPS: "127.0.0.1:0",
       QUEUES__PAIR__MODULE: "echo",
+      // Tests choose where their matches and players are.
+      CLUSTER__REBALANCE: "false",
+      ...more,
     };
     const env = { ...process.env, ...Object.fromEntries(Object.entries(settings).map(([key, value]) => [`ROOKERY_${key}`, value])) };
     const node = spawn(binary, ["node"], { env, cwd: folder, stdio: ["ignore", "pipe", "ignore"] });

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { after, before, describe, test } from "node:test";
 import { WebSocket } from "ws";
 import { type Encoding, Rookery, RookeryError } from "../src/index.js";
@@ -40,7 +42,7 @@ async function eventually(isTrue: () => boolean, what: string): Promise<void> {
   }
 }
 
-describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name a binary" }, () => {
+describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name a binary", timeout: 120_000 }, () => {
   const { folder, remove } = temporaryFolder();
   let node: RealNode;
   let other: RealNode;
@@ -180,8 +182,23 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
   });
 
   test("a player whose node falls silent goes on elsewhere, on the socket that found the other node", async (t) => {
-    const silent = await RealNode.start(BINARY, folder, "three", node);
-    t.after(() => silent.kill());
+    // The way to it falls silent. A process that is stopped may hold the lock of the database that the others need.
+    const ends: Socket[] = [];
+    let isSilent = false;
+    const way = createServer((near) => {
+      const far = connect(Number(new URL(silent.url).port), "127.0.0.1");
+      ends.push(near, far);
+      near.on("data", (bytes) => isSilent || far.write(bytes)).on("error", () => far.destroy());
+      far.on("data", (bytes) => isSilent || near.write(bytes)).on("error", () => near.destroy());
+    });
+    await once(way.listen(0, "127.0.0.1"), "listening");
+    const url = `http://127.0.0.1:${(way.address() as AddressInfo).port}`;
+    const silent: RealNode = await RealNode.start(BINARY, folder, "three", node, { ADVERTISE__CLIENT: url });
+    t.after(() => {
+      silent.kill();
+      for (const end of ends) end.destroy();
+      way.close();
+    });
     const maker = client(node.url, "json");
     await maker.guest("Mia");
     let id = await maker.create("echo");
@@ -196,11 +213,11 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
         this.on("open", () => opened++);
       }
     }
-    const ana = new Rookery(silent.url, { WebSocket: Counted });
+    const ana = new Rookery(url, { WebSocket: Counted });
     games.push(ana);
     await ana.guest("Ana");
     const seat = await ana.join(id);
-    silent.kill("SIGSTOP");
+    isSilent = true;
     const since = performance.now();
     await seat.send({ all: 1 });
     // Without a probe that is answered the client waits for 10 s.
