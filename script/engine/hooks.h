@@ -27,4 +27,7 @@
 /* Turns a place in a module's JavaScript into the place in the author's file. */
 void rookery_original_place(const char *module, int *line, int *column);
 
+/* The JavaScript of a module, or null. */
+const char *rookery_code(const char *module);
+
 #endif

@@ -44,6 +44,11 @@ const char *sources_open(const uint32_t *bundle) {
     return base + sources[0].name_at;
 }
 
+const char *rookery_code(const char *module) {
+    const source *found = find(module);
+    return found ? base + found->code_at : NULL;
+}
+
 void rookery_original_place(const char *module, int *line, int *column) {
     const source *found = find(module);
     if (!found || !found->places_len || *line < 1) return;

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use rookery_tests::harness::{TestCluster, eventually, hostile, rookery_binary, until};
+use rookery_tests::harness::{Encoding, TestCluster, eventually, hostile, rookery_binary, until};
 use serde_json::{Value, json};
 
 use super::placed::{command, create_on, output, seated};
@@ -41,7 +41,7 @@ async fn a_scripts_lines_and_errors_are_followed_from_another_node_and_kept_with
     follower.args(["match", "logs", &id, "--follow", "--ops", &ops]);
     let follower = follower.stdout(Stdio::piped()).spawn().unwrap();
     ana.send(&id, 1, json!({"say": "one\n\u{1b}[2Jtwo"})).await;
-    output(&ana, &id, |_| true).await;
+    output(&ana, &id, Value::is_number).await;
     let (_, page) = cluster.ops(1).get(&format!("/v1/matches/{id}/logs")).await;
     assert_eq!(page["lines"][0]["text"], "heard one\n\u{1b}[2Jtwo", "{page}");
     for n in [2, 3] {
@@ -93,7 +93,7 @@ async fn slow_calls_are_answered_and_slow_ticks_are_told_and_profiled() {
     let id = with_thinker(&cluster).await;
     let ana = seated(&cluster, 1, &id).await;
     ana.send(&id, 1, json!({"think": 1_400_000, "turns": 700_000})).await;
-    assert_eq!(output(&ana, &id, |_| true).await, 4_200_000);
+    assert_eq!(output(&ana, &id, Value::is_number).await, 4_200_000);
     eventually("it says that it is slow", async || {
         let log = command(&cluster, 1, &format!("match logs {id}")).await;
         log.contains("times a second instead of 50: a tick takes")
@@ -112,7 +112,7 @@ async fn slow_calls_are_answered_and_slow_ticks_are_told_and_profiled() {
         );
     }
     ana.send(&id, 2, json!({})).await;
-    assert_eq!(output(&ana, &id, |_| true).await, 0);
+    assert_eq!(output(&ana, &id, Value::is_number).await, 0);
     let view = cluster.ops(1).match_view(&id).await;
     let budgets = view["usage"]["budgets"].as_array().unwrap();
     let call = budgets.iter().find(|budget| budget["name"] == "call_us").unwrap();
@@ -129,7 +129,7 @@ async fn slow_calls_are_answered_and_slow_ticks_are_told_and_profiled() {
 async fn a_panic_in_start_is_in_the_record_with_its_place() {
     let cluster = TestCluster::start(1).await;
     cluster.ops(0).publish(hostile()).await;
-    let ana = cluster.node(0).guest(rookery_tests::harness::Encoding::Json).await;
+    let ana = cluster.node(0).guest(Encoding::Json).await;
     let order = json!({"module": "hostile", "params": {"do": "trap", "in": "start"}});
     ana.create_with(order).await.unwrap_err();
     let message = until("the record says why", async || {

@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use rookery_tests::harness::{TestCluster, eventually, ledger, mirror, until};
+use rookery_tests::harness::{NodeSpec, TestCluster, eventually, ledger, mirror, until};
 use serde_json::json;
 use sqlx::Connection;
 
@@ -139,11 +139,14 @@ async fn a_node_waits_for_a_database_that_fails_in_the_middle_of_its_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL"]
 async fn time_in_which_a_starting_node_stood_still_is_no_time_for_its_database_to_come() {
-    let cluster = TestCluster::builder(1).postgres().start().await;
-    let outage = cluster.take_store().await;
-    let mut node = cluster.newcomer("late").set("store.wait", "6s").spawn();
+    // A database that hangs up.
+    let database = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("postgres://rookery@{}/rookery", database.local_addr().unwrap());
+    tokio::spawn(async move { while database.accept().await.is_ok() {} });
+    let dir = tempfile::tempdir().unwrap();
+    let mut spec = NodeSpec::new("late", dir.path());
+    let mut node = spec.set("store.url", url).set("store.wait", "6s").spawn();
     eventually("it has tried in vain", async || {
         node.log().contains("waiting for the database")
     })
@@ -153,6 +156,5 @@ async fn time_in_which_a_starting_node_stood_still_is_no_time_for_its_database_t
     node.cont();
     tokio::time::sleep(Duration::from_millis(500)).await;
     assert_eq!(node.try_exited(), None, "{}", node.log());
-    outage.end().await;
-    node.ready().await;
+    assert_eq!(node.exited(Duration::from_secs(30)).await.code(), Some(1));
 }

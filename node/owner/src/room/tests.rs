@@ -209,13 +209,10 @@ fn a_seat_that_the_state_does_not_know_is_gone_and_whoever_sits_there_now_is_not
     let old = told.iter().find(|(gateway, _)| *gateway == life("a").name).unwrap();
     assert_eq!(old.1.items, [Item::Gone { seat, attachment: 1 }]);
     assert!(room.holds_seat(seat, 2));
-    // A gateway that still has its stream learns from it what became of its seats.
+    // Also a gateway that has a stream: another player's join may have opened it since.
     here(&mut room, "b", 77, 5, 5);
-    assert!(
-        frames(&mut room)
-            .iter()
-            .all(|(_, frame)| { frame.items.iter().all(|item| !matches!(item, Item::Gone { .. })) })
-    );
+    let (seat, attachment) = (77, 5);
+    assert_eq!(items(&frames(&mut room), "b"), [Item::Gone { seat, attachment }]);
 }
 
 #[test]

@@ -250,6 +250,7 @@ impl Playing {
             self.game.apply(at_ms, event, &mut self.applied);
             assert_eq!(self.applied.failure, None, "{:?}", self.applied.record);
             events.extend(self.applied.follow_ups.iter().cloned());
+            self.applied.cpu = Default::default();
             results += &format!("{:?}\n", self.applied);
         }
         results

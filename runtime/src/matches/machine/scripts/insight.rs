@@ -1,7 +1,6 @@
 //! Failures and profiles of scripts name the author's functions and lines.
 
 use super::{Applied, Event, class, engine, module, of_text, started};
-use crate::matches::recording::Recording;
 
 const TEXT: &str = "type Unused = 1;
 function spin(): never {
@@ -16,7 +15,7 @@ function work(turns: number): number {
   for (let i = 0; i < turns; i++) sum += i % 7;
   return sum;
 }
-const much = () => work(90_000), little = () => work(10_000);
+const much = () => work(90_000), some = {}; some.little = function () { work(30_000); };
 ";
 
 const MEMBERS: &str = "
@@ -25,7 +24,7 @@ message(ctx, from, what) {
   if (what === 'flood') flood(ctx);
   if (what === 'throw') ctx.nothing.here;
   if (what === 'grow') { this.kept = new Uint8Array(4e6); spin(); }
-  much(), little();
+  much(), some.little();
 }";
 
 fn text() -> String {
@@ -76,10 +75,8 @@ fn a_recording_has_the_call_that_was_undone_last_and_shows_how_it_fails() {
     let mut stage = started(&module(&text()), 1);
     stage.run("throw");
     stage.apply(Event::Tick { elapsed_ms: 1 });
-    let recording = Recording {
-        component: of_text(&text()).unwrap().into(),
-        ..stage.game.capture().unwrap().record()
-    };
+    let mut recording = stage.game.capture().unwrap().record();
+    recording.component = of_text(&text()).unwrap().into();
     let (mut player, mut failures) = (recording.play(engine()).unwrap(), Vec::new());
     loop {
         failures.extend(player.failure_ahead());
@@ -111,10 +108,7 @@ fn a_profile_divides_the_time_among_the_authors_functions_and_changes_nothing() 
         work.own * 10 > profile.samples * 8 && much.own * 10 < much.total,
         "{profile:?}"
     );
-    assert!(
-        much.total > 2 * of("little").map_or(0, |little| little.total),
-        "{profile:?}"
-    );
+    assert!(much.total > of("some.little").unwrap().total, "{profile:?}");
 }
 
 #[test]

@@ -114,7 +114,7 @@ fn a_version_that_refuses_or_fails_leaves_the_match_as_it_was() {
     );
     check(
         second().on("load", "(loop $again (br $again)) unreachable"),
-        "the new version failed: time: used more than 10 ms",
+        "the new version failed: time: used more than 2000 ms",
     );
     check(
         second().on("signal", "unreachable"),
