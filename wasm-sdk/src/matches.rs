@@ -93,7 +93,7 @@ pub trait Match: Sized + 'static {
 /// Place it inside the `impl Match` block. The state is saved as JSON, so a newer version may add fields (with
 /// `#[serde(default)]`), drop some, and reorder them. Map keys must be strings or integers, and numbers must be finite;
 /// otherwise use `serde_state!(msgpack)` or write the two methods yourself. That form also makes a MessagePack module
-/// smaller.
+/// smaller. A state that would not load as it is makes `save` panic with the path.
 ///
 /// This is not a derive macro, because both methods belong in the one `impl Match` block, and a derive would need a
 /// crate of its own that compiles before everything else.
@@ -160,7 +160,7 @@ macro_rules! serde_state {
     };
     (@ $write:ident $read:ident) => {
         fn save(&self) -> ::std::vec::Vec<u8> {
-            $crate::state::$write(self)
+            $crate::state::readable($crate::state::$write(self), $crate::state::$read::<Self>)
         }
 
         fn load(
