@@ -52,7 +52,7 @@ export interface Manifest {
  * Match logic. The node calls these methods one at a time. A call that throws is undone, and the match continues.
  *
  * The state of a match is the fields of its object. They are carried over to each new version of the script, and a new field starts with
- * its initial value. Variables outside of the object are reset.
+ * its initial value. Variables outside of the object are reset. A field that would not come back as it is makes saving refuse.
  */
 export interface Match<T extends MatchTypes = MatchTypes> {
   /** Called once, when the match is created. Throw a `Refusal` to reject the creation. */
@@ -86,6 +86,8 @@ export interface MatchClass<M = Match> {
   manifest: Manifest;
   /** Your own classes whose objects are in the fields, by names that stay the same in later versions: `{ Car, Track }`. */
   classes?: Record<string, { prototype: object }>;
+  /** Fields that are not saved. In a new version they have their initial values, and `load` may make them anew. */
+  transient?: readonly string[];
 }
 
 /** Rejects a `start`, `join` or `load`; the requester gets its message. It undoes nothing, so throw it before changing state. */

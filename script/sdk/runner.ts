@@ -1,22 +1,21 @@
 // The exports of match.wit, as calls of the author's class. The engine calls a runner, and so does the mock host. Records are arrays.
 
 import { CODECS, type Codec } from "./codec.ts";
+import { declare, listTopLevel } from "./constants.ts";
 import { contextOf } from "./context.ts";
+import { parseDeep } from "./deep-json.ts";
+import { FIELDS, GameObject } from "./fields.ts";
 import { enter } from "./globals.ts";
 import { engine, type Host, LEAVE_REASONS, type Pairs, type Payload, ROLES } from "./host.ts";
 import { manifestOf, manifestRow } from "./manifest.ts";
 import { Refusal } from "./refusal.ts";
 import type { Context, Manifest, Match, MatchClass, Setup } from "./rookery.d.ts";
-import { pack, unpack } from "./state.ts";
 import { FIRST_TIMEOUT, Timeouts } from "./timeouts.ts";
 
 type InviteeRow = [playerId: string, team: number, party: string | undefined, properties: string];
 export type SetupRow = [matchId: string, name: string | undefined, params: Payload, invited: InviteeRow[], extra: Pairs];
 type PlayerRow = [seat: number, id: string, name: string, role: number, team: number | undefined, extra: Pairs];
 type EntryRow = [key: string, data: Payload, version: string];
-
-/** How a state begins that holds the match's fields, and not what its own `save` returned. The number is that of the format. */
-const FIELDS = '{"rookery.fields":1,';
 
 export class Runner {
   readonly manifest: Required<Manifest>;
@@ -25,6 +24,7 @@ export class Runner {
   private readonly ctx: Context;
   /** Made when the match begins, so that initial values of fields may draw random numbers. */
   game: Match = {};
+  private object: GameObject | undefined;
 
   constructor(
     private readonly logic: MatchClass,
@@ -34,6 +34,9 @@ export class Runner {
     this.codec = CODECS[this.manifest.codec];
     this.ctx = contextOf(host, this.codec);
     this.timeouts = new Timeouts(host);
+    // The class itself may have no variable.
+    declare("", () => ({ default: logic }));
+    listTopLevel();
     enter(this);
   }
 
@@ -42,7 +45,7 @@ export class Runner {
   }
 
   start(setup: SetupRow): string | undefined {
-    this.game = new this.logic();
+    this.adopt(new GameObject(this.logic, this));
     return refusalOf(() => this.game.start?.(this.ctx, this.setupOf(setup)));
   }
 
@@ -98,24 +101,30 @@ export class Runner {
 
   save(): Payload {
     if (this.game.save) return this.codec.encode(this.game.save());
-    // A field that holds a function is a method, and the next version brings its own.
-    const fields = Object.fromEntries(Object.entries(this.game).filter(([, value]) => typeof value !== "function"));
-    const packed = pack(fields, this.logic.classes ?? {}, [this.game, this.ctx]);
-    return `${FIELDS}"timeouts":${this.timeouts.count},"fields":${JSON.stringify(packed)}}`;
+    return (this.object as GameObject).save(this.ctx);
   }
 
   load(setup: SetupRow, by: string, saved: Payload): string | undefined {
-    this.game = new this.logic();
     const text = typeof saved === "string" ? saved : engine.decode(saved);
     let state: unknown;
     if (text.startsWith(FIELDS)) {
-      const { timeouts, fields } = JSON.parse(text);
-      this.timeouts.count = timeouts;
-      state = unpack(fields, this.logic.classes, [this.game, this.ctx]);
-      Object.assign(this.game, state);
-    } else if (this.game.load) state = this.decodeForeign(saved);
-    else return `version ${by} has a \`save\` of its own, so this one needs \`load\``;
+      const loaded = GameObject.load(this.logic, this, this.ctx, text);
+      if (typeof loaded === "string") return loaded.toWellFormed();
+      this.adopt(loaded[0]);
+      state = loaded[1];
+    } else {
+      this.adopt(new GameObject(this.logic, this));
+      if (!this.game.load) return `version ${by} has a \`save\` of its own, so this one needs \`load\``;
+      state = this.decodeForeign(
+        saved,
+        this.manifest.codec === "json" ? (json) => (json ? parseDeep(json as string) : undefined) : undefined,
+      );
+    }
     return refusalOf(() => this.game.load?.(this.ctx, this.setupOf(setup), { by, state }));
+  }
+
+  private adopt(object: GameObject): void {
+    [this.object, this.game] = [object, object.game];
   }
 
   private setupOf([matchId, name, params, rows, extra]: SetupRow): Setup {
@@ -124,9 +133,9 @@ export class Runner {
   }
 
   /** What another module wrote need not be JSON: then it stays text. */
-  private decodeForeign(data: Payload): unknown {
+  private decodeForeign(data: Payload, decode = this.codec.decode): unknown {
     try {
-      return this.codec.decode(data);
+      return decode(data);
     } catch {
       return data;
     }

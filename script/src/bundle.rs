@@ -30,12 +30,15 @@ impl Project {
     }
 
     fn bundle(&mut self, entry: &str, packages: &[(&str, &str)]) -> Result<Vec<u8>, ScriptError> {
-        let modules = self.modules(&Target {
+        let mut modules = self.modules(&Target {
             built_in: [&[("entry.js", entry)], SDK].concat(),
             entries: 1,
             packages,
             specifier: str::to_owned,
         })?;
+        for (name, module) in modules.iter_mut().filter(|(name, _)| !name.starts_with(BUILT_IN)) {
+            module.code += &crate::constants::declaration(&quoted(name), &module.code);
+        }
         Ok(encode(&modules))
     }
 }

@@ -7,6 +7,7 @@
 //! Invariant: a bundle depends on the files' texts and relative paths alone.
 
 mod bundle;
+mod constants;
 mod error;
 mod graph;
 mod page;

@@ -6,8 +6,13 @@ macro_rules! files {
 
 /// Names and texts.
 pub static SDK: &[(&str, &str)] = files!(
+    "closures.ts",
     "codec.ts",
+    "constants.ts",
+    "contents.ts",
     "context.ts",
+    "deep-json.ts",
+    "fields.ts",
     "globals.ts",
     "host.ts",
     "inspect.ts",
@@ -19,5 +24,6 @@ pub static SDK: &[(&str, &str)] = files!(
     "runner.ts",
     "state.ts",
     "testing.ts",
-    "timeouts.ts"
+    "timeouts.ts",
+    "unpack.ts"
 );

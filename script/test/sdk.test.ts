@@ -63,7 +63,7 @@ test("format 1 of saved fields is written and read", () => {
 });
 
 test("what cannot be saved is named", () => {
-  assertThrows(() => upgraded({ on: [() => {}] }), "cannot save this.value.on, which holds a function");
+  assertThrows(() => upgraded({ on: [() => {}] }), "cannot save this.value.on[0], which holds a function");
   assertThrows(() => upgraded(new (class Boat {})()), "`static classes = { Boat }`");
   assertThrows(() => upgraded(new WeakMap()), "a WeakMap");
 });

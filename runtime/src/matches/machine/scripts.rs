@@ -95,6 +95,8 @@ impl Stage {
 fn the_tests_of_the_sdk_and_of_the_templates_pass() {
     let files = [
         "test/sdk",
+        "test/state",
+        "test/graphs",
         "templates/realtime/match",
         "templates/turn-based/match",
         "templates/zone/match",
@@ -191,6 +193,52 @@ fn a_match_is_upgraded_with_its_fields_and_replayed_bit_for_bit() {
     assert_eq!(
         replayed.image(None).unwrap().hash(),
         stage.game.image(None).unwrap().hash()
+    );
+}
+
+/// Plays `code` under one version of a script, and returns the match under the next.
+fn upgraded(before: &Module, code: &str, next: &Module) -> Result<Stage, String> {
+    let mut stage = started(before, 1);
+    stage.run(code);
+    let saved = Saved {
+        by: "0.1.0".into(),
+        state: stage.save().unwrap(),
+    };
+    let upgraded = stage.game.upgrade(0, next, saved, &mut stage.last);
+    upgraded.map_err(|_| stage.result())?;
+    Ok(stage)
+}
+
+#[test]
+fn fields_refer_to_the_constants_of_the_next_version_and_a_package_keeps_counting() {
+    let version = |constants: &str| {
+        let dir = tempfile::tempdir().unwrap();
+        let package = dir.path().join("node_modules/ids");
+        std::fs::create_dir_all(&package).unwrap();
+        let ids = "export const Ids = { last: 0, next: () => ++Ids.last };";
+        std::fs::write(package.join("index.js"), ids).unwrap();
+        let import = "import { Ids } from './node_modules/ids/index.js'; const next = () => Ids.next();";
+        let text = format!("{import} {constants} {}", class(EVALUATES));
+        std::fs::write(dir.path().join("match.ts"), text).unwrap();
+        engine().compile(&component(dir.path()).unwrap()).unwrap()
+    };
+    let first = version(
+        "const KINDS = { sword: { damage: 1, use() {} } }, CARDS = [{ rank: 1 }, { rank: 2 }], GONE = { a: 1 }, START = { gold: 0 };
+         function lobby() {}",
+    );
+    let second = version(
+        "const KINDS = { sword: { damage: 9 } }, CARDS = [{ rank: 0 }, { rank: 1 }, { rank: 2 }], START = { gold: 50 };",
+    );
+    let play = "Object.assign(this, { kind: KINDS.sword, card: CARDS[1], gone: GONE, purse: START, id: next() }).purse.gold = 7";
+    let asked =
+        "[this.kind === KINDS.sword, this.kind.damage, CARDS.indexOf(this.card), this.gone.a, START.gold, next()]";
+    let mut stage = upgraded(&first, play, &second).unwrap();
+    assert!(stage.last.log[0].1.contains("lacks GONE of match.ts"));
+    assert_eq!(stage.run(asked), "[true,9,2,1,7,2]");
+    let refusal = upgraded(&first, "this.phase = lobby; 0", &second).err().unwrap();
+    assert!(
+        refusal.contains("lobby of match.ts, which this version lacks"),
+        "{refusal}"
     );
 }
 

@@ -1,0 +1,230 @@
+// The objects, functions and symbols that the script's top level holds, each with a name that later versions can look up: the file, the
+// variable, and the keys from there. With these names a field that refers to a constant refers to it again after `load`.
+//
+// Everything is listed before the first match begins, with what it held then. So a save can tell whether the match has changed it, and all
+// matches share the lists.
+
+import { contentsOf, isProxy } from "./contents.ts";
+
+/** The place of its holder's name among the names of a save (-1 for a file), and its key there. Items of lists have a hash of their content. */
+export type Name = [holder: number, key: string | number, hash?: number];
+
+/** A number of a package that the match has changed: the place of its holder's name, its key and its value. */
+export type Counter = [place: number, key: string, value: number];
+
+/** Keys and values that are remembered. That many take about 2 MiB, and half a second of the top level's time. */
+const CONTENTS_MAX = 200_000;
+
+/** Numbers of packages that are watched. Each save looks at all of them. */
+const COUNTERS_MAX = 1_000;
+
+/** How many keys and values of an item its hash covers. */
+const HASHED_MAX = 256;
+
+const declared: [file: string, read: () => object][] = [];
+/** The variables of each file, as an object. */
+const files = new Map<string, object>();
+
+// By number. They are flat, since the collector writes to each object, which then costs each match a page.
+const numbers = new Map<unknown, number>();
+const things: unknown[] = [];
+const holders: number[] = [];
+const keys: (string | number)[] = [];
+/** Where its part of `contents` ends. It begins where that of the number before ends, and is empty for what was too large. */
+const ends: number[] = [];
+const contents: unknown[] = [];
+const tooLarge = new Set<number>();
+const hashes = new Map<number, number>();
+/** Numbers of holders, and the places of keys in `contents`, in turn. */
+const counters: number[] = [];
+let room = CONTENTS_MAX;
+
+/** The bundler ends each of the author's files with a call of this. */
+export function declare(file: string, read: () => object): void {
+  declared.push([file, read]);
+}
+
+/** Lists what was declared since the last call, breadth first. */
+export function listTopLevel(): void {
+  for (const [file, read] of declared.splice(0)) {
+    try {
+      files.set(file, read());
+      add(files.get(file), -1, file);
+    } catch {
+      // A test has begun a match while files that import each other were still being evaluated.
+      declare(file, read);
+    }
+  }
+  for (let number = ends.length; number < things.length; number++) {
+    const held = remembered(things[number]);
+    if (!held) tooLarge.add(number);
+    const hasCounters = held?.some((one) => typeof one === "number") && [things[number], ...held].some(isOfPackage);
+    for (let at = 0; held && at < held.length; at += 2) {
+      const key = held[at];
+      const value = held[at + 1];
+      if (hasCounters && isCounter(things[number], key, value) && counters.length < 2 * COUNTERS_MAX)
+        counters.push(number, contents.length);
+      contents.push(key, value);
+      const hasIdentity = Object(value) === value || typeof value === "symbol";
+      if (hasIdentity && (typeof key === "string" || Number.isFinite(key))) add(value, number, key as string | number);
+    }
+    ends.push(contents.length);
+  }
+}
+
+function isOfPackage(one: unknown): boolean {
+  return typeof one === "function" && !isProxy(one) && /(^|\/)node_modules\//.test(Reflect.get(one, "fileName"));
+}
+
+function isCounter(holder: unknown, key: unknown, value: unknown): boolean {
+  return typeof value === "number" && typeof key === "string" && Object.getOwnPropertyDescriptor(holder, key)?.writable === true;
+}
+
+function add(thing: unknown, holder: number, key: string | number): void {
+  if (numbers.has(thing)) return;
+  numbers.set(thing, things.length);
+  things.push(thing);
+  holders.push(holder);
+  keys.push(key);
+}
+
+/** What it holds, if there is room for that. */
+function remembered(thing: unknown): unknown[] | undefined {
+  if (typeof thing === "symbol") return [];
+  if (thing === globalThis) return undefined;
+  const size = thing instanceof ArrayBuffer ? Reflect.get(thing, "byteLength") / 4 : Array.isArray(thing) ? 2 * thing.length : 0;
+  if (size > room / 2) return undefined;
+  let held = contentsOf(thing as object);
+  if (typeof thing === "function") held = held.filter((_, at) => isWorthNaming(thing, held[at - (at % 2)]));
+  if (held.length > room) return undefined;
+  room -= Math.max(size, held.length);
+  return held;
+}
+
+/** Every function has a name and a length, and most have a prototype without methods. */
+function isWorthNaming(owner: object, key: unknown): boolean {
+  if (key !== "prototype") return key !== "name" && key !== "length";
+  return Reflect.ownKeys(Object(Reflect.get(owner, key))).length > 1;
+}
+
+function heldAtFirst(number: number): unknown[] {
+  return contents.slice(ends[number - 1] ?? 0, ends[number]);
+}
+
+export const isTopLevel = numbers.has.bind(numbers);
+
+/** Whether a file of the author has a variable of this name at its top level. */
+export function isVariable(name: string): boolean {
+  return [...files.values()].some((variables) => Object.hasOwn(variables, name));
+}
+
+/** Whether an object of the top level holds something else than before the match began. */
+export function hasChanged(object: object): boolean {
+  const number = numbers.get(object) as number;
+  if (tooLarge.has(number)) return true;
+  const [before, now] = [heldAtFirst(number), contentsOf(object)];
+  return before.length !== now.length || before.some((held, at) => !Object.is(held, now[at]));
+}
+
+/** A hash of what something held at first, by which it is found after its list has changed. */
+function hashOf(number: number): number {
+  let hash = hashes.get(number);
+  if (hash !== undefined) return hash;
+  hash = 0;
+  const waiting = [things[number]];
+  for (let next = 0; next < waiting.length && next < HASHED_MAX; next++) {
+    const one = waiting[next];
+    const known = numbers.get(one);
+    if (known !== undefined && typeof one === "object") waiting.push(...heldAtFirst(known).slice(0, HASHED_MAX));
+    const text = typeof one === "function" ? String(one.name) : Object(one) === one ? "{" : String(one).slice(0, HASHED_MAX);
+    for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+    hash = Math.imul(hash + 1, 0x01000193);
+  }
+  hashes.set(number, hash);
+  return hash;
+}
+
+/** The names that one save uses. */
+export class NameWriter {
+  readonly names: Name[] = [];
+  readonly #places = new Map([[-1, -1]]);
+
+  /**
+   * The numbers that the match has changed beside the functions of a package. Packages count the ids of their objects there, as matter-js
+   * does, and would give out those of saved objects again.
+   */
+  changedCounters(): Counter[] {
+    const changed: Counter[] = [];
+    for (let at = 0; at < counters.length; at += 2) {
+      const holder = things[counters[at]] as Record<string, number>;
+      const key = contents[counters[at + 1]] as string;
+      if (Number.isFinite(holder[key]) && holder[key] !== contents[counters[at + 1] + 1])
+        changed.push([this.placeOf(holder), key, holder[key]]);
+    }
+    return changed;
+  }
+
+  /** The place among `names` of something for which `isTopLevel` holds. */
+  placeOf(thing: unknown): number {
+    const wanted = numbers.get(thing) as number;
+    const missing: number[] = [];
+    for (let number = wanted; !this.#places.has(number); number = holders[number]) missing.push(number);
+    for (const number of missing.reverse()) {
+      const holder = things[holders[number]];
+      const name: Name = [this.#places.get(holders[number]) as number, keys[number]];
+      if (Array.isArray(holder) || holder instanceof Set) name.push(hashOf(number));
+      this.#places.set(number, this.names.push(name) - 1);
+    }
+    return this.#places.get(wanted) as number;
+  }
+}
+
+/** What the names of a save mean in this version; undefined for those that it lacks. */
+export function lookUp(names: Name[]): unknown[] {
+  const found: unknown[] = [];
+  const tables = new Map<unknown, Map<unknown, unknown>>();
+  const taken = new Set<unknown>();
+
+  function tableOf(holder: unknown): Map<unknown, unknown> {
+    let table = tables.get(holder);
+    if (table) return table;
+    table = new Map();
+    const number = numbers.get(holder);
+    const held = number === undefined ? [] : heldAtFirst(number);
+    for (let at = 0; at < held.length; at += 2) if (numbers.has(held[at + 1])) table.set(held[at], held[at + 1]);
+    tables.set(holder, table);
+    return table;
+  }
+
+  for (const [holder, key, hash] of names) {
+    const table = tableOf(found[holder]);
+    let thing = holder < 0 ? files.get(key as string) : table.get(key);
+    if (hash !== undefined) {
+      const fits = (item: unknown): boolean => item !== undefined && !taken.has(item) && hashOf(numbers.get(item) as number) === hash;
+      if (!fits(thing)) thing = table.values().find(fits);
+      taken.add(thing);
+    } else if (thing === undefined && names[holder]?.[0] === -1) {
+      // The variable may have moved to another file.
+      const candidates = new Set([...files.values()].map((variables) => tableOf(variables).get(key)));
+      candidates.delete(undefined);
+      if (candidates.size === 1) [thing] = candidates;
+    }
+    found.push(thing);
+  }
+  return found;
+}
+
+/** Sets the counters that this version has too. */
+export function setCounters(names: Name[], saved: Counter[]): void {
+  const holders = saved.length > 0 ? lookUp(names) : [];
+  for (const [place, key, value] of saved)
+    if (typeof Object(holders[place])[key] === "number") Reflect.set(holders[place] as object, key, value);
+}
+
+/** A name for people, such as `WEAPONS.sword of match.ts`. */
+export function nameAt(names: Name[], place: number): string {
+  const path: (string | number)[] = [];
+  for (let at = place; at >= 0; at = names[at][0]) path.push(names[at][1]);
+  const file = path.pop();
+  return `${path.reverse().join(".")} of ${file}`;
+}

@@ -1,0 +1,86 @@
+// What an object holds, read without running its getters or traps.
+
+const proxies = new WeakSet<object>();
+
+// The language has no test for a proxy, and a copy of one would lack its traps.
+const { revocable } = Proxy;
+Proxy.revocable = (target, handler) => {
+  const made = revocable(target, handler);
+  proxies.add(made.proxy);
+  return made;
+};
+globalThis.Proxy = new Proxy(Proxy, {
+  construct(original, [target, handler]: object[]) {
+    const proxy = new original(target, handler);
+    proxies.add(proxy);
+    return proxy;
+  },
+});
+
+export const isProxy = proxies.has.bind(proxies);
+
+/** Listing the keys of a typed array makes a string of each index, so only short ones are searched for further properties. */
+const VIEW_SEARCHED_MAX = 256;
+
+/** An object's own keys, without the indices of a typed array. */
+export function propertiesOf(object: object): (string | symbol)[] {
+  const length = ArrayBuffer.isView(object) && !(object instanceof DataView) ? (object as Uint8Array).length : 0;
+  return length > VIEW_SEARCHED_MAX ? [] : Reflect.ownKeys(object).slice(length);
+}
+
+/** Keys and values in turn: entries, then properties. An accessor counts as its getter. */
+export function contentsOf(object: object): unknown[] {
+  const contents: unknown[] = [];
+  if (isProxy(object)) return contents;
+  const prototype = Object.getPrototypeOf(object);
+  if (ArrayBuffer.isView(object)) contents.push("buffer", object.buffer);
+  try {
+    if (prototype === ArrayBuffer.prototype) return ["bytes", new Uint8Array(object as ArrayBuffer).toBase64()];
+    if (prototype === Date.prototype) contents.push("time", (object as Date).getTime());
+    if (prototype === Map.prototype) for (const [key, value] of object as Map<unknown, unknown>) contents.push(key, value);
+    if (prototype === Set.prototype) for (const value of object as Set<unknown>) contents.push(contents.length / 2, value);
+  } catch {
+    // It only has the prototype, or is detached.
+  }
+  for (const key of propertiesOf(object)) {
+    const { value, get } = Reflect.getOwnPropertyDescriptor(object, key) as PropertyDescriptor;
+    contents.push(key, get ?? value);
+  }
+  return contents;
+}
+
+/** Steps of a path that are shown at its beginning, and at its end. */
+const STEPS_SHOWN = 8;
+
+/** The shortest path from `root` to a value, such as `.rooms[3].door`. It leads through none of `avoided`. */
+export function pathTo(root: unknown, wanted: unknown, avoided: object[]): string {
+  const steps = new Map<unknown, [holder: unknown, step: string]>([[root, [undefined, ""]]]);
+  for (const [holder] of steps) {
+    if (steps.has(wanted)) break;
+    if (typeof holder !== "object" || holder === null || avoided.includes(holder)) continue;
+    const contents = contentsOf(holder);
+    for (let at = 0; at < contents.length; at++) {
+      const held = contents[at];
+      if (steps.has(held) || (Object(held) !== held && typeof held !== "symbol")) continue;
+      steps.set(held, [holder, at % 2 ? stepOf(holder, contents[at - 1], (at - 1) / 2) : `.keys()[${at / 2}]`]);
+    }
+  }
+  const path: string[] = [];
+  for (let step = steps.get(wanted); step?.[0]; step = steps.get(step[0])) path.push(step[1]);
+  path.reverse();
+  if (path.length > 2 * STEPS_SHOWN) path.splice(STEPS_SHOWN, path.length - 2 * STEPS_SHOWN, "…");
+  return path.join("");
+}
+
+function stepOf(holder: object, key: unknown, place: number): string {
+  const isEntry = place < sizeOf(holder);
+  if (isEntry && (holder instanceof Set || Object(key) === key)) return `.values()[${place}]`;
+  const text = typeof key === "string" ? JSON.stringify(key.slice(0, 40)) : String(key);
+  if (isEntry) return `.get(${text})`;
+  if (typeof key === "string" && /^[A-Za-z_$][\w$]{0,39}$/.test(key)) return `.${key}`;
+  return `[${text.replace(/^"(\d+)"$/, "$1")}]`;
+}
+
+function sizeOf(holder: object): number {
+  return holder instanceof Map || holder instanceof Set ? holder.size : 0;
+}

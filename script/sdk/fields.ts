@@ -1,0 +1,183 @@
+// The object of a match: how it is made, and how its fields are saved and loaded.
+//
+// A function that the constructor puts into a field is not saved: the next constructor makes it anew. If it may have captured random
+// numbers or the time, those that the constructor got are saved, and the next one gets the same.
+
+import { type Captured, capturedBy, isMadeAnew } from "./closures.ts";
+import { type Counter, isTopLevel, type Name, NameWriter, setCounters } from "./constants.ts";
+import { parseDeep } from "./deep-json.ts";
+import { enter } from "./globals.ts";
+import { type Host, LEVELS } from "./host.ts";
+import type { Context, Match, MatchClass } from "./rookery.d.ts";
+import { pack } from "./state.ts";
+import type { Timeouts } from "./timeouts.ts";
+import { type Constant, type Fields, unpack } from "./unpack.ts";
+
+/** How a state begins that holds the match's fields, and not what its own `save` returned. The number is that of the format. */
+export const FIELDS = '{"rookery.fields":1,';
+
+/** Everything but the first two is left out when there is none. */
+interface SavedFields {
+  timeouts: number;
+  fields: unknown;
+  names?: Name[];
+  constants?: Constant[];
+  counters?: Counter[];
+  /** Fields that the constructor makes, and that the match has deleted. */
+  deleted?: string[];
+  /** Fields whose functions may depend on `draws`, which are packed. */
+  drawn?: string[];
+  draws?: unknown;
+}
+
+/** What the object is made for. */
+interface Owner {
+  readonly host: Host;
+  readonly timeouts: Timeouts;
+}
+
+/** More random numbers than these are not worth writing with each save. */
+const DRAWS_MAX = 4_096;
+
+const DRAWING: PropertyKey[] = ["unit", "below", "bits", "now", "unix"];
+
+const REMEDY = "Keep what it is made of in other fields, and make it anew in `load`";
+
+/** While a constructor runs: what it has drawn, and what it is to draw. */
+let tape: { draws: unknown[]; given: unknown[] } | undefined;
+
+function draw(fresh: () => unknown): unknown {
+  if (!tape) return fresh();
+  const { draws, given } = tape;
+  const value = draws.length < given.length ? given[draws.length] : fresh();
+  if (draws.length <= DRAWS_MAX) draws.push(value);
+  return value;
+}
+
+const TAPED_HOST: ProxyHandler<Host> = {
+  get(host, key) {
+    const call = (...values: unknown[]): unknown => Reflect.get(host, key).apply(host, values);
+    return DRAWING.includes(key) ? (...values: unknown[]) => draw(() => call(...values)) : call;
+  },
+};
+
+const PlainDate = Date;
+const tapedNow = (): unknown => draw(PlainDate.now);
+const TapedDate: DateConstructor = new Proxy(Date, {
+  get: (date, key) => (key === "now" ? tapedNow : Reflect.get(date, key)),
+  construct: (date, values, kind) => Reflect.construct(date, values.length > 0 ? values : [tapedNow()], kind === TapedDate ? date : kind),
+});
+
+export class GameObject {
+  readonly game: Match;
+  readonly #keys: string[];
+  /** The functions that the constructor has put into fields. */
+  readonly #made = new Map<string, unknown>();
+  readonly #draws: unknown[] = [];
+  /** What `capturedBy` and `isMadeAnew` have said of each field. */
+  #verdicts: Map<string, Captured | boolean> | undefined;
+
+  constructor(
+    private readonly logic: MatchClass,
+    private readonly owner: Owner,
+    given: unknown[] = [],
+  ) {
+    const [before, date] = [tape, Date];
+    tape = { draws: this.#draws, given };
+    enter({ host: new Proxy(owner.host, TAPED_HOST), timeouts: owner.timeouts });
+    if (date === PlainDate) globalThis.Date = TapedDate;
+    try {
+      this.game = new logic();
+    } finally {
+      [tape, globalThis.Date] = [before, date];
+      enter(owner);
+    }
+    this.#keys = Object.keys(this.game);
+    for (const key of this.#keys) {
+      const value = Object.getOwnPropertyDescriptor(this.game, key)?.value;
+      if (typeof value === "function") this.#made.set(key, value);
+    }
+  }
+
+  /** Makes the object from what `save` wrote. Returns it with the saved fields, or why this version cannot take them. */
+  static load(logic: MatchClass, owner: Owner, ctx: Context, text: string): [GameObject, unknown] | string {
+    const { timeouts, fields, names = [], constants = [], counters = [], deleted = [], drawn = [], draws } = parseDeep(text) as SavedFields;
+    const given = draws === undefined ? [] : (unpack(draws) as unknown[]);
+    const object = new GameObject(logic, owner, given);
+    const { game } = object;
+    const changed = drawn.find((key) => object.#made.has(key) && !logic.transient?.includes(key));
+    if (changed !== undefined && object.#draws.length !== given.length) {
+      return (
+        `the function in this.${changed} may not be what it was: the constructor reads chance or time ${object.#draws.length} times, ` +
+        `and did ${given.length} times. If that does not matter, name the field in \`static transient\``
+      );
+    }
+    owner.timeouts.count = timeouts;
+    const missing: string[] = [];
+    const state = unpack(fields, logic.classes, [game, ctx], { names, constants, made: object.#made, missing });
+    Object.assign(game, state);
+    setCounters(names, counters);
+    for (const key of deleted) Reflect.deleteProperty(game, key);
+    if (missing.length > 0) {
+      const which = missing.slice(0, 3).join(", ") + (missing.length > 3 ? ` and ${missing.length - 3} more` : "");
+      owner.host.log(LEVELS.warn, `this version has changed or lacks ${which}: the fields keep copies of the old`.toWellFormed());
+    }
+    return [object, state];
+  }
+
+  /** Throws if a field would not come back as it is. */
+  save(ctx: Context): string {
+    const { game, logic } = this;
+    const drawn: string[] = [];
+    // Other places may hold these functions too, since the next constructor makes equal ones.
+    const made = new Map([...this.#made].filter(([key]) => this.#captured(key) === "nothing").map(([key, one]) => [one, key]));
+    const keys = Reflect.ownKeys(game).filter((key) => !logic.transient?.includes(key as string) && this.#isSaved(key, made, drawn));
+    const fields: Fields = Object.fromEntries(keys.map((key) => [key, Reflect.get(game, key)]));
+    const [names, constants] = [new NameWriter(), [] as Constant[]];
+    const saved: SavedFields = {
+      timeouts: this.owner.timeouts.count,
+      fields: pack(fields, logic.classes ?? {}, [game, ctx], { names, constants, made }),
+    };
+    const deleted = this.#keys.filter((key) => !Object.hasOwn(game, key));
+    const counters = names.changedCounters();
+    if (names.names.length > 0) Object.assign(saved, { names: names.names, constants, counters });
+    if (deleted.length > 0) saved.deleted = deleted;
+    if (drawn.length > 0) Object.assign(saved, { drawn, draws: pack(this.#draws) });
+    return FIELDS + JSON.stringify(saved).slice(1);
+  }
+
+  /** False for what the next object has anyway. Adds the key to `drawn` if that needs the constructor's draws. */
+  #isSaved(key: string | symbol, made: Map<unknown, string>, drawn: string[]): boolean {
+    const { value, enumerable, writable, set } = Object.getOwnPropertyDescriptor(this.game, key) as PropertyDescriptor;
+    const unfit = (what: string): TypeError => new TypeError(`cannot save this.${String(key)}, which ${what}`);
+    if (!enumerable) return false;
+    if (typeof key === "symbol") return true;
+    if (!writable) {
+      if (!this.#keys.includes(key)) throw unfit("is an accessor or read-only");
+      if (writable === false && (Object(value) === value || this.#draws.length > 0)) throw unfit("is read-only");
+      return set !== undefined;
+    }
+    if (typeof value !== "function") return true;
+    const isFirst = this.#made.get(key) === value;
+    if (isTopLevel(value)) return !isFirst;
+    if (!isFirst && made.has(value)) return true;
+    const captured = isFirst ? this.#captured(key) : undefined;
+    if (captured === "nothing" || this.#verdict(`anew ${key}`, () => isMadeAnew(key, this.game))) return false;
+    if (!isFirst) throw unfit(`holds a function that the constructor did not put there. ${REMEDY}`);
+    if (captured === "state") throw unfit(`holds a function with variables of its own. ${REMEDY}, or name it in \`static transient\``);
+    if (this.#draws.length > DRAWS_MAX) throw unfit(`holds a function that may be made of random numbers. ${REMEDY}`);
+    if (this.#draws.length > 0) drawn.push(key);
+    return false;
+  }
+
+  #captured(key: string): Captured {
+    return this.#verdict(`captured ${key}`, () => capturedBy(this.#made.get(key) as () => void, key, this.game)) as Captured;
+  }
+
+  #verdict(question: string, judge: () => Captured | boolean): Captured | boolean {
+    this.#verdicts ??= new Map();
+    const verdict = this.#verdicts.get(question) ?? judge();
+    this.#verdicts.set(question, verdict);
+    return verdict;
+  }
+}

@@ -1,0 +1,222 @@
+// Reads what `state.ts` has packed, which describes the format. Nothing here recurses: earlier versions wrote states of any depth.
+
+import { lookUp, type Name, nameAt } from "./constants.ts";
+import { propertiesOf } from "./contents.ts";
+
+export type Classes = Record<string, { prototype: object }>;
+export type Fields = Record<string, unknown>;
+
+/** An object of the top level: its number in the save, the place of its name, and whether the match has changed it. */
+export type Constant = [number: number, place: number, hasChanged: 0 | 1];
+
+/** What a match's fields may refer to beyond themselves. */
+export interface Surroundings {
+  names: Name[];
+  constants: Constant[];
+  /** The functions that the constructor has put into fields. */
+  made: Map<string, unknown>;
+  /** Is filled with the names of constants that this version lacks. The fields get copies of what they were. */
+  missing: string[];
+}
+
+type ViewClass = { new (buffer: ArrayBuffer, offset?: number, length?: number): ArrayBufferView; prototype: object };
+
+export const VIEWS: Record<string, ViewClass> = {
+  ...{ Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array },
+  ...{ Float16Array, Float32Array, Float64Array, BigInt64Array, BigUint64Array, DataView },
+};
+
+export const [WRITABLE, ENUMERABLE, CONFIGURABLE, ACCESSOR] = [1, 2, 4, 8];
+
+/** An object or array of the parsed JSON, whose values are replaced in place. */
+interface Frame {
+  holder: Fields;
+  /** None for an array. */
+  keys: string[] | undefined;
+  next: number;
+  end: number;
+  /** It belongs to an unchanged constant, of which this version has its own. */
+  isUnused: boolean;
+}
+
+/** Takes what `pack` has made apart. */
+export function unpack(root: unknown, classes: Classes = {}, known: object[] = [], surroundings?: Surroundings): unknown {
+  const { names = [], constants = [], made, missing } = surroundings ?? {};
+  const named = lookUp(names);
+  const constantsByNumber = new Map(constants.map((constant) => [constant[0], constant]));
+  const objects = [...known];
+  const stack: Frame[] = [];
+  const cuts: [holder: Fields, key: string | number, place: number][] = [];
+  /** What must wait until all values are there. */
+  const fills: (() => void)[] = [];
+  const changed: [constant: object, copy: object, place: number][] = [];
+  /** The object that was made last, and whether a constant takes its place as it is. */
+  let [copy, isUnused]: [object, boolean] = [{}, false];
+
+  function met(object: object): object {
+    copy = object;
+    isUnused = false;
+    const constant = constantsByNumber.get(objects.length);
+    const result = constant ? constantFor(object, constant) : object;
+    objects.push(result);
+    return result;
+  }
+
+  function constantFor(object: object, [, place, hasChanged]: Constant): object {
+    const constant = named[place];
+    if (!canStandFor(constant, object, hasChanged === 1)) {
+      missing?.push(nameAt(names, place));
+      return object;
+    }
+    if (hasChanged) changed.push([constant, object, place]);
+    isUnused = !hasChanged;
+    return constant;
+  }
+
+  function enter(holder: object, keys?: string[]): void {
+    stack.push({ holder: holder as Fields, keys, next: 0, end: (keys ?? (holder as unknown[])).length, isUnused });
+  }
+
+  function record(fields: object): object {
+    const result = met(fields);
+    enter(fields, Object.keys(fields));
+    return result;
+  }
+
+  function lacking(what: string, frame: Frame): undefined {
+    if (!frame.isUnused) throw new TypeError(`the saved state has ${what}`);
+  }
+
+  /** Returns the value. What it holds follows when its frame is worked off. */
+  function open(packed: object, frame: Frame): unknown {
+    if (!Array.isArray(packed)) return record(packed);
+    const kind = packed[0];
+    const body = packed[1];
+    switch (kind) {
+      case "same":
+        return objects[body];
+      case "array": {
+        const result = met(body);
+        enter(body);
+        return result;
+      }
+      case "class":
+        if (!Object.hasOwn(classes, packed[2])) break;
+        return record(Object.setPrototypeOf(body, classes[packed[2]].prototype));
+      case "undefined":
+        return undefined;
+      case "number":
+        return Number(body);
+      case "bigint":
+        return BigInt(body);
+      case "bare":
+        return record(Object.setPrototypeOf(body, null));
+      case "set":
+        return collection(new Set(), body);
+      case "map":
+        return collection(new Map(), body.flat());
+      case "date":
+        return met(new Date(Number(body)));
+      case "regexp":
+        return met(new RegExp(body, packed[2]));
+      case "view":
+        return met(new VIEWS[packed[2]](Uint8Array.fromBase64(body).buffer));
+      case "buffer":
+        return met(Uint8Array.fromBase64(body).buffer);
+      case "buffer of":
+        return (objects[body] as ArrayBufferView).buffer;
+      case "window":
+        return met(new VIEWS[packed[2]](open(body, frame) as ArrayBuffer, packed[3], packed[4]));
+      case "with":
+        return described(body, packed[2], packed[3], frame);
+      case "symbol":
+        return Symbol.for(body);
+      case "well-known":
+        return Reflect.get(Symbol, body);
+      case "named":
+        return named[body] ?? lacking(`${nameAt(names, body)}, which this version lacks`, frame);
+      case "made":
+        return made?.get(body) ?? lacking(`the function of this.${body}, which this version lacks`, frame);
+    }
+    throw new TypeError(`the saved state has a ${packed[2] ?? kind}, which is not in \`static classes\``);
+  }
+
+  function collection(object: Set<unknown> | Map<unknown, unknown>, items: unknown[]): object {
+    const result = met(object);
+    enter(items);
+    fills.push(() => {
+      if (object instanceof Set) for (const item of items) object.add(item);
+      else for (let at = 0; at < items.length; at += 2) object.set(items[at], items[at + 1]);
+    });
+    return result;
+  }
+
+  function described(packed: object, properties: unknown[], isExtensible: boolean, frame: Frame): unknown {
+    // The properties were packed after all else that the object holds.
+    enter(properties);
+    const own = stack[stack.length - 1];
+    const result = open(packed, frame);
+    const object = copy;
+    own.isUnused = isUnused;
+    if (!isUnused) fills.push(() => define(object, properties, isExtensible));
+    return result;
+  }
+
+  const pieces: unknown[] = Array.isArray(root) && root[0] === "pieces" ? root[1] : [root];
+  enter(pieces);
+  while (stack.length > 0) {
+    const depth = stack.length;
+    const frame = stack[depth - 1];
+    const { holder, keys, end } = frame;
+    let next = frame.next;
+    while (next < end && stack.length === depth) {
+      const key = keys ? keys[next++] : next++;
+      const packed = holder[key];
+      if (typeof packed !== "object" || packed === null) continue;
+      if (Array.isArray(packed) && packed[0] === "piece") cuts.push([holder, key, packed[1]]);
+      else holder[key] = open(packed, frame);
+    }
+    frame.next = next;
+    if (stack.length === depth) stack.pop();
+  }
+  for (const [holder, key, place] of cuts) holder[key] = pieces[place];
+  for (const fill of fills) fill();
+  for (const [constant, object, place] of changed) {
+    if (!overwrite(constant, object)) throw new TypeError(`the match has changed ${nameAt(names, place)}, which this version has frozen`);
+  }
+  return pieces[0];
+}
+
+function define(object: object, properties: unknown[], isExtensible: boolean): void {
+  for (let at = 0; at < properties.length; at += 4) {
+    const [key, flags, value, set] = properties.slice(at, at + 4) as [PropertyKey, number, () => unknown, () => void];
+    const common = { enumerable: (flags & ENUMERABLE) !== 0, configurable: (flags & CONFIGURABLE) !== 0 };
+    const own = flags & ACCESSOR ? { get: value, set } : { value, writable: (flags & WRITABLE) !== 0 };
+    Object.defineProperty(object, key, { ...common, ...own });
+  }
+  if (!isExtensible) Object.preventExtensions(object);
+}
+
+/** Whether a constant of this version is of the kind that was saved. */
+function canStandFor(constant: unknown, copy: object, hasChanged: boolean): constant is object {
+  if (typeof constant !== "object" || constant === null || Object.getPrototypeOf(constant) !== Object.getPrototypeOf(copy)) return false;
+  if (ArrayBuffer.isView(copy)) return copy.buffer === (constant as ArrayBufferView).buffer;
+  // Saved views of it must fit.
+  if (copy instanceof ArrayBuffer) return copy.byteLength === (constant as ArrayBuffer).byteLength;
+  return !(hasChanged && copy instanceof RegExp && String(copy) !== String(constant));
+}
+
+/** Gives a constant the content of its saved copy. False if it does not allow that. */
+function overwrite(constant: object, copy: object): boolean {
+  if (constant instanceof ArrayBuffer) new Uint8Array(constant).set(new Uint8Array(copy as ArrayBuffer));
+  if (constant instanceof Date) constant.setTime(Number(copy));
+  if (constant instanceof Map || constant instanceof Set) constant.clear();
+  if (constant instanceof Map) for (const [key, value] of copy as Map<unknown, unknown>) constant.set(key, value);
+  if (constant instanceof Set) for (const value of copy as Set<unknown>) constant.add(value);
+  // All keys go, so that they come back in their saved order.
+  if (Object.isExtensible(constant)) for (const key of propertiesOf(constant).reverse()) Reflect.deleteProperty(constant, key);
+  else for (const key of propertiesOf(constant)) if (!Object.hasOwn(copy, key)) Reflect.deleteProperty(constant, key);
+  const isCopied = (key: PropertyKey): boolean =>
+    Reflect.defineProperty(constant, key, Object.getOwnPropertyDescriptor(copy, key) as PropertyDescriptor);
+  return propertiesOf(copy).every(isCopied) && (Object.isExtensible(copy) || Reflect.preventExtensions(constant));
+}
