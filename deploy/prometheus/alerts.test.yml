@@ -88,6 +88,19 @@ tests:
             exp_annotations:
               summary: "3 matches of a have no backup"
               action: "`rookery match list` shows which. Look for nodes that are full, older, or cannot compile the module."
+  - name: matches that are not being saved
+    interval: 10s
+    input_series:
+      - {series: 'rookery_matches_unsaved{job="rookery",instance="a"}', values: "2x20"}
+      - {series: 'rookery_matches_unsaved{job="rookery",instance="b"}', values: "1x3 0x16"}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: RookeryMatchesUnsaved
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, instance: a}
+            exp_annotations:
+              summary: "2 stored matches of a are not being saved"
+              action: "`rookery status` says which, and why."
   - name: a node whose content stands still
     interval: 10s
     input_series:

@@ -81,6 +81,14 @@ groups:
         annotations:
           summary: "{{ $value }} matches of {{ $labels.instance }} have no backup"
           action: "`rookery match list` shows which. Look for nodes that are full, older, or cannot compile the module."
+      - alert: RookeryMatchesUnsaved
+        expr: rookery_matches_unsaved > 0
+        for: 2m
+        labels:
+          severity: warn
+        annotations:
+          summary: "{{ $value }} stored matches of {{ $labels.instance }} are not being saved"
+          action: "`rookery status` says which, and why."
       - alert: RookeryCutOff
         expr: rookery_cut_off == 1
         for: 30s

@@ -573,6 +573,12 @@ pub struct NodeSummary {
     /// Its matches that should have a backup and have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_backup: Option<u64>,
+    /// Its zones and `stored` matches that are not being saved.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsaved: Vec<AffectedMatches>,
+    /// Its zones and `stored` matches of which images are stored in place of states.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub saved_as_images: Vec<AffectedMatches>,
     /// Players with a session here.
     #[serde(default)]
     pub players: u64,
@@ -593,6 +599,16 @@ pub struct NodeSummary {
     /// The time by the node's wall clock when it answered, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unix_ms: Option<u64>,
+}
+
+/// The matches of one module on one node that have something in common.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AffectedMatches {
+    pub module: String,
+    pub count: u64,
+    /// One of them, and its reason.
+    pub example: MatchId,
+    pub why: String,
 }
 
 /// The answer to [`PeerRequest::Zones`].
@@ -634,6 +650,12 @@ pub struct MatchView {
     pub players: u32,
     /// `memory`, `replicated` or `stored`.
     pub durability: String,
+    /// Why a zone or a `stored` match is not being saved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unsaved: Option<String>,
+    /// Why images of it are stored in place of its state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub saved_as_images: Option<String>,
     pub state_hash: Option<String>,
     /// Why it failed, or its outcome as text, when it is over.
     #[serde(default)]

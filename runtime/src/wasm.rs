@@ -29,6 +29,7 @@ pub mod trap;
 pub use accessor::NotCapturable;
 pub use bounds::OutOfBounds;
 pub use check::{Finding, Report, Severity};
+pub use cpu_time::thread_cpu_time;
 pub use engine::{Engine, EngineConfig, MEMORY_ADDRESS_BYTES};
 pub use image::{Image, ImageError};
 pub use limits::Limits;

@@ -174,6 +174,10 @@ impl Operations for Operator {
                     without_backup: summary
                         .and_then(|summary| summary.without_backup)
                         .filter(|count| *count > 0),
+                    unsaved: summary.map(|summary| summary.unsaved.clone()).unwrap_or_default(),
+                    saved_as_images: summary
+                        .map(|summary| summary.saved_as_images.clone())
+                        .unwrap_or_default(),
                     awaiting_room: summary
                         .and_then(|summary| summary.awaiting_room)
                         .filter(|count| *count > 0),

@@ -283,6 +283,15 @@ metrics! {
         "outcome",
         SaveOutcome::LABELS,
     );
+    pub match_image_bytes: IntCounter = counter("rookery_match_image_bytes_total", "Bytes of images of matches that went into the store.");
+    pub matches_unsaved: IntGauge = gauge(
+        "rookery_matches_unsaved",
+        "Zones and stored matches of this node that are not being saved. `rookery status` says why.",
+    );
+    pub matches_saved_as_images: IntGauge = gauge(
+        "rookery_matches_saved_as_images",
+        "Zones and stored matches of this node that are stored as images, because their `save` fails, is missing or is slow.",
+    );
     pub matches_taken_over: IntCounter = counter("rookery_matches_taken_over_total", "Matches that this node took over from a dead one.");
     pub matches_lost: IntCounter = counter("rookery_matches_lost_total", "Matches that ended because nothing of them survived their node.");
     pub letters: IntCounter = counter(

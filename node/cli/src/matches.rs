@@ -164,6 +164,12 @@ impl Show {
             ("state_hash", or_dash(shown.state_hash)),
         ];
         entries.extend(lacks_backup.then(|| ("warning", "no other node has a copy of this match".to_owned())));
+        entries.extend(shown.unsaved.map(|why| ("warning", format!("not being saved: {why}"))));
+        entries.extend(
+            shown
+                .saved_as_images
+                .map(|why| ("note", format!("saved only as images: {why}"))),
+        );
         entries.extend(shown.outcome.map(|outcome| ("outcome", outcome.to_string())));
         entries.extend(shown.reason.map(|reason| ("reason", reason)));
         for failure in shown.failures {

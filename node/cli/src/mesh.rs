@@ -61,6 +61,7 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
     let mut problems: Vec<String> = cluster.nodes.iter().filter_map(problem).collect();
     problems.extend(cluster.nodes.iter().filter_map(clock_line));
     problems.extend(cluster.nodes.iter().filter_map(backup_line));
+    problems.extend(cluster.nodes.iter().flat_map(save_lines));
     problems.extend(cluster.nodes.iter().flat_map(room_lines));
     problems.extend(silent_lines(&cluster.silent));
     if !problems.is_empty() {
@@ -106,6 +107,22 @@ fn backup_line(node: &NodeView) -> Option<String> {
         "{}: no backup for {count} of its zones, replicated and stored matches",
         node.name
     ))
+}
+
+/// The lines of `status` about matches that are not being saved, or only as images.
+fn save_lines(node: &NodeView) -> impl Iterator<Item = String> {
+    let unsaved = node.unsaved.iter().map(|matches| (matches, "not being saved"));
+    let as_images = node
+        .saved_as_images
+        .iter()
+        .map(|matches| (matches, "saved only as images"));
+    unsaved.chain(as_images).map(|(matches, what)| {
+        let (name, module, example, why) = (&node.name, &matches.module, matches.example, &matches.why);
+        match matches.count {
+            1 => format!("{name}: {what}: match {example} of {module}: {why}"),
+            count => format!("{name}: {what}: {count} matches of {module}, such as {example}: {why}"),
+        }
+    })
 }
 
 /// The warnings of `status` about a node's capacity: what it has no room for, and whether the others could take over its matches.

@@ -401,6 +401,9 @@ fn check_limits(config: &Config, faults: &mut Faults) {
     if !(1..=10_000).contains(&limits.match_failures) {
         faults.rule("limits.match_failures", "must be 1 to 10000");
     }
+    if config.matches.image_rate.bytes() < 64 << 10 {
+        faults.rule("matches.image_rate", "must be at least 64KiB");
+    }
     if config.listen.gather.as_millis() > 50 {
         faults.rule("listen.gather", "must be at most 50ms");
     }

@@ -305,6 +305,9 @@ section! {
         empty_after: Duration = Duration::from_secs(60),
         /// How often a match of durability `stored` is saved.
         store_every: Duration = Duration::from_secs(1),
+        /// Bytes a second that a node writes into the database as images of matches whose `save` fails, is missing or is slow. One match gets an
+        /// eighth of it. Raise it if such matches are saved too seldom, lower it to spare the database.
+        image_rate: Size = Size::mib(8),
         /// How long ended, lost and failed matches stay findable, with outcome and last state.
         records_for: Duration = Duration::from_secs(7 * 86_400),
         /// Threads that run match logic; 0 is one a processor. Lower it to leave processors to other programs.

@@ -16,7 +16,7 @@ use rookery_owner::lanes::Lanes;
 use rookery_owner::log_limit::one_line;
 use rookery_owner::primary::PrimaryIo;
 use rookery_owner::room::MatchEnd;
-use rookery_owner::saver::Saver;
+use rookery_owner::saver::{ImageToSave, Saver};
 use rookery_protocol::peer::{self, Down, MailMessage, MailWord, MatchFailure, Receipt};
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
 use rookery_runtime::matches::effect::EffectId;
@@ -171,6 +171,14 @@ impl Callbacks for ExecutorHost {
 
     fn save(&self, save: Save) -> bool {
         self.parts.saver.save(save)
+    }
+
+    fn save_image(&self, image: ImageToSave) -> bool {
+        self.parts.saver.save_image(image)
+    }
+
+    fn save_beside(&self, save: Save) {
+        self.parts.saver.save_beside(save);
     }
 
     fn player_seated(&self, match_id: MatchId, player: PlayerId) {

@@ -1,10 +1,11 @@
-//! Starting a match whose row names this node as the owner: from the row, or from a saved state if the match was
-//! running before.
+//! Starting a match whose row names this node as the owner: from the row, or from a stored image or a saved state if
+//! the match was running before.
 //!
 //! A match sends nothing before its row says `running`. If the store does not answer in time whether it does, the
 //! creator gets `unavailable`, and the owner keeps the match and asks until it knows: if it dropped the match, the row
 //! could say that it runs here, and nobody would find it.
 
+mod from_image;
 mod tries;
 
 use std::sync::Arc;
@@ -35,6 +36,9 @@ const STARTING_AT_ONCE: u32 = 256;
 
 /// Matches started at the same time in one pass. Each may take as long as compiling its module.
 const STARTED_AT_ONCE: usize = 64;
+
+/// One match may use this share of `matches.image_rate`.
+const MATCHES_PER_IMAGE_RATE: u64 = 8;
 
 impl Matches {
     /// Starts those matches of this node that nobody else has started, until the node stops.
@@ -211,6 +215,19 @@ impl Matches {
             self.put_on_thread(row, module, origin).await?;
             return Ok(None);
         }
+        let image = self.context.store().read_image(row.id).await;
+        let mut image_refusal = None;
+        if let Some(image) = image.map_err(|error| unavailable(&error))? {
+            let saved_at_ms = image.saved_at_ms;
+            match Box::pin(self.restore_image(row, &module, image)).await {
+                Ok(()) => return Ok(Some(saved_at_ms)),
+                Err(refusal) if may_pass(&refusal) => return Err(refusal),
+                Err(refusal) => {
+                    tracing::warn!(target = %row.id, name = row.name, %refusal, "a match does not go on from its stored image");
+                    image_refusal = Some(refusal);
+                }
+            }
+        }
         let saved = self.context.store().read_save(row.id).await;
         let saved = saved.map_err(|error| unavailable(&error))?;
         if let Some(saved) = saved {
@@ -224,6 +241,8 @@ impl Matches {
                     tracing::warn!(target = %row.id, name = row.name, %refusal, "a zone does not go on from what was saved: it begins anew");
                 }
             }
+        } else if let Some(refusal) = image_refusal.filter(|_| row.kind == MatchKind::Match) {
+            return Err(refusal);
         }
         let origin = Origin::Start(Box::new(start_record::record(row, module.manifest())?));
         self.put_on_thread(row, module, origin).await?;
@@ -282,6 +301,7 @@ impl Matches {
             version: module.manifest().version.as_str().into(),
             leased: row.is_leased(),
             save_every_ms: row.is_saved().then_some(rules.store_every.as_millis() as u64),
+            image_bytes_per_s: rules.image_rate.bytes() / MATCHES_PER_IMAGE_RATE,
         }
     }
 

@@ -186,6 +186,9 @@ pub async fn hand_back(matches: &Arc<Matches>) -> Result<(), StoreError> {
         // itself.
         return Ok(());
     }
+    if missing == 0 {
+        last_saves::add_images(matches, until).await;
+    }
     matches.context.store().release_node(matches.context.local()).await?;
     // The last node of a cluster leaves no row that names a backup: a version without replication would never take it over.
     dissolve_dead_pairs(matches).await

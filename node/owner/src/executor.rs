@@ -267,6 +267,13 @@ impl Executor {
         count
     }
 
+    /// Queues an image of every saved match whose last save was a state. Dropping the future skips the remaining matches.
+    pub async fn save_all_images(&self) {
+        let (wanted, mut done) = mpsc::unbounded_channel();
+        self.send_all(EachMatch::SaveImage { wanted });
+        done.recv().await;
+    }
+
     /// Stops a match at an event boundary, to be handed over. It neither sends nor receives until [`Executor::thaw`] or
     /// [`Executor::drop_match`]. None if the match is not here, is over, or is frozen already.
     pub async fn freeze(&self, match_id: MatchId) -> Option<Frozen> {

@@ -266,6 +266,7 @@ impl Primary {
             | RoomEffect::Over(_) => true,
             // A match that continues from a save is a new incarnation, whatever the save includes. The last one is the result.
             RoomEffect::Save(_) => room.match_end().is_some(),
+            RoomEffect::SaveImage(_) | RoomEffect::SaveBeside(_) => false,
             RoomEffect::Find { .. } | RoomEffect::Log { .. } | RoomEffect::Failure(_) | RoomEffect::Keep(_) => false,
         }));
     }

@@ -7,7 +7,7 @@
 //!
 //! Here are the parts of a room and its requests. The files of `room/` have its other methods: `apply` (one event and
 //! its results), `schedule` (what is due when), `gateways` (messages of gateways), `mail` (messages of other matches),
-//! `resume` (saved states), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store may forget).
+//! `saving` and `resume` (saved states and images), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store may forget).
 
 #![deny(clippy::disallowed_methods)]
 
@@ -20,6 +20,7 @@ mod mail;
 mod missed;
 mod repeats;
 mod resume;
+mod saving;
 mod schedule;
 
 use std::collections::VecDeque;
@@ -33,17 +34,19 @@ use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
 
 pub use self::config::{BackupRule, Resumption, RoomConfig};
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
-pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedState};
+pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState};
 pub use self::mail::Absence;
 use self::mail::Mailbox;
 use self::repeats::Repeats;
+pub use self::saving::SaveHealth;
+use self::saving::SaveMode;
 use super::log_limit::LogLimiter;
 use super::save_schedule::SaveSchedule;
 use super::stream::Stream;
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::event::{EndReason, Entry, Event, Topic, TrapKind};
 use rookery_runtime::matches::incident::Incidents;
-use rookery_runtime::matches::machine::{Applied, IncludeRing, Match};
+use rookery_runtime::matches::machine::{Applied, Match};
 use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::matches::recording::MatchCapture;
 
@@ -98,6 +101,8 @@ pub struct Room {
     /// Since when no player has been seated, present or away.
     empty_since_ms: Option<u64>,
     saving: Option<SaveSchedule>,
+    /// None before the first save.
+    save_mode: Option<Box<SaveMode>>,
     repeats: Repeats,
     mail: Mailbox,
     /// Set between loading a saved state and the release.
@@ -153,6 +158,7 @@ impl Room {
             tick_ms,
             empty_since_ms: Some(now_ms),
             saving,
+            save_mode: None,
             repeats: Repeats::new(now_ms),
             mail: Mailbox::default(),
             resumption: None,
@@ -283,39 +289,6 @@ impl Room {
         }
         self.run_follow_ups(now_ms, out);
         self.send_mail(now_ms, false, out);
-    }
-
-    /// The current save has ended.
-    pub fn saved(&mut self, written: bool) {
-        if let Some(saving) = &mut self.saving {
-            saving.ended(written);
-            self.repeats.save_ended(written);
-        }
-    }
-
-    /// Saves the match before its node stops, if it has changed since the last save.
-    pub fn save_last(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        let event_no = self.game.part().event_no();
-        if self.phase == Phase::Running && self.saving.as_ref().is_some_and(|saving| saving.lacks(event_no)) {
-            self.save_now(now_ms, out);
-        }
-    }
-
-    fn save_now(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
-        self.apply(now_ms, Event::Save, out);
-        let state = self.applied.saved.take();
-        let event = self.game.part().event_no();
-        let Some(saving) = &mut self.saving else { return };
-        match state {
-            Some(state) => {
-                saving.began(now_ms, event);
-                self.repeats.save_began(self.game.part());
-                let part = self.game.encode_part(IncludeRing::No);
-                out.push(RoomEffect::Save(Box::new(SavedState { event, state, part })));
-            }
-            // The match continues without having been saved.
-            None => saving.failed(now_ms),
-        }
     }
 
     /// Whether gateways may send to this match. Before its release, a match is answered for as if it were not here.
@@ -461,6 +434,7 @@ impl Room {
     /// The match as operators see it. This hashes its state.
     pub fn view(&mut self) -> MatchView {
         let state_hash = self.game.state_hash().map(|hash| hash.to_string());
+        let saves = self.save_health();
         let part = self.game.part();
         let start = part.start();
         MatchView {
@@ -480,6 +454,8 @@ impl Room {
             .into(),
             players: part.player_count() as u32,
             durability: start.durability.as_str().into(),
+            unsaved: saves.unsaved.as_deref().map(str::to_owned),
+            saved_as_images: saves.as_images.as_deref().map(str::to_owned),
             state_hash,
             outcome: None,
             failures: self.incidents.kept().cloned().collect(),

@@ -56,14 +56,18 @@ impl SaveSchedule {
 
     /// The match logic failed to save its state. It is asked again later.
     pub fn failed(&mut self, now_ms: u64) {
-        let later_ms = FAILED_FOR_MS.saturating_sub(self.every_ms);
-        self.began_ms = Some(now_ms + later_ms);
+        self.postpone(now_ms, FAILED_FOR_MS);
     }
 
     /// A save of the state after this event has begun.
     pub fn began(&mut self, now_ms: u64, event_no: u64) {
         self.began_ms = Some(now_ms);
         self.under_way = Some(event_no);
+    }
+
+    /// The next save is due no sooner than after this pause.
+    pub fn postpone(&mut self, now_ms: u64, pause_ms: u64) {
+        self.began_ms = Some(now_ms + pause_ms.saturating_sub(self.every_ms));
     }
 
     /// The save has ended. If it was not written, another is due.

@@ -1,5 +1,7 @@
 //! Writes saved states into the store, in groups, in the order in which they come. No match waits for it. A state that
-//! could not be written is followed by a newer one.
+//! could not be written is followed by a newer one. Images are written by `images`.
+
+mod images;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,8 +11,9 @@ use rookery_base::metrics::SaveOutcome;
 use rookery_cluster::context::NodeContext;
 use rookery_protocol::MatchId;
 use rookery_store::{Save, StoreError};
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, mpsc, watch};
 
+pub use self::images::ImageToSave;
 use super::executor::Executor;
 
 /// States that wait. A match has only one save in progress. When the queue is full a state is refused, and the match is
@@ -24,7 +27,8 @@ const GROUP_BYTES_MAX: usize = 1 << 20;
 /// The queue to the store. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Saver {
-    states: mpsc::Sender<Save>,
+    states: mpsc::Sender<Queued>,
+    images: mpsc::Sender<ImageToSave>,
     progress: Arc<Progress>,
 }
 
@@ -32,25 +36,38 @@ pub struct Saver {
 struct Progress {
     waiting: AtomicUsize,
     settled: Notify,
+    /// The node stops, so images are written without pauses.
+    is_hurried: watch::Sender<bool>,
+}
+
+#[derive(Debug)]
+struct Queued {
+    save: Save,
+    /// Whether its match is told the result.
+    is_awaited: bool,
 }
 
 /// The receiving end of the queue, for [`run`].
 pub struct Waiting {
-    states: mpsc::Receiver<Save>,
+    states: mpsc::Receiver<Queued>,
+    images: mpsc::Receiver<ImageToSave>,
     progress: Arc<Progress>,
 }
 
 impl Saver {
     pub fn new() -> (Self, Waiting) {
-        let (sender, states) = mpsc::channel(WAITING_MAX);
+        let (states, queued_states) = mpsc::channel(WAITING_MAX);
+        let (images, queued_images) = mpsc::channel(WAITING_MAX);
         let progress = Arc::new(Progress::default());
         let waiting = Waiting {
-            states,
+            states: queued_states,
+            images: queued_images,
             progress: Arc::clone(&progress),
         };
         (
             Self {
-                states: sender,
+                states,
+                images,
                 progress,
             },
             waiting,
@@ -59,15 +76,40 @@ impl Saver {
 
     /// Queues a state; false if too many wait.
     pub fn save(&self, save: Save) -> bool {
+        self.queue(&self.states, Queued { save, is_awaited: true })
+    }
+
+    /// Queues a state whose match is not told the result, unless too many wait.
+    pub fn save_beside(&self, save: Save) {
+        self.queue(
+            &self.states,
+            Queued {
+                save,
+                is_awaited: false,
+            },
+        );
+    }
+
+    /// Queues an image; false if too many wait.
+    pub fn save_image(&self, image: ImageToSave) -> bool {
+        self.queue(&self.images, image)
+    }
+
+    /// Lifts the limit on the rate of images, for a node that stops.
+    pub fn hurry(&self) {
+        self.progress.is_hurried.send_replace(true);
+    }
+
+    fn queue<T>(&self, queue: &mpsc::Sender<T>, item: T) -> bool {
         self.progress.waiting.fetch_add(1, Ordering::AcqRel);
-        let taken = self.states.try_send(save).is_ok();
+        let taken = queue.try_send(item).is_ok();
         if !taken {
             self.progress.settle(1);
         }
         taken
     }
 
-    /// Waits until every queued state was written, or has failed.
+    /// Waits until every queued state and image was written, or has failed.
     pub async fn settled(&self) {
         loop {
             let settled = self.progress.settled.notified();
@@ -93,28 +135,38 @@ impl Progress {
 pub async fn run(
     context: Arc<NodeContext>,
     executor: Executor,
-    mut waiting: Waiting,
-    refused: impl Fn(MatchId) + Send,
+    waiting: Waiting,
+    refused: impl Fn(MatchId) + Send + Sync,
 ) {
     let writer = Writer {
         context,
         executor,
         refused,
     };
+    tokio::select! {
+        () = write_states(&writer, waiting.states, &waiting.progress) => {}
+        () = images::run(&writer, waiting.images, &waiting.progress) => {}
+    }
+}
+
+async fn write_states<F: Fn(MatchId)>(writer: &Writer<F>, mut states: mpsc::Receiver<Queued>, progress: &Progress) {
     let mut is_failing = false;
-    while let Some(first) = waiting.states.recv().await {
-        let (mut taken, mut bytes) = (1, size(&first));
-        // Only the newest state of a match is written.
-        let mut group = BTreeMap::from([(first.id, first)]);
-        while group.len() < GROUP_LEN_MAX && bytes < GROUP_BYTES_MAX {
-            let Ok(next) = waiting.states.try_recv() else { break };
+    while let Some(first) = states.recv().await {
+        let (mut group, mut awaited) = (BTreeMap::new(), BTreeSet::new());
+        let (mut taken, mut bytes, mut next) = (0, 0, Some(first));
+        while let Some(Queued { save, is_awaited }) = next.take() {
             taken += 1;
-            bytes += size(&next);
-            group.insert(next.id, next);
+            bytes += size(&save);
+            awaited.extend(is_awaited.then_some(save.id));
+            // Only the newest state of a match is written.
+            group.insert(save.id, save);
+            if group.len() < GROUP_LEN_MAX && bytes < GROUP_BYTES_MAX {
+                next = states.try_recv().ok();
+            }
         }
         let group: Vec<Save> = group.into_values().collect();
-        let written = writer.write(&group).await;
-        waiting.progress.settle(taken);
+        let written = writer.write(&group, &awaited).await;
+        progress.settle(taken);
         if let Err(error) = &written
             && !is_failing
         {
@@ -137,36 +189,44 @@ impl<F: Fn(MatchId)> Writer<F> {
     ///
     /// # Errors
     /// Why none of them, or not all, were written.
-    async fn write(&self, group: &[Save]) -> Result<(), StoreError> {
+    async fn write(&self, group: &[Save], awaited: &BTreeSet<MatchId>) -> Result<(), StoreError> {
+        let told = |saves: &[Save]| -> Vec<(MatchId, u64)> {
+            let saves = saves.iter().filter(|save| awaited.contains(&save.id));
+            saves.map(|save| (save.id, save.epoch)).collect()
+        };
         let written = self.context.store().save_matches(group).await;
         if group.len() == 1 || !written.as_ref().is_err_and(StoreError::is_lasting) {
-            return self.report(group, written);
+            return self.report(told(group), written);
         }
         let mut all = Ok(());
         for single in group.chunks(1) {
             let written = self.context.store().save_matches(single).await;
-            all = self.report(single, written).and(all);
+            all = self.report(told(single), written).and(all);
         }
         all
     }
 
     /// Reports the result to the matches of a group: which of them were refused, or why nothing was written.
-    fn report(&self, group: &[Save], written: Result<BTreeSet<MatchId>, StoreError>) -> Result<(), StoreError> {
+    fn report(
+        &self,
+        group: impl IntoIterator<Item = (MatchId, u64)>,
+        written: Result<BTreeSet<MatchId>, StoreError>,
+    ) -> Result<(), StoreError> {
         let (refused, error) = match written {
             Ok(refused) => (refused, None),
             Err(error) => (BTreeSet::new(), Some(error)),
         };
-        for save in group {
-            let is_refused = refused.contains(&save.id);
+        for (id, epoch) in group {
+            let is_refused = refused.contains(&id);
             let outcome = match (&error, is_refused) {
                 (Some(_), _) => SaveOutcome::Failed,
                 (None, true) => SaveOutcome::Refused,
                 (None, false) => SaveOutcome::Written,
             };
             self.context.metrics().match_saved(outcome);
-            self.executor.saved(save.id, save.epoch, error.is_none() && !is_refused);
+            self.executor.saved(id, epoch, error.is_none() && !is_refused);
             if is_refused {
-                (self.refused)(save.id);
+                (self.refused)(id);
             }
         }
         error.map_or(Ok(()), Err)

@@ -31,6 +31,10 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
         let matches_max = matches.capacity().matches_max().unwrap_or_default();
         metrics.matches_max.set(i64::try_from(matches_max).unwrap_or(i64::MAX));
         metrics.matches_without_backup.set(matches.without_backup() as i64);
+        let unsaved = matches.executor().count(|listing| listing.saves.unsaved.is_some());
+        metrics.matches_unsaved.set(unsaved as i64);
+        let as_images = matches.executor().count(|listing| listing.saves.as_images.is_some());
+        metrics.matches_saved_as_images.set(as_images as i64);
         metrics
             .matches_awaiting_room
             .set(matches.replicator().awaiting_room() as i64);

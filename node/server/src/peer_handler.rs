@@ -204,6 +204,8 @@ async fn answer(node: Arc<Receivers>, request: PeerRequest) -> PeerAnswer {
             sessions: node.hub.sessions().count() as u64,
             matches: node.matches.executor().owned(),
             without_backup: Some(node.matches.without_backup() as u64),
+            unsaved: node.matches.unsaved(),
+            saved_as_images: node.matches.saved_as_images(),
             players: node.services.presence.players() as u64,
             players_counted: node.directory.players_counted(),
             version: env!("CARGO_PKG_VERSION").into(),

@@ -18,6 +18,7 @@ pub mod copy;
 mod effects;
 mod error;
 mod health;
+mod images;
 mod leases;
 mod leftovers;
 mod matches;
@@ -55,6 +56,7 @@ pub use self::claims::AccountClaim;
 pub use self::content::{ContentHead, ContentOutcome, ContentPage, ContentRow, ContentWrite, cost as content_cost};
 pub use self::effects::{Change, Changed, EffectId, EffectWrite, Fenced, ValueChange};
 pub use self::error::{Outage, StoreError};
+pub use self::images::{ImageSave, StoredImage};
 pub use self::leases::LeaseRow;
 pub use self::matches::{
     Cas, Configuration, CreateMatchError, Created, Durability, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus,
@@ -137,6 +139,7 @@ pub const OPERATIONS: &[&str] = &[
     "ping",
     "put_module",
     "read_content",
+    "read_image",
     "read_lease",
     "read_lines",
     "read_match",
@@ -157,6 +160,7 @@ pub const OPERATIONS: &[&str] = &[
     "renew_node",
     "revoke_tokens",
     "rotate_token",
+    "save_images",
     "save_matches",
     "see_parties",
     "see_tickets",

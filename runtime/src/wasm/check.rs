@@ -11,7 +11,7 @@ use super::engine::Engine;
 use super::host::LogLevel;
 use super::manifest::Manifest;
 use super::module::digest_of;
-use crate::matches::event::{Attachment, Event, Occupant, Outcome, Topic};
+use crate::matches::event::{Attachment, Event, Occupant, Outcome, Topic, TrapKind};
 use crate::matches::machine::{Applied, Match};
 use crate::matches::part::{Admission, StartRecord};
 
@@ -111,6 +111,7 @@ fn check(engine: &Engine, component: &[u8]) -> Report {
             game_match,
             findings: &mut report.findings,
             at_ms: 0,
+            has_images: module.captures().is_ok(),
         }
         .play(),
         Err(failure) => {
@@ -127,6 +128,7 @@ struct DryRun<'a> {
     game_match: Match,
     findings: &'a mut Vec<Finding>,
     at_ms: u64,
+    has_images: bool,
 }
 
 impl DryRun<'_> {
@@ -230,6 +232,14 @@ impl DryRun<'_> {
                 Some((LogLevel::Error, words)) => format!("; its log says: {words}"),
                 Some(_) | None => String::new(),
             };
+            // `save` refuses by a trap with a reason. Where images can be taken, only an upgrade needs it.
+            if name == "save" && failure.kind == TrapKind::Trap && !words.is_empty() && self.has_images {
+                let text = format!(
+                    "save failed, {failure}{words}; such a match cannot be upgraded, and is stored as an image"
+                );
+                self.add_finding(Severity::Warning, text);
+                return None;
+            }
             self.add_finding(Severity::Error, format!("{name} failed, {failure}{words}"));
         } else if applied.record.outcome == Outcome::Refused {
             let reason = applied.refused.unwrap_or_default();

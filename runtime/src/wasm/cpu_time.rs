@@ -13,7 +13,7 @@ use super::ticker::TICK;
 const FRESH_FOR: Duration = TICK;
 
 /// The processor time that the calling thread has used.
-pub(crate) fn thread_cpu_time() -> Duration {
+pub fn thread_cpu_time() -> Duration {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
     Duration::try_from(time).unwrap_or_default()
 }

@@ -33,6 +33,8 @@ fn known_match() -> MatchView {
         status: "running".into(),
         players: 2,
         durability: "replicated".into(),
+        unsaved: None,
+        saved_as_images: None,
         state_hash: None,
         outcome: None,
         reason: None,

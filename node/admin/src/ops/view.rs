@@ -1,7 +1,7 @@
 //! The requests and responses of the operators' HTTP interface. The node writes them and the commands read them.
 
 use rookery_protocol::client::PayloadCodec;
-use rookery_protocol::peer::{MatchFailure, MatchUsage};
+use rookery_protocol::peer::{AffectedMatches, MatchFailure, MatchUsage};
 use rookery_protocol::{Digest, MatchId, PlayerId};
 use serde::{Deserialize, Serialize};
 
@@ -96,6 +96,12 @@ pub struct NodeView {
     /// How many of them should have a backup and have none; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_backup: Option<u64>,
+    /// Its zones and `stored` matches that are not being saved.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsaved: Vec<AffectedMatches>,
+    /// Its zones and `stored` matches of which images are stored in place of states.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub saved_as_images: Vec<AffectedMatches>,
     /// Matches that it took over and has no room to run; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub awaiting_room: Option<u64>,
@@ -219,6 +225,12 @@ pub struct MatchView {
     pub players: u32,
     /// `memory`, `replicated` or `stored`.
     pub durability: String,
+    /// Why a zone or a `stored` match is not being saved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unsaved: Option<String>,
+    /// Why images of it are stored in place of its state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub saved_as_images: Option<String>,
     /// In hexadecimal. None if the match's owner could not be asked.
     pub state_hash: Option<String>,
     /// The result of an ended match, as the module wrote it.

@@ -29,6 +29,9 @@ const SWEEP_EVERY: Duration = Duration::from_secs(60);
 const SWEEP_SOONEST: Duration = Duration::from_secs(1);
 const SWEPT_AT_ONCE: u32 = 10_000;
 
+/// Images deleted in one statement. One may have some MiB.
+const IMAGES_SWEPT_AT_ONCE: u32 = 32;
+
 /// How long the effects of a match are kept after its end. Nodes of 0.1.0 may repeat a line of chat after they have written the end.
 const EFFECTS_FOR_MS: u64 = 10 * 60_000;
 
@@ -201,6 +204,9 @@ impl Leader {
             .sweep_effects(EFFECTS_FOR_MS.min(records_for_ms), SWEPT_AT_ONCE)
             .await?;
         if effects == u64::from(SWEPT_AT_ONCE) {
+            return Ok(true);
+        }
+        if store.sweep_images(IMAGES_SWEPT_AT_ONCE).await? == IMAGES_SWEPT_AT_ONCE as usize {
             return Ok(true);
         }
         let records = store.sweep_matches(records_for_ms, SWEPT_AT_ONCE).await?;

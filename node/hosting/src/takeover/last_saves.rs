@@ -10,6 +10,9 @@ use crate::matches::Matches;
 /// The pause between two attempts while the store is away. A state that is not written in time is lost.
 const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1));
 
+/// The most time for images of matches that have a saved state too. Nobody takes these matches over meanwhile.
+const IMAGES_WITHIN: Duration = Duration::from_secs(3);
+
 /// The result of the last saves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct LastSaves {
@@ -23,12 +26,13 @@ pub(super) struct LastSaves {
 /// matches meanwhile.
 pub(super) async fn write(matches: &Matches, until: Instant) -> LastSaves {
     let (mut changed, mut missing, mut backoff) = (None, 0, RETRY);
+    matches.saver.hurry();
     let writing = async {
         loop {
             // Matches that were written do not count in the next round.
             missing = matches.executor.save_all().await;
-            if missing == 0 {
-                changed.get_or_insert(0);
+            // Saves that were under way before the first round are waited for, and repeated if they fail.
+            if missing == 0 && changed.is_some() {
                 return;
             }
             let is_first = changed.replace(missing.max(changed.unwrap_or_default())).is_none();
@@ -46,5 +50,17 @@ pub(super) async fn write(matches: &Matches, until: Instant) -> LastSaves {
     LastSaves {
         changed: changed.unwrap_or_default(),
         missing,
+    }
+}
+
+/// Stores images of the matches that have saved states, as many as the time allows. A match without one resumes from its state.
+pub(super) async fn add_images(matches: &Matches, until: Instant) {
+    let writing = async {
+        matches.executor.save_all_images().await;
+        matches.saver.settled().await;
+    };
+    let until = until.min(Instant::now() + IMAGES_WITHIN);
+    if tokio::time::timeout_at(until, writing).await.is_err() {
+        tracing::info!("there was no time for an image of every match: the others go on from their saved states");
     }
 }

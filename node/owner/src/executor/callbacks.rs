@@ -13,6 +13,7 @@ use rookery_store::Save;
 
 use crate::primary::PrimaryIo;
 use crate::room::MatchEnd;
+use crate::saver::ImageToSave;
 
 /// Called from executor threads: no method may block.
 pub trait Callbacks: Send + Sync + 'static {
@@ -35,6 +36,10 @@ pub trait Callbacks: Send + Sync + 'static {
     /// Writes a state of a match into the store; the result comes by [`Executor::saved`](super::Executor::saved). False if too many
     /// wait.
     fn save(&self, save: Save) -> bool;
+    /// Writes an image of a match into the store, as [`Callbacks::save`] does a state.
+    fn save_image(&self, image: ImageToSave) -> bool;
+    /// Writes a state of the same moment as an image, if there is room. No result comes.
+    fn save_beside(&self, save: Save);
     /// Looks up the name that a match's mail is addressed to; the result comes by [`Executor::found`](super::Executor::found).
     fn find_match(&self, sender: MatchId, name: String);
     /// Sends a mail message. False if the target's node is not known yet. If there is no such match,

@@ -75,6 +75,10 @@ pub(super) enum EachMatch {
     Save {
         begun: mpsc::UnboundedSender<()>,
     },
+    /// Store an image of the match, unless the receiver is gone. Nothing is sent: the channel closes when all matches are done.
+    SaveImage {
+        wanted: mpsc::UnboundedSender<()>,
+    },
     /// The lease has lapsed for longer than a moment: tell the players of a match under it why it is paused.
     NotifyPaused {
         why: &'static str,

@@ -5,7 +5,7 @@ use rookery_base::metrics::ModuleMetrics;
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::HandedStream;
 use rookery_runtime::matches::part::{HostPart, StartRecord};
-use rookery_runtime::wasm::Module;
+use rookery_runtime::wasm::{Image, Module};
 
 use crate::room::{Rebuilt, Resumption, RoomConfig};
 
@@ -22,6 +22,11 @@ pub enum Origin {
     Start(Box<StartRecord>),
     /// From a state that was saved, here or on another node.
     Saved(Box<Restored>),
+    /// From a stored image, and the host's part of the same moment.
+    Image {
+        image: Box<Image>,
+        part: Box<HostPart>,
+    },
     /// From the copy that this node kept. The match's clock has run on to `now_ms`.
     Copy {
         rebuilt: Box<Rebuilt>,
@@ -46,6 +51,7 @@ impl Origin {
         match self {
             Self::Start(start) => start,
             Self::Saved(restored) => restored.part.start(),
+            Self::Image { part, .. } => part.start(),
             Self::Copy { rebuilt, .. } => rebuilt.part().start(),
         }
     }

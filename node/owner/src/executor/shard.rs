@@ -12,6 +12,7 @@ use rookery_protocol::{Digest, MatchId, NodeLife};
 use tokio::sync::Notify;
 
 use super::command::Command;
+use crate::room::SaveHealth;
 use crate::throttle::Throttle;
 
 /// Commands that wait for one thread. A full inbox refuses: a client's input is resent, a request is answered `unavailable`.
@@ -31,6 +32,7 @@ pub struct Listing {
     pub leased: bool,
     /// Saved in the store, from where another node can continue it.
     pub is_saved: bool,
+    pub saves: SaveHealth,
     /// Its module can be captured, so another node can have a copy of it.
     pub is_capturable: bool,
     /// The backup that its row names.

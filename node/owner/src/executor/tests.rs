@@ -70,6 +70,12 @@ impl Callbacks for Recorder {
         self.effects.lock().push(wanted);
     }
     fn forget_effects(&self, _: MatchId, _: EffectId) {}
+    fn save_image(&self, _: crate::saver::ImageToSave) -> bool {
+        true
+    }
+
+    fn save_beside(&self, _: Save) {}
+
     fn save(&self, _: Save) -> bool {
         true
     }

@@ -22,7 +22,6 @@ use parking_lot::Mutex;
 use rookery_protocol::MatchId;
 use rookery_protocol::peer::{Down, DownFrame};
 use rookery_runtime::prefetch::Region;
-use rookery_store::Save;
 
 use self::away::{AWAY_FOR, Away};
 use self::owned::Owned;
@@ -34,6 +33,7 @@ use super::id_map::IdMap;
 use super::shard::{Shard, Threads};
 use crate::fence::{Fence, Holds};
 use crate::room::{Room, RoomEffect};
+use crate::saver::ImageToSave;
 use crate::throttle::CutOn;
 
 /// Commands taken between two checks for due wake-ups.
@@ -434,16 +434,24 @@ impl Worker {
                 // A node that stops may have two saves of a match under way, and cannot tell which one is in the store.
                 RoomEffect::Forget { .. } if owned.is_paused(|| self.fence.holds()) => {}
                 RoomEffect::Forget { before } => self.callbacks.forget_effects(match_id, before),
-                RoomEffect::Save(saved) => {
-                    let save = Save {
+                RoomEffect::SaveBeside(saved) => self.callbacks.save_beside(owned.save_of(*saved)),
+                RoomEffect::SaveImage(saved) => {
+                    let image = ImageToSave {
                         id: match_id,
                         epoch,
-                        incarnation: owned.room.game().part().start().incarnation.into(),
                         event: saved.event,
-                        saved_by: owned.room.config().version.to_string(),
-                        state: saved.state,
+                        image: saved.image,
                         part: saved.part,
                     };
+                    if !self.callbacks.save_image(image) {
+                        let written = false;
+                        self.threads
+                            .home_of(match_id)
+                            .push_always(Command::Control(match_id, ControlCommand::Saved { epoch, written }));
+                    }
+                }
+                RoomEffect::Save(saved) => {
+                    let save = owned.save_of(*saved);
                     if owned.room.match_end().is_some() {
                         owned.writes.save_last(save.clone());
                     }

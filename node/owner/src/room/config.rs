@@ -21,6 +21,8 @@ pub struct RoomConfig {
     pub leased: bool,
     /// How often the match is saved; none if it is never saved.
     pub save_every_ms: Option<u64>,
+    /// How much the match may write into the store as images. Large ones are taken less often.
+    pub image_bytes_per_s: u64,
     /// How long seats are reserved for invited players, from when the match runs.
     pub reserve_ms: u64,
 }
@@ -49,6 +51,7 @@ impl RoomConfig {
             version: "1.0.0".into(),
             leased: false,
             save_every_ms: None,
+            image_bytes_per_s: 1 << 20,
             reserve_ms: 30_000,
         }
     }

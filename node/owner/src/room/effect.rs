@@ -7,6 +7,7 @@ use rookery_protocol::{MatchId, NodeLife, PlayerId, SessionId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_runtime::matches::recording::MatchCapture;
+use rookery_runtime::wasm::Image;
 
 /// What the caller must do after a step, in order.
 #[derive(Debug)]
@@ -23,6 +24,10 @@ pub enum RoomEffect {
     Receipt { to: NodeLife, receipt: Receipt },
     /// Write this state into the store.
     Save(Box<SavedState>),
+    /// Write this image into the store.
+    SaveImage(Box<SavedImage>),
+    /// Write this state too, of the same moment as an image. The room needs no answer.
+    SaveBeside(Box<SavedState>),
     /// The match is over, which must be written into its row once all its effects are answered.
     Over(MatchEnd),
     /// Tell the node of this session that its player has arrived here from that match.
@@ -56,6 +61,16 @@ pub struct SavedState {
     /// The last event that the state includes.
     pub event: u64,
     pub state: Bytes,
+    /// The host's part, encoded, without its ring.
+    pub part: Bytes,
+}
+
+/// An image to be stored.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SavedImage {
+    /// The last event that the image includes.
+    pub event: u64,
+    pub image: Image,
     /// The host's part, encoded, without its ring.
     pub part: Bytes,
 }

@@ -46,6 +46,11 @@ impl Room {
         Ok(())
     }
 
+    /// Resumes a match that was made of its stored image, in place of [`Room::start`].
+    pub fn resume_from_image(&mut self) {
+        self.resumption = Some(Resumption::Restored);
+    }
+
     /// Takes over the streams of the previous owner.
     pub fn take_streams(&mut self, streams: Vec<HandedStream>) {
         self.streams = streams.into_iter().take(STREAMS_MAX).map(Stream::handed).collect();

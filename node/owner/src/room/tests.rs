@@ -2,6 +2,7 @@
 //! saved. The ordinary exchange between rooms and gateways is tested by `session::simulation`.
 
 mod effects;
+mod images;
 mod replicated;
 mod returning;
 

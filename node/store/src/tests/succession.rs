@@ -14,6 +14,7 @@ suite! {
     a_match_that_its_owner_does_not_run_is_begun_anew_once,
     the_newest_state_of_a_match_is_kept_and_an_older_epoch_is_refused,
     a_state_goes_with_its_match,
+    an_image_counts_until_a_newer_state_is_saved_or_its_match_ends,
     matches_that_never_began_go_to_another_owner,
     when_the_databases_clock_steps_nobody_loses_what_they_renew,
     a_ticket_outlives_a_step_of_the_databases_clock,
@@ -351,6 +352,57 @@ async fn a_state_goes_with_its_match(place: &Place) {
     tokio::time::sleep(Duration::from_millis(20)).await;
     store.sweep_matches(0, 10).await.unwrap();
     assert!(store.read_save(id).await.unwrap().is_none());
+}
+
+async fn an_image_counts_until_a_newer_state_is_saved_or_its_match_ends(place: &Place) {
+    let store = place.open().await;
+    let (a, b) = (life(&store, "a").await, life(&store, "b").await);
+    let id = run(&store, zone("w/1", &a)).await;
+    let bytes: Bytes = (0..3_u32 << 20).map(|at| (at % 251) as u8).collect();
+    let is_stored = async |epoch, event| {
+        let image = crate::ImageSave {
+            id,
+            epoch,
+            event,
+            image: bytes.clone(),
+            part: Bytes::from_static(b"part"),
+        };
+        store.save_images(&[image]).await.unwrap().is_empty()
+    };
+    let current = async || {
+        store
+            .read_image(id)
+            .await
+            .unwrap()
+            .map(|image| (image.epoch, image.event))
+    };
+    assert!(is_stored(1, 5).await && !is_stored(1, 4).await);
+    let read = store.read_image(id).await.unwrap().unwrap();
+    assert!(read.image == bytes && read.part == "part");
+
+    store.save_matches(&[save(id, 1, 5)]).await.unwrap();
+    assert_eq!(store.sweep_images(10).await.unwrap(), 0);
+    assert_eq!(current().await, Some((1, 5)), "of one moment the image counts");
+
+    // The next owner may be of a version that knows no images.
+    store.release_node(&a).await.unwrap();
+    let taken = store.take_over_unleased(&b, LONG_MS, 10).await.unwrap().remove(0);
+    assert!(!is_stored(1, 99).await, "the old owner's past");
+    store.save_matches(&[save(id, 2, 3)]).await.unwrap();
+    assert_eq!(current().await, None);
+    assert_eq!(store.sweep_images(10).await.unwrap(), 1);
+
+    for (epoch, is_pinned) in [(1, false), (2, true)] {
+        let (from, to) = (taken.digest, rookery_protocol::Digest([9; 32]));
+        let pin = crate::Pin { id, epoch, from, to };
+        assert_eq!(store.pin_to_image(&pin).await.unwrap(), is_pinned);
+        assert_eq!(store.read_match(id).await.unwrap().unwrap().digest == to, is_pinned);
+    }
+
+    assert!(is_stored(2, 4).await);
+    assert_eq!(current().await, Some((2, 4)));
+    store.finish_match(end_of(id, 2)).await.unwrap();
+    assert_eq!(store.sweep_images(10).await.unwrap(), 1);
 }
 
 async fn matches_that_never_began_go_to_another_owner(place: &Place) {

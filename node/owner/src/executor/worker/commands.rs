@@ -92,6 +92,11 @@ impl Worker {
                     let _ = begun.send(());
                 }
             }
+            EachMatch::SaveImage { wanted } => {
+                if !wanted.is_closed() {
+                    self.finish_and_step(slot, |room, now_ms, out| room.save_last_image(now_ms, out));
+                }
+            }
             EachMatch::NotifyPaused { why } => self.notify_paused(slot, why),
             EachMatch::LeaseRestored => self.lease_restored(slot),
         }
@@ -272,7 +277,10 @@ impl Worker {
                     if let Some(owned) = &mut self.rooms[slot] {
                         owned.writes.saved(written);
                     }
-                    self.step_room(slot, |room, _, _| room.saved(written));
+                    self.step_room(slot, |room, now_ms, _| {
+                        room.saved(written);
+                        room.note_saved(now_ms, written);
+                    });
                 }
             }
             ControlCommand::Fenced { epoch } => {
@@ -361,6 +369,7 @@ impl Worker {
             self.remove(slot);
         }
         let name = origin.start().module.clone();
+        let mut from_image = None;
         let (part, load) = match origin {
             Origin::Copy {
                 rebuilt,
@@ -381,6 +390,10 @@ impl Worker {
                 return Ok(());
             }
             Origin::Start(start) => (HostPart::new(*start), None),
+            Origin::Image { image, part } => {
+                from_image = Some(*image);
+                (*part, None)
+            }
             Origin::Saved(restored) => {
                 let Restored {
                     why,
@@ -392,7 +405,12 @@ impl Worker {
                 (part, Some((why, saved_by, state, streams)))
             }
         };
-        let game = Match::restore(&module, part).map_err(|failure| {
+        let is_from_image = from_image.is_some();
+        let game = match from_image {
+            Some(image) => Match::from_base(&module, part, Some(image)),
+            None => Match::restore(&module, part),
+        };
+        let game = game.map_err(|failure| {
             if failure.is_system_error {
                 let message = "the node has no memory or mappings left for another match (vm.max_map_count)";
                 tracing::error!(target = %match_id, module = name, error = %failure.message, "{message}");
@@ -405,6 +423,10 @@ impl Worker {
         let slot = self.add_new(Room::new(game, config), now_ms, metrics);
         let started = self
             .finish_and_step(slot, |room, now_ms, out| match load {
+                None if is_from_image => {
+                    room.resume_from_image();
+                    Ok(())
+                }
                 None => room.start(now_ms, out),
                 Some((why, saved_by, state, streams)) => {
                     room.take_streams(streams);
@@ -446,7 +468,7 @@ impl Worker {
         let saved = self.finish_and_step(slot, |room, now_ms, out| {
             let before = out.len();
             room.save_last(now_ms, out);
-            let is_save = |effect: &RoomEffect| matches!(effect, RoomEffect::Save(_));
+            let is_save = |effect: &RoomEffect| matches!(effect, RoomEffect::Save(_) | RoomEffect::SaveImage(_));
             out[before..].iter().any(is_save)
         });
         saved.unwrap_or(false)

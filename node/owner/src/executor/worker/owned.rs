@@ -8,6 +8,7 @@ use rookery_cluster::directory::Tenure;
 use rookery_protocol::NodeLife;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::peer::{Budget, MatchView};
+use rookery_store::Save;
 
 use super::replica_state::Replicating;
 use super::tallies::TallyIndex;
@@ -17,7 +18,7 @@ use crate::executor::command::RoomCommand;
 use crate::executor::shard::{Listing, Shard};
 use crate::fence::Holds;
 use crate::primary::Primary;
-use crate::room::{BackupRule, Room};
+use crate::room::{BackupRule, Room, SavedState};
 
 /// Matches of one tick rate tick together, at times this far apart. To sleep and wake costs as much as three ticks. No tick is held back
 /// for it: a match's clock is set forward by less than this when it comes to the node.
@@ -172,6 +173,19 @@ impl Owned {
         (self.origin_us + match_ms as i64 * 1_000).max(0) as u64
     }
 
+    /// A state of this match, as the store takes it.
+    pub(super) fn save_of(&self, saved: SavedState) -> Save {
+        Save {
+            id: self.room.id(),
+            epoch: self.room.epoch(),
+            incarnation: self.room.game().part().start().incarnation.into(),
+            event: saved.event,
+            saved_by: self.room.config().version.to_string(),
+            state: saved.state,
+            part: saved.part,
+        }
+    }
+
     /// Updates how the match is shown in lists and in the directory, if that changed since the last call.
     pub(super) fn update_listing(&mut self, shard: &Shard, callbacks: &dyn Callbacks) {
         if self.room.match_end().is_some() {
@@ -181,7 +195,7 @@ impl Owned {
             .listing
             .as_ref()
             .is_some_and(|listed| self.room.is_listed_as(listed.as_ref()));
-        if is_current {
+        if !self.room.take_save_health_changed() && is_current {
             return;
         }
         let listed = self.room.listing();
@@ -198,6 +212,7 @@ impl Owned {
             is_zone: self.room.config().empty_after_ms.is_none(),
             leased: self.room.config().leased,
             is_saved: self.room.config().save_every_ms.is_some(),
+            saves: self.room.save_health(),
             is_capturable: self.room.game().history().is_some(),
             backup: self.backup().cloned(),
             lacks_backup: self.room.config().backups == BackupRule::Impossible

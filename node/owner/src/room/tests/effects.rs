@@ -12,6 +12,7 @@ fn clerk() -> &'static Module {
     CLERK.get_or_init(|| {
         let guest = Guest::new("clerk")
             .on("load", "(call $claim (i32.const 1) @'desk') (call $ok)")
+            .on("save", "(call $bytes @'state')")
             .on(
                 "message",
                 "(call $say @'room:hall' @'hello')

@@ -1,0 +1,48 @@
+//! Which matches of this node are not being saved, or only as images, for `rookery status`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rookery_owner::room::SaveHealth;
+use rookery_protocol::peer::AffectedMatches;
+
+use crate::matches::Matches;
+
+/// Modules that a node names in its summary, those with the most matches first. The metrics count all.
+const MODULES_MAX: usize = 16;
+
+impl Matches {
+    /// The matches whose recent events the store lacks, by module.
+    pub fn unsaved(&self) -> Vec<AffectedMatches> {
+        self.affected(|health| health.unsaved.as_ref())
+    }
+
+    /// The matches of which images are stored in place of states, by module.
+    pub fn saved_as_images(&self) -> Vec<AffectedMatches> {
+        self.affected(|health| health.as_images.as_ref())
+    }
+
+    fn affected(&self, why: fn(&SaveHealth) -> Option<&Arc<str>>) -> Vec<AffectedMatches> {
+        let mut by_module: BTreeMap<String, AffectedMatches> = BTreeMap::new();
+        for example in self
+            .executor
+            .ids(None, usize::MAX, |listing| why(&listing.saves).is_some())
+        {
+            let Some(listing) = self.executor.listing_of(example) else {
+                continue;
+            };
+            let Some(why) = why(&listing.saves) else { continue };
+            let first = || AffectedMatches {
+                module: listing.module.clone(),
+                count: 0,
+                example,
+                why: why.to_string(),
+            };
+            by_module.entry(listing.module.clone()).or_insert_with(first).count += 1;
+        }
+        let mut affected: Vec<AffectedMatches> = by_module.into_values().collect();
+        affected.sort_by_key(|matches| std::cmp::Reverse(matches.count));
+        affected.truncate(MODULES_MAX);
+        affected
+    }
+}
