@@ -16,7 +16,8 @@ export const CODECS: Record<"json" | "binary", Codec> = {
   },
   binary: {
     encode(value) {
-      if (value instanceof Uint8Array || typeof value === "string") return value;
+      if (value instanceof Uint8Array) return value;
+      if (typeof value === "string") return value.toWellFormed();
       throw new TypeError("a payload of a module with the codec binary is a Uint8Array or a string");
     },
     decode: (payload) => (typeof payload === "string" ? engine.encode(payload) : payload),

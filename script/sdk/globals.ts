@@ -1,9 +1,13 @@
 // What scripts expect beyond the language, and chance that is the match's. This module runs before the author's.
 
+import { structuredClone } from "./clone.ts";
+import { consoleOf } from "./console.ts";
+import { TextDecoder, TextEncoder } from "./encoding.ts";
 import { engine, type Host, LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
-import { pack, unpack } from "./state.ts";
+import { installLocale } from "./locale.ts";
 import { delayOf, type Timeouts } from "./timeouts.ts";
+import { usedEarly } from "./top-level.ts";
 
 interface Current {
   host: Host;
@@ -18,12 +22,8 @@ export function enter(match: Current): void {
   current = match;
 }
 
-function logger(level: number): (...values: unknown[]) => void {
-  return (...values) => {
-    const words = values.map((value) => (typeof value === "string" ? value : inspect(value)));
-    (current ?? engine).host.log(level, words.join(" ").toWellFormed());
-  };
-}
+const log = (level: number, line: string): void => (current ?? engine).host.log(level, line);
+const now = (): number => current?.host.now() ?? 0;
 
 function timer(isRepeated: boolean): (run: (...values: unknown[]) => void, ms?: number, ...values: unknown[]) => number {
   return (run, ms, ...values) => {
@@ -37,37 +37,74 @@ const clear = (id: number): void => current?.timeouts.clear(id);
 
 // Before a match runs it draws the same numbers each time.
 const fixedRandom = Math.random;
-Math.random = () => (current ? current.host.unit() : fixedRandom());
+Math.random = () => {
+  if (current) return current.host.unit();
+  usedEarly("Math.random()");
+  return fixedRandom();
+};
+
+function getRandomValues<V extends ArrayBufferView>(array: V): V {
+  if (!ArrayBuffer.isView(array) || !/Int|Uint/.test(String(Reflect.get(array, Symbol.toStringTag)))) {
+    throw new DOMException("getRandomValues takes a typed array of integers", "TypeMismatchError");
+  }
+  if (array.byteLength > 65_536) throw new DOMException("getRandomValues fills at most 65536 bytes", "QuotaExceededError");
+  if (!current) usedEarly("crypto.getRandomValues()");
+  const words = Uint32Array.from({ length: (array.byteLength + 3) >> 2 }, () => (current?.host.unit() ?? fixedRandom()) * 2 ** 32);
+  new Uint8Array(array.buffer, array.byteOffset, array.byteLength).set(new Uint8Array(words.buffer, 0, array.byteLength));
+  return array;
+}
+
+function randomUUID(): string {
+  const marked = (byte: number, at: number): number => (at === 6 ? (byte & 0x0f) | 0x40 : at === 8 ? (byte & 0x3f) | 0x80 : byte);
+  const digits = getRandomValues(new Uint8Array(16)).map(marked).toHex();
+  return digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+}
+
+// `Date` stays a proxy in the match too, since a package may have kept it to compare with a value's `constructor`.
+const unixNow = Date.now;
+Date.now = () => {
+  if (!current) usedEarly("Date.now()");
+  return unixNow();
+};
+globalThis.Date = Date.prototype.constructor = new Proxy(Date, {
+  construct(target, values, subclass) {
+    if (!current && values.length === 0) usedEarly("new Date()");
+    return Reflect.construct(target, values, subclass);
+  },
+});
+
+// The node takes only Unicode, and a string that was cut within an emoji is none. Payloads are the codec's business, and calls that a match
+// makes many times a tick are left as fast as they are.
+const WITHOUT_TEXT = new Set(["send", "sendToSome", "publish", "now", "unix", "bits", "below", "unit", "setTimer", "cancelTimer"]);
+const whole = <V>(value: V): V => (typeof value === "string" ? (value.toWellFormed() as V) : value);
+for (const [name, call] of Object.entries(engine.host)) {
+  if (!WITHOUT_TEXT.has(name)) Reflect.set(engine.host, name, (...values: unknown[]) => call(...values.map(whole)));
+}
+const { publish } = engine.host;
+engine.host.publish = (seat, key, data) => publish(seat, whole(key), data);
+
+installLocale((line) => log(LEVELS.warn, line));
 
 engine.explain = (thrown) => `uncaught ${inspect(thrown)}`.toWellFormed();
 
 Object.assign(globalThis, {
-  console: {
-    debug: logger(LEVELS.debug),
-    log: logger(LEVELS.info),
-    info: logger(LEVELS.info),
-    warn: logger(LEVELS.warn),
-    error: logger(LEVELS.error),
+  self: globalThis,
+  console: consoleOf(log, now),
+  crypto: { getRandomValues, randomUUID },
+  performance: {
+    now(): number {
+      if (!current) usedEarly("performance.now()");
+      return now();
+    },
+    get timeOrigin(): number {
+      return Date.now() - now();
+    },
   },
-  performance: { now: (): number => current?.host.now() ?? 0 },
   setTimeout: timer(false),
   setInterval: timer(true),
   clearTimeout: clear,
   clearInterval: clear,
-  structuredClone: (value: unknown): unknown => unpack(pack(value)),
-  TextEncoder: class TextEncoder {
-    encode(text = ""): Uint8Array {
-      return engine.encode(String(text).toWellFormed());
-    }
-  },
-  TextDecoder: class TextDecoder {
-    constructor(encoding = "utf-8") {
-      if (!/^utf-?8$/i.test(encoding)) throw new RangeError(`TextDecoder has UTF-8 only, not ${encoding}`);
-    }
-
-    decode(bytes: ArrayBuffer | ArrayBufferView = new ArrayBuffer(0)): string {
-      const view = ArrayBuffer.isView(bytes) ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength) : new Uint8Array(bytes);
-      return engine.decode(view).toWellFormed();
-    }
-  },
+  structuredClone,
+  TextEncoder,
+  TextDecoder,
 });

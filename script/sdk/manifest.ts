@@ -52,5 +52,7 @@ function refusePrivateFields(kind: unknown): void {
 /** The values as engine/exports.c reads them: in the order of `DEFAULTS`, then the number of extras, then these. */
 export function manifestRow({ extra, ...manifest }: Required<Manifest>): unknown[] {
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);
-  return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)];
+  return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)].map((value) =>
+    typeof value === "string" ? value.toWellFormed() : value,
+  );
 }

@@ -3,17 +3,25 @@
 //! Numbers have 32 bits, low byte first. First comes the number of modules, then for each the offset of its name, offset and length of its
 //! code, and offset and number of its places. Texts end with a zero, and everything begins at a multiple of four.
 
-use crate::graph::{BUILT_IN, Project, Target, quoted};
-use crate::strip::Stripped;
+use serde_json::{Map, Value, json};
+
+use crate::error::place;
+use crate::files::{is_installed, quoted};
+use crate::graph::{BUILT_IN, PRODUCTION, Project, Target};
+use crate::link::{Linked, link};
 use crate::{SDK, ScriptError};
 
 const PACKAGES: [(&str, &str); 2] = [("rookery", "refusal.ts"), ("rookery/testing", "testing.ts")];
+
+/// All files of one script together. The engine keeps them in a match's memory.
+const SOURCE_BYTES_MAX: u64 = 4 << 20;
 
 impl Project {
     /// The bundle of the match logic in this file.
     pub fn match_logic(&mut self, file: &str) -> Result<Vec<u8>, ScriptError> {
         let entry = format!(
             r#"import {{ engine }} from "./host.ts"; import {{ Runner }} from "./runner.ts"; import * as script from {};
+            import {{ warnOfTopLevel }} from "./top-level.ts"; warnOfTopLevel();
             export default () => new Runner(script.default, engine.host);"#,
             quoted(file)
         );
@@ -30,17 +38,51 @@ impl Project {
     }
 
     fn bundle(&mut self, entry: &str, packages: &[(&str, &str)]) -> Result<Vec<u8>, ScriptError> {
-        let modules = self.modules(&Target {
+        let graph = self.graph(&Target {
             built_in: [&[("entry.js", entry)], SDK].concat(),
             entries: 1,
             packages,
-            specifier: str::to_owned,
+            runner: "a match",
+            // A package's build for workers does without the DOM, and that for browsers without Node.js.
+            conditions: &["worker", "browser", "module"],
+            environment: PRODUCTION,
+            source_bytes_max: SOURCE_BYTES_MAX,
         })?;
+        let mut modules = link(&graph, str::to_owned)?;
+        let facts = facts(&modules);
+        if let Some(module) = modules
+            .iter_mut()
+            .find(|module| module.name == format!("{BUILT_IN}facts.ts"))
+        {
+            module.code = facts;
+        }
         Ok(encode(&modules))
     }
 }
 
-fn encode(modules: &[(String, Stripped)]) -> Vec<u8> {
+/// The code that stands in for `sdk/facts.ts`.
+fn facts(modules: &[Linked]) -> String {
+    let (mut origins, mut globals) = (Map::new(), Map::new());
+    for source in modules.iter().filter_map(|module| module.source.as_deref()) {
+        let for_engine = source.for_engine();
+        if !for_engine.table.is_empty() {
+            origins.insert(source.name.clone(), json!([for_engine.origins, for_engine.table]));
+        }
+        // Packages are full of code for other platforms that never runs.
+        for (name, at) in source.stripped.globals.iter().filter(|_| !is_installed(&source.name)) {
+            globals
+                .entry(name)
+                .or_insert_with(|| place(&source.name, &source.text, *at).into());
+        }
+    }
+    format!(
+        "export const ORIGINS = {}, GLOBALS = {};",
+        Value::from(origins),
+        Value::from(globals)
+    )
+}
+
+fn encode(modules: &[Linked]) -> Vec<u8> {
     let (mut head, mut body) = (vec![modules.len()], Vec::new());
     let mut append = |bytes: &[u8]| {
         let offset = 4 * (1 + 5 * modules.len()) + body.len();
@@ -48,9 +90,9 @@ fn encode(modules: &[(String, Stripped)]) -> Vec<u8> {
         body.resize((body.len() + 1).next_multiple_of(4), 0);
         offset
     };
-    for (name, Stripped { code, places, .. }) in modules {
+    for Linked { name, code, source } in modules {
         // Authors are not shown the SDK's frames.
-        let places = if name.starts_with(BUILT_IN) { &[][..] } else { places };
+        let places = source.as_ref().map_or(&[][..], |source| &source.for_engine().places);
         let bytes: Vec<u8> = places
             .as_flattened()
             .iter()

@@ -12,7 +12,6 @@ impl ScriptError {
     /// A fault at this byte of a file, with its line.
     pub(crate) fn at(file: &str, text: &str, offset: usize, message: impl std::fmt::Display) -> Self {
         let (before, after) = text.split_at(text.floor_char_boundary(offset));
-        let line = before.matches('\n').count() + 1;
         let before = before.rsplit('\n').next().unwrap_or_default();
         let column = before.chars().count();
         let before = before.chars().skip(column.saturating_sub(AROUND_CHARS));
@@ -20,8 +19,15 @@ impl ScriptError {
         let shown: String = shown.map(|c| if c.is_control() { ' ' } else { c }).collect();
         let indent = " ".repeat(column.min(AROUND_CHARS));
         Self(format!(
-            "{file}:{line}:{}: {message}\n    {shown}\n    {indent}^",
-            column + 1
+            "{}: {message}\n    {shown}\n    {indent}^",
+            place(file, text, offset)
         ))
     }
+}
+
+/// `file:line:column` of a byte.
+pub(crate) fn place(file: &str, text: &str, offset: usize) -> String {
+    let before = &text[..text.floor_char_boundary(offset)];
+    let column = before.rsplit('\n').next().unwrap_or_default().chars().count();
+    format!("{file}:{}:{}", before.matches('\n').count() + 1, column + 1)
 }

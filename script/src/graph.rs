@@ -1,31 +1,35 @@
 //! Finds all modules that a script imports. A module's name is its path from the project's directory.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
 
 use crate::ScriptError;
-use crate::strip::{Stripped, strip};
+use crate::files::{Files, ReadText, is_installed, quoted};
+use crate::resolve::{Resolver, Verb};
+use crate::source::{Cache, Source};
+use crate::strip::{Format, How, Import};
 
 /// How names of modules begin that are no files of the author.
 pub(crate) const BUILT_IN: &str = "rookery:";
 
-/// All files of one script together. The engine keeps them in a match's memory.
-const SOURCE_BYTES_MAX: u64 = 4 << 20;
+/// What modules of CommonJS are linked with, and what stands for a file that a package leaves out in browsers.
+pub(crate) const INTEROP: &str = "rookery:commonjs.ts";
+const EMPTY: &str = "rookery:empty.cjs";
 
-/// For the parser: address space, of which a file touches what it needs.
-const STACK_BYTES: usize = 512 << 20;
+/// The value of `process.env.NODE_ENV`, which is also a condition of `exports`.
+pub(crate) const PRODUCTION: &str = "production";
+const DEVELOPMENT: &str = "development";
 
-/// Reads a file in whatever encoding it has. The error continues a sentence that begins with the file's name.
-pub type ReadText = fn(&Path) -> Result<String, String>;
+/// For the parser: address space, of which a file touches what it needs. `strip/depth.rs` keeps it from needing more.
+const STACK_BYTES: usize = 1 << 30;
 
 /// A directory with scripts.
 #[derive(Debug)]
 pub struct Project {
-    root: PathBuf,
-    read: ReadText,
-    /// Each file that was looked for, as it was just before it was read.
-    stamps: BTreeMap<PathBuf, Option<(SystemTime, u64)>>,
+    files: Files,
+    cache: Option<&'static Cache>,
+    pub(crate) page_environment: &'static str,
 }
 
 /// What runs the modules.
@@ -35,154 +39,239 @@ pub(crate) struct Target<'a> {
     pub(crate) entries: usize,
     /// Which of them the author may import, and as what.
     pub(crate) packages: &'a [(&'a str, &'a str)],
-    /// How an import names a module there.
-    pub(crate) specifier: fn(&str) -> String,
+    /// For messages: "a match".
+    pub(crate) runner: &'static str,
+    /// Those of `exports` that hold, besides the environment.
+    pub(crate) conditions: &'static [&'static str],
+    pub(crate) environment: &'static str,
+    /// All files together.
+    pub(crate) source_bytes_max: u64,
 }
 
-/// Whether a file is TypeScript or JavaScript, by its name.
-pub fn is_script(path: &Path) -> bool {
-    ["ts", "mts", "js", "mjs"].iter().any(|kind| has_extension(path, kind))
+/// The entries and all that they import, entries first.
+#[derive(Default)]
+pub(crate) struct Graph {
+    pub(crate) modules: Vec<Module>,
 }
 
-fn has_extension(path: impl AsRef<Path>, kind: &str) -> bool {
-    path.as_ref()
-        .extension()
-        .is_some_and(|extension| extension.eq_ignore_ascii_case(kind))
-}
-
-fn stamp(path: &Path) -> Option<(SystemTime, u64)> {
-    let metadata = path.metadata().ok().filter(|metadata| metadata.is_file())?;
-    Some((metadata.modified().ok()?, metadata.len()))
+pub(crate) struct Module {
+    pub(crate) source: Arc<Source>,
+    /// For each of its imports the index of a module. An import that may never run has the reason instead, if it cannot be resolved.
+    pub(crate) imported: Vec<Result<usize, String>>,
+    pub(crate) is_written_for_node: bool,
+    /// The first import that led to it: the index of a module, and an offset there.
+    importer: Option<(usize, usize)>,
 }
 
 impl Project {
     pub fn new(root: impl Into<PathBuf>, read: ReadText) -> Self {
         Self {
-            root: root.into(),
-            read,
-            stamps: BTreeMap::new(),
+            files: Files::new(&root.into(), read),
+            cache: None,
+            page_environment: PRODUCTION,
+        }
+    }
+
+    /// Takes the files that have not changed from the cache, and leaves the others there.
+    pub fn with_cache(self, cache: &'static Cache) -> Self {
+        Self {
+            cache: Some(cache),
+            ..self
+        }
+    }
+
+    /// Builds the page with `process.env.NODE_ENV` as `development`. Match logic is always built as it is published.
+    pub fn for_development(self) -> Self {
+        Self {
+            page_environment: DEVELOPMENT,
+            ..self
         }
     }
 
     /// Whether a file that was looked for has changed since, has come or is gone.
     pub fn has_changed(&self) -> bool {
-        self.stamps.iter().any(|(path, was)| stamp(path) != *was)
+        self.files.has_changed()
     }
 
     /// The size of a file, if there is one. From now on it counts for [`Project::has_changed`].
     pub fn look_for(&mut self, name: &str) -> Option<u64> {
-        let stamp = self
-            .stamps
-            .entry(self.root.join(name))
-            .or_insert_with_key(|path| stamp(path));
-        stamp.map(|(_, len)| len)
+        self.files.look_for(&self.files.path(name)).map(|(_, len)| len)
     }
 
-    /// The entries and all that they import, entries first.
-    pub(crate) fn modules(&mut self, target: &Target<'_>) -> Result<Vec<(String, Stripped)>, ScriptError> {
-        std::thread::scope(|scope| {
-            let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
-            let walking = thread.spawn_scoped(scope, || self.walk(target));
-            let walking = walking.map_err(|error| ScriptError(format!("no thread for the parser: {error}")))?;
-            walking.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    pub(crate) fn graph(&mut self, target: &Target<'_>) -> Result<Graph, ScriptError> {
+        let conditions = [target.conditions, &[target.environment]].concat();
+        let own_cache = Cache::new();
+        with_deep_stack(|| {
+            let mut walk = Walk {
+                resolver: Resolver::new(&mut self.files, conditions, target.runner),
+                cache: self.cache.unwrap_or(&own_cache),
+                target,
+                graph: Graph::default(),
+                indices: BTreeMap::new(),
+                bytes: 0,
+            };
+            walk.run().map(|()| walk.graph)
         })
     }
+}
 
-    fn walk(&mut self, target: &Target<'_>) -> Result<Vec<(String, Stripped)>, ScriptError> {
-        let entries = target.built_in[..target.entries].iter();
-        let mut waiting: VecDeque<String> = entries.map(|(name, _)| format!("{BUILT_IN}{name}")).collect();
-        let (mut known, mut modules, mut bytes) = (BTreeSet::new(), Vec::new(), 0);
-        while let Some(name) = waiting.pop_front() {
-            let text = match target.text_of(&name) {
-                Some(text) => text.to_owned(),
-                None => self
-                    .text_of(&name, &mut bytes)
-                    .map_err(|why| ScriptError(format!("{name} {why}")))?,
-            };
-            let stripped = strip(&name, &text, |specifier| {
-                let imported = match (name.starts_with(BUILT_IN), specifier.strip_prefix("./")) {
-                    (true, Some(sibling)) => format!("{BUILT_IN}{sibling}"),
-                    // An entry names the author's file.
-                    (true, None) => specifier.to_owned(),
-                    (false, _) => self.resolve(&name, specifier, target)?,
+pub(crate) fn with_deep_stack<T: Send>(
+    parse: impl FnOnce() -> Result<T, ScriptError> + Send,
+) -> Result<T, ScriptError> {
+    std::thread::scope(|scope| {
+        let parsing = std::thread::Builder::new()
+            .stack_size(STACK_BYTES)
+            .spawn_scoped(scope, parse);
+        let parsing = parsing.map_err(|error| ScriptError(format!("no thread for the parser: {error}")))?;
+        parsing.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+struct Walk<'w> {
+    resolver: Resolver<'w>,
+    cache: &'w Cache,
+    target: &'w Target<'w>,
+    graph: Graph,
+    indices: BTreeMap<String, usize>,
+    bytes: u64,
+}
+
+impl Walk<'_> {
+    fn run(&mut self) -> Result<(), ScriptError> {
+        for (name, _) in &self.target.built_in[..self.target.entries] {
+            self.add(format!("{BUILT_IN}{name}"), None)?;
+        }
+        let mut index = 0;
+        while let Some(source) = self.graph.modules.get(index).map(|module| Arc::clone(&module.source)) {
+            for import in &source.stripped.imports {
+                let imported = match (self.resolve(&source.name, import), &import.how) {
+                    (Ok(name), _) => Ok(self.add(name, Some((index, import.at)))?),
+                    (Err(why), How::RequirePerhaps | How::Later(_)) => Err(format!("{why}{}", self.graph.chain(index))),
+                    (Err(why), _) => return Err(self.graph.fault(index, import.at, why)),
                 };
-                if known.insert(imported.clone()) {
-                    waiting.push_back(imported.clone());
-                }
-                Ok((target.specifier)(&imported))
-            })?;
-            modules.push((name, stripped));
+                self.graph.modules[index].imported.push(imported);
+            }
+            let is_commonjs = matches!(source.stripped.format, Format::CommonJs | Format::Universal);
+            if is_commonjs || source.stripped.imports.iter().any(Import::is_require) {
+                self.add(INTEROP.into(), None)?;
+            }
+            index += 1;
         }
-        Ok(modules)
+        Ok(())
     }
 
-    fn text_of(&mut self, name: &str, bytes: &mut u64) -> Result<String, String> {
-        *bytes += self.look_for(name).ok_or("is not there")?;
-        if *bytes > SOURCE_BYTES_MAX {
-            return Err(format!("makes the script larger than {} MiB", SOURCE_BYTES_MAX >> 20));
+    fn add(&mut self, name: String, importer: Option<(usize, usize)>) -> Result<usize, ScriptError> {
+        if let Some(index) = self.indices.get(&name) {
+            return Ok(*index);
         }
-        let text = (self.read)(&self.root.join(name))?
-            .replace("\r\n", "\n")
-            .replace('\r', "\n");
-        if !has_extension(name, "json") {
-            return Ok(text);
-        }
-        serde_json::from_str::<&serde_json::value::RawValue>(&text).map_err(|error| format!("is not JSON: {error}"))?;
-        Ok(format!("export default JSON.parse({});", quoted(&text)))
+        let path = self.resolver.files.path(&name);
+        let source = match self.target.text_of(&name) {
+            Some(text) => Source::cached(self.cache, &name, text.into(), None, self.target.environment),
+            None => self.read(&name),
+        };
+        let source = source.map_err(|ScriptError(fault)| match importer.filter(|_| is_installed(&name)) {
+            Some((index, at)) => ScriptError(format!(
+                "{fault}{}{}",
+                self.graph.step(index, at),
+                self.graph.chain(index)
+            )),
+            None => ScriptError(fault),
+        })?;
+        self.graph.modules.push(Module {
+            source,
+            imported: Vec::new(),
+            is_written_for_node: !name.starts_with(BUILT_IN) && self.resolver.is_written_for_node(&path),
+            importer,
+        });
+        self.indices.insert(name, self.graph.modules.len() - 1);
+        Ok(self.graph.modules.len() - 1)
     }
 
-    /// As bundlers do: the extension may be left out, or be that of the JavaScript which a file of TypeScript becomes.
-    fn resolve(&mut self, from: &str, specifier: &str, target: &Target<'_>) -> Result<String, String> {
-        if let Some((_, name)) = target.packages.iter().find(|(package, _)| *package == specifier) {
+    fn read(&mut self, name: &str) -> Result<Arc<Source>, ScriptError> {
+        let (files, bytes_max) = (&mut *self.resolver.files, self.target.source_bytes_max);
+        let path = files.path(name);
+        self.bytes += files.look_for(&path).map_or(0, |(_, len)| len);
+        if self.bytes > bytes_max {
+            return Err(ScriptError(format!(
+                "{name} makes the script larger than {} MiB",
+                bytes_max >> 20
+            )));
+        }
+        let text = files.read(&path).map_err(|why| ScriptError(format!("{name} {why}")))?;
+        Source::cached(self.cache, name, text, Some((files, &path)), self.target.environment)
+    }
+
+    fn resolve(&mut self, from: &str, import: &Import) -> Result<String, String> {
+        let (specifier, packages) = (import.specifier.as_str(), self.target.packages);
+        match (from.starts_with(BUILT_IN), specifier.strip_prefix("./")) {
+            (true, Some(sibling)) => return Ok(format!("{BUILT_IN}{sibling}")),
+            // An entry names the author's file.
+            (true, None) => return Ok(specifier.to_owned()),
+            (false, _) => {}
+        }
+        if let Some((_, name)) = packages.iter().find(|(package, _)| *package == specifier) {
             return Ok(format!("{BUILT_IN}{name}"));
         }
-        if !matches!(specifier.split('/').next(), Some("." | "..")) {
-            let packages: Vec<String> = target.packages.iter().map(|(package, _)| quoted(package)).collect();
+        if specifier.split(['/', ':']).next() == Some("rookery") {
+            let packages: Vec<String> = packages.iter().map(|(package, _)| quoted(package)).collect();
+            let (runner, packages) = (self.target.runner, packages.join(" and "));
             return Err(format!(
-                "{specifier:?} cannot be imported here, only {} and files by a path that begins with ./ or ../",
-                packages.join(", ")
+                "{specifier:?} cannot be imported here; {runner} has {packages}"
             ));
         }
-        let path = joined(from, specifier);
-        let as_typescript = path.strip_suffix("js").map(|stem| format!("{stem}ts"));
-        let endings = ["", ".ts", ".js", "/index.ts", "/index.js"].map(|ending| format!("{path}{ending}"));
-        let candidates = endings.into_iter().chain(as_typescript);
-        let found = candidates
-            .map(|name| name.trim_start_matches('/').to_owned())
-            .find(|name| self.look_for(name).is_some());
-        match found {
-            Some(name) if is_script(name.as_ref()) || has_extension(&name, "json") => Ok(name),
-            Some(name) => Err(format!("{name} cannot be imported, only .ts, .js and .json files")),
-            None => Err(format!("there is no file {path}")),
+        let verb = if import.is_require() {
+            Verb::Require
+        } else {
+            Verb::Import
+        };
+        let file = self
+            .resolver
+            .resolve(&self.resolver.files.path(from), specifier, verb)?;
+        Ok(file.map_or(EMPTY.into(), |file| self.resolver.files.name(&file)))
+    }
+}
+
+impl Graph {
+    /// A fault in a module, and for one of a package the imports that lead there.
+    pub(crate) fn fault(&self, index: usize, at: usize, why: String) -> ScriptError {
+        let source = &self.modules[index].source;
+        let ScriptError(fault) = ScriptError::at(&source.name, &source.text, at, why);
+        ScriptError(fault + &self.chain(index))
+    }
+
+    /// A line for each import between the author's files and this module.
+    fn chain(&self, mut index: usize) -> String {
+        let mut chain = String::new();
+        while let Some((importer, at)) = self.modules[index].importer
+            && is_installed(&self.modules[index].source.name)
+        {
+            chain += &self.step(importer, at);
+            index = importer;
         }
+        chain
+    }
+
+    fn step(&self, importer: usize, at: usize) -> String {
+        let source = &self.modules[importer].source;
+        format!(
+            "\n  imported at {}",
+            crate::error::place(&source.name, &source.text, at)
+        )
     }
 }
 
 impl Target<'_> {
     fn text_of(&self, name: &str) -> Option<&str> {
-        let name = name.strip_prefix(BUILT_IN)?;
-        self.built_in
-            .iter()
-            .find(|(own, _)| *own == name)
-            .map(|(_, text)| *text)
-    }
-}
-
-/// As a string of JavaScript.
-pub(crate) fn quoted(text: &str) -> String {
-    serde_json::Value::from(text).to_string()
-}
-
-/// The path that a file means by a relative one.
-fn joined(from: &str, relative: &str) -> String {
-    let mut parts: Vec<&str> = from.split('/').collect();
-    parts.pop();
-    for part in relative.split('/') {
-        match part {
-            "" | "." => {}
-            ".." if parts.last().is_some_and(|last| *last != "..") => drop(parts.pop()),
-            part => parts.push(part),
+        match name {
+            INTEROP => Some(include_str!("../sdk/commonjs.ts")),
+            EMPTY => Some(""),
+            _ => {
+                let name = name.strip_prefix(BUILT_IN)?;
+                self.built_in
+                    .iter()
+                    .find(|(own, _)| *own == name)
+                    .map(|(_, text)| *text)
+            }
         }
     }
-    parts.join("/")
 }

@@ -1,4 +1,5 @@
-//! Match logic and web pages in TypeScript or JavaScript: follows imports, checks the syntax and strips the types. It runs none.
+//! Match logic and web pages in TypeScript or JavaScript: follows imports as bundlers do, checks the syntax and strips the types.
+//! It runs none.
 //!
 //! [`ENGINE`] is QuickJS-ng as a core module of `match.wit` (`engine/`). It takes a bundle of the author's files and of the SDK (`sdk/`), and
 //! `rookery_runtime::wasm::preinit` makes an ordinary component of the two. So a node knows nothing of scripts, and a published module
@@ -8,18 +9,24 @@
 
 mod bundle;
 mod error;
+mod files;
 mod graph;
+mod link;
 mod page;
+mod resolve;
 mod sdk;
+mod source;
 mod strip;
 
 #[cfg(test)]
 mod tests;
 
 pub use error::ScriptError;
-pub use graph::{Project, ReadText, is_script};
+pub use files::{ReadText, is_script};
+pub use graph::Project;
+pub use link::to_javascript;
 pub use sdk::SDK;
-pub use strip::to_javascript;
+pub use source::Cache;
 
 /// Made by `engine/build`.
 pub static ENGINE: &[u8] = include_bytes!("../engine/engine.wasm");

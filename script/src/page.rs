@@ -2,8 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use xxhash_rust::xxh3::xxh3_64;
+
 use crate::ScriptError;
-use crate::graph::{BUILT_IN, Project, Target, quoted};
+use crate::files::quoted;
+use crate::graph::{Project, Target};
+use crate::link::{Linked, link};
+
+/// All files of a page together. The largest engines for games have a fifth of it.
+const SOURCE_BYTES_MAX: u64 = 64 << 20;
+
+/// File systems take names of 255 bytes, and those in pnpm's store are long.
+const NAME_BYTES_MAX: usize = 200;
 
 impl Project {
     /// Files by their names. Each of `entries` is the name of one of them, and the author's file that it runs and exports. `packages` has
@@ -21,23 +31,29 @@ impl Project {
             .iter()
             .zip(&texts)
             .map(|((name, _), text)| (name.as_str(), text.as_str()));
-        let modules = self.modules(&Target {
+        let graph = self.graph(&Target {
             built_in: built_in.chain(packages.iter().copied()).collect(),
             entries: entries.len(),
             packages: &packages.iter().map(|(name, _)| (*name, *name)).collect::<Vec<_>>(),
-            specifier: |name| format!("./{}", file_name(name)),
+            runner: "a page",
+            conditions: &["browser", "module"],
+            environment: self.page_environment,
+            source_bytes_max: SOURCE_BYTES_MAX,
         })?;
+        let modules = link(&graph, |name| format!("./{}", file_name(name)))?;
         let files = modules
             .into_iter()
             .enumerate()
-            .map(|(index, (name, module))| match entries.get(index) {
-                Some((entry, _)) => (entry.clone(), module.code),
-                None if name.starts_with(BUILT_IN) => (file_name(&name), module.code),
-                None => (
-                    file_name(&name),
-                    format!("{}//# sourceMappingURL={}\n", module.code, module.source_map),
-                ),
-            });
+            .map(
+                |(index, Linked { name, code, source })| match (entries.get(index), source) {
+                    (Some((entry, _)), _) => (entry.clone(), code),
+                    (None, None) => (file_name(&name), code),
+                    (None, Some(source)) => (
+                        file_name(&name),
+                        format!("{code}//# sourceMappingURL={}\n", source.for_browser()),
+                    ),
+                },
+            );
         Ok(files.collect())
     }
 }
@@ -49,5 +65,9 @@ fn file_name(module: &str) -> String {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'.' | b'-' => char::from(byte).to_string(),
         _ => format!("_{byte:02x}"),
     };
-    format!("m~{}.js", module.bytes().map(spell).collect::<String>())
+    let name: String = module.bytes().map(spell).collect();
+    match name.len().checked_sub(NAME_BYTES_MAX) {
+        Some(excess) => format!("m{:016x}~{}.js", xxh3_64(module.as_bytes()), &name[excess..]),
+        None => format!("m~{name}.js"),
+    }
 }

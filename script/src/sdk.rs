@@ -6,18 +6,26 @@ macro_rules! files {
 
 /// Names and texts.
 pub static SDK: &[(&str, &str)] = files!(
+    "clone.ts",
     "codec.ts",
+    "commonjs.ts",
+    "console.ts",
     "context.ts",
+    "encoding.ts",
+    "facts.ts",
     "globals.ts",
     "host.ts",
     "inspect.ts",
+    "locale.ts",
     "manifest.ts",
     "mock.ts",
+    "origins.ts",
     "recorder.ts",
     "refusal.ts",
     "rookery.d.ts",
     "runner.ts",
     "state.ts",
     "testing.ts",
-    "timeouts.ts"
+    "timeouts.ts",
+    "top-level.ts"
 );

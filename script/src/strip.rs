@@ -1,90 +1,174 @@
-//! One file of TypeScript or JavaScript as a module of JavaScript, by oxc. Types are removed, not checked.
+//! One file of TypeScript or JavaScript as JavaScript, by oxc. Types are removed, not checked.
+//!
+//! Invariant: the result depends on the file alone, and not on what it imports, so it can be kept from one build to the next.
 
+mod depth;
+mod imports;
+mod namespaces;
+mod scan;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use oxc_allocator::Allocator;
 use oxc_ast::ast::Statement;
+use oxc_ast_visit::VisitMut;
 use oxc_codegen::{Codegen, CodegenOptions, CommentOptions};
-use oxc_diagnostics::Diagnostics;
-use oxc_parser::Parser;
+use oxc_diagnostics::OxcDiagnostic;
+use oxc_parser::{ParseOptions, Parser};
 use oxc_semantic::SemanticBuilder;
 use oxc_span::SourceType;
 use oxc_transformer::{TransformOptions, Transformer};
+use serde_json::value::RawValue;
 
+pub(crate) use self::imports::{Binding, How, Import};
+use self::scan::{Found, Scan};
 use crate::ScriptError;
+use crate::files::{has_extension, is_installed, quoted};
 
-/// The parser recurses without a limit of its own.
-const BRACKETS_DEEP_MAX: usize = 2_000;
+/// The warnings of oxc's transformer about what is made right here: by `namespaces`, and as CommonJS. Any other is a fault.
+const MENDED: [&str; 3] = [
+    "Namespaces exporting non-const",
+    "Import assignment",
+    "Export assignment",
+];
 
-/// JavaScript, and where it came from.
+/// An offset in the file, and what is wrong there.
+type Fault = (usize, String);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Format {
+    Module,
+    CommonJs,
+    /// One of the author's files that asks whether it runs as CommonJS, and sets a global if not.
+    Universal,
+    /// Its code declares the constant `value`.
+    Json,
+}
+
+/// JavaScript without its imports, and where it came from.
 #[derive(Debug)]
 pub(crate) struct Stripped {
     pub(crate) code: String,
-    /// Line and column of each token, then those in the author's file, all from 0.
+    pub(crate) format: Format,
+    pub(crate) imports: Vec<Import>,
+    /// Without those of `export *`. Of CommonJS, those that can be seen without running it.
+    pub(crate) exports: BTreeSet<String>,
+    /// The globals that it uses without asking whether they exist, each with an offset.
+    pub(crate) globals: BTreeMap<String, usize>,
+    /// Line and column of each token, then those in the file, all from 0.
     pub(crate) places: Vec<[u32; 4]>,
-    /// The same as a URL for browsers.
-    pub(crate) source_map: String,
 }
 
-/// One file without its types. Its imports stay as they are.
-pub fn to_javascript(name: &str, text: &str) -> Result<String, ScriptError> {
-    Ok(strip(name, text, |specifier| Ok(specifier.to_owned()))?.code)
+/// `environment` is the value of `process.env.NODE_ENV`.
+pub(crate) fn strip(name: &str, text: &str, environment: &'static str) -> Result<Stripped, ScriptError> {
+    if has_extension(name, &["json"]) {
+        return json(text).map_err(|error| ScriptError(format!("{name} is not JSON: {error}")));
+    }
+    let placed = |(at, why): Fault| ScriptError::at(name, text, at, why);
+    depth::check(text).map_err(placed)?;
+    let kind = SourceType::mjs().with_typescript(has_extension(name, &["ts", "mts", "cts"]));
+    // A function's body allows some things that a module does not, such as two functions of one name.
+    let as_commonjs =
+        |fault| match has_extension(name, &["js", "cjs"]).then(|| script(name, text, SourceType::cjs(), environment)) {
+            Some(Ok(stripped)) if stripped.format != Format::Module => Ok(stripped),
+            Some(_) | None => Err(fault),
+        };
+    script(name, text, kind, environment)
+        .or_else(as_commonjs)
+        .map_err(placed)
 }
 
-/// `resolve` gets what each import names, and returns what it is to name instead, or why it cannot be imported.
-pub(crate) fn strip(
-    name: &str,
-    text: &str,
-    mut resolve: impl FnMut(&str) -> Result<String, String>,
-) -> Result<Stripped, ScriptError> {
-    let check = |diagnostics: &Diagnostics| match diagnostics.errors().next() {
-        Some(error) => {
-            let label = error
-                .labels
-                .iter()
-                .max_by_key(|label| (label.primary(), label.offset()));
-            let offset = label.map_or(0, |label| label.offset() as usize);
-            Err(ScriptError::at(name, text, offset, &error.message))
-        }
-        None => Ok(()),
-    };
-    check_depth(name, text)?;
+fn json(text: &str) -> serde_json::Result<Stripped> {
+    serde_json::from_str::<&RawValue>(text)?;
+    let fields = serde_json::from_str::<BTreeMap<String, &RawValue>>(text).unwrap_or_default();
+    Ok(Stripped {
+        code: format!("const value = JSON.parse({});\nexport default value;\n", quoted(text)),
+        format: Format::Json,
+        imports: Vec::new(),
+        exports: fields.into_keys().chain(["default".into()]).collect(),
+        globals: BTreeMap::new(),
+        places: Vec::new(),
+    })
+}
+
+fn check<'d>(mut diagnostics: impl Iterator<Item = &'d OxcDiagnostic>) -> Result<(), Fault> {
+    diagnostics.next().map_or(Ok(()), |fault| {
+        let label = fault
+            .labels
+            .iter()
+            .max_by_key(|label| (label.primary(), label.offset()));
+        Err((
+            label.map_or(0, |label| label.offset() as usize),
+            fault.message.to_string(),
+        ))
+    })
+}
+
+fn script(name: &str, text: &str, kind: SourceType, environment: &'static str) -> Result<Stripped, Fault> {
     let allocator = Allocator::default();
-    let kind = SourceType::mjs().with_typescript(name.to_ascii_lowercase().ends_with("ts"));
-    let parsed = Parser::new(&allocator, text, kind).parse();
-    check(&parsed.diagnostics)?;
+    let options = ParseOptions {
+        allow_return_outside_function: true,
+        // The engine names no line for a fault in one.
+        parse_regular_expression: !is_installed(name),
+        ..ParseOptions::default()
+    };
+    let parsed = Parser::new(&allocator, text, kind).with_options(options).parse();
+    check(parsed.diagnostics.errors())?;
     let mut program = parsed.program;
+    scan::refuse_unsupported(&program)?;
+    let assigns_exports = program
+        .body
+        .iter()
+        .any(|one| matches!(one, Statement::TSExportAssignment(_)));
     let analysed = SemanticBuilder::new_compiler()
         .with_enum_eval(true)
         .with_check_syntax_error(true)
         .build(&program);
-    check(&analysed.diagnostics)?;
+    check(analysed.diagnostics.errors())?;
     let scoping = analysed.semantic.into_scoping();
+    let members = match kind.is_typescript() {
+        true => namespaces::members(&program, &scoping)?,
+        false => BTreeMap::new(),
+    };
     let transformer = Transformer::new(&allocator, Path::new(name), &TransformOptions::default());
-    check(&transformer.build_with_scoping(scoping, &mut program).diagnostics)?;
+    let transformed = transformer.build_with_scoping(scoping, &mut program);
+    let is_mended = |warning: &OxcDiagnostic| MENDED.iter().any(|start| warning.message.starts_with(start));
+    check(transformed.diagnostics.iter().filter(|warning| !is_mended(warning)))?;
+
     // Imports of types alone are gone by now.
-    for statement in &mut program.body {
-        let (source, attributes) = match statement {
-            Statement::ImportDeclaration(import) => {
-                let import = &mut **import;
-                (&mut import.source, &mut import.with_clause)
-            }
-            Statement::ExportFromDeclaration(export) => {
-                let export = &mut **export;
-                (&mut export.source, &mut export.with_clause)
-            }
-            Statement::ExportAllDeclaration(export) => {
-                let export = &mut **export;
-                (&mut export.source, &mut export.with_clause)
-            }
-            _ => continue,
-        };
-        let resolved =
-            resolve(&source.value).map_err(|why| ScriptError::at(name, text, source.span.start as usize, why))?;
-        (source.value, source.raw) = (allocator.alloc_str(&resolved).into(), None);
-        // A file of JSON has become a module like any other.
-        *attributes = None;
+    let (mut imports, mut exports) = imports::take(&mut program)?;
+    let mut scan = Scan {
+        allocator: &allocator,
+        scoping: &transformed.scoping,
+        members: &members,
+        environment,
+        is_installed: is_installed(name),
+        found: Found::default(),
+        functions: 0,
+        conditions: 0,
+    };
+    scan.visit_program(&mut program);
+    let mut found = scan.found;
+    let format = match exports.is_empty() && (assigns_exports || has_extension(name, &["cjs", "cts"])) {
+        true => Format::CommonJs,
+        false if parsed.module_record.has_module_syntax || has_extension(name, &["mjs", "mts"]) => Format::Module,
+        false => format_of_plain(name, &found),
+    };
+    match (format, found.returns_at) {
+        (Format::Module, Some(at)) => return Err((at, "`return` is outside of a function".into())),
+        (Format::Module, None) => {}
+        (Format::CommonJs | Format::Universal | Format::Json, _) => {
+            exports = found.assigned;
+            found.tested.extend(["module", "exports"].map(String::from));
+        }
     }
+    found
+        .globals
+        .retain(|name, _| !found.tested.contains(name) && !matches!(name.as_str(), "require" | "arguments"));
+    imports.append(&mut found.imports);
+
+    program.hashbang = None;
     let options = CodegenOptions {
         comments: CommentOptions::disabled(),
         source_map_path: Some(name.into()),
@@ -97,23 +181,24 @@ pub(crate) fn strip(
         .map(|at| [at.get_dst_line(), at.get_dst_col(), at.get_src_line(), at.get_src_col()]);
     Ok(Stripped {
         code: written.code,
+        format,
+        imports,
+        exports,
+        globals: found.globals,
         places: places.collect(),
-        source_map: map.to_data_url(),
     })
 }
 
-fn check_depth(name: &str, text: &str) -> Result<(), ScriptError> {
-    let mut depth = 0_usize;
-    for (offset, byte) in text.bytes().enumerate() {
-        match byte {
-            b'(' | b'[' | b'{' => depth += 1,
-            b')' | b']' | b'}' => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-        if depth > BRACKETS_DEEP_MAX {
-            let message = format!("more than {BRACKETS_DEEP_MAX} brackets are open");
-            return Err(ScriptError::at(name, text, offset, message));
-        }
+/// Of a file with neither `import` nor `export`.
+fn format_of_plain(name: &str, found: &Found) -> Format {
+    let names = ["module", "exports"];
+    if is_installed(name) {
+        Format::CommonJs
+    } else if names.iter().any(|name| found.tested.contains(*name)) && found.returns_at.is_none() {
+        Format::Universal
+    } else if names.iter().any(|name| found.globals.contains_key(*name)) {
+        Format::CommonJs
+    } else {
+        Format::Module
     }
-    Ok(())
 }

@@ -1,5 +1,8 @@
 //! What needs no engine. Scripts are played in `runtime/src/matches/machine/scripts.rs`.
 
+mod depth;
+mod packages;
+
 use std::fs;
 
 use super::*;
@@ -36,7 +39,7 @@ fn a_fault_is_named_with_its_place() {
         ("import './gone';", "match.ts:1:8: there is no file gone"),
         (
             "import 'node:fs';",
-            "match.ts:1:8: \"node:fs\" cannot be imported here, only \"rookery\" and files",
+            "match.ts:1:8: \"node:fs\" is a module of Node.js, which a match does not have",
         ),
         (
             "import 'rookery:host.ts';",
@@ -45,12 +48,61 @@ fn a_fault_is_named_with_its_place() {
         ("import './a.css';", "match.ts:1:8: a.css cannot be imported"),
         ("import './a.json';", "a.json is not JSON: "),
         ("import './lib/a.js';", "lib/a.js:1:"),
+        ("\n@sealed class A {}", "match.ts:2:1: decorators are not supported"),
+        (
+            "class A {\n  m(@inject a) {} }",
+            "match.ts:2:5: decorators are not supported",
+        ),
+        (
+            "class A {\n  accessor a = 1; }",
+            "match.ts:2:3: `accessor` is not supported",
+        ),
+        ("\n/(?<n>a)(?<n>b)/;", "match.ts:2:"),
+        ("\nreturn;", "match.ts:2:1: `return` is outside of a function"),
+        ("import defer * as b from './b'; b;", "match.ts:1:1: `import defer`"),
+        (
+            "import b from './b' with { type: 'text' }; b;",
+            "match.ts:1:28: the only attribute",
+        ),
+        (
+            "\nimport { b, c } from './b'; b + c;",
+            "match.ts:2:13: \"./b\" has no export `c`",
+        ),
+        ("import b from './b'; b;", "match.ts:1:8: \"./b\" has no default export"),
+        (
+            "export { T } from './b';",
+            "match.ts:1:10: \"./b\" has no export `T`; for a type, write `export type`",
+        ),
+        (
+            "import { b } from './both'; b;",
+            "match.ts:1:10: \"./both\" has two exports `b`, from b.ts and from b.json",
+        ),
+        (
+            "import { c } from './b.json'; c;",
+            "match.ts:1:10: \"./b.json\" has no export `c`",
+        ),
+        (
+            "import { nothing } from 'rookery'; nothing;",
+            "match.ts:1:10: \"rookery\" has no export `nothing`",
+        ),
+        (
+            "namespace S { export let n = 0;\nfunction f(S) { n++; } }",
+            "match.ts:2:17: `n` means `S.n`, but another `S`",
+        ),
+        (
+            "namespace S { export let [n] = [0]; }",
+            "match.ts:1:26: a namespace can export a pattern only as `const`",
+        ),
+        ("\nmodule 'a' { export const a = 1; }", "match.ts:2:"),
         (&deep, "match.ts:1:2001: more than 2000 brackets are open"),
         (&large, "match.ts makes the script larger than 4 MiB"),
     ] {
         let files = [
             ("match.ts", text),
             ("a.css", ""),
+            ("b.ts", "export const b = 1; export type T = 1;"),
+            ("b.json", r#"{ "b": 2 }"#),
+            ("both.ts", "export * from './b.ts'; export * from './b.json';"),
             ("a.json", "{,}"),
             ("lib/a.js", "let a: number;"),
         ];

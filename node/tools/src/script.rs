@@ -11,7 +11,7 @@ use anyhow::{Context, bail};
 use rookery_config::text;
 use rookery_runtime::wasm::preinit::Budget;
 use rookery_runtime::wasm::{Engine, EngineConfig};
-use rookery_script::{ENGINE, Project, is_script};
+use rookery_script::{Cache, ENGINE, Project, is_script};
 
 /// What the match logic of a project may be called.
 const ENTRIES: [&str; 2] = ["match.ts", "match.js"];
@@ -67,7 +67,9 @@ impl Script {
 }
 
 fn sources(root: &Path) -> Project {
-    Project::new(root, |path| text::read(path).map_err(|error| error.to_string()))
+    // `rookery dev` builds after each change, and packages seldom change.
+    static CACHE: Cache = Cache::new();
+    Project::new(root, |path| text::read(path).map_err(|error| error.to_string())).with_cache(&CACHE)
 }
 
 /// Where this user's compiled engines are kept; none without a home.

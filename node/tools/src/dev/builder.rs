@@ -117,7 +117,7 @@ impl Builder {
         );
         let site = Site::build(
             &self.script,
-            self.page.insert(self.script.sources()),
+            self.page.insert(self.script.sources().for_development()),
             &[MAIN, BOT],
             module,
             &server,

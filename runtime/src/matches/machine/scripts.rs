@@ -1,6 +1,7 @@
 //! Scripts (the crate `rookery_script`) as matches. The conformance suite has the calls of `match.wit`; here is what only a script can do.
 
 mod hostile;
+mod packages;
 
 use std::path::Path;
 use std::time::Duration;
@@ -95,6 +96,8 @@ impl Stage {
 fn the_tests_of_the_sdk_and_of_the_templates_pass() {
     let files = [
         "test/sdk",
+        "test/globals",
+        "test/language",
         "templates/realtime/match",
         "templates/turn-based/match",
         "templates/zone/match",

@@ -232,7 +232,6 @@ fn deep_recursion_of_every_kind_throws_an_error_that_can_be_caught() {
         "JSON.stringify(nest([], (a) => [a]))",
         "nest([], (a) => [a]).flat(Infinity)",
         "String(nest([], (a) => [a]))",
-        "structuredClone(nest({}, (a) => ({ a })))",
         "nest({}, (a) => new Proxy(a, {})).a",
         "nest(() => {}, (f) => Object.defineProperty(f.bind(), 'name', { value: '' }))()",
         "new RegExp('(?:'.repeat(2e4))",

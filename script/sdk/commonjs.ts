@@ -1,0 +1,58 @@
+// What modules of CommonJS and ES modules need of each other, in a match and in a page. `src/link.rs` writes the calls.
+
+interface Module {
+  exports: unknown;
+  isBegun?: boolean;
+  loaded?: boolean;
+}
+
+/** Runs a module's code unless it has begun to run. One that has thrown runs again. */
+export function load(module: Module, code: (exports: unknown, module: Module) => void): unknown {
+  if (module.isBegun) return module.exports;
+  module.isBegun = true;
+  try {
+    code.call(module.exports, module.exports, module);
+    module.loaded = true;
+  } finally {
+    if (!module.loaded) Object.assign(module, { exports: {}, isBegun: false });
+  }
+  return module.exports;
+}
+
+export function missing(why: string): never {
+  throw Object.assign(new Error(why), { code: "MODULE_NOT_FOUND" });
+}
+
+export function unknown(name: unknown): never {
+  return missing(`${String(name)} is not in the build: \`require\` finds only what a string literal names`);
+}
+
+/** Code that was compiled from an ES module says so, and has its default export in a property. */
+export function defaultOf(exports: { __esModule?: unknown; default?: unknown } | undefined): unknown {
+  return exports?.__esModule ? exports.default : exports;
+}
+
+/** What `import *` gets of CommonJS. */
+export function namespaceOf(exports: unknown, main: unknown): object {
+  const source: object = typeof exports === "object" || typeof exports === "function" ? (exports ?? {}) : {};
+  return forward(Object.create(Object.getPrototypeOf(source), { default: { value: main, enumerable: true } }), source);
+}
+
+const required = new Map<object, object>();
+
+/** What `require` gets of an ES module. */
+export function exportsOf(namespace: object): object {
+  const exports = required.get(namespace) ?? forward(Object.defineProperty({}, "__esModule", { value: true }), namespace);
+  required.set(namespace, exports);
+  return exports;
+}
+
+function forward(to: object, from: object): object {
+  const isModule = Reflect.get(from, Symbol.toStringTag) === "Module";
+  for (const key of Object.getOwnPropertyNames(from)) {
+    // To ask an ES module about an export that is not evaluated yet would throw.
+    const enumerable = isModule || Object.prototype.propertyIsEnumerable.call(from, key);
+    if (!Object.hasOwn(to, key)) Object.defineProperty(to, key, { get: () => Reflect.get(from, key), enumerable });
+  }
+  return to;
+}

@@ -1,0 +1,169 @@
+// The methods with `locale` in their names, for one locale: American English in UTC. The engine has no tables of `Intl`, and its own methods
+// ignore their arguments. These warn of each argument that they cannot honour.
+
+import { caller, withOrigins } from "./origins.ts";
+
+type Options = Record<string, unknown> | undefined;
+
+/** The languages that sort as English does. */
+const SORTS_ALIKE = /^(en|de|fr|it|nl|pt|id|ms|ga|ca|sw|und)(-(?!CA$)[A-Z]{2})?$|^en-CA$/i;
+const ENGLISH = /^en(-US)?$/i;
+
+/** What comes before digits and letters, in the order of Unicode's collation. Those before the backtick are punctuation. */
+const SIGNS = "\t\n\v\f\r _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$";
+const PUNCTUATION_LEN = SIGNS.indexOf("`");
+
+/** The common accents in the order of Unicode's collation. */
+const ACCENTS = "\u0301\u0300\u0306\u0302\u030c\u030a\u0308\u030b\u0303\u0307\u0338\u0327\u0328\u0304\u0335";
+
+/** Letters that sort as others with a mark, although Unicode does not decompose them. */
+const LETTERS: Record<string, string> = {
+  ...{ ß: "s\u036fs", æ: "a\u036fe", œ: "o\u036fe", ø: "o\u0338", ł: "l\u0335", đ: "d\u0335", ħ: "h\u0335", ð: "d\u036f", ς: "σ" },
+};
+
+/** Numbers to compare one after the other: of the letters, of their accents, and of their case. */
+type Key = [letters: number[], accents: number[], cases: number[]];
+
+function keyOf(text: string, options: Options): Key {
+  const [letters, accents, cases]: Key = [[], [], []];
+  // Short i is a letter of its own.
+  const plain = /^[ -~]*$/.test(text) ? text : text.normalize("NFKD").replace(/[иИ]\u0306/g, (letter) => letter.normalize());
+  for (const unit of options?.numeric ? (plain.match(/\d+|./gsu) ?? []) : plain) {
+    const lower = unit.toLowerCase();
+    for (const char of options?.numeric && /\d/.test(unit) ? [unit] : (LETTERS[lower] ?? lower)) {
+      const [code, sign] = [char.codePointAt(0) ?? 0, SIGNS.indexOf(char)];
+      if (code >= 0x300 && code < 0x370) {
+        accents.push(ACCENTS.indexOf(char) + 1 || code);
+        continue;
+      }
+      if (sign < 0 ? code < 0x20 || code === 0x7f : options?.ignorePunctuation && sign < PUNCTUATION_LEN) continue;
+      if (sign >= 0) letters.push(sign);
+      else if (code >= 0x30 && code <= 0x39 && options?.numeric) {
+        const digits = char.replace(/^0+(?=.)/, "");
+        letters.push(0x200030, digits.length, ...Array.from(digits, Number));
+      } else letters.push(code < 0x80 || /[\p{L}\p{N}\p{M}]/u.test(char) ? 0x200000 + code : code);
+      accents.push(0);
+      cases.push(Number((unit !== lower) !== (options?.caseFirst === "upper")));
+    }
+  }
+  return [letters, accents, cases];
+}
+
+function compareLists(one: number[], other: number[]): number {
+  for (let at = 0; at < one.length && at < other.length; at++) {
+    if (one[at] !== other[at]) return Math.sign((one[at] as number) - (other[at] as number));
+  }
+  return Math.sign(one.length - other.length);
+}
+
+function compare(one: string, other: string, options: Options): number {
+  // Most names are of letters, digits and spaces, which are in order but for their case.
+  if (!options && /^[ \da-zA-Z]*$/.test(one + other)) {
+    const [first, second] = [one.toLowerCase(), other.toLowerCase()];
+    return first !== second ? (first < second ? -1 : 1) : one === other ? 0 : one > other ? -1 : 1;
+  }
+  const [first, second, sensitivity = "variant"] = [keyOf(one, options), keyOf(other, options), options?.sensitivity];
+  return (
+    compareLists(first[0], second[0]) ||
+    (sensitivity === "variant" || sensitivity === "accent" ? compareLists(first[1], second[1]) : 0) ||
+    (sensitivity === "variant" || sensitivity === "case" ? compareLists(first[2], second[2]) : 0)
+  );
+}
+
+/** Rounds half away from zero, by the decimal digits that `String` shows. */
+function formatNumber(value: number | bigint, options: Options): string {
+  const sign = value < 0 || Object.is(value, -0) ? "-" : "";
+  if (typeof value === "number" && !Number.isFinite(value)) return Number.isNaN(value) ? "NaN" : `${sign}∞`;
+  const isPercent = options?.style === "percent";
+  const least = Number(options?.minimumFractionDigits ?? 0);
+  const most = Number(options?.maximumFractionDigits ?? Math.max(least, isPercent ? 0 : 3));
+  if (!(least >= 0 && least <= most && most <= 100)) throw new RangeError("the fraction digits are from 0 to 100, the minimum first");
+  const [, whole = "", fraction = "", exponent = "0"] = /(\d+)\.?(\d*)(?:e(.*))?/.exec(String(value)) ?? [];
+  const shift = Number(exponent) - fraction.length + most + (isPercent ? 2 : 0);
+  const [digits, scale] = [BigInt(whole + fraction), 10n ** BigInt(Math.abs(shift))];
+  const rounded = String(shift >= 0 ? digits * scale : (digits + scale / 2n) / scale);
+  const padded = rounded.padStart(most + Number(options?.minimumIntegerDigits ?? 1), "0");
+  const [before, after] = [
+    padded.slice(0, padded.length - most),
+    padded
+      .slice(padded.length - most)
+      .replace(/0+$/, "")
+      .padEnd(least, "0"),
+  ];
+  const grouped = options?.useGrouping === false ? before : before.replace(/\B(?=(\d{3})+$)/g, ",");
+  return `${sign}${grouped}${after && `.${after}`}${isPercent ? "%" : ""}`;
+}
+
+const two = (number: number): string => String(number).padStart(2, "0");
+const day = (date: Date): string => `${date.getUTCMonth() + 1}/${date.getUTCDate()}/${date.getUTCFullYear()}`;
+const time = (date: Date): string =>
+  `${date.getUTCHours() % 12 || 12}:${two(date.getUTCMinutes())}:${two(date.getUTCSeconds())} ${date.getUTCHours() < 12 ? "AM" : "PM"}`;
+
+/** Replaces the engine's methods. */
+export function installLocale(warn: (line: string) => void): void {
+  const warned = new Set<string>();
+
+  /** `known` has the options that are honoured, each with its only values if not all are. */
+  function check(method: string, locales: unknown, supported: RegExp, options: Options, known: Record<string, unknown[]>): void {
+    if (locales === undefined && options === undefined) return;
+    const locale = [locales].flat()[0];
+    const ignored = Object.entries(options ?? {})
+      .filter(([key, value]) => value !== undefined && !(Object.hasOwn(known, key) && (!known[key]?.length || known[key].includes(value))))
+      .map(([key]) => `the option ${key}`);
+    if (locale !== undefined && !supported.test(String(locale))) ignored.unshift(`the locale ${locale}`);
+    const words = `${method} ignores ${ignored.join(" and ")}: a match has no Intl, and only American English in UTC`;
+    if (ignored.length === 0 || warned.has(words) || warned.size >= 100) return;
+    warned.add(words);
+    warn(withOrigins(`${caller()}: warning: ${words}`));
+  }
+
+  function define(prototype: object, methods: object): void {
+    for (const [name, value] of Object.entries(methods))
+      Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
+  }
+
+  const collation = { numeric: [], sensitivity: [], caseFirst: [], ignorePunctuation: [], localeMatcher: [], usage: ["sort"] };
+  const casesAlike = /^(?!(tr|az|lt|el)(-|$))/i;
+  define(String.prototype, {
+    localeCompare(this: string, other: unknown, locales?: unknown, options?: Options): number {
+      check("localeCompare", locales, SORTS_ALIKE, options, collation);
+      return compare(String(this), String(other), options);
+    },
+    toLocaleLowerCase(this: string, locales?: unknown): string {
+      check("toLocaleLowerCase", locales, casesAlike, undefined, {});
+      return String(this).toLowerCase();
+    },
+    toLocaleUpperCase(this: string, locales?: unknown): string {
+      check("toLocaleUpperCase", locales, casesAlike, undefined, {});
+      return String(this).toUpperCase();
+    },
+  });
+
+  const digits = { minimumFractionDigits: [], maximumFractionDigits: [], minimumIntegerDigits: [] };
+  for (const prototype of [Number.prototype, BigInt.prototype]) {
+    define(prototype, {
+      toLocaleString(this: number | bigint, locales?: unknown, options?: Options): string {
+        check("toLocaleString", locales, ENGLISH, options, { ...digits, useGrouping: [true, false], style: ["decimal", "percent"] });
+        return formatNumber(this.valueOf(), options);
+      },
+    });
+  }
+
+  for (const prototype of [Array.prototype, Object.getPrototypeOf(Int8Array.prototype)]) {
+    define(prototype, {
+      toLocaleString(this: ArrayLike<number | undefined>, locales?: string, options?: object): string {
+        return Array.from(this, (item) => item?.toLocaleString(locales, options) ?? "").join(",");
+      },
+    });
+  }
+
+  const dates = { toLocaleDateString: day, toLocaleTimeString: time, toLocaleString: (date: Date) => `${day(date)}, ${time(date)}` };
+  for (const [name, format] of Object.entries(dates)) {
+    define(Date.prototype, {
+      [name](this: Date, locales?: unknown, options?: Options): string {
+        check(name, locales, ENGLISH, options, { timeZone: ["UTC"] });
+        return Number.isNaN(this.getTime()) ? "Invalid Date" : format(this);
+      },
+    });
+  }
+}

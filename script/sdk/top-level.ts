@@ -1,0 +1,27 @@
+// Warnings about a script's top level. It runs once, in the build, so what it draws or reads from the clock is the same in every match.
+
+import { GLOBALS } from "./facts.ts";
+import { engine, LEVELS } from "./host.ts";
+import { caller, withOrigins } from "./origins.ts";
+
+/** A stack trace takes some microseconds, and a table of noise may draw millions of numbers. */
+const TRACES_MAX = 10_000;
+
+const uses = new Map<string, string>();
+let traces = 0;
+
+/** Notes that chance or the clock is used while no match runs. */
+export function usedEarly(what: string): void {
+  const place = traces++ < TRACES_MAX ? caller() : undefined;
+  if (place) uses.set(place.replace(/:\d+$/, ""), `${place}: warning: ${what}`);
+}
+
+/** Called when the script of a match has been evaluated. */
+export function warnOfTopLevel(): void {
+  const advice = "runs once, in the build, so its value is the same in every match. Make what depends on it in `start`, or in a field";
+  for (const use of uses.values()) engine.host.log(LEVELS.warn, withOrigins(`${use} ${advice}`));
+  uses.clear();
+  for (const [name, place] of Object.entries(GLOBALS)) {
+    if (!(name in globalThis)) engine.host.log(LEVELS.warn, `${place}: warning: a match has no \`${name}\`, so this throws when it runs`);
+  }
+}

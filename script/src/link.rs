@@ -1,0 +1,309 @@
+//! Makes ES modules of a graph: checks that each name that is imported is exported, and writes each module's imports before its code.
+//!
+//! A module of CommonJS becomes two. One exports a function that runs its code, once, as `require` does. The other, its facade, calls that
+//! function and exports the properties that ES modules ask for.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::ScriptError;
+use crate::files::{has_extension, quoted};
+use crate::graph::{BUILT_IN, Graph, INTEROP, PRODUCTION, with_deep_stack};
+use crate::source::Source;
+use crate::strip::{Binding, Format, How};
+
+/// Exports of a facade: `module.exports`, and what `import *` gets in a bundler and in Node.js.
+const EXPORTS: &str = "$rookery_exports";
+const NAMESPACES: [&str; 2] = ["$rookery_namespace", "$rookery_node_namespace"];
+
+/// A module as it is run.
+pub(crate) struct Linked {
+    pub(crate) name: String,
+    pub(crate) code: String,
+    /// None if it was made here, or is part of `rookery`.
+    pub(crate) source: Option<Arc<Source>>,
+}
+
+struct Linker<'g> {
+    graph: &'g Graph,
+    /// How an import names a module where the code runs.
+    specifier: fn(&str) -> String,
+    formats: Vec<Format>,
+    /// For each module of CommonJS or JSON that an ES module imports, the names that are asked of it.
+    wanted: Vec<Option<BTreeSet<String>>>,
+}
+
+/// The modules of the graph in their order, then the facades.
+pub(crate) fn link(graph: &Graph, specifier: fn(&str) -> String) -> Result<Vec<Linked>, ScriptError> {
+    let mut linker = Linker {
+        graph,
+        specifier,
+        formats: formats(graph),
+        wanted: vec![None; graph.modules.len()],
+    };
+    (0..graph.modules.len()).try_for_each(|index| linker.check(index))?;
+    let modules = graph.modules.iter().enumerate().map(|(index, module)| Linked {
+        name: module.source.name.clone(),
+        code: linker.code(index),
+        source: Some(Arc::clone(&module.source)).filter(|source| !source.name.starts_with(BUILT_IN)),
+    });
+    Ok(modules
+        .chain((0..graph.modules.len()).filter_map(|index| linker.facade(index)))
+        .collect())
+}
+
+/// One file without its types. Its imports name what they did.
+pub fn to_javascript(name: &str, text: &str) -> Result<String, ScriptError> {
+    let stripped = with_deep_stack(|| Source::new(name, text.into(), PRODUCTION))?.stripped;
+    let head = stripped
+        .imports
+        .iter()
+        .map(|import| statement(&import.how, &quoted(&import.specifier), Clone::clone));
+    Ok(format!("{}\n{}", head.collect::<String>(), stripped.code))
+}
+
+/// A universal module that is only run, and of which nothing is imported, is expected to set its global.
+fn formats(graph: &Graph) -> Vec<Format> {
+    let mut formats: Vec<Format> = graph
+        .modules
+        .iter()
+        .map(|module| module.source.stripped.format)
+        .collect();
+    for module in &graph.modules {
+        for (import, imported) in module.source.stripped.imports.iter().zip(&module.imported) {
+            if let Ok(imported) = *imported
+                && formats[imported] == Format::Universal
+                && !matches!(&import.how, How::Import(bindings) if bindings.is_empty())
+            {
+                formats[imported] = Format::CommonJs;
+            }
+        }
+    }
+    let settled = |format| {
+        if format == Format::Universal {
+            Format::Module
+        } else {
+            format
+        }
+    };
+    formats.into_iter().map(settled).collect()
+}
+
+/// The name of an export, which may be any string.
+fn export_name(name: &str) -> String {
+    let is_word = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$');
+    match name.bytes().all(is_word) && name.starts_with(|first: char| !first.is_ascii_digit()) {
+        true => name.into(),
+        false => quoted(name),
+    }
+}
+
+/// An import other than `require`. `theirs` gets the name that a binding asks for, and returns the one to import.
+fn statement(how: &How, from: &str, theirs: impl Fn(&Option<String>) -> Option<String>) -> String {
+    let list = |verb: &str, bindings: &[Binding], ours: fn(&str) -> String| {
+        let (mut named, mut whole) = (Vec::new(), String::new());
+        for binding in bindings {
+            match theirs(&binding.theirs) {
+                Some(name) => named.push(format!("{} as {}", export_name(&name), ours(&binding.ours))),
+                None => whole = format!("{verb} * as {} from {from}; ", ours(&binding.ours)),
+            }
+        }
+        match (named.is_empty(), whole.is_empty()) {
+            (true, true) => format!("import {from}; "),
+            (true, false) => whole,
+            (false, _) => format!("{whole}{verb} {{ {} }} from {from}; ", named.join(", ")),
+        }
+    };
+    match how {
+        How::Import(bindings) => list("import", bindings, str::to_owned),
+        How::Export(bindings) => list("export", bindings, export_name),
+        How::ExportAll => format!("export * from {from}; "),
+        How::Later(function) => {
+            let then = theirs(&None).map(|name| format!(".then((facade) => facade.{name})"));
+            format!(
+                "function {function}() {{ return import({from}){}; }} ",
+                then.unwrap_or_default()
+            )
+        }
+        How::Require | How::RequirePerhaps => String::new(),
+    }
+}
+
+impl Linker<'_> {
+    fn source(&self, index: usize) -> &Source {
+        &self.graph.modules[index].source
+    }
+
+    fn address(&self, name: &str) -> String {
+        quoted(&(self.specifier)(name))
+    }
+
+    fn facade_name(&self, index: usize) -> String {
+        format!("{}?exports", self.source(index).name)
+    }
+
+    fn check(&mut self, index: usize) -> Result<(), ScriptError> {
+        let module = &self.graph.modules[index];
+        for (import, imported) in module.source.stripped.imports.iter().zip(&module.imported) {
+            let (Ok(imported), false) = (imported.as_ref().copied(), import.is_require()) else {
+                continue;
+            };
+            let wanted = self.wanted[imported].get_or_insert_default();
+            if matches!(import.how, How::ExportAll) {
+                wanted.extend(self.graph.modules[imported].source.stripped.exports.iter().cloned());
+            }
+            for Binding { theirs, at, .. } in import.bindings() {
+                if let Some(name) = theirs
+                    && let Err(why) = self.ask(imported, name)
+                {
+                    let is_typed =
+                        matches!(import.how, How::Export(_)) && has_extension(&module.source.name, &["ts", "mts"]);
+                    let hint = if is_typed {
+                        "; for a type, write `export type`"
+                    } else {
+                        ""
+                    };
+                    return Err(self
+                        .graph
+                        .fault(index, *at, format!("{:?} {why}{hint}", import.specifier)));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Follows `export *`. CommonJS may have any name, so it is asked for one that no ES module has.
+    fn ask(&mut self, index: usize, name: &str) -> Result<(), String> {
+        let (mut waiting, mut seen) = (vec![index], BTreeSet::from([index]));
+        let (mut having, mut open) = (Vec::new(), Vec::new());
+        while let Some(index) = waiting.pop() {
+            let module = &self.graph.modules[index];
+            if module.source.stripped.exports.contains(name) {
+                having.push(index);
+            } else if self.formats[index] == Format::CommonJs {
+                open.push(index);
+            } else if name != "default" {
+                let imports = module.source.stripped.imports.iter().zip(&module.imported);
+                let stars = imports.filter(|(import, _)| matches!(import.how, How::ExportAll));
+                waiting.extend(
+                    stars
+                        .filter_map(|(_, star)| star.as_ref().ok())
+                        .filter(|star| seen.insert(**star)),
+                );
+            }
+        }
+        // Modules that pass a name on may all mean one variable.
+        let mut own = having.iter().map(|index| self.source(*index)).filter(|source| {
+            let mut bindings = source.stripped.imports.iter().flat_map(|import| import.bindings());
+            !bindings.any(|binding| binding.ours == name)
+        });
+        if let (Some(one), Some(other)) = (own.next(), own.next()) {
+            return Err(format!(
+                "has two exports `{name}`, from {} and from {}",
+                other.name, one.name
+            ));
+        }
+        match having.first().or(open.last()) {
+            Some(index) => drop(self.wanted[*index].get_or_insert_default().insert(name.into())),
+            None if name == "default" => return Err("has no default export".into()),
+            None => return Err(format!("has no export `{name}`")),
+        }
+        Ok(())
+    }
+
+    /// One line of its own, the module's code, and what follows that.
+    fn code(&self, index: usize) -> String {
+        let (module, is_commonjs) = (&self.graph.modules[index], self.formats[index] == Format::CommonJs);
+        let (mut head, mut cases, mut required) = (String::new(), String::new(), BTreeSet::new());
+        for (import, imported) in module.source.stripped.imports.iter().zip(&module.imported) {
+            if import.is_require() {
+                if required.insert(&import.specifier) {
+                    let action = self.required(imported, &format!("$rookery_{}", required.len()), &mut head);
+                    cases += &format!("case {}: {action}; ", quoted(&import.specifier));
+                }
+                continue;
+            }
+            head += &match imported {
+                Ok(imported) if self.formats[*imported] == Format::CommonJs => {
+                    let for_node = module.is_written_for_node;
+                    statement(
+                        &import.how,
+                        &self.address(&self.facade_name(*imported)),
+                        |theirs| match theirs.as_deref() {
+                            None => Some(NAMESPACES[usize::from(for_node)].into()),
+                            Some("default") if for_node => Some(EXPORTS.into()),
+                            Some(name) => Some(name.into()),
+                        },
+                    )
+                }
+                Ok(imported) => statement(&import.how, &self.address(&self.source(*imported).name), Clone::clone),
+                // A browser may know it: it can be a URL.
+                Err(_) => statement(&import.how, &quoted(&import.specifier), Clone::clone),
+            };
+        }
+        if is_commonjs || !required.is_empty() {
+            head += &format!(
+                "import * as $rookery from {}; function require(name) {{ switch (name) {{ {cases}}} return $rookery.unknown(name); }} ",
+                self.address(INTEROP)
+            );
+        }
+        let code = &module.source.stripped.code;
+        match self.formats[index] {
+            // A `var` and a function, since a circle of `require` calls this before the module is evaluated.
+            Format::CommonJs => format!(
+                "{head}var $rookery_module; export function $rookery_load() {{ \
+                 return $rookery.load($rookery_module ??= {{ exports: {{}} }}, function (exports, module) {{\n{code}}}); }}\n"
+            ),
+            Format::Json => format!("\n{code}{}", self.properties(index)),
+            Format::Module | Format::Universal => format!("{head}\n{code}"),
+        }
+    }
+
+    /// The statement of `require` for one specifier. What it needs is imported as `local`.
+    fn required(&self, imported: &Result<usize, String>, local: &str, head: &mut String) -> String {
+        let imported = match imported {
+            Ok(imported) => *imported,
+            Err(why) => return format!("return $rookery.missing({})", quoted(why)),
+        };
+        let (binding, value) = match self.formats[imported] {
+            Format::CommonJs => (format!("{{ $rookery_load as {local} }}"), format!("{local}()")),
+            Format::Json => (local.into(), local.into()),
+            Format::Module | Format::Universal => (format!("* as {local}"), format!("$rookery.exportsOf({local})")),
+        };
+        *head += &format!("import {binding} from {}; ", self.address(&self.source(imported).name));
+        format!("return {value}")
+    }
+
+    /// Exports the properties of `value` that are asked for.
+    fn properties(&self, index: usize) -> String {
+        let names = self.wanted[index]
+            .iter()
+            .flatten()
+            .filter(|name| !matches!(name.as_str(), "default" | "__esModule"));
+        let export = |(number, name): (usize, &String)| {
+            format!(
+                "const _{number} = value?.[{}];\nexport {{ _{number} as {} }};\n",
+                quoted(name),
+                export_name(name)
+            )
+        };
+        names.enumerate().map(export).collect()
+    }
+
+    fn facade(&self, index: usize) -> Option<Linked> {
+        let [bundled, in_node] = NAMESPACES;
+        (self.formats[index] == Format::CommonJs && self.wanted[index].is_some()).then(|| Linked {
+            name: self.facade_name(index),
+            code: format!(
+                "import {{ defaultOf, namespaceOf }} from {};\nimport {{ $rookery_load }} from {};\n\
+                 const value = $rookery_load(), main = defaultOf(value);\n\
+                 const {bundled} = namespaceOf(value, main), {in_node} = main === value ? {bundled} : namespaceOf(value, value);\n\
+                 export {{ main as default, value as {EXPORTS}, {bundled}, {in_node} }};\n{}",
+                self.address(INTEROP),
+                self.address(&self.source(index).name),
+                self.properties(index)
+            ),
+            source: None,
+        })
+    }
+}

@@ -1,0 +1,330 @@
+//! Which file an import means, by the rules that bundlers for browsers share.
+//!
+//! A name that is no path is tried as an alias of the `tsconfig.json`, an entry of `imports`, the importer's own package, and a package in
+//! `node_modules`. A package is known by its real directory, which is all that workspaces and pnpm need.
+
+mod json;
+mod tsconfig;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use self::json::Json;
+use crate::files::{Files, has_extension, is_installed, is_script, joined, parent, real};
+
+/// The modules of Node.js that have a name without `node:`.
+const NODE: &str = "assert async_hooks buffer child_process cluster console constants crypto dgram diagnostics_channel dns domain events \
+    fs http http2 https inspector module net os path perf_hooks process punycode querystring readline repl stream string_decoder sys \
+    timers tls trace_events tty url util v8 vm wasi worker_threads zlib";
+
+const OWN_EXTENSIONS: [&str; 7] = ["ts", "js", "mts", "mjs", "cts", "cjs", "json"];
+/// A package may have its sources beside what was compiled from them.
+const INSTALLED_EXTENSIONS: [&str; 7] = ["js", "mjs", "cjs", "json", "ts", "mts", "cts"];
+
+/// The condition of that name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Verb {
+    Import,
+    Require,
+}
+
+pub(crate) struct Resolver<'f> {
+    pub(crate) files: &'f mut Files,
+    /// Besides `default` and the verb.
+    conditions: Vec<&'static str>,
+    /// What runs the code, for messages: "a match".
+    runner: &'static str,
+    parsed: BTreeMap<PathBuf, Rc<Json>>,
+}
+
+/// A directory with a `package.json`.
+struct Package {
+    dir: PathBuf,
+    manifest: Rc<Json>,
+}
+
+fn is_relative(specifier: &str) -> bool {
+    matches!(specifier.split('/').next(), Some("." | ".."))
+}
+
+impl<'f> Resolver<'f> {
+    pub(crate) fn new(files: &'f mut Files, conditions: Vec<&'static str>, runner: &'static str) -> Self {
+        Self {
+            files,
+            conditions,
+            runner,
+            parsed: BTreeMap::new(),
+        }
+    }
+
+    /// The file, or none where a package wants nothing in a browser.
+    pub(crate) fn resolve(&mut self, from: &Path, specifier: &str, verb: Verb) -> Result<Option<PathBuf>, String> {
+        let own = self.package_of(from)?;
+        let replaced = own.as_ref().filter(|_| !is_relative(specifier)).and_then(|own| {
+            let replacement = own
+                .manifest
+                .get("browser")
+                .fields()
+                .iter()
+                .find(|(name, _)| name == specifier)?;
+            Some((own.dir.join("package.json"), replacement.1.text()))
+        });
+        let file = match replaced {
+            Some((_, None)) => return Ok(None),
+            Some((manifest, Some(other))) => self.find(&manifest, other, verb)?,
+            None => self.find(from, specifier, verb)?,
+        };
+        let Some(file) = self.for_browsers(file, verb)? else {
+            return Ok(None);
+        };
+        let name = self.files.name(&file);
+        if has_extension(&file, &["node"]) {
+            Err(format!(
+                "{name} is an addon for Node.js, which {} cannot load",
+                self.runner
+            ))
+        } else if is_script(&file) || has_extension(&file, &["json"]) {
+            Ok(Some(file))
+        } else {
+            Err(format!("{name} cannot be imported, only .ts, .js and .json files"))
+        }
+    }
+
+    /// Whether Node.js would run the file as an ES module. For such a file the default export of CommonJS is always `module.exports`.
+    pub(crate) fn is_written_for_node(&mut self, file: &Path) -> bool {
+        has_extension(file, &["mjs", "mts"])
+            || is_installed(&self.files.name(file))
+                && matches!(self.package_of(file), Ok(Some(own)) if own.manifest.get("type").text() == Some("module"))
+    }
+
+    fn find(&mut self, from: &Path, specifier: &str, verb: Verb) -> Result<PathBuf, String> {
+        if is_relative(specifier) {
+            let path = joined(parent(from), specifier);
+            let is_dir = matches!(specifier.rsplit('/').next(), Some("" | "." | ".."));
+            let found = if is_dir {
+                self.directory(&path, verb)?
+            } else {
+                self.file_or_directory(&path, verb)?
+            };
+            return match (found, real(from)) {
+                (Some(found), _) => Ok(found),
+                (None, real) if real != from => self.find(&real, specifier, verb),
+                (None, _) => Err(format!("there is no file {}", self.files.name(&path))),
+            };
+        }
+        if !is_installed(&self.files.name(from)) {
+            for alias in self.aliases(parent(from), specifier)? {
+                if let Some(found) = self.file_or_directory(&alias, verb)? {
+                    return Ok(found);
+                }
+            }
+        }
+        if !specifier.starts_with('#') {
+            return self.in_packages(from, specifier, verb);
+        }
+        let missing = || format!("{specifier:?} is not among the `imports` of a package.json");
+        let own = self.package_of(from)?.ok_or_else(missing)?;
+        let (target, star) = own.manifest.get("imports").matching(specifier).ok_or_else(missing)?;
+        match self
+            .choose(target, verb)
+            .flatten()
+            .ok_or_else(missing)?
+            .replace('*', star)
+        {
+            target if is_relative(&target) => self.target(&own, &target),
+            target => self.in_packages(&own.dir.join("package.json"), &target, verb),
+        }
+    }
+
+    fn in_packages(&mut self, from: &Path, specifier: &str, verb: Verb) -> Result<PathBuf, String> {
+        let slashes = specifier.match_indices('/').map(|(at, _)| at);
+        let end = slashes.into_iter().nth(usize::from(specifier.starts_with('@')));
+        let (name, rest) = specifier.split_at(end.unwrap_or(specifier.len()));
+        let needs_node = format!(
+            "{specifier:?} is a module of Node.js, which {} does not have",
+            self.runner
+        );
+        if name.starts_with("node:") {
+            return Err(needs_node);
+        }
+        if name.is_empty() || name.contains(':') {
+            return Err(format!(
+                "{specifier:?} cannot be imported, only packages and files by a path that begins with ./ or ../"
+            ));
+        }
+        if let Some(own) = self.package_of(from)?
+            && own.manifest.get("name").text() == Some(name)
+            && *own.manifest.get("exports") != Json::None
+        {
+            return self.exported(&own, name, rest, verb);
+        }
+        let mut lacking = None;
+        for dir in parent(&real(from))
+            .ancestors()
+            .filter(|dir| !dir.ends_with("node_modules"))
+        {
+            let link = dir.join("node_modules").join(name);
+            // Looked for by the link, which an installation changes.
+            let manifest = self.json(&link.join("package.json"))?;
+            let dir = real(&link);
+            if let Some(manifest) = manifest {
+                lacking.get_or_insert(name);
+                if *manifest.get("exports") != Json::None {
+                    return self.exported(&Package { dir, manifest }, name, rest, verb);
+                }
+            }
+            if let Some(found) = self.file_or_directory(&joined(&dir, &format!(".{rest}")), verb)? {
+                return Ok(found);
+            }
+        }
+        Err(match lacking {
+            Some(_) if rest.is_empty() => {
+                format!("the package {name} lacks the file that its package.json names; is it built?")
+            }
+            Some(_) => format!("the package {name} has no file .{rest}"),
+            None if NODE.split(' ').any(|module| module == name) => needs_node,
+            None => format!("the package {name} is not installed; try `npm install {name}`"),
+        })
+    }
+
+    /// `rest` is empty, or begins with a slash.
+    fn exported(&mut self, package: &Package, name: &str, rest: &str, verb: Verb) -> Result<PathBuf, String> {
+        let (exports, path) = (package.manifest.get("exports"), format!(".{rest}"));
+        let entry = match exports.fields().first() {
+            Some((key, _)) if key.starts_with('.') => exports.matching(&path),
+            Some(_) | None => rest.is_empty().then_some((exports, "")),
+        };
+        match entry.map(|(target, star)| (self.choose(target, verb), star, target)) {
+            Some((Some(Some(target)), star, _)) => self.target(package, &target.replace('*', star)),
+            Some((None, _, target)) if !target.fields().is_empty() => {
+                let conditions: Vec<&str> = target.fields().iter().map(|(key, _)| key.as_str()).collect();
+                let (conditions, runner) = (conditions.join(", "), self.runner);
+                Err(format!(
+                    "the package {name} exports {path:?} only under the conditions {conditions}, and {runner} meets none"
+                ))
+            }
+            Some(_) | None => Err(format!("the package {name} does not export {path:?}")),
+        }
+    }
+
+    /// The first target whose conditions hold. `Some(None)` is a `null` there, which hides the entry.
+    fn choose<'j>(&self, target: &'j Json, verb: Verb) -> Option<Option<&'j str>> {
+        let holds = |condition: &str| match condition {
+            "default" => true,
+            "import" => verb == Verb::Import,
+            "require" => verb == Verb::Require,
+            other => self.conditions.contains(&other),
+        };
+        match target {
+            Json::Text(target) => Some(Some(target)),
+            Json::None | Json::Other => Some(None),
+            Json::List(targets) => targets
+                .iter()
+                .find_map(|target| self.choose(target, verb).flatten())
+                .map(Some),
+            Json::Object(targets) => targets
+                .iter()
+                .filter(|(key, _)| holds(key))
+                .find_map(|(_, target)| self.choose(target, verb)),
+        }
+    }
+
+    fn target(&mut self, package: &Package, target: &str) -> Result<PathBuf, String> {
+        let path = joined(&package.dir, target);
+        let found = path.starts_with(&package.dir).then(|| self.file(&path)).flatten();
+        let manifest = self.files.name(&package.dir.join("package.json"));
+        found.ok_or_else(|| format!("{manifest} names {target}, which is no file of that package; is it built?"))
+    }
+
+    /// What the field `browser` of the file's package has in its place.
+    fn for_browsers(&mut self, file: PathBuf, verb: Verb) -> Result<Option<PathBuf>, String> {
+        let Some(package) = self.package_of(&file)? else {
+            return Ok(Some(file));
+        };
+        let means_it = |key: &str| {
+            let path = joined(&package.dir, key);
+            path == file
+                || is_relative(key)
+                    && (path == file.with_extension("") || path.join("index") == file.with_extension(""))
+        };
+        match package
+            .manifest
+            .get("browser")
+            .fields()
+            .iter()
+            .find(|(key, _)| means_it(key))
+        {
+            Some((_, Json::Text(other))) => match self.file_or_directory(&joined(&package.dir, other), verb)? {
+                Some(found) => Ok(Some(found)),
+                None => self.find(&package.dir.join("package.json"), other, verb).map(Some),
+            },
+            Some((_, Json::None)) => Ok(None),
+            Some(_) | None => Ok(Some(file)),
+        }
+    }
+
+    fn file_or_directory(&mut self, path: &Path, verb: Verb) -> Result<Option<PathBuf>, String> {
+        self.file(path)
+            .map_or_else(|| self.directory(path, verb), |file| Ok(Some(file)))
+    }
+
+    /// The extension may be left out, or be that of the JavaScript which a file of TypeScript becomes.
+    fn file(&mut self, path: &Path) -> Option<PathBuf> {
+        let extensions = if is_installed(&self.files.name(path)) {
+            INSTALLED_EXTENSIONS
+        } else {
+            OWN_EXTENSIONS
+        };
+        let compiled = [("js", "ts"), ("mjs", "mts"), ("cjs", "cts")]
+            .into_iter()
+            .find(|(js, _)| has_extension(path, &[js]));
+        let mut candidates = std::iter::once(path.to_owned())
+            .chain(extensions.iter().map(|extension| path.with_added_extension(extension)))
+            .chain(compiled.map(|(_, ts)| path.with_extension(ts)));
+        candidates.find(|file| self.files.look_for(file).is_some())
+    }
+
+    fn directory(&mut self, dir: &Path, verb: Verb) -> Result<Option<PathBuf>, String> {
+        let fields = match verb {
+            Verb::Import => ["browser", "module", "main"],
+            // What `require` gets of an ES module is an object, where the caller may expect a function.
+            Verb::Require => ["browser", "main", "module"],
+        };
+        let manifest = self.json(&dir.join("package.json"))?;
+        let mains = manifest
+            .iter()
+            .flat_map(|manifest| fields.map(|field| manifest.get(field).text()));
+        let mains = mains.flatten().map(|main| joined(dir, main)).filter(|main| main != dir);
+        let mut candidates = mains
+            .flat_map(|main| [main.clone(), main.join("index")])
+            .chain([dir.join("index")]);
+        Ok(candidates.find_map(|path| self.file(&path)))
+    }
+
+    /// A `package.json` that only says `type`, as in many a `dist/`, counts too: Node.js does the same.
+    fn package_of(&mut self, file: &Path) -> Result<Option<Package>, String> {
+        for dir in parent(file)
+            .ancestors()
+            .take_while(|dir| !dir.ends_with("node_modules"))
+        {
+            if let Some(manifest) = self.json(&dir.join("package.json"))? {
+                return Ok(Some(Package {
+                    dir: dir.into(),
+                    manifest,
+                }));
+            }
+        }
+        Ok(None)
+    }
+
+    fn json(&mut self, path: &Path) -> Result<Option<Rc<Json>>, String> {
+        if self.files.look_for(path).is_some() && !self.parsed.contains_key(path) {
+            let text = self.files.read(path);
+            let json = text.and_then(|text| Json::parse(&text).map_err(|error| format!("is not JSON: {error}")));
+            let json = json.map_err(|why| format!("{} {why}", self.files.name(path)))?;
+            self.parsed.insert(path.into(), json.into());
+        }
+        Ok(self.parsed.get(path).cloned())
+    }
+}

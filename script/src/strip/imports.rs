@@ -1,0 +1,158 @@
+//! What a module imports and exports. Its statements that name other modules are taken out, and `link` writes them anew.
+
+use std::collections::BTreeSet;
+
+use oxc_ast::ast::{
+    BindingIdentifier, Declaration, ImportDeclarationSpecifier, ModuleExportName, Program, Statement, StringLiteral,
+    WithClause,
+};
+use oxc_span::GetSpan;
+
+use super::Fault;
+
+#[derive(Debug)]
+pub(crate) struct Import {
+    pub(crate) specifier: String,
+    /// The offset of the specifier in the file.
+    pub(crate) at: usize,
+    pub(crate) how: How,
+}
+
+#[derive(Debug)]
+pub(crate) enum How {
+    /// `import … from`
+    Import(Vec<Binding>),
+    /// `export … from`
+    Export(Vec<Binding>),
+    /// `export * from`
+    ExportAll,
+    /// A `require` that runs whenever the module does.
+    Require,
+    /// A `require` in a function, a branch or a `try`.
+    RequirePerhaps,
+    /// `import()`, which has become a call of the function with this name.
+    Later(String),
+}
+
+#[derive(Debug)]
+pub(crate) struct Binding {
+    /// The export of the other module; none for all of them as one object.
+    pub(crate) theirs: Option<String>,
+    pub(crate) ours: String,
+    pub(crate) at: usize,
+}
+
+impl Import {
+    pub(super) fn new(source: &StringLiteral<'_>, how: How) -> Self {
+        Self {
+            specifier: source.value.to_string(),
+            at: source.span.start as usize,
+            how,
+        }
+    }
+
+    pub(crate) fn is_require(&self) -> bool {
+        matches!(self.how, How::Require | How::RequirePerhaps)
+    }
+
+    pub(crate) fn bindings(&self) -> &[Binding] {
+        match &self.how {
+            How::Import(bindings) | How::Export(bindings) => bindings,
+            How::ExportAll | How::Require | How::RequirePerhaps | How::Later(_) => &[],
+        }
+    }
+}
+
+/// The values that a declaration names.
+pub(super) fn declared<'d, 'a>(declaration: &'d Declaration<'a>) -> Vec<&'d BindingIdentifier<'a>> {
+    match declaration {
+        Declaration::VariableDeclaration(variables) => {
+            let declarations = variables.declarations.iter();
+            declarations.flat_map(|one| one.id.get_binding_identifiers()).collect()
+        }
+        Declaration::TSTypeAliasDeclaration(_) | Declaration::TSInterfaceDeclaration(_) => Vec::new(),
+        _ => declaration.id().into_iter().collect(),
+    }
+}
+
+/// Of a program without types: its imports, and the names that it exports, but for those of `export *`.
+pub(super) fn take(program: &mut Program<'_>) -> Result<(Vec<Import>, BTreeSet<String>), Fault> {
+    let (mut imports, mut exports) = (Vec::new(), BTreeSet::new());
+    let name = |name: &ModuleExportName<'_>| name.name().to_string();
+    for statement in &program.body {
+        let (source, attributes, how) = match statement {
+            Statement::ImportDeclaration(import) if import.phase.is_some() => {
+                return Err((
+                    import.span.start as usize,
+                    "`import defer` and `import source` are not supported".into(),
+                ));
+            }
+            Statement::ImportDeclaration(import) => {
+                let bindings = import.specifiers.iter().flatten().map(|specifier| Binding {
+                    theirs: match specifier {
+                        ImportDeclarationSpecifier::ImportSpecifier(named) => Some(name(&named.imported)),
+                        ImportDeclarationSpecifier::ImportDefaultSpecifier(_) => Some("default".into()),
+                        ImportDeclarationSpecifier::ImportNamespaceSpecifier(_) => None,
+                    },
+                    ours: specifier.local().name.to_string(),
+                    at: specifier.span().start as usize,
+                });
+                (&import.source, &import.with_clause, How::Import(bindings.collect()))
+            }
+            Statement::ExportFromDeclaration(export) => {
+                let bindings = export.specifiers.iter().map(|specifier| Binding {
+                    theirs: Some(name(&specifier.local)),
+                    ours: name(&specifier.exported),
+                    at: specifier.span.start as usize,
+                });
+                (&export.source, &export.with_clause, How::Export(bindings.collect()))
+            }
+            Statement::ExportAllDeclaration(export) => {
+                let whole = export.exported.as_ref().map(|ours| Binding {
+                    theirs: None,
+                    ours: name(ours),
+                    at: export.span.start as usize,
+                });
+                let how = whole.map_or(How::ExportAll, |whole| How::Export(vec![whole]));
+                (&export.source, &export.with_clause, how)
+            }
+            Statement::ExportDeclaration(export) => {
+                exports.extend(declared(&export.declaration).iter().map(|id| id.name.to_string()));
+                continue;
+            }
+            Statement::ExportNamedDeclaration(export) => {
+                exports.extend(export.specifiers.iter().map(|specifier| name(&specifier.exported)));
+                continue;
+            }
+            Statement::ExportDefaultDeclaration(_) => {
+                exports.insert("default".into());
+                continue;
+            }
+            _ => continue,
+        };
+        attributes.as_deref().map_or(Ok(()), check_attributes)?;
+        if let How::Export(bindings) = &how {
+            exports.extend(bindings.iter().map(|binding| binding.ours.clone()));
+        }
+        imports.push(Import::new(source, how));
+    }
+    program.body.retain(|statement| match statement {
+        Statement::ImportDeclaration(_) | Statement::ExportFromDeclaration(_) | Statement::ExportAllDeclaration(_) => {
+            false
+        }
+        Statement::ExportNamedDeclaration(export) => !export.specifiers.is_empty(),
+        _ => true,
+    });
+    Ok((imports, exports))
+}
+
+/// A file of JSON becomes a module like any other, so that attribute is dropped. Others would change what is imported.
+fn check_attributes(clause: &WithClause<'_>) -> Result<(), Fault> {
+    match clause.with_entries.iter().find(|entry| entry.value.value != "json") {
+        Some(entry) => Err((
+            entry.span.start as usize,
+            "the only attribute of an import is `type: \"json\"`".into(),
+        )),
+        None => Ok(()),
+    }
+}
