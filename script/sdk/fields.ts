@@ -6,10 +6,10 @@
 import { type Captured, capturedBy, isMadeAnew } from "./closures.ts";
 import { type Counter, isTopLevel, type Name, NameWriter, setCounters } from "./constants.ts";
 import { parseDeep } from "./deep-json.ts";
-import { enter } from "./globals.ts";
 import { type Host, LEVELS } from "./host.ts";
 import type { Context, Match, MatchClass } from "./rookery.d.ts";
 import { pack } from "./state.ts";
+import { DRAWS_MAX, setTape, type Tape } from "./tape.ts";
 import type { Timeouts } from "./timeouts.ts";
 import { type Constant, type Fields, unpack } from "./unpack.ts";
 
@@ -25,9 +25,9 @@ interface SavedFields {
   counters?: Counter[];
   /** Fields that the constructor makes, and that the match has deleted. */
   deleted?: string[];
-  /** Fields whose functions may depend on `draws`, which are packed. */
+  /** Fields whose functions may depend on `draws`. */
   drawn?: string[];
-  draws?: unknown;
+  draws?: number[];
 }
 
 /** What the object is made for. */
@@ -36,74 +36,70 @@ interface Owner {
   readonly timeouts: Timeouts;
 }
 
-/** More random numbers than these are not worth writing with each save. */
-const DRAWS_MAX = 4_096;
-
-const DRAWING: PropertyKey[] = ["unit", "below", "bits", "now", "unix"];
-
 const REMEDY = "Keep what it is made of in other fields, and make it anew in `load`";
 
-/** While a constructor runs: what it has drawn, and what it is to draw. */
-let tape: { draws: unknown[]; given: unknown[] } | undefined;
-
-function draw(fresh: () => unknown): unknown {
-  if (!tape) return fresh();
-  const { draws, given } = tape;
-  const value = draws.length < given.length ? given[draws.length] : fresh();
-  if (draws.length <= DRAWS_MAX) draws.push(value);
-  return value;
+/** An object as its constructor has left it. */
+export interface Constructed extends Tape {
+  game: Match;
+  /** For each field its key, and then its value if that is a function. */
+  fields: unknown[];
 }
 
-const TAPED_HOST: ProxyHandler<Host> = {
-  get(host, key) {
-    const call = (...values: unknown[]): unknown => Reflect.get(host, key).apply(host, values);
-    return DRAWING.includes(key) ? (...values: unknown[]) => draw(() => call(...values)) : call;
-  },
-};
+/** Every match runs this, and pays a page of memory for each built-in object that it touches. So it calls none. */
+export function construct(logic: MatchClass, given?: number[]): Constructed {
+  const made: Constructed = { draws: undefined, given, game: logic as Match, fields: [] };
+  setTape(made);
+  try {
+    made.game = new logic();
+  } finally {
+    setTape(undefined);
+  }
+  let length = 0;
+  for (const key in made.game) {
+    made.fields[length++] = key;
+    made.fields[length++] = functionAt(made.game as Fields, key);
+  }
+  return made;
+}
 
-const PlainDate = Date;
-const tapedNow = (): unknown => draw(PlainDate.now);
-const TapedDate: DateConstructor = new Proxy(Date, {
-  get: (date, key) => (key === "now" ? tapedNow : Reflect.get(date, key)),
-  construct: (date, values, kind) => Reflect.construct(date, values.length > 0 ? values : [tapedNow()], kind === TapedDate ? date : kind),
-});
+function functionAt(game: Fields, key: string): unknown {
+  try {
+    return typeof game[key] === "function" ? game[key] : undefined;
+  } catch {
+    // A getter that needs a match that has started.
+  }
+}
 
+/** Saves and loads the fields of one object. */
 export class GameObject {
   readonly game: Match;
-  readonly #keys: string[];
+  readonly #keys: string[] = [];
   /** The functions that the constructor has put into fields. */
   readonly #made = new Map<string, unknown>();
-  readonly #draws: unknown[] = [];
+  readonly #draws: number[];
   /** What `capturedBy` and `isMadeAnew` have said of each field. */
   #verdicts: Map<string, Captured | boolean> | undefined;
 
   constructor(
     private readonly logic: MatchClass,
     private readonly owner: Owner,
-    given: unknown[] = [],
+    { game, fields, draws = [] }: Constructed,
   ) {
-    const [before, date] = [tape, Date];
-    tape = { draws: this.#draws, given };
-    enter({ host: new Proxy(owner.host, TAPED_HOST), timeouts: owner.timeouts });
-    if (date === PlainDate) globalThis.Date = TapedDate;
-    try {
-      this.game = new logic();
-    } finally {
-      [tape, globalThis.Date] = [before, date];
-      enter(owner);
-    }
-    this.#keys = Object.keys(this.game);
-    for (const key of this.#keys) {
-      const value = Object.getOwnPropertyDescriptor(this.game, key)?.value;
-      if (typeof value === "function") this.#made.set(key, value);
+    this.game = game;
+    this.#draws = draws;
+    for (let at = 0; at < fields.length; at += 2) {
+      const key = fields[at] as string;
+      if (key in Object.getPrototypeOf(game) && !Object.hasOwn(game, key)) continue;
+      this.#keys.push(key);
+      if (fields[at + 1]) this.#made.set(key, fields[at + 1]);
     }
   }
 
   /** Makes the object from what `save` wrote. Returns it with the saved fields, or why this version cannot take them. */
   static load(logic: MatchClass, owner: Owner, ctx: Context, text: string): [GameObject, unknown] | string {
-    const { timeouts, fields, names = [], constants = [], counters = [], deleted = [], drawn = [], draws } = parseDeep(text) as SavedFields;
-    const given = draws === undefined ? [] : (unpack(draws) as unknown[]);
-    const object = new GameObject(logic, owner, given);
+    const saved = parseDeep(text) as SavedFields;
+    const { timeouts, fields, names = [], constants = [], counters = [], deleted = [], drawn = [], draws: given = [] } = saved;
+    const object = new GameObject(logic, owner, construct(logic, given));
     const { game } = object;
     const changed = drawn.find((key) => object.#made.has(key) && !logic.transient?.includes(key));
     if (changed !== undefined && object.#draws.length !== given.length) {
@@ -142,7 +138,7 @@ export class GameObject {
     const counters = names.changedCounters();
     if (names.names.length > 0) Object.assign(saved, { names: names.names, constants, counters });
     if (deleted.length > 0) saved.deleted = deleted;
-    if (drawn.length > 0) Object.assign(saved, { drawn, draws: pack(this.#draws) });
+    if (drawn.length > 0) Object.assign(saved, { drawn, draws: this.#draws });
     return FIELDS + JSON.stringify(saved).slice(1);
   }
 

@@ -4,7 +4,7 @@ import { CODECS, type Codec } from "./codec.ts";
 import { declare, listTopLevel } from "./constants.ts";
 import { contextOf } from "./context.ts";
 import { parseDeep } from "./deep-json.ts";
-import { FIELDS, GameObject } from "./fields.ts";
+import { type Constructed, construct, FIELDS, GameObject } from "./fields.ts";
 import { enter } from "./globals.ts";
 import { engine, type Host, LEAVE_REASONS, type Pairs, type Payload, ROLES } from "./host.ts";
 import { manifestOf, manifestRow } from "./manifest.ts";
@@ -24,6 +24,8 @@ export class Runner {
   private readonly ctx: Context;
   /** Made when the match begins, so that initial values of fields may draw random numbers. */
   game: Match = {};
+  private constructed: Constructed | undefined;
+  /** Made by the first `save` or by `load`. */
   private object: GameObject | undefined;
 
   constructor(
@@ -45,7 +47,8 @@ export class Runner {
   }
 
   start(setup: SetupRow): string | undefined {
-    this.adopt(new GameObject(this.logic, this));
+    this.constructed = construct(this.logic);
+    this.game = this.constructed.game;
     return refusalOf(() => this.game.start?.(this.ctx, this.setupOf(setup)));
   }
 
@@ -101,7 +104,8 @@ export class Runner {
 
   save(): Payload {
     if (this.game.save) return this.codec.encode(this.game.save());
-    return (this.object as GameObject).save(this.ctx);
+    this.object ??= new GameObject(this.logic, this, this.constructed as Constructed);
+    return this.object.save(this.ctx);
   }
 
   load(setup: SetupRow, by: string, saved: Payload): string | undefined {
@@ -110,10 +114,11 @@ export class Runner {
     if (text.startsWith(FIELDS)) {
       const loaded = GameObject.load(this.logic, this, this.ctx, text);
       if (typeof loaded === "string") return loaded.toWellFormed();
-      this.adopt(loaded[0]);
-      state = loaded[1];
+      [this.object, state] = loaded;
+      this.game = this.object.game;
     } else {
-      this.adopt(new GameObject(this.logic, this));
+      this.constructed = construct(this.logic);
+      this.game = this.constructed.game;
       if (!this.game.load) return `version ${by} has a \`save\` of its own, so this one needs \`load\``;
       state = this.decodeForeign(
         saved,
@@ -121,10 +126,6 @@ export class Runner {
       );
     }
     return refusalOf(() => this.game.load?.(this.ctx, this.setupOf(setup), { by, state }));
-  }
-
-  private adopt(object: GameObject): void {
-    [this.object, this.game] = [object, object.game];
   }
 
   private setupOf([matchId, name, params, rows, extra]: SetupRow): Setup {

@@ -53,13 +53,10 @@ class Unfit {
   ) {}
 }
 
-/**
- * `known` are objects that the reader has itself, such as the match. Without `classes`, objects of classes become plain ones, as with
- * `structuredClone`.
- */
-export function pack(root: unknown, classes?: Classes, known: object[] = [], surroundings?: Surroundings): unknown {
+/** `known` are objects that the reader has itself, such as the match. */
+export function pack(root: unknown, classes: Classes, known: object[] = [], surroundings?: Surroundings): unknown {
   const numbers = new Map(known.map((object, number) => [object, number]));
-  const names = new Map(Object.entries(classes ?? {}).map(([name, { prototype }]) => [prototype, name]));
+  const names = new Map(Object.entries(classes).map(([name, { prototype }]) => [prototype, name]));
   const checked = new Set<object>();
   /** Buffers that were written as part of a view, with its number. */
   const viewed = new Map<object, number>();
@@ -79,14 +76,14 @@ export function pack(root: unknown, classes?: Classes, known: object[] = [], sur
     if (typeof value === "string" || typeof value === "boolean") return value;
     if (value === undefined) return ["undefined"];
     if (typeof value === "bigint") return ["bigint", String(value)];
-    if (typeof value === "symbol" && classes) {
+    if (typeof value === "symbol") {
       const [key, name] = [Symbol.keyFor(value), String(value.description).slice("Symbol.".length)];
       if (key !== undefined) return ["symbol", key];
       if (Reflect.get(Symbol, name) === value) return ["well-known", name];
     }
     if (surroundings && isTopLevel(value)) return ["named", surroundings.names.placeOf(value)];
     if (surroundings?.made.has(value)) return ["made", surroundings.made.get(value)];
-    throw new Unfit(value, `a ${typeof value}${classes ? " that is not declared at the top level" : ""}`);
+    throw new Unfit(value, `a ${typeof value} that is not declared at the top level`);
   }
 
   function meet(value: object): void {
@@ -108,7 +105,6 @@ export function pack(root: unknown, classes?: Classes, known: object[] = [], sur
     const name = names.get(prototype);
     if (name !== undefined && checked.has(prototype)) return record(value, depth, (fields) => ["class", fields, name]);
     if (Object.prototype.toString.call(value) !== "[object Object]") return builtIn(value, prototype, depth);
-    if (!classes) return record(value, depth);
     const kind = prototype.constructor?.name;
     if (hasPrivateMembers(prototype)) throw new Unfit(value, `a ${kind}, whose private members cannot be read`);
     if (name === undefined) throw new Unfit(value, `a ${kind}: name the class in \`static classes = { ${kind} }\``);
@@ -118,8 +114,8 @@ export function pack(root: unknown, classes?: Classes, known: object[] = [], sur
 
   function record(value: object, depth: number, wrap?: (fields: Fields) => unknown): unknown {
     meet(value);
-    const keys = classes ? ownKeys(value) : Object.keys(value);
-    if (classes && !(isExtensible(value) && areOrdinary(value, keys, keys.length))) return described(value, wrap?.({}) ?? {}, keys, depth);
+    const keys = ownKeys(value);
+    if (!(isExtensible(value) && areOrdinary(value, keys, keys.length))) return described(value, wrap?.({}) ?? {}, keys, depth);
     const fields: Fields = { ...value };
     for (let at = 0; at < keys.length; at++) {
       const held = fields[keys[at] as string];
@@ -206,7 +202,7 @@ export function pack(root: unknown, classes?: Classes, known: object[] = [], sur
   } catch (error) {
     if (!(error instanceof Unfit)) throw error;
     const path = pathTo(root, error.value, known);
-    throw new TypeError(`${classes ? "cannot save this" : "cannot clone value"}${path}, which holds ${error.what}`);
+    throw new TypeError(`cannot save this${path}, which holds ${error.what}`);
   }
 }
 

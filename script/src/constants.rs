@@ -6,8 +6,30 @@ use oxc_parser::Parser;
 use oxc_semantic::SemanticBuilder;
 use oxc_span::SourceType;
 
-/// Returns the lines to append to a module of JavaScript. `file` is its name, as a string of JavaScript.
-pub(crate) fn declaration(file: &str, code: &str) -> String {
+use crate::ScriptError;
+use crate::files::{is_installed, quoted};
+use crate::graph::with_deep_stack;
+use crate::link::Linked;
+use crate::strip::Format;
+
+/// Appends the declaration to each ES module of the author.
+pub(crate) fn declare(modules: &mut [Linked]) -> Result<(), ScriptError> {
+    with_deep_stack(|| {
+        for Linked { name, code, source } in modules {
+            let is_module = source
+                .as_ref()
+                .is_some_and(|source| source.stripped.format == Format::Module);
+            if is_module && !is_installed(name) {
+                let declaration = declaration(&quoted(name), code);
+                code.push_str(&declaration);
+            }
+        }
+        Ok(())
+    })
+}
+
+/// `file` is the module's name, as a string of JavaScript.
+fn declaration(file: &str, code: &str) -> String {
     let allocator = Allocator::default();
     let program = Parser::new(&allocator, code, SourceType::mjs()).parse().program;
     let scoping = SemanticBuilder::new().build(&program).semantic.into_scoping();

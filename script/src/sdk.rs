@@ -6,24 +6,33 @@ macro_rules! files {
 
 /// Names and texts.
 pub static SDK: &[(&str, &str)] = files!(
+    "clone.ts",
     "closures.ts",
     "codec.ts",
+    "commonjs.ts",
+    "console.ts",
     "constants.ts",
     "contents.ts",
     "context.ts",
     "deep-json.ts",
+    "encoding.ts",
+    "facts.ts",
     "fields.ts",
     "globals.ts",
     "host.ts",
     "inspect.ts",
+    "locale.ts",
     "manifest.ts",
     "mock.ts",
+    "origins.ts",
     "recorder.ts",
     "refusal.ts",
     "rookery.d.ts",
     "runner.ts",
     "state.ts",
+    "tape.ts",
     "testing.ts",
     "timeouts.ts",
+    "top-level.ts",
     "unpack.ts"
 );
