@@ -34,7 +34,8 @@ export function capturedBy(one: { name: string }, key: string, game: object): Ca
   const code = codeOf(source);
   const own = declaredIn(code);
   const isOwnThis = isInClass || /^(async )?function\b/.test(source);
-  let captured: Captured = "nothing";
+  // Unless it is written where it is assigned, it may be one of several.
+  let captured: Captured = classes.includes(`this.${key} = ${source}`) ? "nothing" : "values";
   for (const [, before, name, path, after] of code.matchAll(USE)) {
     const isCaptured =
       name === "this"

@@ -155,7 +155,8 @@ export class GameObject {
     }
     if (typeof value !== "function") return true;
     const isFirst = this.#made.get(key) === value;
-    if (isTopLevel(value)) return !isFirst;
+    // The constructor may have chosen it by chance.
+    if (isTopLevel(value)) return !isFirst || this.#draws.length > 0;
     if (!isFirst && made.has(value)) return true;
     const captured = isFirst ? this.#captured(key) : undefined;
     if (captured === "nothing" || this.#verdict(`anew ${key}`, () => isMadeAnew(key, this.game))) return false;

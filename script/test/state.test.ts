@@ -169,6 +169,19 @@ test("a function that the constructor makes of chance and time is the same again
   assertThrows(() => host.upgrade(Shifted), "the function in this.noise may not be what it was");
 });
 
+test("a function that the constructor has chosen by chance is the same again", () => {
+  class Chooser extends Base {
+    named = Math.random() < 0.5 ? playing : counter;
+    written = Math.random() < 0.5 ? (): number => 1 : (): number => 2;
+  }
+  const host = new MockHost(Chooser);
+  const { named, written } = host.game;
+  for (let round = 0; round < 10; round++) {
+    host.upgrade();
+    assert(host.game.named === named && host.game.written() === written());
+  }
+});
+
 test("a function that would not come back is refused", () => {
   class Late extends Base {
     noise: unknown;
