@@ -1,7 +1,13 @@
-// What the build knows about the script's files. `src/bundle.rs` writes this module anew for each script.
+// What the build knows about the script's files. `src/facts.rs` writes this module anew for each script.
 
 /** For each file with a source map: the files that it was made of, and lines of the form `line:column origin line:column`. */
 export const ORIGINS: Record<string, [origins: string[], table: string]> = {};
 
 /** The globals that the author's files use, each with the place of a use. */
 export const GLOBALS: Record<string, string> = {};
+
+/** By a global of Node.js, a space and a package's file that uses it: the imports that lead to the file. */
+export const NEED_NODE: Record<string, string> = {};
+
+/** The place at which the script is nested most deeply. */
+export const DEEPEST: string = "";

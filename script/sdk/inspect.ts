@@ -1,6 +1,6 @@
 // Values as text for people: in the log, and in the messages of tests.
 
-import { withOrigins } from "./origins.ts";
+import { stackOf } from "./origins.ts";
 
 const DEPTH_MAX = 6;
 const ITEMS_MAX = 100;
@@ -34,6 +34,6 @@ function some<I>(items: Iterable<I>, show: (item: I) => string): string {
 
 /** With the author's own frames. */
 function withStack(error: Error): string {
-  const frames = withOrigins(String(error.stack ?? "")).split("\n");
+  const frames = stackOf(error).split("\n");
   return [String(error), ...frames.filter((frame) => frame && !frame.includes("(rookery:") && !frame.endsWith("(native)"))].join("\n");
 }

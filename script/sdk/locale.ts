@@ -37,7 +37,8 @@ function keyOf(text: string, options: Options): Key {
         continue;
       }
       if (sign < 0 ? code < 0x20 || code === 0x7f : options?.ignorePunctuation && sign < PUNCTUATION_LEN) continue;
-      if (sign >= 0) letters.push(sign);
+      // Currencies come after all other symbols.
+      if (sign >= 0) letters.push(char === "$" ? 0x1fffff : sign);
       else if (code >= 0x30 && code <= 0x39 && options?.numeric) {
         const digits = char.replace(/^0+(?=.)/, "");
         letters.push(0x200030, digits.length, ...Array.from(digits, Number));

@@ -1,6 +1,17 @@
 // Places in stack traces. The engine names the line of the file that was read; if a bundler made that file, its source map leads further.
 
-import { ORIGINS } from "./facts.ts";
+import { DEEPEST, NEED_NODE, ORIGINS } from "./facts.ts";
+
+/** An error's stack by the original files, without the frames that link CommonJS, and with what the build knows about its cause. */
+export function stackOf(error: Error): string {
+  const stack = String(error.stack ?? "");
+  // Only the parser overflows without a frame.
+  if (!stack && /call stack size|stack overflow/.test(error.message)) return `    the script is nested too deeply, probably at ${DEEPEST}`;
+  const global = /^(\w+) is not defined$/.exec(error.message)?.[1];
+  const chain = global && NEED_NODE[`${global} ${/\((.*):\d+:\d+\)/.exec(stack)?.[1]}`];
+  const frames = withOrigins(stack).replace(/^ +at (\$rookery_\w+ .*|require .*|.*\?exports:.*)$/gm, "");
+  return chain ? `${frames}\n  \`${global}\` is a global of Node.js, which a match does not have${chain}` : frames;
+}
 
 /** The text with each `file:line:column` as it is in the file's sources. */
 export function withOrigins(text: string): string {

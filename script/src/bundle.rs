@@ -3,10 +3,8 @@
 //! Numbers have 32 bits, low byte first. First comes the number of modules, then for each the offset of its name, offset and length of its
 //! code, and offset and number of its places. Texts end with a zero, and everything begins at a multiple of four.
 
-use serde_json::{Map, Value, json};
-
-use crate::error::place;
-use crate::files::{is_installed, quoted};
+use crate::facts::facts;
+use crate::files::quoted;
 use crate::graph::{BUILT_IN, PRODUCTION, Project, Target};
 use crate::link::{Linked, link};
 use crate::{SDK, ScriptError};
@@ -19,9 +17,10 @@ const SOURCE_BYTES_MAX: u64 = 4 << 20;
 impl Project {
     /// The bundle of the match logic in this file.
     pub fn match_logic(&mut self, file: &str) -> Result<Vec<u8>, ScriptError> {
+        // With `import()` the SDK runs before the engine parses the author's files, and so can explain a fault in them.
         let entry = format!(
-            r#"import {{ engine }} from "./host.ts"; import {{ Runner }} from "./runner.ts"; import * as script from {};
-            import {{ warnOfTopLevel }} from "./top-level.ts"; warnOfTopLevel();
+            r#"import {{ engine }} from "./host.ts"; import {{ Runner }} from "./runner.ts"; import {{ warnOfTopLevel }} from "./top-level.ts";
+            const script = await import({}); warnOfTopLevel();
             export default () => new Runner(script.default, engine.host);"#,
             quoted(file)
         );
@@ -30,7 +29,10 @@ impl Project {
 
     /// A bundle whose evaluation runs the tests in these files, logs their results, and fails unless they pass.
     pub fn tests(&mut self, files: &[String]) -> Result<Vec<u8>, ScriptError> {
-        let imports: String = files.iter().map(|file| format!("import {};", quoted(file))).collect();
+        let imports: String = files
+            .iter()
+            .map(|file| format!("await import({});", quoted(file)))
+            .collect();
         self.bundle(
             &format!(r#"export {{ runTests as default }} from "./testing.ts"; {imports}"#),
             &PACKAGES,
@@ -49,7 +51,7 @@ impl Project {
             source_bytes_max: SOURCE_BYTES_MAX,
         })?;
         let mut modules = link(&graph, str::to_owned)?;
-        let facts = facts(&modules);
+        let facts = facts(&graph);
         if let Some(module) = modules
             .iter_mut()
             .find(|module| module.name == format!("{BUILT_IN}facts.ts"))
@@ -58,28 +60,6 @@ impl Project {
         }
         Ok(encode(&modules))
     }
-}
-
-/// The code that stands in for `sdk/facts.ts`.
-fn facts(modules: &[Linked]) -> String {
-    let (mut origins, mut globals) = (Map::new(), Map::new());
-    for source in modules.iter().filter_map(|module| module.source.as_deref()) {
-        let for_engine = source.for_engine();
-        if !for_engine.table.is_empty() {
-            origins.insert(source.name.clone(), json!([for_engine.origins, for_engine.table]));
-        }
-        // Packages are full of code for other platforms that never runs.
-        for (name, at) in source.stripped.globals.iter().filter(|_| !is_installed(&source.name)) {
-            globals
-                .entry(name)
-                .or_insert_with(|| place(&source.name, &source.text, *at).into());
-        }
-    }
-    format!(
-        "export const ORIGINS = {}, GLOBALS = {};",
-        Value::from(origins),
-        Value::from(globals)
-    )
 }
 
 fn encode(modules: &[Linked]) -> Vec<u8> {

@@ -240,7 +240,7 @@ impl Graph {
     }
 
     /// A line for each import between the author's files and this module.
-    fn chain(&self, mut index: usize) -> String {
+    pub(crate) fn chain(&self, mut index: usize) -> String {
         let mut chain = String::new();
         while let Some((importer, at)) = self.modules[index].importer
             && is_installed(&self.modules[index].source.name)

@@ -9,6 +9,7 @@
 
 mod bundle;
 mod error;
+mod facts;
 mod files;
 mod graph;
 mod link;

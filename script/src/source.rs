@@ -189,6 +189,8 @@ impl Source {
             for part in [dir, root, source].iter().flat_map(|path| path.split(['/', '\\'])) {
                 match part {
                     "" | "." => {}
+                    // Some maps were made for another directory, and would lead out of their package.
+                    ".." if is_package(&parts) => {}
                     ".." if parts.last().is_some_and(|last| *last != "..") => drop(parts.pop()),
                     part => parts.push(part),
                 }
@@ -196,6 +198,14 @@ impl Source {
             parts.join("/")
         };
         map.get_sources().map(name).collect()
+    }
+}
+
+fn is_package(dir: &[&str]) -> bool {
+    match dir {
+        [.., "node_modules", _] => true,
+        [.., "node_modules", scope, _] => scope.starts_with('@'),
+        _ => false,
     }
 }
 

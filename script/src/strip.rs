@@ -56,6 +56,8 @@ pub(crate) struct Stripped {
     pub(crate) exports: BTreeSet<String>,
     /// The globals that it uses without asking whether they exist, each with an offset.
     pub(crate) globals: BTreeMap<String, usize>,
+    /// How deeply it is nested at most, and the offset of that place.
+    pub(crate) deepest: (usize, usize),
     /// Line and column of each token, then those in the file, all from 0.
     pub(crate) places: Vec<[u32; 4]>,
 }
@@ -66,7 +68,7 @@ pub(crate) fn strip(name: &str, text: &str, environment: &'static str) -> Result
         return json(text).map_err(|error| ScriptError(format!("{name} is not JSON: {error}")));
     }
     let placed = |(at, why): Fault| ScriptError::at(name, text, at, why);
-    depth::check(text).map_err(placed)?;
+    let deepest = depth::check(text).map_err(placed)?;
     let kind = SourceType::mjs().with_typescript(has_extension(name, &["ts", "mts", "cts"]));
     // A function's body allows some things that a module does not, such as two functions of one name.
     let as_commonjs =
@@ -74,9 +76,10 @@ pub(crate) fn strip(name: &str, text: &str, environment: &'static str) -> Result
             Some(Ok(stripped)) if stripped.format != Format::Module => Ok(stripped),
             Some(_) | None => Err(fault),
         };
-    script(name, text, kind, environment)
+    let stripped = script(name, text, kind, environment)
         .or_else(as_commonjs)
-        .map_err(placed)
+        .map_err(placed)?;
+    Ok(Stripped { deepest, ..stripped })
 }
 
 fn json(text: &str) -> serde_json::Result<Stripped> {
@@ -88,6 +91,7 @@ fn json(text: &str) -> serde_json::Result<Stripped> {
         imports: Vec::new(),
         exports: fields.into_keys().chain(["default".into()]).collect(),
         globals: BTreeMap::new(),
+        deepest: (0, 0),
         places: Vec::new(),
     })
 }
@@ -185,6 +189,7 @@ fn script(name: &str, text: &str, kind: SourceType, environment: &'static str) -
         imports,
         exports,
         globals: found.globals,
+        deepest: (0, 0),
         places: places.collect(),
     })
 }

@@ -27,7 +27,9 @@ struct Level {
 
 #[derive(Default, Clone, Copy, PartialEq)]
 enum Kind {
+    /// `{…}`, or the whole text: it may have statements.
     #[default]
+    Braces,
     Plain,
     /// `if (…)`: a statement follows.
     Condition,
@@ -58,8 +60,9 @@ struct Scanner<'a> {
     is_new_line: bool,
 }
 
-/// The offset at which the text is too deep, and why.
-pub(super) fn check(text: &str) -> Result<(), (usize, String)> {
+/// Returns the highest charge and its offset, or else where the text is too deep and why.
+pub(super) fn check(text: &str) -> Result<(usize, usize), (usize, String)> {
+    let mut deepest = (0, 0);
     let mut scanner = Scanner {
         text: text.as_bytes(),
         at: if text.starts_with("#!") {
@@ -83,14 +86,18 @@ pub(super) fn check(text: &str) -> Result<(), (usize, String)> {
         if scanner.outer.len() > BRACKETS_MAX {
             return Err((start, format!("more than {BRACKETS_MAX} brackets are open")));
         }
-        if scanner.base + scanner.level.charge() > CHARGE_MAX || scanner.level.angles > BRACKETS_MAX {
+        let charge = scanner.base + scanner.level.charge();
+        if charge > deepest.0 {
+            deepest = (charge, start);
+        }
+        if charge > CHARGE_MAX || scanner.level.angles > BRACKETS_MAX {
             return Err((
                 start,
                 "this is nested too deeply; split it into several statements".into(),
             ));
         }
     }
-    Ok(())
+    Ok(deepest)
 }
 
 fn is_word(byte: u8) -> bool {
@@ -164,12 +171,13 @@ impl Scanner<'_> {
             b'`' => self.template(),
             b'/' if self.after != After::Value && self.regular_expression() => After::Value,
             b'(' if self.after == After::Header => self.open(Kind::Condition),
-            b'(' | b'[' | b'{' => self.open(Kind::Plain),
+            b'(' | b'[' => self.open(Kind::Plain),
+            b'{' => self.open(Kind::Braces),
             b')' | b']' | b'}' => match self.close() {
                 Kind::Substitution => self.template(),
                 Kind::Condition => After::Operator,
-                Kind::Plain if byte == b'}' => After::Brace,
-                Kind::Plain => After::Value,
+                Kind::Braces if self.level.kind == Kind::Braces => After::Brace,
+                Kind::Braces | Kind::Plain => After::Value,
             },
             b';' => After::Semicolon,
             b',' => {

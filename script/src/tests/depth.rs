@@ -3,7 +3,7 @@
 use super::bundle;
 
 /// What begins a statement, what is repeated, what is in the middle, and what closes each repetition.
-const NESTS: [[&str; 4]; 40] = [
+const NESTS: [[&str; 4]; 41] = [
     ["", "(", "a", ")"],
     ["", "[\")\",", "a", "]"],
     ["", "[/*]*/", "a", "]"],
@@ -44,6 +44,7 @@ const NESTS: [[&str; 4]; 40] = [
     ["type T=", "", "a", "[]"],
     ["type T=", "()=>", "a", ""],
     ["/", "(", "a", ")"],
+    ["", "[{}/1,'/]',", "a", "]"],
 ];
 
 fn nest([start, open, middle, close]: [&str; 4], depth: usize) -> String {

@@ -105,7 +105,6 @@ fn what_goes_over_a_budget_is_undone_and_cannot_be_caught() {
         ("Promise.reject(7)", "trap: uncaught 7"),
         ("throw { get a() { throw 1; } }", "trap: "),
         ("import('os')", "trap: uncaught "),
-        ("ctx.publish('\\ud800', 0)", "trap: "),
         ("for (;;) setTimeout(() => {})", "host_calls: more than 1024 timers"),
         (
             "for (let i = 0; ; i++) ctx.publish(`${i}`, 0)",

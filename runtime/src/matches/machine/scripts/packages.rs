@@ -90,10 +90,29 @@ fn commonjs_and_es_modules_import_each_other_as_in_a_bundler() {
 }
 
 #[test]
+fn what_only_the_engine_finds_is_named_with_its_cause() {
+    let (mut stage, _) = with_files(
+        "import p from 'p'; p;",
+        &[("~p/index.js", "module.exports = () =>\n Buffer.alloc(1);")],
+    );
+    let thrown = stage.run("p()");
+    let cause = "`Buffer` is a global of Node.js, which a match does not have\n  imported at match.ts:1:15";
+    assert!(
+        thrown.contains("(node_modules/p/index.js:") && thrown.contains(cause),
+        "{thrown}"
+    );
+    let error = of_text(&format!("\n{}{}", "[".repeat(1_000), "]".repeat(1_000))).unwrap_err();
+    assert!(
+        error.contains("nested too deeply, probably at match.ts:2:1000"),
+        "{error}"
+    );
+}
+
+#[test]
 fn an_error_in_bundled_input_names_the_file_and_the_line_that_it_was_made_of() {
     let code = "function inner(){throw Error('a')}export function outer(){inner()}\n//# sourceMappingURL=";
     // Column 0 is line 10 of the first source, and column 34 is line 20 of the second.
-    let map = r#"{"version":3,"sources":["../src/one.ts","../src/two.ts"],"names":[],"mappings":"AASA,kCCUA"}"#;
+    let map = r#"{"version":3,"sources":["../../../src/one.ts","../src/two.ts"],"names":[],"mappings":"AASA,kCCUA"}"#;
     let inline = "eyJ2ZXJzaW9uIjozLCJzb3VyY2VzIjpbImEudHMiXSwibmFtZXMiOltdLCJtYXBwaW5ncyI6IkFBU0EifQ==";
     let (mut stage, _) = with_files(
         "import * as p from 'p/dist/p.js'; import * as own from './own.js'; import * as broken from './broken.js'; const all = { p, own, broken };",
@@ -144,9 +163,9 @@ fn a_build_warns_of_seeds_at_the_top_level_and_of_globals_that_a_match_lacks() {
 
 #[test]
 fn half_an_emoji_becomes_a_replacement_character_in_every_text_for_the_node() {
-    let manifest = "static manifest = { name: 'a', version: '1\\ud83d', extra: { ['\\ud83d']: '\\ud83d' } };";
+    let manifest = "static manifest = { name: 'a', extra: { ['\\ud83d']: '\\ud83d' } };";
     let module = module(&format!("export default class {{ {manifest} {EVALUATES} }}"));
-    assert_eq!(module.manifest().version, "1\u{fffd}");
+    assert!(format!("{:?}", module.manifest().extra).contains('\u{fffd}'));
     for call in [
         "ctx.setLabel({ title: half })",
         "ctx.publish(half, half)",

@@ -1,0 +1,40 @@
+//! Writes the module that stands in for `sdk/facts.ts`: what the build knows, for errors and warnings that only the engine can raise.
+
+use serde_json::{Map, Value, json};
+
+use crate::error::place;
+use crate::files::is_installed;
+use crate::graph::{BUILT_IN, Graph};
+
+const NODE_GLOBALS: [&str; 5] = ["Buffer", "__dirname", "__filename", "process", "setImmediate"];
+
+pub(crate) fn facts(graph: &Graph) -> String {
+    let (mut origins, mut globals, mut need_node) = (Map::new(), Map::new(), Map::new());
+    let sources = graph.modules.iter().map(|module| &module.source).enumerate();
+    let sources = sources.filter(|(_, source)| !source.name.starts_with(BUILT_IN));
+    for (index, source) in sources.clone() {
+        let (name, for_engine) = (&source.name, source.for_engine());
+        if !for_engine.table.is_empty() {
+            origins.insert(name.clone(), json!([for_engine.origins, for_engine.table]));
+        }
+        for (global, at) in &source.stripped.globals {
+            // Packages are full of code for other platforms that never runs, so they get no warning.
+            if !is_installed(name) {
+                globals
+                    .entry(global)
+                    .or_insert_with(|| place(name, &source.text, *at).into());
+            } else if NODE_GLOBALS.contains(&global.as_str()) {
+                need_node.insert(format!("{global} {name}"), graph.chain(index).into());
+            }
+        }
+    }
+    let deepest = sources
+        .map(|(_, source)| source)
+        .max_by_key(|source| source.stripped.deepest);
+    let deepest = deepest.map(|source| place(&source.name, &source.text, source.stripped.deepest.1));
+    let [origins, globals, need_node] = [origins, globals, need_node].map(Value::from);
+    format!(
+        "export const ORIGINS = {origins}, GLOBALS = {globals}, NEED_NODE = {need_node}, DEEPEST = {};",
+        json!(deepest)
+    )
+}
