@@ -1,0 +1,16 @@
+// A neighbour of the heavy matches: it does next to nothing in a tick, so its lateness is theirs.
+
+import type { Context, Manifest, Match } from "rookery";
+
+export default class Game implements Match {
+  static manifest: Manifest = { name: "light", tickHz: 10 };
+  ticks = 0;
+
+  tick(ctx: Context): void {
+    if (++this.ticks % 10 === 0) ctx.publish("ticks", this.ticks);
+  }
+
+  leave(ctx: Context): void {
+    ctx.finish(this.ticks);
+  }
+}
