@@ -6,6 +6,7 @@ import { TextDecoder, TextEncoder } from "./encoding.ts";
 import { engine, type Host, LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
 import { installLocale } from "./locale.ts";
+import { taped } from "./tape.ts";
 import { delayOf, type Timeouts } from "./timeouts.ts";
 import { usedEarly } from "./top-level.ts";
 
@@ -38,7 +39,7 @@ const clear = (id: number): void => current?.timeouts.clear(id);
 // Before a match runs it draws the same numbers each time.
 const fixedRandom = Math.random;
 Math.random = () => {
-  if (current) return current.host.unit();
+  if (current) return taped(current.host.unit());
   usedEarly("Math.random()");
   return fixedRandom();
 };
@@ -49,7 +50,10 @@ function getRandomValues<V extends ArrayBufferView>(array: V): V {
   }
   if (array.byteLength > 65_536) throw new DOMException("getRandomValues fills at most 65536 bytes", "QuotaExceededError");
   if (!current) usedEarly("crypto.getRandomValues()");
-  const words = Uint32Array.from({ length: (array.byteLength + 3) >> 2 }, () => (current?.host.unit() ?? fixedRandom()) * 2 ** 32);
+  const words = Uint32Array.from(
+    { length: (array.byteLength + 3) >> 2 },
+    () => (current ? taped(current.host.unit()) : fixedRandom()) * 2 ** 32,
+  );
   new Uint8Array(array.buffer, array.byteOffset, array.byteLength).set(new Uint8Array(words.buffer, 0, array.byteLength));
   return array;
 }
@@ -64,12 +68,12 @@ function randomUUID(): string {
 const unixNow = Date.now;
 Date.now = () => {
   if (!current) usedEarly("Date.now()");
-  return unixNow();
+  return taped(unixNow());
 };
 globalThis.Date = Date.prototype.constructor = new Proxy(Date, {
   construct(target, values, subclass) {
     if (!current && values.length === 0) usedEarly("new Date()");
-    return Reflect.construct(target, values, subclass);
+    return Reflect.construct(target, values.length > 0 ? values : [taped(unixNow())], subclass);
   },
 });
 
@@ -94,7 +98,7 @@ Object.assign(globalThis, {
   performance: {
     now(): number {
       if (!current) usedEarly("performance.now()");
-      return now();
+      return taped(now());
     },
     get timeOrigin(): number {
       return Date.now() - now();

@@ -51,6 +51,7 @@ impl Project {
             source_bytes_max: SOURCE_BYTES_MAX,
         })?;
         let mut modules = link(&graph, str::to_owned)?;
+        crate::constants::declare(&mut modules)?;
         let facts = facts(&graph);
         if let Some(module) = modules
             .iter_mut()

@@ -7,12 +7,17 @@ macro_rules! files {
 /// Names and texts.
 pub static SDK: &[(&str, &str)] = files!(
     "clone.ts",
+    "closures.ts",
     "codec.ts",
     "commonjs.ts",
     "console.ts",
+    "constants.ts",
+    "contents.ts",
     "context.ts",
+    "deep-json.ts",
     "encoding.ts",
     "facts.ts",
+    "fields.ts",
     "globals.ts",
     "host.ts",
     "inspect.ts",
@@ -25,7 +30,9 @@ pub static SDK: &[(&str, &str)] = files!(
     "rookery.d.ts",
     "runner.ts",
     "state.ts",
+    "tape.ts",
     "testing.ts",
     "timeouts.ts",
-    "top-level.ts"
+    "top-level.ts",
+    "unpack.ts"
 );
