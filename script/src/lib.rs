@@ -10,6 +10,7 @@
 mod bundle;
 mod constants;
 mod error;
+mod facts;
 mod files;
 mod graph;
 mod link;
