@@ -208,7 +208,7 @@ fn upgraded(before: &Module, code: &str, next: &Module) -> Result<Stage, String>
         state: stage.save().unwrap(),
     };
     let upgraded = stage.game.upgrade(0, next, saved, &mut stage.last);
-    upgraded.map_err(|_| stage.result())?;
+    upgraded.map_err(|why| format!("{why} {:?}", stage.last.log))?;
     Ok(stage)
 }
 
