@@ -55,5 +55,7 @@ function refusePrivateFields(kind: unknown): void {
 export function manifestRow({ extra: own, cpuMs, stateCpuMs, ...manifest }: Required<Manifest>): unknown[] {
   const extra = { ...own, ...(cpuMs > 0 && { "cpu-ms": cpuMs }), ...(stateCpuMs > 0 && { "state-cpu-ms": stateCpuMs }) };
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);
-  return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)];
+  return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)].map((value) =>
+    typeof value === "string" ? value.toWellFormed() : value,
+  );
 }

@@ -408,6 +408,9 @@ fn check_limits(config: &Config, faults: &mut Faults) {
     if config.matches.log.bytes() > 256 << 10 {
         faults.rule("matches.log", "must be at most 256KiB");
     }
+    if config.matches.image_rate.bytes() < 64 << 10 {
+        faults.rule("matches.image_rate", "must be at least 64KiB");
+    }
     if config.listen.gather.as_millis() > 50 {
         faults.rule("listen.gather", "must be at most 50ms");
     }

@@ -58,7 +58,11 @@ pub(super) const MIGRATIONS: &[Migration] = &[
         min_build: 1,
     },
     Migration {
-        sql: migration!("0009_match_logs"),
+        sql: migration!("0009_images"),
+        min_build: 1,
+    },
+    Migration {
+        sql: migration!("0010_match_logs"),
         min_build: 1,
     },
 ];

@@ -9,10 +9,11 @@ use rookery_protocol::client::{LeaveReason, PayloadCodec, Role};
 use rookery_protocol::{Digest, MatchId, NodeName, PlayerId, SessionId};
 
 use super::engine::Engine;
+use super::host::LogLevel;
 use super::limits::Limits;
 use super::manifest::{CPU_KEYS, Manifest};
 use super::module::digest_of;
-use crate::matches::event::{Attachment, Event, Occupant, Outcome, Topic};
+use crate::matches::event::{Attachment, Event, Occupant, Outcome, Topic, TrapKind};
 use crate::matches::machine::{Applied, Match};
 use crate::matches::part::{Admission, StartRecord};
 
@@ -120,6 +121,7 @@ fn check(engine: &Engine, component: &[u8]) -> Report {
             game_match,
             findings: &mut report.findings,
             at_ms: 0,
+            has_images: module.captures().is_ok(),
         }
         .play(),
         Err(failure) => {
@@ -155,6 +157,7 @@ struct DryRun<'a> {
     game_match: Match,
     findings: &'a mut Vec<Finding>,
     at_ms: u64,
+    has_images: bool,
 }
 
 impl DryRun<'_> {
@@ -255,6 +258,13 @@ impl DryRun<'_> {
         if let Some(failure) = applied.failure {
             let frames = failure.backtrace.iter().take(FRAMES_SHOWN_MAX);
             let frames: String = frames.map(|frame| format!("\n    at {frame}")).collect();
+            // `save` refuses by a trap with a reason. Where images can be taken, only an upgrade needs it.
+            let has_reason = failure.kind == TrapKind::Trap && matches!(applied.log.last(), Some((LogLevel::Error, _)));
+            if name == "save" && has_reason && self.has_images {
+                let text = format!("save failed, {failure}; such a match cannot be upgraded, and is stored as an image{frames}");
+                self.add_finding(Severity::Warning, text);
+                return None;
+            }
             self.add_finding(Severity::Error, format!("{name} failed, {failure}{frames}"));
         } else if applied.record.outcome == Outcome::Refused {
             let reason = applied.refused.unwrap_or_default();

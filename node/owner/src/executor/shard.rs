@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 
 use super::command::Command;
 use super::slow_places::SlowPlaces;
+use crate::room::SaveHealth;
 use crate::throttle::Throttle;
 
 /// Commands that wait for one thread. A full inbox refuses: a client's input is resent, a request is answered `unavailable`.
@@ -32,6 +33,7 @@ pub struct Listing {
     pub leased: bool,
     /// Saved in the store, from where another node can continue it.
     pub is_saved: bool,
+    pub saves: SaveHealth,
     /// Its module can be captured, so another node can have a copy of it.
     pub is_capturable: bool,
     /// The backup that its row names.

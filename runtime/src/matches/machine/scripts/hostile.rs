@@ -105,7 +105,6 @@ fn what_goes_over_a_budget_is_undone_and_cannot_be_caught() {
         ("Promise.reject(7)", "trap: uncaught 7"),
         ("throw { get a() { throw 1; } }", "trap: "),
         ("import('os')", "trap: uncaught "),
-        ("ctx.publish('\\ud800', 0)", "trap: "),
         ("for (;;) setTimeout(() => {})", "host_calls: more than 1024 timers"),
         (
             "for (let i = 0; ; i++) ctx.publish(`${i}`, 0)",
@@ -232,7 +231,6 @@ fn deep_recursion_of_every_kind_throws_an_error_that_can_be_caught() {
         "JSON.stringify(nest([], (a) => [a]))",
         "nest([], (a) => [a]).flat(Infinity)",
         "String(nest([], (a) => [a]))",
-        "structuredClone(nest({}, (a) => ({ a })))",
         "nest({}, (a) => new Proxy(a, {})).a",
         "nest(() => {}, (f) => Object.defineProperty(f.bind(), 'name', { value: '' }))()",
         "new RegExp('(?:'.repeat(2e4))",

@@ -1,0 +1,35 @@
+// Places in stack traces. The engine names the line of the file that was read; if a bundler made that file, its source map leads further.
+
+import { DEEPEST, NEED_NODE, ORIGINS } from "./facts.ts";
+
+/** An error's stack by the original files, without the frames that link CommonJS, and with what the build knows about its cause. */
+export function stackOf(error: Error): string {
+  const stack = String(error.stack ?? "");
+  // Only the parser overflows without a frame.
+  if (!stack && /call stack size|stack overflow/.test(error.message)) return `    the script is nested too deeply, probably at ${DEEPEST}`;
+  const global = /^(\w+) is not defined$/.exec(error.message)?.[1];
+  const chain = global && NEED_NODE[`${global} ${/\((.*):\d+:\d+\)/.exec(stack)?.[1]}`];
+  const frames = withOrigins(stack).replace(/^ +at (\$rookery_\w+ .*|require .*|.*\?exports:.*)$/gm, "");
+  return chain ? `${frames}\n  \`${global}\` is a global of Node.js, which a match does not have${chain}` : frames;
+}
+
+/** The text with each `file:line:column` as it is in the file's sources. */
+export function withOrigins(text: string): string {
+  let mapped = text;
+  for (const [file, [origins, table]] of Object.entries(ORIGINS)) {
+    if (!mapped.includes(file)) continue;
+    mapped = mapped.replace(new RegExp(`(?<=^|[ (])${RegExp.escape(file)}:(\\d+:\\d+)`, "gm"), (whole, place: string) => {
+      const at = table.indexOf(`\n${place} `);
+      const [, origin, there] = table.slice(at + 1, at + 60).split(/[ \n]/);
+      return at < 0 ? whole : `${origins[Number(origin)]}:${there}`;
+    });
+  }
+  return mapped;
+}
+
+/** Where the author's code, or a package's, has called the SDK. */
+export function caller(): string | undefined {
+  const frames = String(new Error().stack).split("\n");
+  const frame = frames.find((line) => /:\d+\)?$/.test(line) && !line.includes("rookery:"));
+  return frame?.replace(/^\s*at (?:[^(]*\((.*)\)|(.*))$/, "$1$2");
+}
