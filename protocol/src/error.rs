@@ -205,6 +205,22 @@ error_codes! {
     NodeNotFound = "node.not_found",
 }
 
+impl ErrorCode {
+    /// Returns whether the cause passes by itself, so that the same request may succeed later. Clients read it as `retry`.
+    pub fn is_temporary(self) -> bool {
+        matches!(
+            self,
+            Self::RateLimited
+                | Self::NotReady
+                | Self::Draining
+                | Self::Unavailable
+                | Self::Internal
+                | Self::QueueFull
+                | Self::WorldNotOnline
+        )
+    }
+}
+
 impl fmt::Display for ErrorCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.as_str())
@@ -251,6 +267,12 @@ impl Refusal {
     pub fn with(mut self, key: &str, value: impl Into<serde_json::Value>) -> Self {
         self.details.insert(key.into(), value.into());
         self
+    }
+
+    /// Returns the body of an HTTP answer with this refusal. Unlike the form that nodes send each other, it has `retry`.
+    pub fn for_clients(&self) -> serde_json::Value {
+        let Self { code, message, details } = self;
+        serde_json::json!({"code": code, "message": message, "details": details, "retry": code.is_temporary()})
     }
 }
 

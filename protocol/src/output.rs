@@ -88,6 +88,9 @@ pub struct Joined {
     /// With `since`: the number of the join that this answers, or 0 if a later join of the seat has been applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub req: Option<u64>,
+    /// Whether the player had the seat before this join, so that the match logic's `join` was not called.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rejoined: bool,
 }
 
 /// The current value of a published key.

@@ -177,7 +177,7 @@ pub async fn serve(listener: TcpListener, router: Router, shutdown: Cancellation
         .await
 }
 
-/// A refusal as an HTTP response: `{"code", "message", "details"}`, with a status that fits the code.
+/// A refusal as an HTTP response: `{"code", "message", "details", "retry"}`, with a status that fits the code.
 struct Failure(Refusal);
 
 impl From<Refusal> for Failure {
@@ -216,7 +216,7 @@ impl Failure {
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        (status_of(self.0.code), Json(self.0)).into_response()
+        (status_of(self.0.code), Json(self.0.for_clients())).into_response()
     }
 }
 
@@ -412,5 +412,5 @@ async fn not_served() -> Failure {
 
 async fn method_not_allowed() -> Response {
     let refusal = Refusal::new(ErrorCode::BadMessage, "this path has no such method");
-    (StatusCode::METHOD_NOT_ALLOWED, Json(refusal)).into_response()
+    (StatusCode::METHOD_NOT_ALLOWED, Json(refusal.for_clients())).into_response()
 }

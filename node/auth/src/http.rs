@@ -1,4 +1,4 @@
-//! `POST /v1/auth/*`: the account calls over HTTP. The answer is 200, or `{code, message, details}` with the status
+//! `POST /v1/auth/*`: the account calls over HTTP. The answer is 200, or `{code, message, details, retry}` with the status
 //! that belongs to the code.
 //!
 //! The listener adds the cross-origin headers for all its routes.
@@ -125,7 +125,7 @@ async fn logout(
 
 async fn wrong_method() -> Response {
     let refusal = Refusal::new(ErrorCode::BadMessage, "account calls are made by POST");
-    (StatusCode::METHOD_NOT_ALLOWED, Json(refusal)).into_response()
+    (StatusCode::METHOD_NOT_ALLOWED, Json(refusal.for_clients())).into_response()
 }
 
 fn ip(address: Address) -> IpAddr {
@@ -183,7 +183,7 @@ impl IntoResponse for AuthError {
             tracing::warn!(error = &self as &dyn std::error::Error, "account call failed");
         }
         let refusal = self.refusal();
-        (status(refusal.code), Json(refusal)).into_response()
+        (status(refusal.code), Json(refusal.for_clients())).into_response()
     }
 }
 

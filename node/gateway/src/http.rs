@@ -402,9 +402,9 @@ async fn not_found() -> Response<Body> {
     refusal(StatusCode::NOT_FOUND, &refused)
 }
 
-/// An error over HTTP: `{code, message, details}`.
+/// An error over HTTP: `{code, message, details, retry}`.
 fn refusal(status: StatusCode, refusal: &Refusal) -> Response<Body> {
-    let body = serde_json::to_vec(refusal).expect("a refusal is plain values");
+    let body = serde_json::to_vec(&refusal.for_clients()).expect("a refusal is plain values");
     let mut response = Response::new(Body::from(body));
     *response.status_mut() = status;
     response

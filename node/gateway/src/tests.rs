@@ -96,6 +96,7 @@ impl SessionHost for Host {
             gone: vec![],
             grace_ms: 0,
             heartbeat_ms: 0,
+            frame_max: None,
         };
         Ok((
             Arc::new(Session {

@@ -31,7 +31,7 @@ use crate::modules::{Published, unavailable};
 const START_WITHIN: Duration = Duration::from_secs(20);
 
 /// The match that a player wants to create.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct CreateRequest {
     pub module: String,
     pub params: Payload,
@@ -48,6 +48,28 @@ impl Matches {
     /// `module.invalid`, `unavailable`. If the store did not answer, the match may exist all the same. It ends by
     /// itself if nobody joins.
     pub async fn create(self: &Arc<Self>, player: PlayerId, request: CreateRequest) -> Result<MatchId, Refusal> {
+        self.create_for(player, request, None).await
+    }
+
+    /// Creates a private match whose name is a room code.
+    ///
+    /// # Errors
+    /// As [`Matches::create`].
+    pub async fn create_room(
+        self: &Arc<Self>,
+        player: PlayerId,
+        request: CreateRequest,
+        code: String,
+    ) -> Result<MatchId, Refusal> {
+        self.create_for(player, request, Some(code)).await
+    }
+
+    async fn create_for(
+        self: &Arc<Self>,
+        player: PlayerId,
+        request: CreateRequest,
+        code: Option<String>,
+    ) -> Result<MatchId, Refusal> {
         let published = self.modules().resolve(&request.module).await?;
         let rules = self.context.config().modules.by_name.get(&published.manifest.name);
         if rules.is_some_and(|rules| rules.create == Create::Server) {
@@ -69,8 +91,8 @@ impl Matches {
         self.check_room()?;
         let row = self.new_row(&published, params, Some(player));
         let row = NewRow {
-            private: request.private,
-            name: request.name,
+            private: request.private || code.is_some(),
+            name: code.or(request.name),
             quick_key: request.quick_key,
             ..row
         };

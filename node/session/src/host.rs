@@ -229,6 +229,7 @@ impl SessionHost for Host {
             gone,
             grace_ms: GRACE.as_millis() as u64,
             heartbeat_ms: self.heartbeat.as_millis() as u64,
+            frame_max: Some(hub.context().config().limits.frame.bytes()),
         };
         Ok((session, opened))
     }

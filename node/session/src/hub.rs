@@ -1,8 +1,9 @@
 //! The hub of a gateway: all sessions of this node, and one link for each match in which any of them is.
 //!
 //! By file: `links` passes frames between owners and links and wakes the links, `lookup` finds a match whose owner has
-//! changed, `join` joins a match by id or name, `resume` takes back the seats that a session had before, `quick` serves `match.quick`, and `player` finds the match in which a
-//! player is. The rules of a match are in `session::link` on this side and in `hosting::owner::room` on the owner's.
+//! changed, `join` joins a match by id or name, `resume` takes back the seats that a session had before, `quick` serves `match.quick`, `room_code` has the codes of
+//! private rooms, and `player` finds the match in which a player is.
+//! The rules of a match are in `session::link` on this side and in `hosting::owner::room` on the owner's.
 //! The database is not on the path of a message: it is asked when a match is joined for the first time, or when its
 //! owner has changed.
 
@@ -12,6 +13,7 @@ mod lookup;
 mod player;
 pub(super) mod quick;
 mod resume;
+mod room_code;
 
 use std::collections::HashMap;
 use std::sync::Arc;

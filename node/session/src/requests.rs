@@ -87,8 +87,9 @@ impl SessionHandle for Session {
                 params,
                 private,
                 name,
+                code,
             } => {
-                self.run_in_background(id, |hub, session| async move {
+                self.run_in_background(id, move |hub, session| async move {
                     let new_match = CreateRequest {
                         module,
                         params,
@@ -96,8 +97,13 @@ impl SessionHandle for Session {
                         name,
                         quick_key: None,
                     };
-                    let match_id = hub.matches().create(session.player(), new_match).await?;
-                    Ok(Some(ServerMessage::MatchCreated { target: match_id }))
+                    let (target, code) = if code {
+                        let (match_id, code) = hub.create_room(session.player(), new_match).await?;
+                        (match_id, Some(code))
+                    } else {
+                        (hub.matches().create(session.player(), new_match).await?, None)
+                    };
+                    Ok(Some(ServerMessage::MatchCreated { target, code }))
                 });
             }
             Request::MatchQuick {

@@ -234,6 +234,7 @@ impl<'a> Fields<'a> {
                     .get(Field::Private)
                     .map_or(Ok(false), |value| value.boolean("private"))?,
                 name: self.maybe_text(Field::Name)?,
+                code: self.get(Field::Code).map_or(Ok(false), |value| value.boolean("code"))?,
             },
             "match.quick" => Request::MatchQuick {
                 module: self.text(Field::Module)?,

@@ -46,6 +46,7 @@ impl ServerMessage {
                 gone,
                 grace_ms,
                 heartbeat_ms,
+                frame_max,
             } => message(encoding, 512, kind, id, |map| {
                 map.display("session", session);
                 map.display("player", player);
@@ -57,6 +58,9 @@ impl ServerMessage {
                 map.list("gone", gone, |gone, out| out.map(|map| map.gone(gone)));
                 map.unsigned("grace_ms", *grace_ms);
                 map.unsigned("heartbeat_ms", *heartbeat_ms);
+                if let Some(frame_max) = frame_max {
+                    map.unsigned("frame_max", *frame_max);
+                }
             }),
             Self::SessionPong { t, now } => message(encoding, 64, kind, id, |map| {
                 if let Some(t) = t {
@@ -74,7 +78,11 @@ impl ServerMessage {
                 map.unsigned("within_ms", *within_ms);
                 map.list("nodes", nodes, |node, out| out.text(node));
             }),
-            Self::MatchCreated { target } | Self::MatchLeft { target } | Self::MatchLost { target } => {
+            Self::MatchCreated { target, code } => message(encoding, 96, kind, id, |map| {
+                map.display("match", target);
+                map.maybe_text("code", code.as_deref());
+            }),
+            Self::MatchLeft { target } | Self::MatchLost { target } => {
                 message(encoding, 96, kind, id, |map| map.display("match", target))
             }
             Self::MatchListed { matches, cursor } => message(encoding, 64 + 160 * matches.len(), kind, id, |map| {
@@ -523,6 +531,7 @@ impl MapWriter<'_> {
         self.text("message", &refusal.message);
         self.field("details")
             .entries(refusal.details.iter(), |value, out| out.json(value));
+        self.boolean("retry", refusal.code.is_temporary());
     }
 
     fn player(&mut self, player: &PlayerInfo) {
@@ -540,6 +549,9 @@ impl MapWriter<'_> {
     fn joined(&mut self, joined: &MatchJoined) {
         self.display("match", &joined.target);
         self.seated(joined);
+        if joined.rejoined {
+            self.boolean("rejoined", true);
+        }
     }
 
     /// Writes the fields that `match.joined` and `match.moved` have in common.

@@ -44,6 +44,9 @@ pub enum ServerMessage {
         grace_ms: u64,
         /// A socket that sends nothing and answers no ping for twice this long is closed.
         heartbeat_ms: u64,
+        /// The largest frame that the node takes, in bytes (`limits.frame`). A larger one closes the socket with 1009. Nodes of earlier
+        /// versions do not send it.
+        frame_max: Option<u64>,
     },
     /// The node is reachable.
     SessionPong {
@@ -71,6 +74,8 @@ pub enum ServerMessage {
     MatchCreated {
         /// The new match's id.
         target: MatchId,
+        /// The room code, if the request asked for one. Nodes of earlier versions do not send it.
+        code: Option<String>,
     },
     /// One page of matches.
     MatchListed {

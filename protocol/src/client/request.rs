@@ -52,6 +52,9 @@ pub enum Request {
         /// A name by which the match can be joined while it lives, 1 to 64 of a-z, 0-9, `-` and `_`. No other live match may have it.
         /// Default: none.
         name: Option<String>,
+        /// Whether the node draws a room code for the match: 8 letters and digits, by which it can be joined while it lives. The match
+        /// is then private, and cannot have a `name`. Default: `false`.
+        code: bool,
     },
     /// Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any
     /// nodes, never create a match while another has a free seat.
@@ -65,7 +68,7 @@ pub enum Request {
         label: Vec<(String, String)>,
         /// Parameters for the new match, if one is created. Default: nothing.
         params: Payload,
-        /// Data that is passed to the match logic's `join`. Default: nothing.
+        /// Data that is passed to the match logic's `join`, unless the player has the seat already (`rejoined`). Default: nothing.
         ctx: Payload,
     },
     /// Lists live matches of the whole cluster in the order of their creation, without private ones. A node that does not answer in time is
@@ -91,9 +94,10 @@ pub enum Request {
     /// Answered by `match.joined`. Refused with `match.not_found`, `match.closed`, `match.full`, `match.refused`, `match.too_many`,
     /// `match.input_failed`, `forbidden`.
     MatchJoin {
-        /// The match's id, or its name. A session that joined by the name may use it in `match.send` and `match.leave` too.
+        /// The match's id, its name, or its room code in any letter case and with any spaces and dashes. A session may use the text that
+        /// it joined by in `match.send` and `match.leave` too.
         target: String,
-        /// Data that is passed to the match logic's `join`. Default: nothing.
+        /// Data that is passed to the match logic's `join`, unless the player has the seat already (`rejoined`). Default: nothing.
         ctx: Payload,
         /// The role to join in. Default: `player`.
         role: JoinRole,

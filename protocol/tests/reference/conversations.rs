@@ -102,6 +102,7 @@ fn joined(target: MatchId, module: &str, seat: u32, players: Vec<PlayerInfo>) ->
         players,
         codec: PayloadCodec::Json,
         tick_hz: 0,
+        rejoined: false,
     }
 }
 
@@ -117,6 +118,7 @@ fn opened(matches: Vec<ResumedMatch>) -> ServerMessage {
         gone: Vec::new(),
         grace_ms: 15_000,
         heartbeat_ms: 15_000,
+        frame_max: Some(65_536),
     }
 }
 
@@ -205,7 +207,7 @@ fn matches() -> Vec<Line> {
     let target = game(11);
     vec![
         client(r#"{"type":"match.create","id":1,"module":"duel","name":"ana-and-ben","params":{"health":5}}"#),
-        Node(Some(1), ServerMessage::MatchCreated { target }),
+        Node(Some(1), ServerMessage::MatchCreated { target, code: None }),
         client(r#"{"type":"match.join","id":2,"match":"ana-and-ben"}"#),
         Node(
             Some(2),

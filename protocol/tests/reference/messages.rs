@@ -52,8 +52,11 @@ fn wire_name(owner: &str, name: &str) -> String {
     .into()
 }
 
-/// Fields that only nodes tell each other.
-const NOT_FOR_CLIENTS: [(&str, &str); 1] = [("ListedMatch", "connected")];
+/// Fields that are declared and not sent to clients.
+const NOT_FOR_CLIENTS: [(&str, &str); 2] = [("ListedMatch", "connected"), ("match.moved", "rejoined")];
+
+const RETRY: &str = "Whether the cause is temporary: the same request may succeed later, after `details.retry_ms` if present. Nodes of \
+    earlier versions do not send it.";
 
 /// Variants whose `type` is not made of their names.
 fn kind_of(declared_in: &str, family: &str, variant: &str) -> String {
@@ -139,7 +142,16 @@ pub(crate) fn described(fields: &[WireField]) -> Vec<String> {
 }
 
 fn message(declarations: &Declarations, kind: String, doc: Doc, fields: &[Field]) -> Message {
-    let fields = wire_fields(declarations, &kind, fields);
+    let mut fields = wire_fields(declarations, &kind, fields);
+    if kind == "error" {
+        // The encoder derives this field from the code.
+        fields.push(WireField {
+            name: "retry".into(),
+            wire_type: WireType::Boolean,
+            is_option: true,
+            doc: vec![RETRY.into()],
+        });
+    }
     Message { kind, doc, fields }
 }
 

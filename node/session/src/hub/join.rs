@@ -1,4 +1,4 @@
-//! Joins a match by its id or its name.
+//! Joins a match by its id, its name or its room code.
 
 use std::sync::Arc;
 
@@ -7,10 +7,10 @@ use rookery_hosting::modules::unavailable;
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::WirePayload;
-use rookery_store::MatchRow;
+use rookery_store::{MatchRow, StoreError};
 use tokio::sync::oneshot;
 
-use super::Hub;
+use super::{Hub, room_code};
 use crate::Session;
 use crate::link::{JoinOptions, Route, SeatRequest};
 use crate::listener::Moved;
@@ -39,7 +39,7 @@ impl Hub {
         Ok(())
     }
 
-    /// Asks for a seat in a match, by its id or its name. The answer comes in the frames of the match.
+    /// Asks for a seat in a match, by its id, its name or its room code. The answer comes in the frames of the match.
     ///
     /// # Errors
     /// What is known without asking the owner: `match.not_found`, `match.closed`, `unavailable`.
@@ -85,12 +85,21 @@ impl Hub {
                 },
             }
         }
-        let row = self.context().store().get_match(match_id).await;
-        let row = row.map_err(|error| unavailable(&error))?;
+        let row = self.row_named(match_id).await.map_err(|error| unavailable(&error))?;
         if let Some(row) = row.as_ref().filter(|row| row.status.is_live()) {
             request.session.remember_name(match_id, row.id);
         }
         self.join_row(row, request)
+    }
+
+    /// Reads the match of this name. If no live match has the name, the text may be a room code as a person typed it.
+    async fn row_named(&self, name: &str) -> Result<Option<MatchRow>, StoreError> {
+        let store = self.context().store();
+        let named = store.get_match(name).await?;
+        match room_code::read(name).filter(|code| named.is_none() && code != name) {
+            Some(code) => store.get_match(&code).await,
+            None => Ok(named),
+        }
     }
 
     fn join_row(self: &Arc<Self>, row: Option<MatchRow>, request: SeatRequest<Session>) -> Result<(), Refusal> {

@@ -213,6 +213,7 @@ impl<L: Listener> MatchLink<L> {
                 players: joined.players.clone(),
                 codec: head.codec,
                 tick_hz: head.tick_hz,
+                rejoined: joined.rejoined,
             };
             let message = match moved_from {
                 Some(from) => ServerMessage::MatchMoved { from, joined: message },

@@ -69,6 +69,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     params: Payload::Absent,
                     private: false,
                     name: None,
+                    code: false,
                 },
             ),
         ),
@@ -81,6 +82,20 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     params: text_of(r#"{"size":3}"#),
                     private: true,
                     name: Some("n-1".into()),
+                    code: false,
+                },
+            ),
+        ),
+        (
+            r#"{"type":"match.create","module":"cards","code":true}"#,
+            with(
+                None,
+                Request::MatchCreate {
+                    module: "cards".into(),
+                    params: Payload::Absent,
+                    private: false,
+                    name: None,
+                    code: true,
                 },
             ),
         ),

@@ -285,7 +285,7 @@ impl Match {
     fn attach(&mut self, seat: Seat, attachment: &Attachment, missed: Vec<Arc<Output>>) -> Result<(), Failure> {
         let host = self.host();
         host.part.seats.attach(seat, attachment.clone());
-        host.send_joined(seat, missed);
+        host.send_joined(seat, Some(missed));
         host.call.host_outputs = host.call.outputs.len();
         match host.mark_back(seat) {
             true => self.call_signal(&Topic::SeatBack { seat }),

@@ -180,7 +180,7 @@ impl Match {
         let is_unclaimed = state.is_unclaimed;
         host.part.seats.insert(seat, state);
         if !is_unclaimed {
-            host.send_joined(seat, Vec::new());
+            host.send_joined(seat, None);
         }
         let joined = vec![player_info(seat, host.part.seats.get(seat).expect("seated above"))];
         host.call.outputs.push((
@@ -210,8 +210,8 @@ impl Match {
 
 /// Outputs about seats that the host itself sends.
 impl HostState {
-    /// Sends the seat's connection where it sits and what it may see.
-    pub(super) fn send_joined(&mut self, seat: Seat, missed: Vec<Arc<Output>>) {
+    /// Sends the seat's connection where it sits and what it may see. `missed` is none for a new seat.
+    pub(super) fn send_joined(&mut self, seat: Seat, missed: Option<Vec<Arc<Output>>>) {
         let Some(state) = self.part.seats.get(seat) else { return };
         let Some(attachment) = state.attachment.clone() else {
             return;
@@ -223,7 +223,8 @@ impl HostState {
             n: state.last_n,
             players: self.part.players(),
             values: self.part.visible_values(seat),
-            missed,
+            rejoined: missed.is_some(),
+            missed: missed.unwrap_or_default(),
             since: None,
             req: None,
         };
