@@ -1,6 +1,10 @@
 // Who the player is: the calls that make and renew an account's tokens, and where they are kept.
+//
+// A refresh token works once, and the server revokes the whole sign-in when it sees one again. So the stored account is the only truth: it
+// is read under a lock before each renewal, the result is stored at once, and a write replaces only the account that was read.
 
-import { RookeryError } from "./errors.js";
+import { hasCode, RookeryError } from "./errors.js";
+import { Claim, lock, Turns } from "./locks.js";
 import type { Places } from "./places.js";
 import { type Reason, reason } from "./refusal.js";
 
@@ -9,7 +13,7 @@ export interface Account {
   name?: string;
   access_token: string;
   refresh_token?: string;
-  /** A guest whose account is gone becomes a new guest. */
+  /** How the guest was made; absent for an account with a password. */
   guest?: { name?: string; device?: string };
 }
 
@@ -19,42 +23,63 @@ export interface Account {
  */
 export type Keep = "memory" | "tab" | "browser";
 
+/** Holds the newest tokens of one sign-in. */
+export interface Holder {
+  account: Account;
+}
+
 const ANSWER_MS = 8000;
-// A page that is loaded again may have to wait for the one before to let the player go.
-const RELEASE_MS = 1000;
+// A window that the browser has frozen keeps its lock. The server accepts the same refresh token twice within 30 s.
+const LOCK_MS = 10_000;
+// The clients of one page take turns also where there are no Web Locks.
+const turns = new Turns();
 
 export class Accounts {
-  #held: Account | null = null;
-  #claimed = "";
-  #release = () => {};
+  /** The account while the storage does not have it. */
+  #held: Account | null | undefined;
+  #logouts = 0;
+  readonly #claim = new Claim();
   readonly #name: string;
 
+  /** `replaced` hears that a new guest is stored in the place of another player. */
   constructor(
     private readonly places: Places,
     private readonly keep: Keep,
     private readonly fetch: typeof globalThis.fetch,
+    private readonly replaced: (previous: Account, next: Account, why: "in_use" | "other") => void,
   ) {
     this.#name = `rookery:${places.current}`;
   }
 
   /** The account that was kept, if there is one. */
   get kept(): Account | null {
+    if (this.#held !== undefined) return this.#held;
     try {
-      return JSON.parse(this.#storage?.getItem(this.#name) ?? "null") ?? this.#held;
+      const account = JSON.parse(this.#storage?.getItem(this.#name) ?? "null");
+      return account?.access_token ? account : null;
     } catch {
-      return this.#held;
+      return null;
     }
   }
 
   /** Keeps an account, or forgets the one that was kept. */
   set kept(account: Account | null) {
+    const storage = this.#storage;
     this.#held = account;
     try {
-      if (account) this.#storage?.setItem(this.#name, JSON.stringify(account));
-      else this.#storage?.removeItem(this.#name);
+      if (account) storage?.setItem(this.#name, JSON.stringify(account));
+      else storage?.removeItem(this.#name);
+      if (storage) this.#held = undefined;
     } catch {
-      // A browser that blocks storage still plays: the account then lasts as long as the page.
+      // A browser that blocks storage still plays: the account then lasts as long as the page. Older tokens must not stay behind.
+      if (account) this.kept = null;
+      this.#held = account;
     }
+  }
+
+  /** Replaces the kept account if it still has the tokens of `old`. */
+  swap(old: Account, next: Account | null): void {
+    if (old.refresh_token && this.kept?.refresh_token === old.refresh_token) this.kept = next;
   }
 
   /**
@@ -62,90 +87,128 @@ export class Accounts {
    * the other window plays as the player.
    */
   async claim({ player }: Account): Promise<boolean> {
-    const locks = globalThis.navigator?.locks;
-    if (this.keep !== "tab" || !locks || player === this.#claimed) return true;
-    this.release();
-    return new Promise((resolve) => {
-      const hold = () => {
-        this.#claimed = player;
-        resolve(true);
-        return new Promise<void>((release) => {
-          this.#release = release;
-        });
-      };
-      locks.request(`rookery:${player}`, { signal: AbortSignal.timeout(RELEASE_MS) }, hold).catch(() => resolve(false));
-    });
+    return this.keep !== "tab" || !player || this.#claim.take(`rookery:${player}`);
   }
 
   /** Nobody plays as the player here any more. */
   release(): void {
-    this.#release();
-    this.#claimed = "";
+    this.#claim.release();
   }
 
-  async guest(who: NonNullable<Account["guest"]>, signal?: AbortSignal): Promise<Account> {
-    const { name } = who;
-    const answer = await this.#post("guest", who, signal);
-    return { ...answer, ...(name === undefined ? {} : { name }), guest: who };
+  /** Returns the kept account, unless another window has it. */
+  resume(): Promise<Account | null> {
+    return this.#locked(async () => {
+      const { kept } = this;
+      return kept && (await this.claim(kept)) ? kept : null;
+    });
   }
 
-  async named(call: "register" | "login", name: string, password: string, signal?: AbortSignal): Promise<Account> {
-    return { ...(await this.#post(call, { name, password }, signal)), name };
+  /** Returns the kept guest, or a new one. A new one takes the place of another account only if `isWanted` when it has been made. */
+  guest(who: NonNullable<Account["guest"]>, isWanted: () => boolean): Promise<Account> {
+    const logouts = this.#logouts;
+    return this.#locked(async () => {
+      const before = this.kept;
+      const isSame = before?.guest && (!who.device || (before.guest.device ?? who.device) === who.device);
+      if (isSame && (await this.claim(before))) return before;
+      const made = { ...(await this.#post("guest", who)), ...(who.name === undefined ? {} : { name: who.name }), guest: who };
+      const now = this.kept;
+      // Somebody signed in meanwhile, without the lock.
+      if (now && now.player !== before?.player) return this.keep === "browser" && now.guest ? now : made;
+      if (logouts !== this.#logouts || (now && !isWanted())) return made;
+      this.kept = made;
+      if (now && now.player !== made.player) this.replaced(now, made, isSame ? "in_use" : "other");
+      return made;
+    });
+  }
+
+  async named(call: "register" | "login", name: string, password: string): Promise<Account> {
+    return { ...(await this.#post(call, { name, password })), name };
   }
 
   /** Gives a guest a name and a password. */
-  async promote({ access_token }: Account, name: string, password: string, signal?: AbortSignal): Promise<Account> {
-    return { ...(await this.#post("claim", { name, password }, signal, access_token)), name };
+  async promote(holder: Holder, name: string, password: string): Promise<void> {
+    const ask = () => this.#post("claim", { name, password }, holder.account.access_token);
+    const tokens = await ask().catch(async (error: unknown) => {
+      if (!hasCode(error, "unauthenticated")) throw error;
+      await this.renew(holder);
+      return ask();
+    });
+    await this.#locked(async () => {
+      holder.account = { ...tokens, name };
+      if (this.kept?.player === tokens.player) this.kept = holder.account;
+    });
   }
 
-  /** Returns the account with a fresh access token. */
-  async renew(account: Account): Promise<Account> {
-    try {
-      if (!account.refresh_token) throw new RookeryError(reason("unauthenticated", "the access token is not valid any more"));
-      return { ...account, ...(await this.#post("refresh", { refresh_token: account.refresh_token })) };
-    } catch (error) {
-      if (!account.guest || !(error instanceof RookeryError) || isForNow(error)) throw error;
-      return this.guest(account.guest);
-    }
-  }
-
-  async revoke({ refresh_token }: Account, signal?: AbortSignal): Promise<void> {
-    if (refresh_token) await this.#post("logout", { refresh_token }, signal);
-  }
-
-  /** Asks the nodes one after the other until one answers. */
-  async #post(call: string, body: object, signal?: AbortSignal, token?: string): Promise<Account> {
-    let failure = new RookeryError(reason("network", "no node answers"));
-    for (const place of this.places.all) {
-      signal?.throwIfAborted();
-      const inTime = AbortSignal.timeout(ANSWER_MS);
+  /** Gives the holder a fresh access token. An account that the server does not know any more is forgotten. */
+  renew(holder: Holder): Promise<void> {
+    return this.#locked(async () => {
+      const { kept } = this;
+      const old = kept?.player === holder.account.player ? kept : holder.account;
       try {
-        const response = await this.fetch(`${place}/v1/auth/${call}`, {
+        holder.account = { ...old, ...(await this.#post("refresh", { refresh_token: old.refresh_token })) };
+        this.swap(old, holder.account);
+      } catch (error) {
+        if (hasCode(error, "unauthenticated")) this.swap(old, null);
+        throw error;
+      }
+    });
+  }
+
+  /** Forgets the kept account, unless it is another player's than `own`, and revokes the tokens of both. */
+  async logout(own?: Account): Promise<void> {
+    this.#logouts += 1;
+    const kept = !own || this.kept?.player === own.player ? this.kept : null;
+    if (kept) this.kept = null;
+    await Promise.all([own && this.revoke(own), kept && kept.refresh_token !== own?.refresh_token && this.revoke(kept)]);
+  }
+
+  async revoke({ refresh_token }: Account): Promise<void> {
+    if (refresh_token) await this.#post("logout", { refresh_token });
+  }
+
+  /** Runs `work` while no other client that shares the storage runs any. */
+  #locked<T>(work: () => Promise<T>): Promise<T> {
+    return turns.take(this.#storage ? this.#name : this, async () => {
+      const release = this.keep === "browser" ? await lock(this.#name, LOCK_MS) : null;
+      return work().finally(release);
+    });
+  }
+
+  /** Asks the nodes one after the other until one answers. No caller can abort it: an answer with new tokens must not be lost. */
+  async #post(call: string, body: object, token?: string): Promise<Account> {
+    let failure = new RookeryError(reason("network", "no node answers"));
+    // A browser's `fetch` refuses any other object as `this`.
+    const { fetch } = this;
+    for (const place of this.places.all) {
+      const inTime = new AbortController();
+      const timer = setTimeout(() => inTime.abort(), ANSWER_MS);
+      try {
+        const response = await fetch(`${place}/v1/auth/${call}`, {
           method: "POST",
           headers: { "content-type": "application/json", ...(token ? { authorization: `Bearer ${token}` } : {}) },
           body: JSON.stringify(body),
-          signal: signal ? AbortSignal.any([signal, inTime]) : inTime,
+          signal: inTime.signal,
         });
         const answer = await response.json();
         if (response.ok) return answer;
         failure = new RookeryError({ code: "internal", message: `HTTP ${response.status}`, details: {}, ...(answer as Partial<Reason>) });
         if (response.status < 500) throw failure;
       } catch (error) {
-        if (error === failure || signal?.aborted) throw error;
         // The answer to a registration may be lost after the name was taken by it.
-        if (call === "register") throw failure;
+        if (error === failure || call === "register") throw failure;
+      } finally {
+        clearTimeout(timer);
       }
     }
     throw failure;
   }
 
   get #storage(): Storage | undefined {
-    if (this.keep === "memory") return undefined;
-    return this.keep === "tab" ? globalThis.sessionStorage : globalThis.localStorage;
+    try {
+      if (this.keep !== "memory") return this.keep === "tab" ? globalThis.sessionStorage : globalThis.localStorage;
+    } catch {
+      // A browser that blocks storage throws here.
+    }
+    return undefined;
   }
-}
-
-/** Whether the same call may succeed a moment later. */
-export function isForNow(error: RookeryError): boolean {
-  return ["network", "unavailable", "not_ready", "draining", "internal", "rate_limited"].includes(error.code);
 }

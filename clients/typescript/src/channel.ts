@@ -1,9 +1,10 @@
-// A channel of chat as the application sees it.
+// Channels of chat as the application sees them. Each join returns an object of its own.
 
 import { Events } from "./events.js";
 import type { Message } from "./frames.js";
 import type { Answers, ChatLine } from "./protocol.js";
 import type { Requester } from "./requester.js";
+import { IGNORE, onAbort } from "./signals.js";
 
 export interface ChannelEvents {
   /** A chat message, including this player's own. Each arrives once and in order. */
@@ -21,13 +22,17 @@ export class Channel extends Events<ChannelEvents> {
   /** The players in the channel, as far as the server reports them. */
   readonly members = new Set<string>();
   #held: Message[] | null = [];
+  /** The number of the last message that this object has heard. Another join of the channel may have older ones sent again. */
+  #last: number;
+  readonly #server: Requester;
+  readonly #leave: (channel: Channel) => Promise<void>;
 
   /** Use `game.channel`. */
-  constructor(
-    private readonly server: Requester,
-    joined: Answers["channel.joined"],
-  ) {
+  constructor(server: Requester, joined: Answers["channel.joined"], since: number | undefined, leave: (channel: Channel) => Promise<void>) {
     super();
+    this.#server = server;
+    this.#leave = leave;
+    this.#last = since ?? joined.last;
     this.name = joined.channel;
     this.#tell({ type: "channel.joined", ...joined });
     setTimeout(() => {
@@ -39,17 +44,18 @@ export class Channel extends Events<ChannelEvents> {
 
   /** Sends a chat message, and returns its number. */
   async say(text: string, signal?: AbortSignal): Promise<number> {
-    return (await this.server.request("channel.send", { channel: this.name, text }, signal)).message;
+    return (await this.#server.request("channel.send", { channel: this.name, text }, signal)).message;
   }
 
   /** Reads the history: the newest `limit` messages below the number `before`. */
   async history(which: { before?: number; limit?: number } = {}, signal?: AbortSignal): Promise<ChatLine[]> {
-    return (await this.server.request("channel.history", { channel: this.name, ...which }, signal)).messages;
+    return (await this.#server.request("channel.history", { channel: this.name, ...which }, signal)).messages;
   }
 
-  async leave(): Promise<void> {
-    await this.server.request("channel.leave", { channel: this.name });
-    this.emit("left");
+  /** Leaves the channel. If it was joined more than once, the session stays until every one of those objects has left. */
+  leave(): Promise<void> {
+    this.#held?.splice(0);
+    return this.#leave(this);
   }
 
   /** @internal */
@@ -61,8 +67,11 @@ export class Channel extends Events<ChannelEvents> {
   #tell(push: Message): void {
     switch (push.type) {
       case "channel.message":
+        if (push.message <= this.#last) return;
+        this.#last = push.message;
         return this.emit("message", push);
       case "channel.joined": {
+        this.#last = Math.min(this.#last, push.last);
         // After a lost connection this is how it is now: whoever came or left meanwhile is told like the others.
         const left = [...this.members].filter((player) => !push.members.includes(player));
         const joined = push.members.filter((player: string) => !this.members.has(player));
@@ -81,5 +90,64 @@ export class Channel extends Events<ChannelEvents> {
     for (const player of joined) this.members.add(player);
     for (const player of left) this.members.delete(player);
     this.emit("members", joined, left);
+  }
+}
+
+/** Sends a request. `read` makes the result of its answer, before anything that came after the answer is heard. */
+type Ask = <T>(message: Message, read: (answer: Message) => T) => Promise<T>;
+
+/** The channel objects of a session. The session is in a channel as long as one of them has not left. */
+export class Channels {
+  readonly #open = new Set<Channel>();
+  readonly #joining = new Set<Promise<void>>();
+
+  constructor(
+    private readonly server: Requester,
+    private readonly ask: Ask,
+  ) {}
+
+  join(name: string, since?: number, signal?: AbortSignal): Promise<Channel> {
+    return new Promise((resolve, reject) => {
+      const done = onAbort(signal, reject);
+      const joining: Promise<void> = this.ask({ type: "channel.join", channel: name, since }, (joined) => {
+        const channel = new Channel(this.server, joined as Message & Answers["channel.joined"], since, (left) => this.#leave(left));
+        this.#open.add(channel);
+        if (signal?.aborted) channel.leave().catch(IGNORE);
+        else resolve(channel);
+      })
+        .catch(reject)
+        .finally(() => {
+          done();
+          this.#joining.delete(joining);
+        });
+      this.#joining.add(joining);
+    });
+  }
+
+  /** Gives a push to the objects of its channel. Returns whether there are any. */
+  hear(push: Message): boolean {
+    const channels = this.#named(push.channel ?? push.details?.channel);
+    for (const channel of channels) {
+      if (push.type === "error") this.#open.delete(channel);
+      channel.hear(push);
+    }
+    return channels.length > 0;
+  }
+
+  /** The session has ended, and has left every channel. */
+  end(): void {
+    for (const { name } of this.#open) this.hear({ type: "error", channel: name });
+  }
+
+  async #leave(channel: Channel): Promise<void> {
+    if (!this.#open.delete(channel)) return;
+    // The server takes chat requests in order, so a leave behind a join would undo that join.
+    while (this.#joining.size) await Promise.all(this.#joining);
+    if (!this.#named(channel.name).length) await this.server.request("channel.leave", { channel: channel.name });
+    channel.hear({ type: "error" });
+  }
+
+  #named(name: string): Channel[] {
+    return [...this.#open].filter((channel) => channel.name === name);
   }
 }

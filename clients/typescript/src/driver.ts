@@ -2,7 +2,9 @@
 
 import { errorOf } from "./errors.js";
 import { type Encoding, type Message, readFrame, writeFrame } from "./frames.js";
+import { encode } from "./msgpack.js";
 import type { Effect, Input, Session } from "./session.js";
+import { IGNORE, onAbort } from "./signals.js";
 
 /** What this client uses of a WebSocket; browsers' own and the one of the package `ws` have it. */
 export interface SocketLike {
@@ -42,7 +44,6 @@ interface Waiting {
 
 // The longest time that timers take.
 const TIMER_MAX = 2 ** 31 - 1;
-const IGNORE = () => {};
 
 export class Driver {
   #calls = new Map<number, Waiting>();
@@ -65,7 +66,14 @@ export class Driver {
     if (this.#isBusy) return;
     this.#isBusy = true;
     for (let next = this.#inputs.shift(); next; next = this.#inputs.shift()) {
-      for (const effect of this.session.step(performance.now(), next)) this.#perform(effect);
+      for (const effect of this.session.step(performance.now(), next)) {
+        try {
+          this.#perform(effect);
+        } catch (error) {
+          // The effects behind this one still have to be performed.
+          this.#inputs.push({ type: "fault", error });
+        }
+      }
       this.#probe();
     }
     this.#isBusy = false;
@@ -81,14 +89,11 @@ export class Driver {
     this.#lastCall += 1;
     const call = this.#lastCall;
     return new Promise<T>((resolve, reject) => {
-      if (signal?.aborted) return reject(signal.reason);
-      const abort = () => {
+      const done = onAbort(signal, (why) => {
         this.#calls.delete(call);
         this.feed({ type: "cancel", call });
-        reject(signal?.reason);
-      };
-      signal?.addEventListener("abort", abort, { once: true });
-      const done = () => signal?.removeEventListener("abort", abort);
+        reject(why);
+      });
       this.#calls.set(call, {
         read,
         resolve: (value) => {
@@ -109,7 +114,7 @@ export class Driver {
       case "connect":
         return this.#connect(effect.socket, effect.url);
       case "say":
-        return this.#socket?.send(writeFrame(this.hooks.encoding, effect.message) as string);
+        return this.#say(effect.message);
       case "close":
         return this.#close();
       case "renew":
@@ -117,7 +122,13 @@ export class Driver {
       case "answer": {
         const waiting = this.#calls.get(effect.call);
         this.#calls.delete(effect.call);
-        waiting?.resolve(waiting.read({ message: effect.answer, ...(effect.seat ? { seat: effect.seat } : {}) }));
+        try {
+          if (waiting) return waiting.resolve(waiting.read({ message: effect.answer, ...(effect.seat ? { seat: effect.seat } : {}) }));
+        } catch (error) {
+          waiting?.reject(error);
+        }
+        // Nobody has got the seat: the call was aborted just now, or its answer could not be read.
+        if (effect.seat) this.feed({ type: "leave", seat: effect.seat, call: 0 });
         return;
       }
       case "refuse": {
@@ -131,6 +142,15 @@ export class Driver {
       case "push":
         return this.hooks.hear(effect);
     }
+  }
+
+  #say(message: Message): void {
+    const frame = writeFrame(this.hooks.encoding, message);
+    const max = this.session.frameMax;
+    // A character of a string takes three bytes at most.
+    const { length } = typeof frame === "string" && frame.length * 3 > max ? encode(frame) : frame;
+    if (length > max && message.type !== "session.open") this.feed({ type: "too_large", id: message.id as number });
+    else this.#socket?.send(frame as string);
   }
 
   #connect(number: number, url: string): void {
@@ -153,8 +173,12 @@ export class Driver {
     socket.onopen = connected;
     socket.onclose = (event: { code: number; reason: string }) => closed(event.code, event.reason);
     socket.onmessage = (event: { data: string | ArrayBuffer }) => {
-      const message = readFrame(typeof event.data === "string" ? event.data : new Uint8Array(event.data));
-      this.feed({ type: "heard", socket: number, message });
+      try {
+        const message = readFrame(typeof event.data === "string" ? event.data : new Uint8Array(event.data));
+        this.feed({ type: "heard", socket: number, message });
+      } catch (error) {
+        this.feed({ type: "fault", error });
+      }
     };
   }
 
@@ -203,5 +227,9 @@ export class Driver {
 function close(socket: SocketLike | null): void {
   if (!socket) return;
   socket.onopen = socket.onclose = socket.onmessage = IGNORE;
-  socket.close();
+  try {
+    socket.close();
+  } catch {
+    // Some sockets throw when they are closed before they are open. Nothing is heard of them any more.
+  }
 }

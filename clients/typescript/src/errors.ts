@@ -1,6 +1,6 @@
 // What a promise of this client rejects with.
 
-import type { Code, Reason } from "./refusal.js";
+import { type Code, isTemporary, type Reason, reason } from "./refusal.js";
 
 /** A request failed. `code` is the server's, or one of the client's own. */
 export class RookeryError extends Error {
@@ -8,11 +8,14 @@ export class RookeryError extends Error {
   readonly code: Code;
   /** Machine-readable details. The keys depend on the code. */
   readonly details: Record<string, unknown>;
+  /** Whether the cause is temporary: the same call may succeed later, after `retryMs` if that is set. */
+  readonly retry: boolean;
 
-  constructor({ code, message, details }: Reason) {
-    super(message || code);
-    this.code = code;
-    this.details = details ?? {};
+  constructor(why: Reason) {
+    super(why.message || why.code);
+    this.code = why.code;
+    this.details = why.details ?? {};
+    this.retry = isTemporary(why);
   }
 
   /** How many milliseconds to wait before a retry, if the server specified it. */
@@ -28,4 +31,13 @@ export class UnknownOutcome extends RookeryError {
 
 export function errorOf(why: Reason): RookeryError {
   return why.code === "connection_lost" || why.code === "timeout" ? new UnknownOutcome(why) : new RookeryError(why);
+}
+
+/** Returns the error of a call whose place a later call has taken. */
+export function overtaken(): RookeryError {
+  return errorOf(reason("aborted", "a later call replaced this one"));
+}
+
+export function hasCode(error: unknown, code: Code): boolean {
+  return error instanceof RookeryError && error.code === code;
 }

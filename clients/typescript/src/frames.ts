@@ -1,7 +1,7 @@
 // Messages as frames of a WebSocket, in either encoding, and payloads as the application sees them: JSON values for modules of codec
 // `json`, bytes for those of codec `binary`.
 
-import { pack, unpack } from "./msgpack.js";
+import { decode, encode, pack, unpack } from "./msgpack.js";
 
 export type Encoding = "json" | "msgpack";
 export type Codec = "json" | "binary";
@@ -15,8 +15,6 @@ export interface Message {
 }
 
 const PAYLOADS = ["data", "ctx", "params", "value"];
-const utf8 = new TextEncoder();
-const text = new TextDecoder();
 
 /** Returns the frame for a request. Bytes in the place of a payload are for a `binary` module, all else is JSON. */
 export function writeFrame(encoding: Encoding, message: Message): string | Uint8Array {
@@ -24,7 +22,7 @@ export function writeFrame(encoding: Encoding, message: Message): string | Uint8
   const fields: Message = { ...message };
   for (const name of PAYLOADS) {
     const value = fields[name];
-    if (value !== undefined && !(value instanceof Uint8Array)) fields[name] = utf8.encode(JSON.stringify(value));
+    if (value !== undefined && !(value instanceof Uint8Array)) fields[name] = encode(JSON.stringify(value));
   }
   return pack(fields);
 }
@@ -33,19 +31,53 @@ export function writeFrame(encoding: Encoding, message: Message): string | Uint8
 export function readFrame(frame: string | Uint8Array): Message {
   const message = typeof frame === "string" ? JSON.parse(frame) : unpack(frame);
   if (typeof message?.type !== "string") throw new TypeError("a frame without a type");
+  if (message.type === "error") message.details ??= {};
   return message;
 }
 
 /** Returns what the match logic said, from either encoding. */
 export function readPayload(codec: Codec, payload: unknown): unknown {
   if (codec === "binary") return typeof payload === "string" ? fromBase64(payload) : payload;
-  return payload instanceof Uint8Array ? JSON.parse(text.decode(payload)) : payload;
+  return payload instanceof Uint8Array ? JSON.parse(decode(payload)) : payload;
 }
 
-/** Returns a copy of what the application wants to send, which it may change afterwards; throws when it cannot be sent. */
+/**
+ * Returns a copy of what the application wants to send, which it may change afterwards. Bytes of any kind become a `Uint8Array`. Throws a
+ * `TypeError` for what JSON cannot hold: a BigInt, a cycle, or bytes inside of a value.
+ */
 export function copyPayload(value: unknown): unknown {
-  if (value instanceof Uint8Array) return value.slice();
-  return JSON.parse(JSON.stringify(value) ?? "null");
+  if (isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
+  if (/ArrayBuffer]/.test(kindOf(value))) return new Uint8Array(value as ArrayBuffer).slice();
+  function refuseBytes(this: Record<string, unknown>, key: string, field: unknown): unknown {
+    // `field` is the result of `toJSON`, which hides a Buffer.
+    const given = this[key];
+    if (typeof given === "object" && (isView(given) || /(ArrayBuffer|Blob|File)]/.test(kindOf(given)))) {
+      throw new TypeError(`${kindOf(given)}${key && ` in "${key}"`} cannot be sent: a payload is JSON, or one ArrayBuffer or view`);
+    }
+    return field;
+  }
+  return JSON.parse(JSON.stringify(value, refuseBytes) ?? "null");
+}
+
+/** Returns a copy of a request that can be written in either encoding; throws as `copyPayload` does. */
+export function copyMessage(message: Message): Message {
+  const fields = Object.entries(message).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(fields.map(([name, value]) => [name, copyPayload(value)])) as Message;
+}
+
+/** Returns the size of a request's values in bytes. Its frame is larger, in either encoding. */
+export function payloadBytes(message: Message): number {
+  const size = (value: unknown) => (value instanceof Uint8Array ? value : encode(JSON.stringify(value) ?? "")).length;
+  return Object.values(message).reduce((sum, value) => sum + size(value), 0);
+}
+
+function isView(value: unknown): value is ArrayBufferView {
+  // The second test is for a view behind a proxy.
+  return ArrayBuffer.isView(value) || value instanceof Object.getPrototypeOf(Uint8Array);
+}
+
+function kindOf(value: unknown): string {
+  return Object.prototype.toString.call(value);
 }
 
 function toBase64(bytes: Uint8Array): string {

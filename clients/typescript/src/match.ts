@@ -1,10 +1,12 @@
-// A match as the application sees it. It stays the same object when the connection, the node or the match itself changes.
+// A match as the application sees it. It stays the same object when the connection, the node or the match itself changes. Each
+// join returns an object of its own.
 
 import type { Driver } from "./driver.js";
 import { Events } from "./events.js";
 import { type Codec, copyPayload } from "./frames.js";
 import type { PlayerInfo, Pushes } from "./protocol.js";
 import type { Joined, MatchEvent, Over } from "./seat.js";
+import { IGNORE } from "./signals.js";
 
 /** The types of a module's payloads. Pass your own to have them checked: `game.quick<{ input: Move; data: Event }>("duel")`. */
 export interface MatchTypes {
@@ -44,31 +46,37 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   players: ReadonlyMap<number, PlayerInfo> = new Map();
   /** What the match publishes. */
   readonly state = new MatchState<StateOf<T>>();
-  // The application gets to attach its handlers before it hears anything.
-  #held: MatchEvent[] | null = [];
+  /**
+   * Whether the player had this seat before the call that returned this object. The match logic's `join` then did not run, and the call's
+   * `ctx` and `role` were not used.
+   */
+  readonly rejoined: boolean;
+  readonly #driver: Driver;
+  readonly #key: number;
+  /** The objects that hear the events of the seat. */
+  readonly #listeners: Set<unknown>;
+  #leaving: Promise<void> | null = null;
+  #holds = 0;
+  #held: MatchEvent[] = [];
 
   /** Use `game.join`, `game.quick`, `game.queue` or `game.enter`. */
-  constructor(
-    private readonly driver: Driver,
-    private readonly key: number,
-    joined: Joined,
-  ) {
+  constructor(driver: Driver, key: number, joined: Joined, listeners: Set<unknown>) {
     super();
+    this.#driver = driver;
+    this.#key = key;
     this.#sit(joined);
-    setTimeout(() => {
-      const held = this.#held ?? [];
-      this.#held = null;
-      for (const event of held) this.#tell(event);
-    });
+    // Nodes of earlier versions do not send `rejoined`.
+    this.rejoined = joined.rejoined ?? [...listeners].some((other) => (other as Match).seat === joined.seat);
+    this.#listeners = listeners.add(this);
+    // The application gets to attach its handlers before it hears anything.
+    this.hold()();
   }
 
   /** Sends an input, and resolves when the match has applied it. Inputs are applied once and in order, across reconnects. */
-  send(data: T["input"]): Promise<void> {
+  async send(data: T["input"]): Promise<void> {
     const copy = copyPayload(data);
-    return this.driver.ask(
-      (call) => ({ type: "send", seat: this.key, call, data: copy }),
-      () => {},
-    );
+    // No seat has the key 0, so the session refuses the input.
+    return this.#driver.ask((call) => ({ type: "send", seat: this.isOver ? 0 : this.#key, call, data: copy }), IGNORE);
   }
 
   /**
@@ -76,26 +84,38 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
    * not wait for them. While disconnected, only the newest is kept. It may be applied twice.
    */
   latest(name: string, data: T["input"]): void {
-    this.driver.feed({ type: "latest", seat: this.key, name, data: copyPayload(data) });
+    if (!this.isOver) this.#driver.feed({ type: "latest", seat: this.#key, name, data: copyPayload(data) });
   }
 
-  /** Leaves the match. */
-  async leave(): Promise<void> {
+  /** Leaves the match. If it was joined more than once, the player keeps the seat until every one of those objects has left. */
+  leave(): Promise<void> {
     this.isOver = true;
-    try {
-      await this.driver.ask(
-        (call) => ({ type: "leave", seat: this.key, call }),
-        () => {},
-      );
-    } catch (error) {
-      this.isOver = false;
-      throw error;
-    }
+    this.#leaving ??= this.#driver
+      .ask(
+        (call) => ({ type: "leave", seat: this.#key, call }),
+        () => void this.#listeners.delete(this),
+      )
+      .catch((error) => {
+        this.isOver = false;
+        this.#leaving = null;
+        throw error;
+      });
+    return this.#leaving;
+  }
+
+  /** @internal Holds events back until the turn of the event loop after the returned function is called, which must happen once. */
+  hold(): () => void {
+    this.#holds += 1;
+    const release = () => {
+      this.#holds -= 1;
+      if (!this.#holds) for (const event of this.#held.splice(0)) this.#tell(event);
+    };
+    return () => void setTimeout(release);
   }
 
   /** @internal */
   hear(event: MatchEvent): void {
-    if (this.#held) this.#held.push(event);
+    if (this.#holds) this.#held.push(event);
     else this.#tell(event);
   }
 

@@ -1,16 +1,36 @@
-// Where the cluster's nodes take clients, and which of them is next. URLs are origins here, however the server writes them.
+// Where the cluster's nodes take clients, and which of them is next. A place is an origin and a path, such as `https://host/game`, to
+// which `/v1/…` is appended.
 
 const LOOPBACK = /^(127\.\d+\.\d+\.\d+|\[::1?\]|localhost|0\.0\.0\.0)$/;
 
+interface Parts {
+  scheme: string;
+  host: string;
+  /** The port and the path. */
+  rest: string;
+}
+
 export class Places {
+  readonly #given: Parts;
   readonly #first: string;
   /** In this order they are tried, round and round. */
   #order: string[];
   #at = 0;
+  /** The nodes that have failed or gone away since a session was last opened, the latest at the end. */
+  #failed: string[] = [];
 
-  /** `first` is the URL that the application gave. It stays in the list for good: it may be a load balancer's. */
-  constructor(first: string) {
-    this.#first = new URL(first.replace(/^ws/, "http")).origin;
+  /**
+   * `first` is the URL that the application gave. It stays in the list for good: it may be a load balancer's. Without `learns` it is the
+   * only one.
+   */
+  constructor(
+    first: string,
+    private readonly learns = true,
+  ) {
+    const given = parse(first);
+    if (!given) throw new TypeError(`"${first}" is not the URL of a server, such as http://127.0.0.1:7700`);
+    this.#given = given;
+    this.#first = write(given);
     this.#order = [this.#first];
   }
 
@@ -33,6 +53,7 @@ export class Places {
    * of a node that dies are to spread over the others.
    */
   learn(nodes: string[], chance = 0): void {
+    this.#failed = [];
     const here = this.current;
     const others = this.#reachable(nodes).filter((node) => node !== here && node !== this.#first);
     const next = Math.floor(chance * others.length);
@@ -41,6 +62,7 @@ export class Places {
 
   /** The current node does not answer: the next one is tried. */
   next(): void {
+    this.#fail(this.current);
     this.#at = (this.#at + 1) % this.#order.length;
   }
 
@@ -49,12 +71,17 @@ export class Places {
     this.#at = Math.max(0, this.#order.indexOf(node));
   }
 
-  /** The current node goes away, and `nodes` take its clients. */
-  leave(nodes: string[]): void {
-    const here = this.current;
-    const others = [...this.#reachable(nodes), ...this.all].filter((node) => node !== here);
-    this.#line([], [...new Set(others)]);
+  /** The node `here` goes away, and `nodes` take its clients. Those that have failed come last, or a dead one would always be next. */
+  leave(nodes: string[], here = this.current): void {
+    this.#fail(here);
+    const others = [...new Set([...this.#reachable(nodes), ...this.all])].filter((node) => node !== here);
+    others.sort((a, b) => this.#failed.indexOf(a) - this.#failed.indexOf(b));
+    this.#line([], others);
     this.#order.push(here);
+  }
+
+  #fail(node: string): void {
+    this.#failed = [...this.#failed.filter((other) => other !== node), node];
   }
 
   /**
@@ -67,16 +94,32 @@ export class Places {
     this.#at = 0;
   }
 
-  /** The nodes' origins as this client must write them, without those that cannot be reached from here. */
+  /** The nodes' URLs as this client must write them, without those that cannot be reached from here. */
   #reachable(nodes: string[]): string[] {
-    const first = new URL(this.#first);
+    const first = this.#given;
     return nodes.flatMap((node) => {
-      const url = URL.canParse(node) ? new URL(node.replace(/^ws/, "http")) : null;
+      const url = this.learns && parse(node);
       // A page that came over TLS may not talk to a node without it.
-      if (!url || (first.protocol === "https:" && url.protocol !== "https:")) return [];
+      if (!url || (first.scheme === "https" && url.scheme !== "https")) return [];
       // A node that was not told its address says where it listens: from here that is on the host that we know.
-      if (LOOPBACK.test(url.hostname) && !LOOPBACK.test(first.hostname)) url.hostname = first.hostname;
-      return [url.origin];
+      if (LOOPBACK.test(url.host) && !LOOPBACK.test(first.host)) url.host = first.host;
+      return [write(url)];
     });
   }
+}
+
+/** Splits a URL. React Native's `URL` throws when it is asked for a part, so `URL` only resolves and normalizes here. */
+function parse(url: string): Parts | null {
+  try {
+    url = new URL(url, /^\.?\//.test(url) ? globalThis.location?.href : undefined).href;
+  } catch {
+    // The pattern decides.
+  }
+  const [, tls, host, rest = ""] = /^(?:http|ws)(s?):\/\/(?:[^/]*@)?(\[.*?\]|[^/:?#]+)([^?#]*)/.exec(url) ?? [];
+  // The socket's own path and the file of a page are not part of the place.
+  return host ? { scheme: `http${tls}`, host, rest: rest.replace(/(\/v1\/ws|\/[^/]*\.html?)?\/*$/, "") } : null;
+}
+
+function write({ scheme, host, rest }: Parts): string {
+  return `${scheme}://${host}${rest}`;
 }

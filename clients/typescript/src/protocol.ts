@@ -89,6 +89,7 @@ export interface Refusal {
   message: string;
   /** More for programs; which keys there are depends on the code. */
   details: Record<string, unknown>;
+  retry?: boolean;
 }
 
 /** The session to resume, and what the client has already received. */
@@ -261,6 +262,7 @@ export interface Requests {
     private?: boolean;
     /** A name by which the match can be joined while it lives, 1 to 64 of a-z, 0-9, `-` and `_`. No other live match may have it. Default: none. */
     name?: string;
+    code?: boolean;
   };
   /** Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any nodes, never create a match while another has a free seat. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `match.too_many`, `match.refused`, `match.input_failed`. */
   "match.quick": {
@@ -503,6 +505,7 @@ export interface Answers {
     grace_ms: number;
     /** A socket that sends nothing and answers no ping for twice this long is closed. */
     heartbeat_ms: number;
+    frame_max?: number;
   };
   /** Answer to `session.ping`. The node is reachable. */
   "session.pong": {
@@ -517,6 +520,7 @@ export interface Answers {
   "match.created": {
     /** The new match's id. */
     match: string;
+    code?: string;
   };
   /** Answer to `match.list`. One page of matches. */
   "match.listed": {
@@ -545,6 +549,7 @@ export interface Answers {
     codec: "json" | "binary";
     /** The tick rate, in calls a second; 0 for a match that does not tick. */
     tick_hz: number;
+    rejoined?: boolean;
   };
   /** Answer to `match.leave`. The seat is given up. */
   "match.left": {

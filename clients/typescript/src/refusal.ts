@@ -5,10 +5,11 @@ import type { ErrorCode } from "./protocol.js";
 /**
  * The error codes that the client raises itself. `connection_lost`: the connection ended before the answer, so the request may or may not
  * have been applied. `timeout`: the server did not answer. `offline`: nobody is signed in, or the session is closed. `backlog_full`: too
- * many inputs are unacknowledged. `aborted`: the application's signal aborted the call. `queue.expired`: no match was found in time.
- * `network`: no node answered an account call.
+ * many inputs are unacknowledged. `aborted`: a later call took this one's place. `queue.expired`: no match was found in time.
+ * `network`: no node answered an account call. `account_replaced`: a new guest took the place of the stored account.
  */
-export type ClientCode = "connection_lost" | "timeout" | "offline" | "backlog_full" | "aborted" | "queue.expired" | "network";
+export type ClientCode =
+  "connection_lost" | "timeout" | "offline" | "backlog_full" | "aborted" | "queue.expired" | "network" | "account_replaced";
 
 // A newer server may have more codes.
 export type Code = ErrorCode | ClientCode | (string & {});
@@ -17,6 +18,16 @@ export interface Reason {
   code: Code;
   message: string;
   details: Record<string, unknown>;
+  retry?: boolean;
+}
+
+// For the client's own codes, and for nodes of earlier versions, which do not send `retry`.
+const TEMPORARY =
+  /^(rate_limited|not_ready|draining|unavailable|internal|queue.full|world.not_online|network|backlog_full|connection_lost|timeout)$/;
+
+/** Returns whether the same call may succeed later. */
+export function isTemporary({ code, retry }: Reason): boolean {
+  return retry ?? TEMPORARY.test(code);
 }
 
 export function reason(code: ClientCode | ErrorCode, message: string, details: Record<string, unknown> = {}): Reason {

@@ -1,20 +1,22 @@
 // The client: signs the player in, keeps one session, and gives the application its matches and channels.
 
-import { type Account, Accounts, isForNow, type Keep } from "./account.js";
-import { Channel } from "./channel.js";
+import { type Account, Accounts, type Holder, type Keep } from "./account.js";
+import { type Channel, Channels } from "./channel.js";
 import { Driver, type SocketClass } from "./driver.js";
-import { errorOf, RookeryError } from "./errors.js";
+import { errorOf, hasCode, RookeryError } from "./errors.js";
 import { Events } from "./events.js";
-import type { Encoding, Message } from "./frames.js";
+import { copyMessage, type Encoding, type Message } from "./frames.js";
 import { Match, type MatchTypes } from "./match.js";
 import { Party, type PartyState } from "./party.js";
 import { Places } from "./places.js";
 import { Presence } from "./presence.js";
 import type { Answers, AnswerTo, ChatLine, PlayerPresence, Requests, WorldState } from "./protocol.js";
-import { reason } from "./refusal.js";
+import { type Reason, reason } from "./refusal.js";
 import type { Requester } from "./requester.js";
 import type { Joined } from "./seat.js";
 import { type Effect, type LinkState, Session } from "./session.js";
+import { SignIns } from "./sign_ins.js";
+import { IGNORE, onAbort, until } from "./signals.js";
 import { PlayerStorage } from "./storage.js";
 import { type Matched, Tickets } from "./tickets.js";
 
@@ -23,6 +25,11 @@ export interface Options {
   encoding?: Encoding;
   /** Where the account is kept. Default: `memory`. */
   keep?: Keep;
+  /**
+   * Whether the client uses the addresses of other nodes that the server tells it. With `false` it connects only to the URL that it was
+   * given, as a page must that may reach nothing but its proxy. Default: `true`.
+   */
+  learnNodes?: boolean;
   /** A WebSocket class for environments without one, such as that of the package `ws` for Node before 22. */
   WebSocket?: SocketClass;
   fetch?: typeof globalThis.fetch;
@@ -37,13 +44,25 @@ export interface GameEvents {
   presence: (player: PlayerPresence) => void;
   /** A direct message from another player, in a channel that was not joined with `channel`. */
   message: (line: ChatLine & { channel: string }) => void;
-  /** The server reported an error that belongs to no pending promise. */
+  /** An error that belongs to no pending promise, such as `account_replaced`. Without a handler it is written to the console. */
   error: (error: RookeryError) => void;
 }
 
 interface JoinOptions {
   signal?: AbortSignal;
 }
+
+/** One sign-in with its session. */
+interface SignedIn extends Holder {
+  readonly driver: Driver;
+  /** The account as it was at the start. */
+  readonly first: Account;
+  readonly token: TokenSource | undefined;
+  /** Whether a new guest may take the place of one whose account is gone: only until the session is open. */
+  mayReplace: boolean;
+}
+
+type TokenSource = () => string | Promise<string>;
 
 // What tells that the connection may have changed, or that somebody looks at the page again.
 const HINTS = ["online", "offline", "pageshow"];
@@ -56,37 +75,38 @@ export class Rookery extends Events<GameEvents> implements Requester {
   readonly #options: Options;
   readonly #places: Places;
   readonly #accounts: Accounts;
-  readonly #tickets = new Tickets((matched) => this.emit("matched", matched));
-  #account: Account | null = null;
-  #token: (() => string | Promise<string>) | null = null;
-  #driver: Driver | null = null;
-  #matches = new Map<number, Match>();
-  #channels = new Map<string, Channel>();
+  readonly #signIns = new SignIns();
+  readonly #tickets = new Tickets(this, (matched) => this.emit("matched", matched));
+  readonly #channels = new Channels(this, (message, read) => this.#ask(message, read));
+  /** The application's objects for each seat. */
+  readonly #matches = new Map<number, Set<Match>>();
+  #signedIn: SignedIn | null = null;
   readonly #hint = () => {
-    if (globalThis.document?.visibilityState !== "hidden") this.#driver?.feed({ type: "hint" });
+    if (globalThis.document?.visibilityState !== "hidden") this.#signedIn?.driver.feed({ type: "hint" });
   };
 
-  /** Creates a client for the URL of any node, or of a load balancer. */
+  /** Creates a client for the URL of any node, or of a load balancer. A path in it is kept: `https://host/game`. */
   constructor(url: string, options: Options = {}) {
     super();
     this.#options = options;
-    this.#places = new Places(url);
-    this.#accounts = new Accounts(this.#places, options.keep ?? "memory", options.fetch ?? ((...request) => globalThis.fetch(...request)));
+    this.#places = new Places(url, options.learnNodes);
+    const fetch = options.fetch ?? ((...request) => globalThis.fetch(...request));
+    this.#accounts = new Accounts(this.#places, options.keep ?? "memory", fetch, (...change) => this.#replaced(...change));
   }
 
   /** The player's id, once they are signed in. */
   get player(): string {
-    return this.#driver?.session.opened?.player ?? this.#account?.player ?? "";
+    return this.#signedIn?.driver.session.opened?.player ?? this.#signedIn?.account.player ?? "";
   }
 
   /** The player's name, also when the account was restored from storage. */
   get name(): string | undefined {
-    return this.#account?.name;
+    return this.#signedIn?.account.name;
   }
 
   /** The name of the node that the client is connected to. */
   get node(): string {
-    return this.#driver?.session.opened?.node ?? "";
+    return this.#signedIn?.driver.session.opened?.node ?? "";
   }
 
   /** The URL of the node that the client is connected or connecting to. */
@@ -94,79 +114,84 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return this.#places.current;
   }
 
-  // Signing in. Each of these begins a new session, and what is asked before it is open waits for it.
+  // Signing in. Requests wait for a sign-in that is under way. Of sign-ins that overlap, `close` and `logout`, the last call wins: earlier
+  // ones reject with `aborted`, unless they ask for the same.
 
   /** Signs in as the stored guest, or as a new one. The same `device`, which must be kept secret, always gets the same guest. */
   async guest(name?: string, { device, signal }: { device?: string; signal?: AbortSignal } = {}): Promise<void> {
     const who = { ...(name === undefined ? {} : { name }), ...(device === undefined ? {} : { device }) };
-    if (this.#accounts.kept?.guest && (await this.resume())) return;
-    this.#signIn(await this.#accounts.guest(who, signal));
+    await this.#signInKept(`guest ${device}`, (isWanted) => this.#accounts.guest(who, isWanted), signal);
   }
 
   /** Signs in with the stored account. Returns false if there is none, or if another window is using it. */
-  async resume(): Promise<boolean> {
-    const { kept } = this.#accounts;
-    if (!kept || !(await this.#accounts.claim(kept))) return false;
-    this.#signIn(kept);
-    return true;
+  resume(): Promise<boolean> {
+    return this.#signInKept("resume", () => this.#accounts.resume());
   }
 
   /** Registers an account with a name and a password, and signs in. */
-  async register(name: string, password: string, signal?: AbortSignal): Promise<void> {
-    this.#signIn(await this.#accounts.named("register", name, password, signal));
+  register(name: string, password: string, signal?: AbortSignal): Promise<void> {
+    return this.#signInNamed("register", name, password, signal);
   }
 
   /** Gives the current guest a name and a password. The player keeps their id and all their data. */
-  async claim(name: string, password: string, signal?: AbortSignal): Promise<void> {
-    if (!this.#account?.refresh_token) throw errorOf(reason("offline", "sign in first"));
-    // Without `guest` the account is renewed or refused, but never replaced by a new guest.
-    const { guest: _, ...account } = this.#account;
-    const promote = (account: Account) => this.#accounts.promote(account, name, password, signal);
-    const named = await promote(account).catch(async (error: unknown) => {
-      if (!(error instanceof RookeryError && error.code === "unauthenticated")) throw error;
-      return promote(await this.#accounts.renew(account));
-    });
-    this.#renewed(named);
+  claim(name: string, password: string, signal?: AbortSignal): Promise<void> {
+    const promote = async (signedIn: SignedIn) => {
+      if (signedIn.token) throw notSignedIn();
+      await this.#accounts.promote(signedIn, name, password);
+      signedIn.driver.feed({ type: "token", token: signedIn.account.access_token });
+    };
+    return this.#whenSignedIn((signedIn) => until(promote(signedIn), signal), signal);
   }
 
-  async login(name: string, password: string, signal?: AbortSignal): Promise<void> {
-    this.#signIn(await this.#accounts.named("login", name, password, signal));
+  login(name: string, password: string, signal?: AbortSignal): Promise<void> {
+    return this.#signInNamed("login", name, password, signal);
   }
 
   /** Signs in with an external access token. `token` is called again whenever the server rejects the current one. */
-  async token(token: () => string | Promise<string>): Promise<void> {
-    const access_token = await token();
-    this.#signIn({ player: "", access_token });
-    this.#token = token;
+  token(token: TokenSource): Promise<void> {
+    return this.#signIns.run(token, async (isWanted) => {
+      const access_token = await token();
+      if (isWanted()) this.#begin({ player: "", access_token }, token);
+    });
   }
 
   /** Ends the session, revokes the account's tokens and forgets them. */
-  async logout(): Promise<void> {
-    const account = this.#account;
+  logout(): Promise<void> {
+    const signedIn = this.#signedIn;
+    const revoked = this.#accounts.logout(signedIn?.account);
+    this.#signedIn = null;
     this.close();
-    this.#accounts.kept = null;
-    this.#account = null;
-    if (account) await this.#accounts.revoke(account);
+    this.#end(signedIn);
+    return revoked;
   }
 
   /** Reconnects after `offline`, for example when another window took the session over. */
   connect(): void {
-    if (!this.#driver) throw errorOf(reason("offline", "sign in first"));
+    const signedIn = this.#signedIn;
+    if (!signedIn) throw notSignedIn();
+    if (this.link === "offline") signedIn.mayReplace = true;
+    void this.#accounts.claim(signedIn.account);
     this.#listen(true);
-    this.#driver.feed({ type: "start" });
+    signedIn.driver.feed({ type: "start" });
   }
 
-  /** Ends the session. Seats are given up at once. */
+  /** Ends the session. Seats and tickets are given up at once. */
   close(): void {
-    this.#end();
+    this.#signIns.cancel();
     this.#accounts.release();
+    this.#end(this.#signedIn);
   }
 
-  #end(): void {
+  #end(signedIn: SignedIn | null): void {
+    if (!signedIn) return;
     this.#listen(false);
-    this.#driver?.feed({ type: "stop" });
-    this.#matches.clear();
-    this.#channels.clear();
+    const { driver } = signedIn;
+    // A ticket belongs to the player, so it would outlive the session.
+    for (const ticket of this.#tickets.stop(errorOf(reason("offline", "the session is closed")))) {
+      driver.feed({ type: "request", call: 0, message: { type: "queue.leave", ticket } });
+    }
+    driver.feed({ type: "stop" });
+    this.#channels.end();
   }
 
   // Matches.
@@ -180,7 +205,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return this.#join<T>({ type: "match.quick", module, ctx, ...options }, signal);
   }
 
-  /** Joins a match by its id or name. */
+  /** Joins a match by its id, its name or its room code. */
   join<T extends MatchTypes>(
     match: string,
     ctx?: unknown,
@@ -204,23 +229,24 @@ export class Rookery extends Events<GameEvents> implements Requester {
     properties: Record<string, unknown> = {},
     { signal, ctx, ...options }: JoinOptions & { ctx?: unknown } & Pick<Requests["queue.join"], "query" | "party"> = {},
   ): Promise<Match<T>> {
-    const { ticket } = await this.request("queue.join", { queue, properties, ...options }, signal);
-    for (;;) {
-      try {
-        const { match } = await this.#tickets.wait(ticket, signal);
-        return await this.join<T>(match, ctx, signal ? { signal } : {});
-      } catch (error) {
-        if (signal?.aborted) this.request("queue.leave", { ticket }).catch(() => {});
-        // A match that was formed and lost before the player came puts the ticket back into the queue.
-        const isBack = error instanceof RookeryError && error.code.startsWith("match.") && (await this.#isWaiting(ticket));
-        if (!isBack) throw error;
-      }
-    }
+    const { ctx: copy, ...fields } = copyMessage({ type: "queue.join", queue, properties, ...options, ctx });
+    const join = (match: string) => this.join<T>(match, copy, signal ? { signal } : {});
+    return this.#whenSignedIn(() => this.#tickets.wait(fields as Message & Requests["queue.join"], join, signal), signal);
   }
 
   /** Creates a match and returns its id. It seats nobody: join it next. */
   async create(module: string, options: Omit<Requests["match.create"], "module"> = {}, signal?: AbortSignal): Promise<string> {
     return (await this.request("match.create", { module, ...options }, signal)).match;
+  }
+
+  /** Creates a private match with a short code, which the server draws. It seats nobody: everybody joins by `game.join(code)`. */
+  async createRoom(
+    module: string,
+    { signal, ...options }: JoinOptions & Pick<Requests["match.create"], "params"> = {},
+  ): Promise<{ match: string; code: string }> {
+    const { match, code } = await this.request("match.create", { module, ...options, private: true, code: true }, signal);
+    // A node of an earlier version draws no code. The match's id works in its place.
+    return { match, code: code ?? match };
   }
 
   /** Lists public matches. */
@@ -234,8 +260,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
 
   /** Joins a chat channel, such as `room:lobby`. With `since`, stored messages above that number are delivered first. */
   channel(channel: string, { since, signal }: { since?: number; signal?: AbortSignal } = {}): Promise<Channel> {
-    const message = { type: "channel.join", channel, ...(since === undefined ? {} : { since }) };
-    return this.#ask(message, (answer) => this.#channel(answer as Message & Answers["channel.joined"]), signal);
+    return this.#channels.join(channel, since, signal);
   }
 
   /** Measures the round-trip time to the node, in milliseconds. */
@@ -249,93 +274,132 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return this.#ask({ ...fields, type }, (answer) => answer as unknown as Answers[AnswerTo[R]], signal);
   }
 
-  async #ask<A>(message: Message, read: (answer: Message, seat?: number) => A, signal?: AbortSignal): Promise<A> {
-    if (!this.#driver) throw errorOf(reason("offline", "sign in first"));
-    return this.#driver.ask(
-      (call) => ({ type: "request", call, message }),
-      (answer) => read(answer.message as Message, answer.seat),
-      signal,
-    );
+  async #ask<A>(message: Message, read: (answer: Message, seat: number, driver: Driver) => A, signal?: AbortSignal): Promise<A> {
+    const copy = copyMessage(message);
+    const ask = ({ driver }: SignedIn) =>
+      driver.ask(
+        (call) => ({ type: "request", call, message: copy }),
+        (answer) => read(answer.message as Message, answer.seat as number, driver),
+        signal,
+      );
+    return this.#whenSignedIn(ask, signal);
+  }
+
+  /** Runs `work` at once, or when the sign-in that is under way has ended. */
+  #whenSignedIn<T>(work: (signedIn: SignedIn) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const done = onAbort(signal, reject);
+      this.#signIns.after(() => {
+        done();
+        if (!this.#signedIn) reject(notSignedIn());
+        else if (!signal?.aborted) resolve(work(this.#signedIn));
+      });
+    });
   }
 
   #join<T extends MatchTypes>(message: Message, signal?: AbortSignal): Promise<Match<T>> {
-    return this.#ask(message, (joined, seat) => this.#match(seat as number, joined as Message & Joined) as unknown as Match<T>, signal);
+    const read = (joined: Message, seat: number, driver: Driver) => {
+      const matches = this.#matches.get(seat) ?? new Set();
+      this.#matches.set(seat, matches);
+      return new Match<T>(driver, seat, joined as Message & Joined, matches);
+    };
+    return this.#ask(message, read, signal);
   }
 
-  #match(seat: number, joined: Joined): Match {
-    const match = this.#matches.get(seat) ?? new Match(this.#driver as Driver, seat, joined);
-    this.#matches.set(seat, match);
-    return match;
+  #signInKept(what: string, find: (isWanted: () => boolean) => Promise<Account | null>, signal?: AbortSignal): Promise<boolean> {
+    const signIn = async (isWanted: () => boolean) => {
+      const account = await find(isWanted);
+      // The player who plays already keeps their session and their seats.
+      if (account && isWanted() && (this.link === "offline" || account.player !== this.#signedIn?.account.player)) this.#begin(account);
+      if (this.link === "offline" && !this.#signIns.isBusy) this.#accounts.release();
+      return !!account;
+    };
+    return this.#signIns.run(what, signIn, signal);
   }
 
-  #channel(joined: Answers["channel.joined"]): Channel {
-    const channel = new Channel(this, joined);
-    this.#channels.set(channel.name, channel);
-    return channel;
+  #signInNamed(call: "register" | "login", name: string, password: string, signal?: AbortSignal): Promise<void> {
+    const signIn = async (isWanted: () => boolean) => {
+      const account = await this.#accounts.named(call, name, password);
+      if (!isWanted()) return this.#accounts.revoke(account).catch(IGNORE);
+      this.#accounts.kept = account;
+      this.#begin(account);
+    };
+    return this.#signIns.run(JSON.stringify([call, name, password]), signIn, signal);
   }
 
-  async #isWaiting(ticket: string): Promise<boolean> {
-    const { state } = await this.request("queue.status", { ticket }).catch(() => ({ state: "expired" }));
-    return state !== "expired";
-  }
-
-  #signIn(account: Account): void {
-    if (this.#driver) this.#end();
-    void this.#accounts.claim(account);
-    this.#token = null;
-    this.#account = account;
-    if (account.refresh_token) this.#accounts.kept = account;
+  #begin(account: Account, token?: TokenSource): void {
     const WebSocket = this.#options.WebSocket ?? (globalThis.WebSocket as SocketClass | undefined);
     if (!WebSocket) throw new TypeError("there is no WebSocket here: give one in the options");
+    const before = this.#signedIn;
     const driver = new Driver(new Session(this.#places, Math.random() * 2 ** 32), {
       WebSocket,
       encoding: this.#options.encoding ?? "json",
-      hear: (effect) => driver === this.#driver && this.#hear(effect),
-      renew: () => this.#renew(driver),
+      hear: (effect) => this.#hear(signedIn, effect),
+      renew: () => this.#renew(signedIn),
     });
-    this.#driver = driver;
+    const signedIn: SignedIn = { driver, account, first: account, token, mayReplace: true };
+    this.#signedIn = signedIn;
     driver.feed({ type: "token", token: account.access_token });
-    this.connect();
+    // Handlers hear that the session before is over, and may close this one too.
+    this.#end(before);
+    if (this.#signIns.isBusy) this.connect();
   }
 
-  async #renew(driver: Driver): Promise<void> {
+  async #renew(signedIn: SignedIn): Promise<void> {
+    const { driver, token } = signedIn;
     try {
-      const account = this.#account as Account;
-      const renewed = this.#token ? { ...account, access_token: await this.#token() } : await this.#accounts.renew(account);
-      if (driver === this.#driver) this.#renewed(renewed);
+      if (token) signedIn.account = { player: "", access_token: await token() };
+      else await this.#accounts.renew(signedIn).catch((error) => this.#replace(signedIn, error));
+      driver.feed({ type: "token", token: signedIn.account.access_token });
     } catch (error) {
-      if (!(error instanceof RookeryError) || isForNow(error)) return driver.feed({ type: "token", token: null });
-      if (driver === this.#driver) this.#accounts.kept = null;
-      driver.feed({ type: "signed_out", refusal: error });
+      if (error instanceof RookeryError && !error.retry) driver.feed({ type: "signed_out", refusal: error });
+      else driver.feed({ type: "token", token: null });
     }
   }
 
-  #renewed(account: Account): void {
-    this.#account = account;
-    if (account.refresh_token) this.#accounts.kept = account;
-    this.#driver?.feed({ type: "token", token: account.access_token });
+  /** Makes a new guest after a renewal was refused with `error`, if that is allowed. Otherwise it throws the error. */
+  async #replace(signedIn: SignedIn, error: unknown): Promise<void> {
+    const { account } = signedIn;
+    const isWanted = () => signedIn === this.#signedIn && this.link !== "offline";
+    // A device gets its guest back, so no other player takes over the session.
+    const isAllowed = signedIn.mayReplace || account.guest?.device;
+    if (!account.guest || !isAllowed || !isWanted() || !hasCode(error, "unauthenticated")) throw error;
+    signedIn.account = await this.#accounts.guest(account.guest, isWanted);
+    if (isWanted()) void this.#accounts.claim(signedIn.account);
+    if (signedIn.account.player !== account.player) this.#replaced(account, signedIn.account, "gone");
   }
 
-  #hear(effect: Effect & { do: "link" | "match" | "push" }): void {
+  #replaced({ player: previous }: Account, { player }: Account, why: string): void {
+    this.#report(reason("account_replaced", `a new guest plays in the place of ${previous} (${why})`, { previous, player, why }));
+  }
+
+  #report(why: Reason): void {
+    if (this.isHeard("error")) this.emit("error", errorOf(why));
+    else console.warn(`Rookery: ${why.message}`);
+  }
+
+  #hear(signedIn: SignedIn, effect: Effect & { do: "link" | "match" | "push" }): void {
     if (effect.do === "match") {
-      this.#matches.get(effect.seat)?.hear(effect.event);
+      for (const match of this.#matches.get(effect.seat) ?? []) match.hear(effect.event);
       if (effect.event.is === "over") this.#matches.delete(effect.seat);
     } else if (effect.do === "link") {
+      const why = effect.why && errorOf(effect.why);
       this.link = effect.state;
-      if (effect.why?.details.reason === "signed_out") this.#accounts.kept = null;
-      if (effect.why) this.emit("link", effect.state, errorOf(effect.why));
-      else this.emit("link", effect.state);
+      if (effect.state === "online") signedIn.mayReplace = false;
+      // The word may come late, when another sign-in is stored.
+      if (why?.details.reason === "signed_out") this.#accounts.swap(signedIn.first, null);
+      if (why) this.#tickets.stop(why);
+      this.emit("link", effect.state, ...(why ? [why] : []));
     } else this.#hearPush(effect.message);
   }
 
   #hearPush(push: Message): void {
-    const channel = this.#channels.get(push.channel ?? push.details?.channel);
-    if (channel) channel.hear(push);
-    else if (push.type === "channel.message") this.emit("message", push);
+    if (this.#channels.hear(push)) return;
+    if (push.type === "channel.message") this.emit("message", push);
     else if (push.type.startsWith("queue.")) this.#tickets.hear(push);
     else if (push.type === "party.state") this.emit("party", push);
     else if (push.type === "presence.changed") this.emit("presence", push);
-    else if (push.type === "error") this.emit("error", errorOf(push as Message & RookeryError));
+    else if (push.type === "error") this.#report(push as Message & Reason);
   }
 
   #listen(isOn: boolean): void {
@@ -343,4 +407,8 @@ export class Rookery extends Events<GameEvents> implements Requester {
     for (const hint of HINTS) globalThis[change]?.(hint, this.#hint);
     globalThis.document?.[change]("visibilitychange", this.#hint);
   }
+}
+
+function notSignedIn(): RookeryError {
+  return errorOf(reason("offline", "sign in first"));
 }

@@ -3,7 +3,7 @@
 
 import { type Codec, type Message, readPayload } from "./frames.js";
 import type { Answers, GoneMatch, PlayerInfo, Pushes, ResumedMatch } from "./protocol.js";
-import { type Reason, reason } from "./refusal.js";
+import { isTemporary, type Reason, reason } from "./refusal.js";
 
 export type Joined = Answers["match.joined"];
 /** Why a match is over for this client. */
@@ -27,6 +27,8 @@ export interface SeatHost {
   /** What the application asked by this call is done, or refused. */
   settle(call: number, refusal?: Reason): void;
   tell(seat: Seat, event: MatchEvent): void;
+  /** Tells the application something that belongs to no call. */
+  report(message: Message): void;
   /** The session has nothing to do with the match any more. */
   forget(seat: Seat): void;
   /** Where the player went is not decided: the session is to be opened again in a moment. */
@@ -63,7 +65,12 @@ export class Seat {
   #codec: Codec;
   /** `away`: the connection is lost, or the seat is being asked for again. */
   #status: "seated" | "away" | "over" = "seated";
+  /** How many joins of the application have this seat and have not left it. */
+  #holders = 1;
+  /** The call that gives the seat up; 0 when nobody waits for it. */
   #leaving: number | null = null;
+  /** When `match.leave` may be sent; never while it is under way. */
+  #leaveAt = NEVER;
   #isWaiting = false;
   #inputs: Input[] = [];
   #last: number;
@@ -94,7 +101,12 @@ export class Seat {
   }
 
   get nextWake(): number {
-    return this.#status === "over" ? NEVER : Math.min(this.#joinAt, this.#sendAt);
+    const leaveAt = this.#leaveAt > this.host.now ? this.#leaveAt : NEVER;
+    return this.#status === "over" ? NEVER : Math.min(this.#joinAt, this.#sendAt, leaveAt);
+  }
+
+  get isLeaving(): boolean {
+    return this.#leaving !== null;
   }
 
   /** When inputs are sent again if nothing is heard of them. */
@@ -119,15 +131,39 @@ export class Seat {
     this.#flush();
   }
 
-  /** Gives the seat up. */
+  /** Another join of the application has the seat. A leave that still waits is then done without giving it up. */
+  hold(): void {
+    this.#holders += 1;
+    if (this.#leaving !== null) this.host.settle(this.#leaving);
+    this.#leaving = null;
+    // The current values follow every join, and the new holder has heard none of them.
+    for (const key of this.#values.keys()) this.#values.set(key, -1);
+  }
+
+  /** One holder leaves. The last one gives the seat up. */
   leave(call: number): void {
+    this.#holders -= 1;
+    if (this.#holders !== 0) return this.host.settle(call);
     this.#leaving = call;
-    if (this.#status === "over") this.#left();
-    if (this.#status !== "seated") return;
+    this.#leaveAt = 0;
+  }
+
+  /** Sends the leave that waits, if there is one. The session calls it when no join is under way that may lead to this seat. */
+  sendLeave(): void {
+    if (this.#leaving === null || this.#status !== "seated" || this.host.now < this.#leaveAt) return;
+    this.#leaveAt = NEVER;
     this.host.ask({ type: "match.leave", match: this.match }, (answer) => {
-      if (answer.type === "match.left" || answer.code === "match.not_joined") return this.#left();
+      const [call, refusal] = [this.#leaving, answer as Message & Reason];
+      if (answer.type === "match.left" || answer.code === "match.not_joined") return this.left();
+      if (call === null) return;
+      if (answer.code === "rate_limited" || (!call && isTemporary(refusal))) {
+        this.#leaveAt = this.host.now + Number(refusal.details.retry_ms ?? RETRY_MS);
+        return;
+      }
       this.#leaving = null;
-      this.host.settle(call, answer as Message & Reason);
+      if (call) this.#holders += 1;
+      this.host.settle(call, refusal);
+      this.#flush();
     });
   }
 
@@ -141,6 +177,7 @@ export class Seat {
   stop(): void {
     this.away();
     this.#abandon();
+    if (this.#leaving !== null) this.left();
   }
 
   /** A session is open again, and this is what it says of the match. */
@@ -152,7 +189,7 @@ export class Seat {
       this.#end(found.why, readPayload(this.#codec, found.result ?? null));
     } else if (this.#leaving !== null) {
       // The seat is given up when its time is over.
-      this.#left();
+      this.left();
     } else if (found?.why === "moving") {
       this.host.openAgain();
     } else {
@@ -162,6 +199,7 @@ export class Seat {
 
   /** The session sat down in this match once more, because the application asked for it or this seat did. */
   joined(joined: Joined): void {
+    if (this.#status === "over") return;
     this.#joinAt = NEVER;
     if (joined.match !== this.match) return this.#move(joined);
     const isSameSeat = joined.seat === this.#seat;
@@ -221,13 +259,6 @@ export class Seat {
     this.host.tell(this, { is: "waiting", why: null });
   }
 
-  /** The largest input that is under way, when a frame was too large for the server. */
-  largest(): { size: number; drop: (refusal: Reason) => void } | null {
-    const sizes = this.#inputs.filter((input) => input.wasSent).map((input) => ({ input, size: JSON.stringify(input.data).length }));
-    const largest = sizes.sort((a, b) => b.size - a.size)[0];
-    return largest ? { size: largest.size, drop: (refusal) => this.#discard(largest.input, refusal) } : null;
-  }
-
   #hearData({ key, seq, at, data, removed }: Message): void {
     if (key === undefined || key === null) {
       if (this.#isNew(seq)) this.host.tell(this, { is: "data", data: readPayload(this.#codec, data), seq, at });
@@ -259,7 +290,7 @@ export class Seat {
 
   #refused(refusal: Reason): void {
     const { code, details } = refusal;
-    if (["unavailable", "internal", "rate_limited", "not_ready"].includes(code)) {
+    if (isTemporary(refusal)) {
       this.#joinAt = this.host.now + Number(details.retry_ms ?? RETRY_MS);
     } else if (code === "match.closed" && details.status) {
       this.#end(details.status as Over, readPayload(this.#codec, details.result ?? details.reason ?? null));
@@ -279,8 +310,8 @@ export class Seat {
     // The match was restored from before inputs that it had acknowledged: what is open takes the numbers from there.
     this.#renumber(n + 1);
     if (this.#values.size) this.#confirmValues();
-    if (this.#leaving !== null) this.leave(this.#leaving);
-    else this.#sendFrom(n + 1);
+    this.#leaveAt = 0;
+    this.#sendFrom(n + 1);
   }
 
   /** All current values are on their way now, and the answer to a ping comes behind them: what is not among them was removed. */
@@ -322,11 +353,12 @@ export class Seat {
     for (const { call } of this.#inputs.splice(0)) this.host.settle(call, reason("match.closed", "the match is over"));
     this.#latest.clear();
     this.host.tell(this, { is: "over", why, result });
-    if (this.#leaving !== null) this.#left();
+    if (this.#leaving !== null) this.left();
     else this.host.forget(this);
   }
 
-  #left(): void {
+  /** The seat is given up. */
+  left(): void {
     this.#status = "over";
     this.#abandon();
     this.host.tell(this, { is: "over", why: "left", result: null });
@@ -412,6 +444,8 @@ export class Seat {
   }
 
   #answeredLatest(name: string, value: Latest, answer: Message): void {
+    // No promise can reject, and the application would never learn that its values do not arrive.
+    if (answer.code === "too_large" || answer.code === "bad_message") this.host.report(answer);
     if (this.#latest.get(name) !== value) return;
     const isForNow = answer.type === "error" && ["rate_limited", "unavailable"].includes(answer.code);
     if (!isForNow) {

@@ -1,7 +1,7 @@
 // The player's session over all of its connections: one machine without a clock, sockets or timers of its own. `step` takes the time
 // and what happened, and returns what is to be done, in order; `nextWake` says when `wake` is due if nothing else happens first.
 
-import type { Message } from "./frames.js";
+import { type Message, payloadBytes } from "./frames.js";
 import { Link } from "./link.js";
 import type { Places } from "./places.js";
 import type { Answers, GoneMatch, PlayerPresence } from "./protocol.js";
@@ -21,6 +21,10 @@ export type Input =
   /** A socket to one of `probes` has opened. */
   | { type: "reached"; url: string }
   | { type: "heard"; socket: number; message: Message }
+  /** The driver did not send the request with this id, because its frame is above `frameMax`. */
+  | { type: "too_large"; id: number }
+  /** A frame could not be read, or an effect could not be performed. */
+  | { type: "fault"; error: unknown }
   | { type: "closed"; socket: number; code: number; reason: string }
   | { type: "request"; call: number; message: Message }
   | { type: "cancel"; call: number }
@@ -40,6 +44,8 @@ export type Effect =
   | { do: "push"; message: Message };
 
 interface Call {
+  /** The application's number, or 0 when it does not wait any more. */
+  call: number;
   message: Message;
   dueAt: number;
 }
@@ -52,11 +58,16 @@ const OPEN_AGAIN_MS = 1000;
 const RENEWED_MS = 60_000;
 // Twice is not the same as once for these, so the application decides what to do when the answer was lost.
 const ONCE = new Set(["match.create", "channel.send", "storage.put", "storage.delete", "party.leave", "party.kick"]);
+const JOINS = new Set(["match.join", "match.quick", "world.enter"]);
+// No node takes less than this (`limits.frame`).
+const FRAME_MIN = 1024;
 
 export class Session implements SeatHost {
   now = 0;
   /** What the server said when the session was opened last. */
   opened: Answers["session.opened"] | null = null;
+  /** The largest frame that the server takes, in bytes, as far as it is known. The driver sends no larger one. */
+  frameMax = NEVER;
   readonly #link: Link;
   #token: string | null = null;
   #renewedAt = Number.NEGATIVE_INFINITY;
@@ -64,9 +75,9 @@ export class Session implements SeatHost {
   #effects: Effect[] = [];
   #lastId = 0;
   /** What hears the answers on this connection. */
-  #asked = new Map<number, (answer: Message) => void>();
+  #asked = new Map<number, { message: Message; hear: (answer: Message) => void }>();
   /** What the application asked for and has no answer to. `dueAt` is never for what was not sent. */
-  #calls = new Map<number, Call>();
+  #calls = new Set<Call>();
   #seats = new Map<number, Seat>();
   #lastSeat = 0;
   /** The last line that was heard of each channel. */
@@ -83,7 +94,14 @@ export class Session implements SeatHost {
   step(now: number, input: Input): Effect[] {
     this.now = now;
     this.#effects = [];
-    this.#take(input);
+    try {
+      this.#take(input);
+      this.#sendWaiting();
+    } catch (error) {
+      // A fault costs the connection, and resuming puts the session into a known state again.
+      this.report({ type: "error", ...reason("internal", String(error)) });
+      if (this.#link.phase === "open" || this.#link.phase === "connecting") this.#lose();
+    }
     return this.#effects;
   }
 
@@ -102,7 +120,7 @@ export class Session implements SeatHost {
 
   ask(message: Message, then: (answer: Message) => void): void {
     this.#lastId += 1;
-    this.#asked.set(this.#lastId, then);
+    this.#asked.set(this.#lastId, { message, hear: then });
     this.#link.asked(this.now);
     this.#effects.push({ do: "say", socket: this.#link.socket, message: { ...message, id: this.#lastId } });
   }
@@ -113,6 +131,10 @@ export class Session implements SeatHost {
 
   tell(seat: Seat, event: MatchEvent): void {
     this.#effects.push({ do: "match", seat: seat.key, event });
+  }
+
+  report(message: Message): void {
+    this.#effects.push({ do: "push", message });
   }
 
   forget(seat: Seat): void {
@@ -148,22 +170,28 @@ export class Session implements SeatHost {
         return this.#link.lookout.reached(this.now, input.url);
       case "heard":
         return input.socket === this.#link.socket ? this.#hear(input.message) : undefined;
+      case "too_large":
+        return this.#tooLarge(input.id);
+      case "fault":
+        throw input.error;
       case "closed":
         return input.socket === this.#link.socket ? this.#closed(input.code, input.reason) : undefined;
       case "request":
         return this.#request(input.call, input.message);
       case "cancel":
-        this.#calls.delete(input.call);
-        return;
+        return this.#cancel(input.call);
       case "send":
         if (this.#refusesCalls(input.call)) return;
         if (!this.#seats.has(input.seat)) return this.settle(input.call, reason("match.closed", "the match is over"));
         return this.#seats.get(input.seat)?.send(input.data, input.call);
       case "latest":
         return this.#seats.get(input.seat)?.latest(input.name, input.data);
-      case "leave":
-        if (this.#link.phase === "stopped") this.#seats.delete(input.seat);
-        return this.#seats.has(input.seat) ? this.#seats.get(input.seat)?.leave(input.call) : this.settle(input.call);
+      case "leave": {
+        const seat = this.#seats.get(input.seat);
+        if (!seat) return this.settle(input.call);
+        seat.leave(input.call);
+        if (this.#link.phase === "stopped") seat.stop();
+      }
     }
   }
 
@@ -185,11 +213,11 @@ export class Session implements SeatHost {
     if (this.#link.phase !== "open") return;
     if (this.now >= this.#openAgainAt) return this.#lose();
     for (const seat of [...this.#seats.values()]) seat.wake();
-    for (const [call, waiting] of [...this.#calls]) {
+    for (const waiting of this.#calls) {
       if (this.now < waiting.dueAt) continue;
       // After a sleep the answer may be among what is still to be read.
       if (this.now > waiting.dueAt + SLEPT_MS) waiting.dueAt = this.now + SLEPT_MS;
-      else this.#refuse(call, reason("timeout", "the server did not answer"));
+      else this.#refuse(waiting, reason("timeout", "the server did not answer"));
     }
   }
 
@@ -204,9 +232,11 @@ export class Session implements SeatHost {
 
   #notOpened({ code, message, details }: Reason): void {
     if (code !== "unauthenticated") {
+      const { places } = this.#link;
+      const here = places.current;
       // Another node may be ready at once; a rate counts on all of them.
       this.#lose(code === "rate_limited" ? Number(details.retry_ms ?? 0) : 0);
-      if (code === "draining") this.#link.places.leave((details.nodes as string[] | undefined) ?? []);
+      if (code === "draining") places.leave((details.nodes as string[] | undefined) ?? [], here);
       return;
     }
     if (this.now < this.#renewedAt + RENEWED_MS) return this.#stop({ code, message, details });
@@ -226,6 +256,7 @@ export class Session implements SeatHost {
 
   #begin(opened: Answers["session.opened"]): void {
     this.opened = opened;
+    this.frameMax = opened.frame_max ?? this.frameMax;
     this.#openAgainAt = NEVER;
     this.#link.opened(this.now, opened.heartbeat_ms, opened.nodes);
     this.#show("online");
@@ -234,7 +265,6 @@ export class Session implements SeatHost {
     if (this.#status !== undefined) this.#say({ type: "presence.set", status: this.#status });
     if (this.#watched.size) this.#watchAgain();
     for (const ticket of this.#tickets) this.#lookFor(ticket);
-    for (const [call, waiting] of this.#calls) this.#sendCall(call, waiting);
   }
 
   #closed(code: number, why: string): void {
@@ -253,11 +283,11 @@ export class Session implements SeatHost {
     this.#asked.clear();
     this.#openAgainAt = NEVER;
     for (const seat of this.#seats.values()) seat.away();
-    for (const [call, waiting] of [...this.#calls]) {
+    for (const waiting of this.#calls) {
       const wasSent = waiting.dueAt !== NEVER;
       waiting.dueAt = NEVER;
-      if (wasSent && ONCE.has(waiting.message.type))
-        this.#refuse(call, reason("connection_lost", "the connection ended before the answer"));
+      if (!waiting.call || (wasSent && ONCE.has(waiting.message.type)))
+        this.#refuse(waiting, reason("connection_lost", "the connection ended before the answer"));
     }
     this.#show("retrying");
   }
@@ -266,7 +296,8 @@ export class Session implements SeatHost {
   #forget(): void {
     this.opened = null;
     this.#status = undefined;
-    for (const kept of [this.#seats, this.#channels, this.#watched, this.#tickets]) kept.clear();
+    for (const seat of this.#seats.values()) seat.left();
+    for (const kept of [this.#channels, this.#watched, this.#tickets]) kept.clear();
   }
 
   #replaced(): void {
@@ -279,7 +310,7 @@ export class Session implements SeatHost {
     this.#asked.clear();
     this.#openAgainAt = NEVER;
     for (const seat of this.#seats.values()) seat.stop();
-    for (const call of [...this.#calls.keys()]) this.#refuse(call, why);
+    for (const waiting of this.#calls) this.#refuse(waiting, why);
     this.#show("offline", why);
   }
 
@@ -297,54 +328,77 @@ export class Session implements SeatHost {
 
   #refusesCalls(call: number): boolean {
     if (this.#link.phase !== "stopped") return false;
-    this.#effects.push({ do: "refuse", call, refusal: reason("offline", "there is no session: sign in, or connect again") });
+    this.#effects.push({ do: "refuse", call, refusal: reason("offline", "the session is closed: sign in, or connect again") });
     return true;
   }
 
   #request(call: number, message: Message): void {
     if (this.#refusesCalls(call)) return;
-    const waiting = { message, dueAt: NEVER };
-    this.#calls.set(call, waiting);
-    if (this.#link.phase === "open") this.#sendCall(call, waiting);
+    // A join that was aborted and is asked for again takes over the request that is under way, so the match sees one join.
+    const isSame = (other: Call) => !other.call && JOINS.has(message.type) && JSON.stringify(other.message) === JSON.stringify(message);
+    const aborted = [...this.#calls].find(isSame);
+    if (aborted) aborted.call = call;
+    else this.#calls.add({ call, message, dueAt: NEVER });
   }
 
-  #sendCall(call: number, waiting: Call): void {
+  #cancel(call: number): void {
+    for (const waiting of this.#calls) {
+      if (waiting.call !== call) continue;
+      waiting.call = 0;
+      if (waiting.dueAt === NEVER) this.#calls.delete(waiting);
+    }
+  }
+
+  /**
+   * Sends the leaves and requests that wait. The player has one seat in a match however often they join, so a leave and a join that may
+   * concern the same match are never under way together: the leave would take the seat from the join.
+   */
+  #sendWaiting(): void {
+    if (this.#link.phase !== "open") return;
+    const leaving = [...this.#seats.values()].filter((seat) => seat.isLeaving);
+    for (const seat of leaving) {
+      if (![...this.#calls].some(({ message, dueAt }) => dueAt !== NEVER && mayJoin(message, seat))) seat.sendLeave();
+    }
+    for (const waiting of this.#calls) {
+      if (waiting.dueAt === NEVER && !leaving.some((seat) => mayJoin(waiting.message, seat))) this.#sendCall(waiting);
+    }
+  }
+
+  #sendCall(waiting: Call): void {
     waiting.dueAt = this.now + ANSWER_MS;
     this.ask(waiting.message, (answer) => {
-      const isWanted = this.#calls.delete(call);
       // The player waits already: an answer was lost, or the page was loaded again.
       const ticket = answer.code === "queue.already_waiting" && answer.details.ticket;
       if (ticket) answer = { type: "queue.joined", ticket };
-      if (answer.type === "error") {
-        if (isWanted) this.#effects.push({ do: "refuse", call, refusal: answer as Message & Reason });
-      } else if (answer.type === "match.joined") this.#joined(call, isWanted, waiting.message, answer as Message & Joined);
+      if (answer.type === "error") return this.#refuse(waiting, answer as Message & Reason);
+      if (answer.type === "match.joined") this.#joined(waiting, answer as Message & Joined);
       else {
         this.#follow(waiting.message, answer);
-        if (isWanted) this.#effects.push({ do: "answer", call, answer });
+        if (waiting.call) this.#effects.push({ do: "answer", call: waiting.call, answer });
       }
+      this.#calls.delete(waiting);
     });
   }
 
-  #refuse(call: number, refusal: Reason): void {
-    this.#calls.delete(call);
-    this.#effects.push({ do: "refuse", call, refusal });
+  #refuse(waiting: Call, refusal: Reason): void {
+    this.#calls.delete(waiting);
+    if (waiting.call) this.settle(waiting.call, refusal);
+    waiting.call = 0;
   }
 
-  #joined(call: number, isWanted: boolean, asked: Message, joined: Message & Joined): void {
+  #joined({ call, message }: Call, joined: Message & Joined): void {
     let seat = [...this.#seats.values()].find((seat) => seat.match === joined.match);
-    if (!isWanted) {
-      if (!seat) this.#say({ type: "match.leave", match: joined.match });
-      return;
-    }
-    const isNew = !seat;
-    if (!seat) {
+    if (seat) {
+      if (call) seat.hold();
+      seat.joined(joined);
+    } else {
       this.#lastSeat += 1;
-      seat = new Seat(this, this.#lastSeat, joined, { role: asked.role, ctx: asked.ctx });
+      seat = new Seat(this, this.#lastSeat, joined, { role: message.role, ctx: message.ctx });
       this.#seats.set(seat.key, seat);
+      if (!call) seat.leave(0);
     }
     // The application gets the match before anything that happens in it.
-    this.#effects.push({ do: "answer", call, answer: joined, seat: seat.key });
-    if (!isNew) seat.joined(joined);
+    if (call) this.#effects.push({ do: "answer", call, answer: joined, seat: seat.key });
   }
 
   /** Notes what the session has to ask for again on its next connection. */
@@ -379,11 +433,7 @@ export class Session implements SeatHost {
   #hear(message: Message): void {
     this.#link.heard(this.now);
     const { id } = message;
-    if (id !== undefined && id !== null) {
-      const then = this.#asked.get(id);
-      this.#asked.delete(id);
-      return then?.(message);
-    }
+    if (id !== undefined && id !== null) return this.#answered(id, message);
     switch (message.type) {
       case "session.going_away":
         this.#link.places.leave(message.nodes ?? []);
@@ -415,7 +465,13 @@ export class Session implements SeatHost {
       for (const seat of [...this.#seats.values()]) if (seat.match === message.match) seat.hear(message);
       return;
     }
-    this.#effects.push({ do: "push", message });
+    this.report(message);
+  }
+
+  #answered(id: number, answer: Message): void {
+    const asked = this.#asked.get(id);
+    this.#asked.delete(id);
+    asked?.hear(answer);
   }
 
   #watchAgain(): void {
@@ -424,7 +480,7 @@ export class Session implements SeatHost {
         const before = this.#watched.get(player.player);
         if (before?.online === player.online && before.status === player.status) continue;
         this.#watched.set(player.player, player);
-        this.#effects.push({ do: "push", message: { type: "presence.changed", ...player } });
+        this.report({ type: "presence.changed", ...player });
       }
     });
   }
@@ -433,17 +489,29 @@ export class Session implements SeatHost {
   #lookFor(ticket: string): void {
     this.ask({ type: "queue.status", ticket }, (answer) => {
       if (answer.state !== "expired" && answer.code !== "queue.unknown") return;
-      if (this.#tickets.delete(ticket)) this.#effects.push({ do: "push", message: { type: "queue.expired", ticket } });
+      if (this.#tickets.delete(ticket)) this.report({ type: "queue.expired", ticket });
     });
   }
 
-  /** The server closed the connection because of a frame's size, and would do so again. */
+  /**
+   * The server closed the connection because of a frame's size, and would do so again: a node of an earlier version, or a proxy, does not
+   * say its limit. The largest request is refused, and so are later ones of its size.
+   */
   #dropLargest(): void {
-    const calls = [...this.#calls].filter(([, { dueAt }]) => dueAt !== NEVER);
-    const largest = [
-      ...calls.map(([call, { message }]) => ({ size: JSON.stringify(message).length, drop: (why: Reason) => this.#refuse(call, why) })),
-      ...[...this.#seats.values()].flatMap((seat) => seat.largest() ?? []),
-    ].sort((a, b) => b.size - a.size)[0];
-    largest?.drop(reason("too_large", "the frame was larger than the server takes"));
+    const sizes = [...this.#asked].map(([id, { message }]) => ({ id, size: payloadBytes(message) }));
+    const [largest] = sizes.sort((a, b) => b.size - a.size);
+    if (!largest || this.#link.phase !== "open") return;
+    this.frameMax = Math.max(largest.size, FRAME_MIN);
+    this.#tooLarge(largest.id);
   }
+
+  #tooLarge(id: number): void {
+    const max = this.frameMax;
+    this.#answered(id, { type: "error", ...reason("too_large", `the server takes no frame above ${max} bytes`, { max }) });
+  }
+}
+
+/** Returns whether the request may give the player this seat. Only a join by another match's id is known not to. */
+function mayJoin({ type, match }: Message, seat: Seat): boolean {
+  return JOINS.has(type) && (!/^[0-7][0-9a-hjkmnp-tv-z]{25}$/.test(match) || match === seat.match);
 }

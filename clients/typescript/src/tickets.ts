@@ -1,46 +1,122 @@
-// Tickets in queues: which of them somebody waits for, and what the server said of the others.
+// Tickets in queues: which of them somebody waits for, and what the server said of the others. A player has one ticket in a queue, so
+// calls that ask for the same share it, and a call that asks for something else replaces it.
 
-import { errorOf, type RookeryError } from "./errors.js";
+import { errorOf, overtaken, RookeryError } from "./errors.js";
 import type { Message } from "./frames.js";
-import type { Pushes } from "./protocol.js";
+import { Turns } from "./locks.js";
+import type { Pushes, Requests } from "./protocol.js";
 import { reason } from "./refusal.js";
+import type { Requester } from "./requester.js";
+import { IGNORE, onAbort } from "./signals.js";
 
 export type Matched = Pushes["queue.matched"];
 
-interface Waiting {
-  resolve(matched: Matched): void;
-  reject(error: RookeryError): void;
+interface Caller {
+  /** Joins the match, and resolves the call with it. */
+  join(match: string): Promise<void>;
+  readonly signal: AbortSignal | undefined;
+  reject(error: unknown): void;
+}
+
+interface Entry {
+  readonly queue: string;
+  /** The request as JSON. */
+  readonly asked: string;
+  readonly callers: Set<Caller>;
+  /** Empty until the server has answered, and when the ticket is used or given up. */
+  ticket: string;
+  /** The match that was formed; empty while the ticket waits. */
+  match: string;
 }
 
 export class Tickets {
-  #waiting = new Map<string, Waiting>();
-  #early = new Map<string, Message>();
+  readonly #entries = new Set<Entry>();
+  // The server may answer a queue's requests in any order, so one is under way at a time.
+  readonly #turns = new Turns();
 
   /** `unasked` is called for matches that no call waits for: the party's leader queued, or the page was reloaded. */
-  constructor(private readonly unasked: (matched: Matched) => void) {}
+  constructor(
+    private readonly server: Requester,
+    private readonly unasked: (matched: Matched) => void,
+  ) {}
 
-  /** Resolves when a match is formed for the ticket; rejects with `queue.expired`. */
-  wait(ticket: string, signal?: AbortSignal): Promise<Matched> {
-    return new Promise<Matched>((resolve, reject) => {
-      signal?.throwIfAborted();
-      signal?.addEventListener("abort", () => reject(signal.reason), { once: true });
-      this.#waiting.set(ticket, { resolve, reject });
-      const early = this.#early.get(ticket);
-      if (early) this.hear(early);
-    }).finally(() => this.#waiting.delete(ticket));
+  /** Waits in the queue until a match is formed, and resolves to what `join` makes of it. Rejects with `queue.expired`. */
+  wait<T>(fields: Requests["queue.join"], join: (match: string) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    let done = IGNORE;
+    return new Promise<T>((resolve, reject) => {
+      // Once a match is formed the signal belongs to the join, which may have got its seat already.
+      done = onAbort(signal, (why) => entry.match || this.#drop(entry, caller, why));
+      const caller = { join: (match: string) => join(match).then(resolve), reject, signal };
+      const entry = this.#entry(fields);
+      entry.callers.add(caller);
+    }).finally(() => done());
   }
 
-  hear(push: Message): void {
-    const waiting = this.#waiting.get(push.ticket);
-    this.#early.delete(push.ticket);
-    if (waiting && push.type === "queue.matched") waiting.resolve(push as Message & Matched);
-    else if (waiting && push.type === "queue.expired") waiting.reject(errorOf(reason("queue.expired", "nobody fitted in time")));
-    else if (!waiting && push.type !== "queue.state") {
-      // The caller receives the ticket in this turn of the event loop, and waits for it in the next.
-      this.#early.set(push.ticket, push);
-      setTimeout(() => {
-        if (this.#early.delete(push.ticket) && push.type === "queue.matched") this.unasked(push as Message & Matched);
-      });
+  hear(push: Message, isLate = false): void {
+    if (push.type === "queue.state") return;
+    const entry = [...this.#entries].find(({ ticket }) => ticket === push.ticket);
+    if (!entry) {
+      // The answer with the ticket may have come in this turn of the event loop, and is then read before the next.
+      if (!isLate) setTimeout(() => this.hear(push, true));
+      else if (push.type === "queue.matched") this.unasked(push as Message & Matched);
+    } else if (push.type === "queue.expired") {
+      entry.ticket = "";
+      this.#end(entry, errorOf(reason("queue.expired", "nobody fitted in time")));
+    } else if (push.match !== entry.match) {
+      entry.match = push.match;
+      for (const caller of entry.callers) void this.#join(entry, caller, push.match);
     }
+  }
+
+  /** The session is over: rejects the calls that wait for a match, and returns their tickets. */
+  stop(error: RookeryError): string[] {
+    return [...this.#entries].flatMap((entry) => {
+      const { ticket, match } = entry;
+      entry.ticket = "";
+      if (!match) this.#end(entry, error);
+      return ticket || [];
+    });
+  }
+
+  #entry(fields: Requests["queue.join"]): Entry {
+    const [{ queue }, asked] = [fields, JSON.stringify(fields)];
+    const before = [...this.#entries].find((entry) => entry.queue === queue && !entry.match);
+    if (before?.asked === asked) return before;
+    if (before) this.#end(before, overtaken());
+    const entry: Entry = { queue, asked, callers: new Set(), ticket: "", match: "" };
+    this.#entries.add(entry);
+    const enter = async () => {
+      if (this.#entries.has(entry)) entry.ticket = (await this.server.request("queue.join", fields)).ticket;
+    };
+    this.#turns.take(queue, enter).catch((error) => this.#end(entry, error));
+    return entry;
+  }
+
+  async #join(entry: Entry, caller: Caller, match: string): Promise<void> {
+    const { ticket } = entry;
+    try {
+      await caller.join(match);
+      entry.ticket = "";
+      this.#drop(entry, caller);
+    } catch (error) {
+      // A match that was formed and lost before the player came puts the ticket back into the queue.
+      const isLost = error instanceof RookeryError && error.code.startsWith("match.");
+      const status = isLost && (await this.server.request("queue.status", { ticket }).catch(IGNORE));
+      if (!status || status.state === "expired" || !entry.ticket || caller.signal?.aborted) this.#drop(entry, caller, error);
+      else if (entry.match === match) entry.match = "";
+    }
+  }
+
+  #end(entry: Entry, error: unknown): void {
+    for (const caller of entry.callers) this.#drop(entry, caller, error);
+  }
+
+  /** The caller waits no more. The last one gives the ticket up. */
+  #drop(entry: Entry, caller: Caller, error?: unknown): void {
+    caller.reject(error);
+    entry.callers.delete(caller);
+    if (entry.callers.size || !this.#entries.delete(entry)) return;
+    const leave = async () => entry.ticket && this.server.request("queue.leave", { ticket: entry.ticket });
+    this.#turns.take(entry.queue, leave).catch(IGNORE);
   }
 }

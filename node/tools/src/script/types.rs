@@ -25,6 +25,7 @@ const CLIENT: &[(&str, &str)] = client!(
     "frames.ts",
     "index.ts",
     "link.ts",
+    "locks.ts",
     "lookout.ts",
     "match.ts",
     "msgpack.ts",
@@ -37,6 +38,8 @@ const CLIENT: &[(&str, &str)] = client!(
     "rookery.ts",
     "seat.ts",
     "session.ts",
+    "sign_ins.ts",
+    "signals.ts",
     "storage.ts",
     "tickets.ts"
 );

@@ -1,0 +1,66 @@
+// Work that must not overlap: within a page by promises, and between windows by Web Locks where the platform has them.
+
+import { IGNORE } from "./signals.js";
+
+// A page that is loaded again may have to wait for the one before to let go.
+const RELEASE_MS = 1000;
+
+/** Runs work of the same key one piece after the other. */
+export class Turns {
+  readonly #last = new Map<unknown, Promise<unknown>>();
+
+  take<T>(key: unknown, work: () => Promise<T>): Promise<T> {
+    const result = (this.#last.get(key) ?? Promise.resolve()).then(work);
+    const last: Promise<unknown> = result.catch(IGNORE).then(() => this.#last.get(key) === last && this.#last.delete(key));
+    this.#last.set(key, last);
+    return result;
+  }
+}
+
+/**
+ * Takes a Web Lock and returns the function that releases it, or null when another window holds it for `ms`. Where there are no locks, or
+ * the page may not use them, nobody else holds it.
+ */
+export function lock(name: string, ms: number): Promise<(() => void) | null> {
+  return new Promise((resolve) => {
+    const locks = globalThis.navigator?.locks;
+    if (!locks) return resolve(IGNORE);
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(), ms);
+    const end = (result: (() => void) | null) => {
+      clearTimeout(timer);
+      resolve(result);
+    };
+    locks.request(name, { signal: late.signal }, () => new Promise<void>(end)).catch(() => end(late.signal.aborted ? null : IGNORE));
+  });
+}
+
+const claims = new Map<string, { users: number; release: ReturnType<typeof lock> }>();
+
+/** A client's share in a lock that belongs to the window. Under React's StrictMode one window has two clients of the same player. */
+export class Claim {
+  #name = "";
+
+  /** Takes this lock in the place of the one before. Returns false if another window has it. */
+  async take(name: string): Promise<boolean> {
+    const claim = claims.get(name) ?? { users: 0, release: lock(name, RELEASE_MS) };
+    if (name !== this.#name) {
+      this.release();
+      this.#name = name;
+      claim.users += 1;
+      claims.set(name, claim);
+    }
+    if (await claim.release) return true;
+    if (claims.get(name) === claim && name === this.#name) this.release();
+    return false;
+  }
+
+  release(): void {
+    const claim = claims.get(this.#name);
+    if (claim && --claim.users === 0) {
+      claims.delete(this.#name);
+      void claim.release.then((release) => release?.());
+    }
+    this.#name = "";
+  }
+}
