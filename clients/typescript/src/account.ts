@@ -3,7 +3,7 @@
 // A refresh token works once, and the server revokes the whole sign-in when it sees one again. So the stored account is the only truth: it
 // is read under a lock before each renewal, the result is stored at once, and a write replaces only the account that was read.
 
-import { hasCode, RookeryError } from "./errors.js";
+import { hasCode, overtaken, RookeryError } from "./errors.js";
 import { Claim, lock, Turns } from "./locks.js";
 import type { Places } from "./places.js";
 import { type Reason, reason } from "./refusal.js";
@@ -110,6 +110,7 @@ export class Accounts {
       const before = this.kept;
       const isSame = before?.guest && (!who.device || (before.guest.device ?? who.device) === who.device);
       if (isSame && (await this.claim(before))) return before;
+      if (!isWanted()) throw overtaken();
       const made = { ...(await this.#post("guest", who)), ...(who.name === undefined ? {} : { name: who.name }), guest: who };
       const now = this.kept;
       // Somebody signed in meanwhile, without the lock.

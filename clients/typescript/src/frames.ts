@@ -47,12 +47,12 @@ export function readPayload(codec: Codec, payload: unknown): unknown {
  */
 export function copyPayload(value: unknown): unknown {
   if (isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
-  if (/ArrayBuffer]/.test(kindOf(value))) return new Uint8Array(value as ArrayBuffer).slice();
+  if (/ArrayBuffer/.test(kindOf(value))) return new Uint8Array(value as ArrayBuffer).slice();
   function refuseBytes(this: Record<string, unknown>, key: string, field: unknown): unknown {
     // `field` is the result of `toJSON`, which hides a Buffer.
     const given = this[key];
-    if (typeof given === "object" && (isView(given) || /(ArrayBuffer|Blob|File)]/.test(kindOf(given)))) {
-      throw new TypeError(`${kindOf(given)}${key && ` in "${key}"`} cannot be sent: a payload is JSON, or one ArrayBuffer or view`);
+    if (isView(given) || /ArrayBuffer|Blob|File/.test(kindOf(given))) {
+      throw new TypeError(`the ${kindOf(given)} at "${key}" cannot be sent: a payload is JSON, or one ArrayBuffer or view`);
     }
     return field;
   }
@@ -77,7 +77,7 @@ function isView(value: unknown): value is ArrayBufferView {
 }
 
 function kindOf(value: unknown): string {
-  return Object.prototype.toString.call(value);
+  return (value as Uint8Array | undefined)?.[Symbol.toStringTag] ?? "";
 }
 
 function toBase64(bytes: Uint8Array): string {

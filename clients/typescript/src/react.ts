@@ -76,8 +76,10 @@ class Seating<T extends MatchTypes> {
     };
     /** The code with which the client went offline after the join had ended. */
     let lostBy: string | undefined;
+    let wasOffline = false;
     const off = game.on("link", (state, why) => {
       const { match, error } = this.#result;
+      wasOffline ||= state === "offline";
       if (state === "offline") lostBy = match || error ? why?.code : undefined;
       // A session that was only interrupted keeps its seats.
       else if (lostBy && (lostBy === "offline" || !match || match.isOver)) again();
@@ -102,6 +104,8 @@ class Seating<T extends MatchTypes> {
       (error) => {
         if (abort.signal.aborted) return;
         if (game.link === "offline") lostBy = "offline";
+        // The session ended under the join, and the next one has begun already.
+        else if (wasOffline && error?.code === "offline") return again();
         this.#show({ match: undefined, error });
       },
     );

@@ -160,6 +160,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
     const signedIn = this.#signedIn;
     const revoked = this.#accounts.logout(signedIn?.account);
     this.#signedIn = null;
+    this.#signIns.forget();
     this.close();
     this.#end(signedIn);
     return revoked;

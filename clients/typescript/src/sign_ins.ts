@@ -5,7 +5,7 @@ import { overtaken } from "./errors.js";
 import { onAbort } from "./signals.js";
 
 interface Attempt {
-  readonly what: unknown;
+  what: unknown;
   readonly callers: Set<{ resolve(result: unknown): void; reject(error: unknown): void; done(): void }>;
   /** False after `cancel`, and when all of its callers have aborted. */
   isWanted: boolean;
@@ -47,6 +47,11 @@ export class SignIns {
     if (!attempt) return;
     attempt.isWanted = false;
     queueMicrotask(() => attempt.isWanted || this.#end(attempt, "reject", overtaken()));
+  }
+
+  /** Lets no later call share the attempt under way: the account that it is about to find is being signed out. */
+  forget(): void {
+    if (this.#attempt) this.#attempt.what = null;
   }
 
   /** Calls `then` at once, or when no attempt is under way any more. Those that wait are called in order. */

@@ -31,6 +31,8 @@ interface Entry {
 
 export class Tickets {
   readonly #entries = new Set<Entry>();
+  /** By queue, the ticket of a session that has ended. Its `queue.leave` may be lost, or still on its way. */
+  readonly #old = new Map<string, string>();
   // The server may answer a queue's requests in any order, so one is under way at a time.
   readonly #turns = new Turns();
 
@@ -73,6 +75,7 @@ export class Tickets {
     return [...this.#entries].flatMap((entry) => {
       const { ticket, match } = entry;
       entry.ticket = "";
+      if (ticket) this.#old.set(entry.queue, ticket);
       if (!match) this.#end(entry, error);
       return ticket || [];
     });
@@ -86,6 +89,9 @@ export class Tickets {
     const entry: Entry = { queue, asked, callers: new Set(), ticket: "", match: "" };
     this.#entries.add(entry);
     const enter = async () => {
+      const old = this.#old.get(queue);
+      this.#old.delete(queue);
+      if (old) await this.#leave(old);
       if (this.#entries.has(entry)) entry.ticket = (await this.server.request("queue.join", fields)).ticket;
     };
     this.#turns.take(queue, enter).catch((error) => this.#end(entry, error));
@@ -116,7 +122,10 @@ export class Tickets {
     caller.reject(error);
     entry.callers.delete(caller);
     if (entry.callers.size || !this.#entries.delete(entry)) return;
-    const leave = async () => entry.ticket && this.server.request("queue.leave", { ticket: entry.ticket });
-    this.#turns.take(entry.queue, leave).catch(IGNORE);
+    void this.#turns.take(entry.queue, async () => entry.ticket && this.#leave(entry.ticket));
+  }
+
+  #leave(ticket: string): Promise<unknown> {
+    return this.server.request("queue.leave", { ticket }).catch(IGNORE);
   }
 }
