@@ -89,6 +89,7 @@ export interface Refusal {
   message: string;
   /** More for programs; which keys there are depends on the code. */
   details: Record<string, unknown>;
+  /** Whether the cause is temporary: the same request may succeed later, after `details.retry_ms` if present. Nodes of earlier versions do not send it. */
   retry?: boolean;
 }
 
@@ -262,6 +263,7 @@ export interface Requests {
     private?: boolean;
     /** A name by which the match can be joined while it lives, 1 to 64 of a-z, 0-9, `-` and `_`. No other live match may have it. Default: none. */
     name?: string;
+    /** Whether the node draws a room code for the match: 8 letters and digits, by which it can be joined while it lives. The match is then private, and cannot have a `name`. Default: `false`. */
     code?: boolean;
   };
   /** Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any nodes, never create a match while another has a free seat. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `match.too_many`, `match.refused`, `match.input_failed`. */
@@ -272,7 +274,7 @@ export interface Requests {
     label?: Record<string, string>;
     /** Parameters for the new match, if one is created. Default: nothing. */
     params?: Payload;
-    /** Data that is passed to the match logic's `join`. Default: nothing. */
+    /** Data that is passed to the match logic's `join`, unless the player has the seat already (`rejoined`). Default: nothing. */
     ctx?: Payload;
   };
   /** Lists live matches of the whole cluster in the order of their creation, without private ones. A node that does not answer in time is left out. */
@@ -288,9 +290,9 @@ export interface Requests {
   };
   /** Takes a seat in a match, on whichever node it runs. Published values follow the answer. A player has at most one seat in a match. Joining again returns the same seat, which moves to the session that joined last, even if that session is the older one. The session that had the seat gets `match.kicked` with the reason `replaced`. Refused with `match.not_found`, `match.closed`, `match.full`, `match.refused`, `match.too_many`, `match.input_failed`, `forbidden`. */
   "match.join": {
-    /** The match's id, or its name. A session that joined by the name may use it in `match.send` and `match.leave` too. */
+    /** The match's id, its name, or its room code in any letter case and with any spaces and dashes. A session may use the text that it joined by in `match.send` and `match.leave` too. */
     match: string;
-    /** Data that is passed to the match logic's `join`. Default: nothing. */
+    /** Data that is passed to the match logic's `join`, unless the player has the seat already (`rejoined`). Default: nothing. */
     ctx?: Payload;
     /** The role to join in. Default: `player`. */
     role?: "player" | "spectator";
@@ -505,6 +507,7 @@ export interface Answers {
     grace_ms: number;
     /** A socket that sends nothing and answers no ping for twice this long is closed. */
     heartbeat_ms: number;
+    /** The largest frame that the node takes, in bytes (`limits.frame`). A larger one closes the socket with 1009. Nodes of earlier versions do not send it. */
     frame_max?: number;
   };
   /** Answer to `session.ping`. The node is reachable. */
@@ -520,6 +523,7 @@ export interface Answers {
   "match.created": {
     /** The new match's id. */
     match: string;
+    /** The room code, if the request asked for one. Nodes of earlier versions do not send it. */
     code?: string;
   };
   /** Answer to `match.list`. One page of matches. */
@@ -549,6 +553,7 @@ export interface Answers {
     codec: "json" | "binary";
     /** The tick rate, in calls a second; 0 for a match that does not tick. */
     tick_hz: number;
+    /** `true` if the player had this seat already. The match logic's `join` was then not called, and the request's `ctx` and `role` were not used: leave first, or send an input, to change them. Absent for a new seat, and when the match runs on a node of an earlier version. */
     rejoined?: boolean;
   };
   /** Answer to `match.leave`. The seat is given up. */
