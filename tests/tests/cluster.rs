@@ -39,6 +39,7 @@ mod cluster {
     mod registry;
     mod replicated;
     mod resuming;
+    mod rooms;
     mod rotation;
     mod saying;
     mod seats;

@@ -23,7 +23,8 @@ pub struct Account {
     pub access_token: String,
     /// The token that obtains a new access token; `None` with an external token.
     pub refresh_token: Option<String>,
-    /// The name of a guest. If the guest's account no longer exists, the client creates a new guest of this name.
+    /// The name of a guest. If the account turns out to be gone when the client connects, a new guest of this name takes its place,
+    /// and an `error` push with the code `account_replaced` says so.
     pub guest: Option<String>,
 }
 
@@ -61,8 +62,21 @@ pub(crate) async fn named(
     Ok(read(&account, None))
 }
 
+/// What becomes of a guest whose account the server does not know any more.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfGone {
+    NewGuest,
+    /// The session was open as this player, and must not go on as another.
+    Refuse,
+}
+
 /// Returns the account with a fresh access token.
-pub(crate) async fn renew(places: Vec<String>, account: Account, tokens: Tokens) -> Result<Account, Error> {
+pub(crate) async fn renew(
+    places: Vec<String>,
+    account: Account,
+    tokens: Tokens,
+    if_gone: IfGone,
+) -> Result<Account, Error> {
     if let Tokens::Source(source) = tokens {
         let access_token = source().await?;
         return Ok(Account {
@@ -79,7 +93,9 @@ pub(crate) async fn renew(places: Vec<String>, account: Account, tokens: Tokens)
     };
     match (renewed, account.guest) {
         (Ok(renewed), name) => Ok(read(&renewed, name)),
-        (Err(error), Some(name)) if !error.is_for_now() => guest(places, name).await,
+        (Err(error), Some(name)) if error.is(ErrorCode::Unauthenticated) && if_gone == IfGone::NewGuest => {
+            guest(places, name).await
+        }
         (Err(error), _) => Err(error),
     }
 }
@@ -133,7 +149,13 @@ fn refusal(status: u16, answer: &Value) -> Error {
     let text = |field: &str| answer[field].as_str();
     let details = answer["details"].as_object().cloned().unwrap_or_else(Map::new);
     let code = text("code").unwrap_or(ErrorCode::Internal.as_str());
-    Error::of_parts(code, text("message").unwrap_or(&format!("HTTP {status}")), details)
+    let retry = answer["retry"] == true;
+    Error::of_parts(
+        code,
+        text("message").unwrap_or(&format!("HTTP {status}")),
+        details,
+        retry,
+    )
 }
 
 fn post_to(url: &str, body: &Value) -> Result<(u16, Value), ureq::Error> {

@@ -1,6 +1,6 @@
 //! The commands that the application sends to the client's task, and the status that it reads back.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -8,7 +8,7 @@ use crate::account::Account;
 use crate::error::{Code, Error};
 use crate::machine::{Input, LinkState, Message, SeatId};
 use crate::mailbox::Mailbox;
-use crate::matches::Match;
+use crate::matches::{Match, Table};
 use crate::payload::Payload;
 
 /// The capacity of the command queue. Senders wait while it is full.
@@ -43,6 +43,7 @@ pub(crate) enum Command {
     },
     Leave {
         seat: SeatId,
+        table: Weak<Table>,
         reply: Reply<()>,
     },
     /// A request in the words of a tool, which gets no match by it.

@@ -6,14 +6,17 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use rookery_protocol::client::Encoding;
+use serde_json::json;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::account::{self, Account, Tokens};
+use crate::account::{self, Account, IfGone, Tokens};
 use crate::command::{Answer, Breakage, COMMANDS_MAX, Command, Handle, Reply, Status};
 use crate::error::{Code, Error};
-use crate::machine::{CallId, Effect, Input, LinkState, MatchEvent, Message, Places, SeatId, Session, SocketId, Time};
+use crate::machine::{
+    CallId, Effect, Input, LinkState, MatchEvent, Message, Places, SeatId, Session, SocketId, Time, tree_of,
+};
 use crate::mailbox::Mailbox;
 use crate::matches::{Match, Table};
 use crate::probes::Probes;
@@ -22,6 +25,9 @@ use crate::tap::{Tap, Tapped};
 
 /// The most frames that are read ahead. Then the socket waits.
 const FRAMES_MAX: usize = 64;
+/// No node takes less than this (`limits.frame`).
+const FRAME_MIN: usize = 1024;
+const CLOSED_TOO_LARGE: u16 = 1009;
 
 pub(crate) struct Options {
     pub(crate) places: Places,
@@ -34,8 +40,16 @@ pub(crate) struct Options {
 enum Waiting {
     Answer(Reply<Answer>),
     Done(Reply<()>),
+    /// A handle leaves its seat. All of its clones may wait for that.
+    Leave(SeatId, Vec<Reply<()>>),
     /// Nobody waits.
     Nobody,
+}
+
+/// A handle of the application that has a seat.
+struct Holder {
+    table: Weak<Table>,
+    leaving: Option<CallId>,
 }
 
 struct Driver {
@@ -47,10 +61,14 @@ struct Driver {
     commands: mpsc::WeakSender<Command>,
     status: watch::Sender<Status>,
     pushes: Arc<Mailbox<Message>>,
-    tables: BTreeMap<SeatId, Weak<Table>>,
+    holders: BTreeMap<SeatId, Vec<Holder>>,
     calls: BTreeMap<CallId, Waiting>,
     last_call: u64,
     socket: Option<(SocketId, Socket)>,
+    /// The largest frame that the server takes, as far as it is known, and the largest that was sent on this socket.
+    frame_max: usize,
+    largest_sent: usize,
+    if_gone: IfGone,
     sockets: JoinSet<()>,
     probes: Probes,
     /// So many of the sockets were left open for a test, and do not end.
@@ -85,10 +103,13 @@ pub(crate) fn start(options: Options) -> Handle {
         commands: commands.downgrade(),
         status,
         pushes: Arc::clone(&pushes),
-        tables: BTreeMap::new(),
+        holders: BTreeMap::new(),
         calls: BTreeMap::new(),
         last_call: 0,
         socket: None,
+        frame_max: usize::MAX,
+        largest_sent: 0,
+        if_gone: IfGone::NewGuest,
         sockets: JoinSet::new(),
         probes: Probes::default(),
         half_open: 0,
@@ -165,10 +186,7 @@ impl Driver {
                 Input::Send { seat, call, data }
             }
             Command::Latest { seat, name, data } => Input::Latest { seat, name, data },
-            Command::Leave { seat, reply } => {
-                let call = self.call(Waiting::Done(reply));
-                Input::Leave { seat, call }
-            }
+            Command::Leave { seat, table, reply } => return self.leave(seat, &table, reply),
             Command::Speak { message, reply } if message.id.is_none() => {
                 let _ = reply.send(Ok(()));
                 Input::Tell(message)
@@ -182,7 +200,12 @@ impl Driver {
                 Input::Stop
             }
             Command::Dropped(seat) => return self.abandon(seat),
-            Command::Feed(input) => input,
+            Command::Feed(input) => {
+                if matches!(input, Input::Start) && self.status.borrow().link == LinkState::Offline {
+                    self.if_gone = IfGone::NewGuest;
+                }
+                input
+            }
             Command::Break(how) => return self.break_socket(how),
         };
         self.inputs.push_back(input);
@@ -212,7 +235,13 @@ impl Driver {
                 self.cancel_unwanted();
                 Input::Connected(socket)
             }
-            SocketEvent::Closed { code, reason } => Input::Closed { socket, code, reason },
+            SocketEvent::Closed { code, reason } => {
+                // A node of an earlier version, or a proxy, does not say its limit.
+                if code == CLOSED_TOO_LARGE {
+                    self.frame_max = self.largest_sent.saturating_sub(1).max(FRAME_MIN);
+                }
+                Input::Closed { socket, code, reason }
+            }
             SocketEvent::Frame(frame) => match Message::read(self.encoding, &frame) {
                 Ok(message) => Input::Heard(socket, message),
                 // A peer that sends such frames does not speak this protocol.
@@ -266,33 +295,31 @@ impl Driver {
                     &mut self.sockets,
                 );
                 self.socket = Some((socket, opened));
+                self.largest_sent = 0;
             }
-            Effect::Say { socket, message } => {
-                let current = self.socket.as_ref().filter(|(id, _)| *id == socket);
-                if current.is_some_and(|(_, open)| !open.send(message.write(self.encoding))) {
-                    // Nobody takes what is sent there.
-                    self.break_socket(Breakage::Cut);
-                }
-            }
+            Effect::Say { socket, message } => self.say(socket, message),
             Effect::Close => self.socket = None,
+            // A refresh token works once, so a renewal that is slow is waited for.
+            Effect::Renew if matches!(self.tokens, Tokens::Account) && !self.renewals.is_empty() => {}
             Effect::Renew => {
                 let (account, tokens) = (self.status.borrow().account.clone(), self.tokens.clone());
+                let places = self.session.places().all();
                 self.renewals
-                    .spawn(account::renew(self.session.places().all(), account, tokens));
+                    .spawn(account::renew(places, account, tokens, self.if_gone));
             }
             Effect::Answered { call, answer } => self.answer(call, Answer::Message(answer)),
             Effect::Joined { call, .. } if matches!(self.calls.get(&call), Some(Waiting::Done(_))) => {
                 self.done(call, Ok(()))
             }
             Effect::Joined { call, seat, joined } => {
-                let known = self.tables.get(&seat).and_then(Weak::upgrade);
-                let table = known.or_else(|| {
-                    let table = Arc::new(Table::new(seat, joined, self.commands.upgrade()?));
-                    self.tables.insert(seat, Arc::downgrade(&table));
-                    Some(table)
-                });
                 // If nobody waits for the match it is dropped here, and the seat given up.
-                if let Some(table) = table {
+                if let Some(commands) = self.commands.upgrade() {
+                    let table = Arc::new(Table::new(seat, joined, commands));
+                    let holder = Holder {
+                        table: Arc::downgrade(&table),
+                        leaving: None,
+                    };
+                    self.holders.entry(seat).or_default().push(holder);
                     self.answer(call, Answer::Match(Match::new(table)));
                 }
             }
@@ -303,6 +330,13 @@ impl Driver {
                     self.tap(Tapped::Offline);
                 }
                 let opened = self.session.opened().cloned();
+                if state == LinkState::Online {
+                    self.if_gone = IfGone::Refuse;
+                    let said = opened
+                        .as_ref()
+                        .and_then(|opened| usize::try_from(opened.frame_max?).ok());
+                    self.frame_max = said.unwrap_or(self.frame_max);
+                }
                 self.status.send_modify(|status| {
                     (status.link, status.why) = (state, why);
                     if let Some(opened) = opened {
@@ -310,20 +344,46 @@ impl Driver {
                     }
                 });
             }
-            Effect::Match { seat, event } => match self.tables.get(&seat).map(Weak::upgrade) {
-                Some(Some(table)) => {
-                    if matches!(event, MatchEvent::Over(_)) {
-                        self.tables.remove(&seat);
-                    }
-                    let keeps_up = table.hear(event);
-                    if !keeps_up {
-                        self.inputs.push_back(Input::Overflow(seat));
-                    }
-                }
-                Some(None) => self.abandon(seat),
-                None => {}
-            },
+            Effect::Match { seat, event } => self.tell(seat, event),
             Effect::Push(message) => self.pushes.push_over_oldest(message),
+        }
+    }
+
+    fn say(&mut self, socket: SocketId, message: Message) {
+        // A tool with a tap wants to see what the server does about its frames.
+        let checked = message
+            .id
+            .filter(|_| self.tap.is_none() && message.kind != "session.open");
+        let frame = message.write(self.encoding);
+        if let Some(id) = checked.filter(|_| frame.len() > self.frame_max) {
+            return self.inputs.push_back(Input::TooLarge(id));
+        }
+        self.largest_sent = self.largest_sent.max(frame.len());
+        let current = self.socket.as_ref().filter(|(id, _)| *id == socket);
+        if current.is_some_and(|(_, open)| !open.send(frame)) {
+            // Nobody takes what is sent there.
+            self.break_socket(Breakage::Cut);
+        }
+    }
+
+    /// Gives an event to every handle of the seat.
+    fn tell(&mut self, seat: SeatId, event: MatchEvent) {
+        let holders = self.holders.get(&seat).map_or(&[][..], Vec::as_slice);
+        let is_over = matches!(event, MatchEvent::Over(_));
+        let (mut is_dropped, mut is_behind) = (false, false);
+        for (holder, event) in holders.iter().zip(std::iter::repeat_n(event, holders.len())) {
+            match holder.table.upgrade() {
+                Some(table) => is_behind |= !table.hear(event),
+                None => is_dropped = true,
+            }
+        }
+        if is_over {
+            self.holders.remove(&seat);
+        } else if is_dropped {
+            self.abandon(seat);
+        }
+        if is_behind {
+            self.inputs.push_back(Input::Overflow(seat));
         }
     }
 
@@ -333,22 +393,62 @@ impl Driver {
         match self.calls.remove(&call) {
             Some(Waiting::Answer(reply)) => drop(reply.send(Ok(answer))),
             Some(Waiting::Done(reply)) => drop(reply.send(Ok(()))),
-            Some(Waiting::Nobody) | None => {}
+            Some(Waiting::Leave(..) | Waiting::Nobody) | None => {}
         }
     }
 
     fn done(&mut self, call: CallId, result: Result<(), Error>) {
         match (self.calls.remove(&call), result) {
             (Some(Waiting::Done(reply)), result) => drop(reply.send(result)),
+            (Some(Waiting::Leave(seat, replies)), result) => {
+                self.leave_ended(seat, call, &result);
+                replies.into_iter().for_each(|reply| drop(reply.send(result.clone())));
+            }
             (Some(Waiting::Answer(reply)), Err(error)) => drop(reply.send(Err(error))),
             (Some(Waiting::Answer(_) | Waiting::Nobody) | None, _) => {}
         }
     }
 
-    /// The application has dropped the match, unless it has joined it again meanwhile.
+    /// A handle leaves, once however often it is asked to.
+    fn leave(&mut self, seat: SeatId, table: &Weak<Table>, reply: Reply<()>) {
+        let mut holders = self.holders.get_mut(&seat).into_iter().flatten();
+        let Some(holder) = holders.find(|holder| holder.table.ptr_eq(table)) else {
+            return drop(reply.send(Ok(())));
+        };
+        if let Some(Waiting::Leave(_, replies)) = holder.leaving.and_then(|call| self.calls.get_mut(&call)) {
+            replies.retain(|reply| !reply.is_closed());
+            return replies.push(reply);
+        }
+        self.last_call += 1;
+        let call = CallId(self.last_call);
+        holder.leaving = Some(call);
+        self.calls.insert(call, Waiting::Leave(seat, vec![reply]));
+        self.inputs.push_back(Input::Leave { seat, call });
+    }
+
+    /// A handle that has left hears no more, also if the seat stays with another one.
+    fn leave_ended(&mut self, seat: SeatId, call: CallId, result: &Result<(), Error>) {
+        let Some(holders) = self.holders.get_mut(&seat) else {
+            return;
+        };
+        let Some(index) = holders.iter().position(|holder| holder.leaving == Some(call)) else {
+            return;
+        };
+        holders[index].leaving = None;
+        if result.is_ok()
+            && let Some(table) = holders.remove(index).table.upgrade()
+        {
+            table.close();
+        }
+    }
+
+    /// Leaves for the seat's handles that the application has dropped.
     fn abandon(&mut self, seat: SeatId) {
-        if self.tables.get(&seat).is_some_and(|table| table.strong_count() == 0) {
-            self.tables.remove(&seat);
+        let Some(holders) = self.holders.get_mut(&seat) else {
+            return;
+        };
+        let is_dropped = |holder: &mut Holder| holder.table.strong_count() == 0 && holder.leaving.is_none();
+        for _ in 0..holders.extract_if(.., is_dropped).count() {
             let call = self.call(Waiting::Nobody);
             self.inputs.push_back(Input::Leave { seat, call });
         }
@@ -371,11 +471,25 @@ impl Driver {
     fn renewed(&mut self, renewed: Result<Account, Error>) {
         let input = match renewed {
             Ok(account) => {
-                let token = account.access_token.clone();
+                let (token, previous) = (
+                    account.access_token.clone(),
+                    self.status.borrow().account.player.clone(),
+                );
+                if account.guest.is_some() && account.player != previous {
+                    let details = json!({"previous": previous, "player": account.player, "why": "gone"});
+                    let replaced = Message::new("error")
+                        .with_text("code", "account_replaced")
+                        .with_text(
+                            "message",
+                            "the guest's account is gone, and a new guest plays in its place",
+                        )
+                        .with("details", tree_of(details));
+                    self.pushes.push_over_oldest(replaced);
+                }
                 self.status.send_modify(|status| status.account = account);
                 Input::Token(Some(token))
             }
-            Err(error) if error.is_for_now() => Input::Token(None),
+            Err(error) if error.is_temporary() => Input::Token(None),
             Err(error) => Input::SignedOut(error),
         };
         self.inputs.push_back(input);
@@ -386,7 +500,12 @@ impl Drop for Driver {
     fn drop(&mut self) {
         // The runtime ends before the client does: whoever waits for events hears that none come.
         self.pushes.close();
-        for table in self.tables.values().filter_map(Weak::upgrade) {
+        for table in self
+            .holders
+            .values()
+            .flatten()
+            .filter_map(|holder| holder.table.upgrade())
+        {
             table.close();
         }
     }

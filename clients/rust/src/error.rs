@@ -84,15 +84,22 @@ impl Error {
             Value::Object(details) => details,
             _ => Map::new(),
         };
-        Self::of_parts(message.text("code"), message.text("message"), details)
+        Self::of_parts(
+            message.text("code"),
+            message.text("message"),
+            details,
+            message.is_true("retry"),
+        )
     }
 
-    pub(crate) fn of_parts(code: &str, message: &str, details: Map<String, Value>) -> Self {
-        Self {
-            code: Code::parse(code),
-            message: message.to_owned(),
-            details,
+    /// `retry` is what the server said. It is kept among the details of a code that this version does not know.
+    pub(crate) fn of_parts(code: &str, message: &str, mut details: Map<String, Value>, retry: bool) -> Self {
+        let code = Code::parse(code);
+        if retry && matches!(code, Code::Unknown(_)) {
+            details.insert("retry".into(), true.into());
         }
+        let message = message.to_owned();
+        Self { code, message, details }
     }
 
     /// Returns how many milliseconds to wait before a retry, if the server specified it.
@@ -109,19 +116,13 @@ impl Error {
         self.code == Code::Server(code)
     }
 
-    /// Whether the same call may succeed a moment later.
-    pub(crate) fn is_for_now(&self) -> bool {
+    /// Returns whether the cause is temporary: the same call may succeed later, after [`Error::retry_ms`] if that is set.
+    pub fn is_temporary(&self) -> bool {
         match self.code {
-            Code::Network => true,
-            Code::Server(code) => matches!(
-                code,
-                ErrorCode::Unavailable
-                    | ErrorCode::NotReady
-                    | ErrorCode::Draining
-                    | ErrorCode::Internal
-                    | ErrorCode::RateLimited
-            ),
-            Code::ConnectionLost | Code::Timeout | Code::Offline | Code::BacklogFull | Code::Unknown(_) => false,
+            Code::Server(code) => code.is_temporary(),
+            Code::Network | Code::ConnectionLost | Code::Timeout | Code::BacklogFull => true,
+            Code::Offline => false,
+            Code::Unknown(_) => self.details.get("retry") == Some(&Value::Bool(true)),
         }
     }
 }

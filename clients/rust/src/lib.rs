@@ -43,7 +43,7 @@ pub use error::{Code, Error};
 pub use machine::{LinkState, MatchEvent as Event, Over, PlayerInfo, PlayersChange};
 pub use matches::{Applied, Match};
 pub use payload::Payload;
-pub use rookery::{Connect, Rookery, token_source};
+pub use rookery::{Connect, Rookery, Room, token_source};
 pub use rookery_protocol::client::{Encoding, PayloadCodec as Codec};
 pub use tap::{Tap, Tapped};
 

@@ -18,7 +18,8 @@ use crate::payload::Payload;
 /// things stand: the application then hears a [`MatchEvent::Reset`].
 const EVENTS_MAX: usize = 4096;
 
-/// A match in which the player has a seat. Clones share the seat; dropping the last one leaves the match.
+/// A match in which the player has a seat. Clones are one handle, and dropping the last of them leaves the match. Each join returns a
+/// handle of its own, and the player keeps the seat until all of them have left.
 #[derive(Debug, Clone)]
 pub struct Match {
     table: Arc<Table>,
@@ -43,6 +44,7 @@ impl Future for Applied {
 #[derive(Debug)]
 pub(crate) struct Table {
     seat: SeatId,
+    rejoined: bool,
     commands: mpsc::Sender<Command>,
     events: Mailbox<MatchEvent>,
     view: Mutex<View>,
@@ -85,7 +87,7 @@ impl Match {
     /// The session is closed.
     pub async fn submit(&self, data: impl Into<Payload>) -> Result<Applied, Error> {
         let (reply, applied) = oneshot::channel();
-        let (seat, data) = (self.table.seat, data.into());
+        let (seat, data) = (self.seat_id(), data.into());
         let send = Command::Send { seat, data, reply };
         self.table.commands.send(send).await.map_err(|_| over())?;
         Ok(Applied(applied))
@@ -94,7 +96,7 @@ impl Match {
     /// Sends an input that supersedes earlier ones of the same name, such as a steering direction. While disconnected,
     /// only the newest is kept. It may be applied twice.
     pub async fn latest(&self, name: impl Into<String>, data: impl Into<Payload>) {
-        let (seat, name, data) = (self.table.seat, name.into(), data.into());
+        let (seat, name, data) = (self.seat_id(), name.into(), data.into());
         // Without a session there is no match that would take it.
         let _ = self.table.commands.send(Command::Latest { seat, name, data }).await;
     }
@@ -104,8 +106,19 @@ impl Match {
     /// # Errors
     /// The server refuses; the player keeps the seat.
     pub async fn leave(&self) -> Result<(), Error> {
-        let seat = self.table.seat;
-        ask(&self.table.commands, |reply| Command::Leave { seat, reply }).await
+        let (seat, table) = (self.table.seat, Arc::downgrade(&self.table));
+        ask(&self.table.commands, |reply| Command::Leave { seat, table, reply }).await
+    }
+
+    /// The seat for inputs. Another handle may still have it after this one has left; no seat has the number 0.
+    fn seat_id(&self) -> SeatId {
+        if self.is_over() { SeatId(0) } else { self.table.seat }
+    }
+
+    /// Returns whether the player had the seat before the call that returned this handle. The match logic's `join` then did not run, and
+    /// the call's `ctx` and `role` were not used.
+    pub fn rejoined(&self) -> bool {
+        self.table.rejoined
     }
 
     /// Returns the match's id. It changes when the player is transferred.
@@ -156,6 +169,7 @@ impl Match {
 
 impl Table {
     pub(crate) fn new(seat: SeatId, joined: Joined, commands: mpsc::Sender<Command>) -> Self {
+        let rejoined = joined.rejoined;
         let view = View {
             players: by_seat(&joined.players),
             joined,
@@ -164,6 +178,7 @@ impl Table {
         };
         Self {
             seat,
+            rejoined,
             commands,
             events: Mailbox::new(EVENTS_MAX),
             view: Mutex::new(view),
@@ -195,7 +210,7 @@ impl Table {
         self.view.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The session is gone, and nothing comes any more.
+    /// The handle has left, or the session is gone: nothing comes any more.
     pub(crate) fn close(&self) {
         self.hear(MatchEvent::Over(Over::Left));
     }

@@ -22,6 +22,16 @@ pub struct Connect {
     url: String,
     encoding: Encoding,
     tap: Option<Tap>,
+    learns_nodes: bool,
+}
+
+/// A private match that [`Rookery::create_room`] has made.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Room {
+    /// The match's id.
+    pub id: String,
+    /// What players give to [`Rookery::join`]. A node of an earlier version draws no code: it is the match's id then.
+    pub code: String,
 }
 
 impl Connect {
@@ -36,6 +46,14 @@ impl Connect {
     #[must_use]
     pub fn encoding(mut self, encoding: Encoding) -> Self {
         self.encoding = encoding;
+        self
+    }
+
+    /// Sets whether the client uses the addresses of other nodes that the server tells it. With `false` it connects only to the URL
+    /// that it was given. The default is `true`.
+    #[must_use]
+    pub fn learn_nodes(mut self, learns_nodes: bool) -> Self {
+        self.learns_nodes = learns_nodes;
         self
     }
 
@@ -105,7 +123,12 @@ impl Connect {
     }
 
     fn places(&self) -> Result<Places, Error> {
-        Places::new(&self.url).map_err(|error| Error::new(Code::Network, error.to_string()))
+        let places = Places::new(&self.url).map_err(|error| Error::new(Code::Network, error.to_string()))?;
+        Ok(if self.learns_nodes {
+            places
+        } else {
+            places.without_learning()
+        })
     }
 }
 
@@ -126,12 +149,13 @@ pub struct Rookery {
 }
 
 impl Rookery {
-    /// Starts building a client for the URL of any node, or of a load balancer.
+    /// Starts building a client for the URL of any node, or of a load balancer. A path in it is kept: `https://host/game`.
     pub fn connect(url: impl Into<String>) -> Connect {
         Connect {
             url: url.into(),
             encoding: Encoding::Json,
             tap: None,
+            learns_nodes: true,
         }
     }
 
@@ -145,7 +169,7 @@ impl Rookery {
         self.seat(message, ctx.into()).await
     }
 
-    /// Joins a match by its id or name.
+    /// Joins a match by its id, its name or its room code.
     ///
     /// # Errors
     /// The server refuses.
@@ -184,6 +208,22 @@ impl Rookery {
             Answer::Message(created) => Ok(created.text("match").to_owned()),
             Answer::Match(joined) => Ok(joined.id()),
         }
+    }
+
+    /// Creates a private match with a short code, which the server draws. It seats nobody: everybody joins by the code. `fields` are as
+    /// for [`Rookery::create`].
+    ///
+    /// # Errors
+    /// As for [`Rookery::create`].
+    pub async fn create_room(&self, module: &str, fields: Value) -> Result<Room, Error> {
+        let create = request("match.create", fields).with_text("module", module);
+        let create = create.with("private", Tree::Bool(true)).with("code", Tree::Bool(true));
+        let (id, code) = match self.ask(create).await? {
+            Answer::Message(created) => (created.text("match").to_owned(), created.text("code").to_owned()),
+            Answer::Match(joined) => (joined.id(), String::new()),
+        };
+        let code = if code.is_empty() { id.clone() } else { code };
+        Ok(Room { id, code })
     }
 
     /// Sends any other request of the protocol and returns its answer. A seat that results from it is left again at

@@ -53,7 +53,7 @@ pub(crate) struct Socket {
 }
 
 impl Socket {
-    /// Opens a socket to the origin `url`, as one of `tasks`, or uses `probe`, which is open already.
+    /// Opens a socket to the place `url`, as one of `tasks`, or uses `probe`, which is open already.
     pub(crate) fn open(
         id: SocketId,
         url: String,

@@ -3,6 +3,7 @@
 mod client {
     mod accounts;
     mod loopback;
+    mod overlap;
     mod playing;
     mod tls;
 }

@@ -5,6 +5,7 @@ mod machine {
     mod golden;
     mod lookout;
     mod model_server;
+    mod overlap;
     mod places;
     mod session;
     mod simulation;

@@ -34,6 +34,7 @@ fn assert_refusal(body: &str, code: &str) {
     let body: Value = serde_json::from_str(body).unwrap_or_else(|error| panic!("{error}: {body}"));
     assert_eq!(body["code"], code, "{body}");
     assert!(body["message"].is_string() && body["details"].is_object(), "{body}");
+    assert!(body["retry"].is_boolean(), "{body}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

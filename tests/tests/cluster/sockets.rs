@@ -15,6 +15,7 @@ async fn refusal(cluster: &TestCluster, protocol: Option<&str>, headers: &[(&'st
             let body = response.body().as_deref().unwrap_or_default();
             let body: serde_json::Value = serde_json::from_slice(body).expect("a refusal is JSON");
             assert!(body["message"].is_string() && body["details"].is_object(), "{body}");
+            assert_eq!(body["retry"], false, "{body}");
             (
                 response.status().as_u16(),
                 body["code"].as_str().expect("a refusal has a code").to_owned(),

@@ -37,6 +37,8 @@ enum State {
 struct Call {
     message: Message,
     state: State,
+    /// Until when a seat may still come of the request, also if nobody waits for it.
+    expected_until: Option<Time>,
 }
 
 #[derive(Debug, Default)]
@@ -46,7 +48,8 @@ pub(super) struct Calls {
 
 impl Calls {
     pub(super) fn next_wake(&self) -> Option<Time> {
-        self.calls.values().filter_map(Call::due_at).min()
+        let wake_at = |call: &Call| call.due_at().or(call.expected_until);
+        self.calls.values().filter_map(wake_at).min()
     }
 
     pub(super) fn push(&mut self, call: CallId, message: Message, wire: &mut Wire) {
@@ -57,7 +60,14 @@ impl Calls {
             );
         }
         let state = State::Unsent;
-        self.calls.insert(call, Call { message, state });
+        self.calls.insert(
+            call,
+            Call {
+                message,
+                state,
+                expected_until: None,
+            },
+        );
     }
 
     pub(super) fn cancel(&mut self, call: CallId) {
@@ -67,20 +77,30 @@ impl Calls {
         }
     }
 
-    /// Sends what waited for an open session.
-    pub(super) fn send(&mut self, wire: &mut Wire) {
+    /// Sends what waits, except for joins that may lead to one of the matches that are being left.
+    pub(super) fn send(&mut self, leaving: &[String], wire: &mut Wire) {
         for (id, call) in &mut self.calls {
-            if call.state == State::Unsent {
+            if call.state == State::Unsent && !leaving.iter().any(|target| call.message.may_join(target)) {
                 let due_at = wire.now + ANSWER_MS;
-                call.state = State::Sent { due_at };
+                (call.state, call.expected_until) = (State::Sent { due_at }, Some(due_at));
                 wire.ask(call.message.clone(), Asked::Call(*id));
             }
         }
     }
 
+    /// Returns whether a request is under way that may give the player a seat in this match.
+    pub(super) fn may_join(&self, target: &str) -> bool {
+        let mut sent = self
+            .calls
+            .values()
+            .filter(|call| call.due_at().or(call.expected_until).is_some());
+        sent.any(|call| call.message.may_join(target))
+    }
+
     /// Refuses what has waited too long.
     pub(super) fn wake(&mut self, wire: &mut Wire) {
         for (id, call) in &mut self.calls {
+            call.expected_until.take_if(|until| wire.now >= *until);
             match call.due_at() {
                 Some(due_at) if wire.now > due_at + SLEPT_MS => {
                     let due_at = wire.now + SLEPT_MS;
@@ -113,7 +133,9 @@ impl Calls {
             }
             !is_lost && call.state != State::Unwanted
         });
-        self.calls.values_mut().for_each(|call| call.state = State::Unsent);
+        for call in self.calls.values_mut() {
+            (call.state, call.expected_until) = (State::Unsent, None);
+        }
     }
 
     pub(super) fn refuse_all(&mut self, why: &Error, wire: &mut Wire) {
@@ -121,19 +143,6 @@ impl Calls {
             if call.state != State::Unwanted {
                 wire.refuse(id, why.clone());
             }
-        }
-    }
-
-    /// The largest request that is under way, with its length.
-    pub(super) fn largest(&self) -> Option<(usize, CallId)> {
-        let sent = self.calls.iter().filter(|(_, call)| call.due_at().is_some());
-        sent.map(|(id, call)| (call.message.len(), *id))
-            .max_by_key(|(len, _)| *len)
-    }
-
-    pub(super) fn refuse(&mut self, call: CallId, error: Error, wire: &mut Wire) {
-        if self.calls.remove(&call).is_some() {
-            wire.refuse(call, error);
         }
     }
 }

@@ -49,6 +49,8 @@ pub enum Input {
     },
     /// A message arrived on the socket.
     Heard(SocketId, Message),
+    /// The driver did not send the request with this id, because its frame is larger than the server takes.
+    TooLarge(i64),
     /// The socket closed, or failed to open.
     Closed {
         /// The socket's id.
@@ -90,7 +92,7 @@ pub enum Input {
     /// The application fell behind and its unread events were dropped: fetches the match's current state and reports a
     /// reset.
     Overflow(SeatId),
-    /// Leaves a match.
+    /// Undoes one [`Effect::Joined`] of the seat. The seat is given up when all of them are undone.
     Leave {
         /// The joined match.
         seat: SeatId,
@@ -253,6 +255,8 @@ pub struct Joined {
     pub codec: PayloadCodec,
     /// The tick rate, in calls a second; 0 for a match that does not tick.
     pub tick_hz: u64,
+    /// Whether the player had the seat already, so that the request's `ctx` and `role` were not used.
+    pub rejoined: bool,
 }
 
 impl Joined {
@@ -268,6 +272,7 @@ impl Joined {
             players: PlayerInfo::read_all(message.list("players")),
             codec: read_codec(message.text("codec")),
             tick_hz: message.number("tick_hz").unwrap_or_default(),
+            rejoined: message.is_true("rejoined"),
         }
     }
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
+use rookery_protocol::MatchId;
 use rookery_protocol::client::{Encoding, PayloadCodec, Tree, TreeError};
 use serde_json::Value;
 
@@ -77,9 +78,16 @@ impl Message {
         Tree::Map(fields).write(encoding)
     }
 
-    /// How long the frame is in JSON, which is near enough to its length in MessagePack to compare messages.
-    pub(super) fn len(&self) -> usize {
-        self.clone().write(Encoding::Json).len()
+    /// Roughly how long the frame is, to compare messages without writing them.
+    pub(super) fn size(&self) -> usize {
+        self.fields.values().map(size_of_tree).sum()
+    }
+
+    /// Returns whether this is a request that may give the player a seat in this match. Only a join by another match's id is known not to.
+    pub(super) fn may_join(&self, target: &str) -> bool {
+        let named = self.text("match");
+        let is_other = named.parse::<MatchId>().is_ok() && !named.eq_ignore_ascii_case(target);
+        matches!(self.kind.as_str(), "match.join" | "match.quick" | "world.enter") && !is_other
     }
 
     /// Sets a field.
@@ -210,6 +218,20 @@ pub(super) fn whole(value: &Tree) -> Option<u64> {
         Tree::Float(float) if float.fract() == 0.0 && *float >= 0.0 => Some(*float as u64),
         Tree::Float(_) | Tree::Null | Tree::Bool(_) | Tree::Text(_) => None,
         Tree::Bytes(_) | Tree::List(_) | Tree::Map(_) => None,
+    }
+}
+
+fn size_of_tree(value: &Tree) -> usize {
+    match value {
+        Tree::Text(text) => text.len(),
+        Tree::Bytes(bytes) => bytes.len(),
+        Tree::List(items) => items.iter().map(|item| 1 + size_of_tree(item)).sum(),
+        Tree::Map(entries) => entries
+            .iter()
+            .map(|(key, value)| 4 + key.len() + size_of_tree(value))
+            .sum(),
+        Tree::Null | Tree::Bool(_) | Tree::Int(_) => 4,
+        Tree::Float(_) => 9,
     }
 }
 

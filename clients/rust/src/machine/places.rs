@@ -1,4 +1,5 @@
-//! Where the cluster's nodes take clients, and which of them is next. URLs are origins here, however the server writes them.
+//! Where the cluster's nodes take clients, and which of them is next. A place is an origin and a path, such as `https://host/game`, to
+//! which `/v1/…` is appended.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -17,6 +18,9 @@ pub struct Places {
     /// In this order they are tried, round and round.
     order: Vec<String>,
     at: usize,
+    /// The nodes that have failed or gone away since a session was last opened, the latest at the end.
+    failed: Vec<String>,
+    learns: bool,
 }
 
 impl Places {
@@ -27,10 +31,19 @@ impl Places {
     pub fn new(first: &str) -> Result<Self, BadUrl> {
         let first = parse(first).ok_or_else(|| BadUrl(first.to_owned()))?;
         Ok(Self {
-            order: vec![origin(&first)],
+            order: vec![place(&first)],
             first,
             at: 0,
+            failed: Vec::new(),
+            learns: true,
         })
+    }
+
+    /// Ignores the addresses of other nodes that the server tells.
+    #[must_use]
+    pub fn without_learning(mut self) -> Self {
+        self.learns = false;
+        self
     }
 
     /// Returns the URL of the node in use.
@@ -55,7 +68,8 @@ impl Places {
     /// Replaces the list of nodes, and keeps the current one. `chance`, from 0 to 1, picks the next node, so that the
     /// clients of a node that dies spread over the others.
     pub fn learn(&mut self, nodes: &[String], chance: f64) {
-        let (here, first) = (self.current().to_owned(), origin(&self.first));
+        self.failed.clear();
+        let (here, first) = (self.current().to_owned(), place(&self.first));
         let mut others = self.reachable(nodes);
         others.retain(|node| *node != here && *node != first);
         let count = others.len();
@@ -65,22 +79,31 @@ impl Places {
 
     /// The current node does not answer: the next one is tried.
     pub fn next(&mut self) {
+        self.note_failure();
         self.at = (self.at + 1) % self.order.len();
     }
 
-    /// The current node goes away, and `nodes` take its clients.
+    /// The current node goes away, and `nodes` take its clients. Those that have failed come last, or a dead one would always be next.
     pub fn leave(&mut self, nodes: &[String]) {
+        self.note_failure();
         let here = self.current().to_owned();
         let mut others = unique(self.reachable(nodes).into_iter().chain(self.all()));
         others.retain(|node| *node != here);
+        others.sort_by_key(|node| self.failed.iter().position(|failed| failed == node));
         self.line(None, others);
         self.order.push(here);
+    }
+
+    fn note_failure(&mut self) {
+        let here = self.current().to_owned();
+        self.failed.retain(|node| *node != here);
+        self.failed.push(here);
     }
 
     /// The next attempt is at this node, whether it was known or not.
     pub fn prefer(&mut self, node: &str) {
         if let Some(url) = parse(node) {
-            let node = origin(&url);
+            let node = place(&url);
             let others = self.all();
             self.order = unique(std::iter::once(node).chain(others));
             self.at = 0;
@@ -90,7 +113,7 @@ impl Places {
     /// After each of `others` the first URL has its turn: the nodes may have told addresses that only they can reach, and each of those
     /// takes seconds to fail.
     fn line(&mut self, begin: Option<String>, others: Vec<String>) {
-        let first = origin(&self.first);
+        let first = place(&self.first);
         self.order = begin.into_iter().collect();
         if others.is_empty() {
             self.order.push(first.clone());
@@ -105,10 +128,10 @@ impl Places {
         self.at = 0;
     }
 
-    /// The nodes' origins as this client must write them, without those that cannot be reached from here.
+    /// The nodes' URLs as this client must write them, without those that cannot be reached from here.
     fn reachable(&self, nodes: &[String]) -> Vec<String> {
         let reach = |node: &String| {
-            let mut url = parse(node)?;
+            let mut url = parse(node).filter(|_| self.learns)?;
             // A client that connected over TLS never downgrades to plaintext.
             if self.first.scheme() == "https" && url.scheme() != "https" {
                 return None;
@@ -117,7 +140,7 @@ impl Places {
             if is_loopback(&url) && !is_loopback(&self.first) {
                 url.set_host(self.first.host_str()).ok()?;
             }
-            Some(origin(&url))
+            Some(place(&url))
         };
         nodes.iter().filter_map(reach).collect()
     }
@@ -133,8 +156,17 @@ fn parse(url: &str) -> Option<Url> {
         .filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host())
 }
 
-fn origin(url: &Url) -> String {
-    url.origin().ascii_serialization()
+/// Returns the origin and the path. The socket's own path and the file of a page are not part of it.
+fn place(url: &Url) -> String {
+    let path = url.path().trim_end_matches('/');
+    let page = path
+        .rsplit_once('/')
+        .filter(|(_, file)| matches!(file.rsplit_once('.'), Some((_, "html" | "htm"))));
+    let path = path
+        .strip_suffix("/v1/ws")
+        .or(page.map(|(folder, _)| folder))
+        .unwrap_or(path);
+    url.origin().ascii_serialization() + path
 }
 
 fn is_loopback(url: &Url) -> bool {

@@ -14,7 +14,7 @@ use self::values::Values;
 use super::event::PlayersChange;
 use super::message::{int, read_codec, read_payload, tree_of};
 use super::wire::{Asked, SeatAsked, Wire};
-use super::{CallId, Joined, MatchEvent, Message, Over, PlayerInfo, SeatId, Time, earlier, is_due};
+use super::{CallId, Effect, Joined, MatchEvent, Message, Over, PlayerInfo, SeatId, Time, earlier, is_due};
 use crate::error::{Code, Error};
 use crate::payload::Payload;
 
@@ -31,6 +31,22 @@ enum Status {
     Over,
 }
 
+/// The seat is to be given up.
+#[derive(Debug, Clone, Copy)]
+struct Leaving {
+    /// None when nobody waits for it.
+    call: Option<CallId>,
+    step: LeaveStep,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum LeaveStep {
+    Due,
+    Sent,
+    /// The server asked for a pause until then.
+    Paused(Time),
+}
+
 #[derive(Debug)]
 pub(super) struct Seat {
     pub(super) id: SeatId,
@@ -38,10 +54,13 @@ pub(super) struct Seat {
     pub(super) target: String,
     /// The highest `seq` that was heard without a key.
     pub(super) seq: u64,
-    number: u64,
+    /// The seat's number in the match.
+    pub(super) number: u64,
     codec: PayloadCodec,
     status: Status,
-    leaving: Option<CallId>,
+    /// How many joins of the application have this seat and have not left it.
+    holders: usize,
+    leaving: Option<Leaving>,
     is_waiting: bool,
     /// The application did not keep up: until the match was joined once more, what it says is not told.
     is_behind: bool,
@@ -68,6 +87,7 @@ impl Seat {
             number: joined.seat,
             codec: joined.codec,
             status: Status::Seated,
+            holders: 1,
             leaving: None,
             is_waiting: false,
             is_behind: false,
@@ -83,7 +103,15 @@ impl Seat {
     }
 
     pub(super) fn next_wake(&self) -> Option<Time> {
-        earlier(self.join_at, self.send_at())
+        let leave_at = self.leaving.and_then(|leaving| match leaving.step {
+            LeaveStep::Paused(until) => Some(until),
+            LeaveStep::Due | LeaveStep::Sent => None,
+        });
+        earlier(earlier(self.join_at, leave_at), self.send_at())
+    }
+
+    pub(super) fn is_leaving(&self) -> bool {
+        self.leaving.is_some()
     }
 
     fn may_send(&self) -> bool {
@@ -106,14 +134,44 @@ impl Seat {
         self.flush(wire);
     }
 
-    /// Gives the seat up, as soon as there is a connection.
-    pub(super) fn leave(&mut self, call: CallId, wire: &mut Wire) {
-        if let Some(before) = self.leaving.replace(call).filter(|before| *before != call) {
-            wire.done(before);
+    /// Another join of the application has the seat. A leave that still waits is then done without giving it up.
+    pub(super) fn hold(&mut self, wire: &mut Wire) {
+        self.holders += 1;
+        self.finish_leave(wire);
+        // The current values follow every join, and the new holder has heard none of them.
+        self.values.repeat();
+    }
+
+    /// One holder leaves. The last one gives the seat up, as soon as there is a connection.
+    pub(super) fn leave(&mut self, call: Option<CallId>, wire: &mut Wire) {
+        self.holders = self.holders.saturating_sub(1);
+        if self.holders == 0 {
+            let step = self.leaving.map_or(LeaveStep::Due, |leaving| leaving.step);
+            self.finish_leave(wire);
+            self.leaving = Some(Leaving { call, step });
+        } else if let Some(call) = call {
+            wire.done(call);
         }
-        if self.status == Status::Seated {
+    }
+
+    /// Sends the leave that waits, if there is one. The session calls it when no join is under way that may lead to this seat.
+    pub(super) fn send_leave(&mut self, wire: &mut Wire) {
+        if self.status == Status::Seated && self.leaving.is_some_and(|leaving| leaving.step == LeaveStep::Due) {
+            self.set_leave_step(LeaveStep::Sent);
             let leave = Message::new("match.leave").with_text("match", &self.target);
             wire.ask(leave, Asked::Seat(self.id, SeatAsked::Leave));
+        }
+    }
+
+    fn set_leave_step(&mut self, step: LeaveStep) {
+        if let Some(leaving) = &mut self.leaving {
+            leaving.step = step;
+        }
+    }
+
+    fn finish_leave(&mut self, wire: &mut Wire) {
+        if let Some(call) = self.leaving.take().and_then(|leaving| leaving.call) {
+            wire.done(call);
         }
     }
 
@@ -121,12 +179,16 @@ impl Seat {
     pub(super) fn away(&mut self) {
         self.status = Status::Away;
         self.join_at = None;
+        self.set_leave_step(LeaveStep::Due);
     }
 
     /// There will be no other connection, unless the application asks for one.
     pub(super) fn stop(&mut self, wire: &mut Wire) {
         self.away();
         self.inputs.abandon(wire);
+        if self.is_leaving() {
+            self.left(wire);
+        }
     }
 
     /// The application lost events that it had not read. The match is joined once more, to hear how things stand.
@@ -165,6 +227,9 @@ impl Seat {
     }
 
     pub(super) fn wake(&mut self, wire: &mut Wire) {
+        if matches!(self.leaving, Some(Leaving { step: LeaveStep::Paused(until), .. }) if wire.now >= until) {
+            self.set_leave_step(LeaveStep::Due);
+        }
         if is_due(self.join_at, wire.now) {
             self.join(&self.target.clone(), wire);
         }
@@ -183,7 +248,16 @@ impl Seat {
                 self.inputs.answered(call, answer, wire);
                 self.flush(wire);
             }
-            SeatAsked::Latest(name, version) => self.inputs.answered_latest(&name, version, answer, wire.now),
+            SeatAsked::Latest(name, version) => {
+                // No call can fail, and the application would never learn that its values do not arrive.
+                if matches!(answer.text("code"), "too_large" | "bad_message") {
+                    wire.push(Effect::Push(Message {
+                        id: None,
+                        ..answer.clone()
+                    }));
+                }
+                self.inputs.answered_latest(&name, version, answer, wire.now);
+            }
             SeatAsked::Values(question) => {
                 for key in self.values.confirmed(question) {
                     let (value, at) = (None, None);
@@ -258,16 +332,6 @@ impl Seat {
         }
     }
 
-    /// The largest input that is under way, for when a frame was too large for the server.
-    pub(super) fn largest(&self) -> Option<(usize, CallId)> {
-        self.inputs.largest()
-    }
-
-    pub(super) fn drop_input(&mut self, call: CallId, error: Error, wire: &mut Wire) {
-        self.inputs.drop_input(call, error, wire);
-        self.flush(wire);
-    }
-
     fn hear_data(&mut self, mut push: Message, wire: &mut Wire) {
         let seq = push.number("seq").unwrap_or_default();
         let at = push.number("at");
@@ -315,13 +379,14 @@ impl Seat {
     }
 
     fn not_joined(&mut self, mut error: Error, wire: &mut Wire) {
+        if error.is_temporary() {
+            self.join_at = Some(wire.now + error.retry_ms().unwrap_or(RETRY_MS));
+            return;
+        }
         let Code::Server(code) = error.code else {
             return self.end(Over::Refused(error), wire);
         };
         match code {
-            ErrorCode::Unavailable | ErrorCode::Internal | ErrorCode::RateLimited | ErrorCode::NotReady => {
-                self.join_at = Some(wire.now + error.retry_ms().unwrap_or(RETRY_MS));
-            }
             ErrorCode::MatchClosed | ErrorCode::MatchNotFound => {
                 let said = error
                     .details
@@ -348,13 +413,9 @@ impl Seat {
                 Asked::Seat(self.id, SeatAsked::Values(question)),
             );
         }
-        match self.leaving {
-            Some(call) => self.leave(call, wire),
-            None => {
-                self.inputs.rewind(n + 1);
-                self.flush(wire);
-            }
-        }
+        self.set_leave_step(LeaveStep::Due);
+        self.inputs.rewind(n + 1);
+        self.flush(wire);
     }
 
     fn reset(&mut self, seq: u64, players: Option<Vec<PlayerInfo>>, wire: &mut Wire) {
@@ -382,8 +443,16 @@ impl Seat {
         if answer.kind == "match.left" || answer.text("code") == ErrorCode::MatchNotJoined.as_str() {
             return self.left(wire);
         }
-        if let Some(call) = self.leaving.take() {
-            wire.refuse(call, Error::of_message(answer));
+        let (Some(Leaving { call, .. }), error) = (self.leaving, Error::of_message(answer)) else {
+            return;
+        };
+        if error.is(ErrorCode::RateLimited) || (call.is_none() && error.is_temporary()) {
+            return self.set_leave_step(LeaveStep::Paused(wire.now + error.retry_ms().unwrap_or(RETRY_MS)));
+        }
+        self.leaving = None;
+        if let Some(call) = call {
+            self.holders += 1;
+            wire.refuse(call, error);
         }
         self.flush(wire);
     }
@@ -396,9 +465,7 @@ impl Seat {
             self.reset(self.seq, None, wire);
         }
         wire.tell(self.id, MatchEvent::Over(why));
-        if let Some(call) = self.leaving.take() {
-            wire.done(call);
-        }
+        self.finish_leave(wire);
     }
 
     /// The seat is given up.
@@ -406,9 +473,7 @@ impl Seat {
         self.status = Status::Over;
         self.inputs.abandon(wire);
         wire.tell(self.id, MatchEvent::Over(Over::Left));
-        if let Some(call) = self.leaving.take() {
-            wire.done(call);
-        }
+        self.finish_leave(wire);
     }
 
     fn flush(&mut self, wire: &mut Wire) {

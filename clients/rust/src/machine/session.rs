@@ -16,7 +16,7 @@ use super::lookout::Stake;
 use super::message::int;
 use super::seat::Seat;
 use super::wire::{Asked, Wire};
-use super::{Effect, Input, LinkState, MatchEvent, Message, Over, Places, SeatId, Time, earlier, is_due};
+use super::{Effect, Input, LinkState, Message, Places, SeatId, Time, earlier, is_due};
 use crate::error::{Code, Error};
 
 // A token that is refused so soon after it was made will be refused again.
@@ -31,6 +31,8 @@ pub struct Opened {
     pub node: String,
     /// Whether the previous session was resumed.
     pub resumed: bool,
+    /// The largest frame that the node takes, in bytes, if it says so. A driver reports larger ones by [`Input::TooLarge`].
+    pub frame_max: Option<u64>,
     resume_token: String,
 }
 
@@ -69,6 +71,7 @@ impl Session {
         self.wire.now = now;
         self.take(input);
         self.seats.retain(|_, seat| !seat.is_over());
+        self.send_waiting();
         self.wire.take_effects()
     }
 
@@ -143,15 +146,13 @@ impl Session {
                     return;
                 }
                 self.calls.push(call, message, &mut self.wire);
-                if self.wire.link.phase == Phase::Open {
-                    self.calls.send(&mut self.wire);
-                }
             }
             Input::Tell(message) => {
                 if self.wire.link.phase == Phase::Open {
                     self.wire.tell_server(message);
                 }
             }
+            Input::TooLarge(id) => self.too_large(id),
             Input::Cancel(call) => self.calls.cancel(call),
             Input::Send { seat, call, data } => {
                 if self.refuses_calls(call) {
@@ -268,6 +269,7 @@ impl Session {
             player: opened.text("player").to_owned(),
             node: opened.text("node").to_owned(),
             resumed: opened.is_true("resumed"),
+            frame_max: opened.number("frame_max"),
             resume_token: opened.text("resume_token").to_owned(),
         });
         self.wire.open_again_at = None;
@@ -284,13 +286,18 @@ impl Session {
             }
         }
         self.follow.ask_again(&mut self.wire);
-        self.calls.send(&mut self.wire);
     }
 
     fn closed(&mut self, code: u16, reason: &str) {
         match (code, reason) {
             (1008, "replaced") => return self.replaced(),
-            (1009, _) => self.drop_largest(),
+            (1008, "signed_out") => return self.signed_out(),
+            // The server would close the next connection for the same frame.
+            (1009, _) if self.wire.link.phase == Phase::Open => {
+                if let Some(id) = self.wire.largest() {
+                    self.too_large(id);
+                }
+            }
             _ => {}
         }
         self.lose(0);
@@ -311,14 +318,20 @@ impl Session {
         self.stop(Error::new(Code::Offline, "the session is closed"));
         self.opened = None;
         self.follow = Follow::default();
-        for seat in std::mem::take(&mut self.seats).into_keys() {
-            self.wire.tell(seat, MatchEvent::Over(Over::Left));
+        for seat in self.seats.values_mut().filter(|seat| !seat.is_over()) {
+            seat.left(&mut self.wire);
         }
     }
 
     fn replaced(&mut self) {
         let mut why = Error::new(ErrorCode::Forbidden, "a newer connection has the session");
         why.details.insert("reason".into(), "replaced".into());
+        self.stop(why);
+    }
+
+    fn signed_out(&mut self) {
+        let mut why = Error::new(ErrorCode::Unauthenticated, "the player signed out");
+        why.details.insert("reason".into(), "signed_out".into());
         self.stop(why);
     }
 

@@ -42,7 +42,8 @@ pub(super) struct Wire {
     /// The session is to be opened again then: where a player went was not decided.
     pub(super) open_again_at: Option<Time>,
     effects: Vec<Effect>,
-    asked: BTreeMap<i64, Asked>,
+    /// The requests without an answer, with their sizes.
+    asked: BTreeMap<i64, (Asked, usize)>,
     /// The machine's own numbers count down from -1. A request to which the application gave a number keeps that one.
     last_id: i64,
 }
@@ -66,7 +67,7 @@ impl Wire {
             self.last_id
         });
         message.id = Some(id);
-        self.asked.insert(id, asked);
+        self.asked.insert(id, (asked, message.size()));
         self.link.asked(self.now);
         self.tell_server(message);
     }
@@ -84,7 +85,12 @@ impl Wire {
 
     /// Returns who waits for this answer.
     pub(super) fn answered(&mut self, id: i64) -> Option<Asked> {
-        self.asked.remove(&id)
+        self.asked.remove(&id).map(|(asked, _)| asked)
+    }
+
+    /// Returns the id of the largest request that has no answer.
+    pub(super) fn largest(&self) -> Option<i64> {
+        self.asked.iter().max_by_key(|(_, (_, size))| *size).map(|(id, _)| *id)
     }
 
     /// The connection is over: no answer will come on it.

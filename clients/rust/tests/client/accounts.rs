@@ -63,6 +63,11 @@ async fn a_guest_whose_account_is_gone_becomes_a_new_guest_and_others_go_offline
     };
     let game = Rookery::connect(server.url()).account(account(Some("Ana"))).unwrap();
     assert_eq!(online(&game).await.account.player, "p");
+    let said = game.next_push().await.unwrap();
+    assert_eq!(
+        (&said["code"], &said["details"]["previous"]),
+        (&json!("account_replaced"), &json!("q"))
+    );
     let game = Rookery::connect(server.url()).account(account(None)).unwrap();
     let status = status(&game, |status| status.why.is_some()).await;
     assert_eq!(status.why.unwrap().code, Code::Server(ErrorCode::Unauthenticated));
@@ -103,5 +108,28 @@ async fn who_signs_out_ends_the_session_and_the_tokens() {
     assert_eq!(
         game.request("match.list", json!({})).await.unwrap_err().code,
         Code::Offline
+    );
+}
+
+#[tokio::test]
+async fn a_session_whose_guest_is_gone_goes_offline_and_not_on_as_another_player() {
+    let server = Server::start(|connection, asked| match connection {
+        1 => opens(connection, asked),
+        _ => refuses(asked, "unauthenticated", json!({})),
+    })
+    .await;
+    let account = Account {
+        player: "p".into(),
+        access_token: "good".into(),
+        refresh_token: Some("stolen".into()),
+        guest: Some("Ana".into()),
+    };
+    let game = Rookery::connect(server.url()).account(account).unwrap();
+    online(&game).await;
+    game.cut().await;
+    status(&game, |status| status.why.is_some()).await;
+    assert_eq!(
+        server.heard.lock().unwrap().accounts,
+        [r#"refresh {"refresh_token":"stolen"}"#]
     );
 }

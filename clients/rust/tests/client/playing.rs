@@ -11,7 +11,7 @@ fn data(seq: u64) -> Value {
 }
 
 /// One match in which inputs are applied and echoed. On later connections the seat is still there.
-fn echo(connection: usize, asked: &Value) -> Vec<Value> {
+pub(super) fn echo(connection: usize, asked: &Value) -> Vec<Value> {
     match asked["type"].as_str().unwrap() {
         "session.open" => {
             let mut opened = opens(connection, asked);
@@ -31,7 +31,7 @@ fn echo(connection: usize, asked: &Value) -> Vec<Value> {
     }
 }
 
-fn says(heard: &Heard, kind: &str) -> bool {
+pub(super) fn says(heard: &Heard, kind: &str) -> bool {
     heard.messages.iter().any(|(_, message)| message["type"] == kind)
 }
 

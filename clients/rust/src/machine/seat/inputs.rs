@@ -247,17 +247,4 @@ impl Inputs {
             wire.refuse(input.call, error);
         }
     }
-
-    /// The largest input that is under way, with its length.
-    pub(super) fn largest(&self) -> Option<(usize, CallId)> {
-        let sent = self.open.iter().filter(|input| input.was_sent);
-        let sizes = sent.map(|input| (Message::new("").with("data", input.data.clone()).len(), input.call));
-        sizes.max_by_key(|(size, _)| *size)
-    }
-
-    pub(super) fn drop_input(&mut self, call: CallId, error: Error, wire: &mut Wire) {
-        if let Some(index) = self.open.iter().position(|input| input.call == call) {
-            self.discard(index, error, wire);
-        }
-    }
 }

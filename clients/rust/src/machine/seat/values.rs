@@ -43,6 +43,11 @@ impl Values {
         removed
     }
 
+    /// Lets the current values count as new when the server sends them again.
+    pub(super) fn repeat(&mut self) {
+        self.known.values_mut().for_each(|seq| *seq = 0);
+    }
+
     pub(super) fn forget(&mut self) {
         self.known.clear();
         self.unconfirmed.clear();

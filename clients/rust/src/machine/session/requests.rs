@@ -2,12 +2,14 @@
 
 #![deny(clippy::disallowed_methods)]
 
+use std::collections::BTreeMap;
+
 use rookery_protocol::ErrorCode;
 use rookery_protocol::client::Tree;
 
 use super::super::link::Phase;
 use super::super::seat::Seat;
-use super::super::{CallId, Effect, Joined, MatchEvent, Message, Over, SeatId};
+use super::super::{CallId, Effect, Joined, Message, SeatId};
 use super::Session;
 use crate::error::{Code, Error};
 
@@ -22,13 +24,29 @@ impl Session {
     }
 
     pub(super) fn leave(&mut self, seat: SeatId, call: CallId) {
-        if self.wire.link.phase == Phase::Stopped && self.seats.remove(&seat).is_some() {
-            self.wire.tell(seat, MatchEvent::Over(Over::Left));
+        let Some(seat) = self.seats.get_mut(&seat) else {
+            return self.wire.done(call);
+        };
+        seat.leave(Some(call), &mut self.wire);
+        if self.wire.link.phase == Phase::Stopped {
+            seat.stop(&mut self.wire);
         }
-        match self.seats.get_mut(&seat) {
-            Some(seat) => seat.leave(call, &mut self.wire),
-            None => self.wire.done(call),
+    }
+
+    /// Sends the leaves and requests that wait. The player has one seat in a match however often they join, so a leave and a join that
+    /// may concern the same match are never under way together: the leave would take the seat from the join.
+    pub(super) fn send_waiting(&mut self) {
+        if self.wire.link.phase != Phase::Open {
+            return;
         }
+        let mut leaving = Vec::new();
+        for seat in self.seats.values_mut().filter(|seat| seat.is_leaving()) {
+            if !self.calls.may_join(&seat.target) {
+                seat.send_leave(&mut self.wire);
+            }
+            leaving.push(seat.target.clone());
+        }
+        self.calls.send(&leaving, &mut self.wire);
     }
 
     pub(super) fn call_answered(&mut self, call: CallId, mut answer: Message) {
@@ -71,40 +89,36 @@ impl Session {
         }
     }
 
-    fn joined(&mut self, call: CallId, is_wanted: bool, asked: &Message, joined: Joined) {
-        let known = self.seats.values_mut().find(|seat| seat.target == joined.target);
-        match known {
-            None if !is_wanted => self
-                .wire
-                .say(Message::new("match.leave").with_text("match", joined.target)),
-            Some(_) if !is_wanted => {}
-            Some(seat) => {
-                let (id, again) = (seat.id, joined.clone());
-                self.wire.push(Effect::Joined { call, seat: id, joined });
-                seat.joined(again, &mut self.wire);
+    fn joined(&mut self, call: CallId, is_wanted: bool, asked: &Message, mut joined: Joined) {
+        let seat = if let Some(seat) = self.seats.values_mut().find(|seat| seat.target == joined.target) {
+            // Nodes of earlier versions do not say it.
+            joined.rejoined |= joined.seat == seat.number;
+            if is_wanted {
+                seat.hold(&mut self.wire);
             }
-            None => {
-                self.last_seat += 1;
-                let seat = SeatId(self.last_seat);
-                self.seats.insert(seat, Seat::new(seat, &joined, asked));
-                // The application gets the match before anything that happens in it.
-                self.wire.push(Effect::Joined { call, seat, joined });
+            seat.joined(joined.clone(), &mut self.wire);
+            seat.id
+        } else {
+            self.last_seat += 1;
+            let id = SeatId(self.last_seat);
+            let seat = self.seats.entry(id).or_insert(Seat::new(id, &joined, asked));
+            if !is_wanted {
+                seat.leave(None, &mut self.wire);
             }
+            id
+        };
+        // The application gets the match before anything that happens in it.
+        if is_wanted {
+            self.wire.push(Effect::Joined { call, seat, joined });
         }
     }
 
-    /// The server closed the connection because of a frame's size, and would do so again.
-    pub(super) fn drop_largest(&mut self) {
-        let error = Error::new(ErrorCode::TooLarge, "the frame was larger than the server takes");
-        let inputs = self.seats.values_mut().filter_map(|seat| Some((seat.largest()?, seat)));
-        let input = inputs.max_by_key(|((len, _), _)| *len);
-        match (self.calls.largest(), input) {
-            (Some((len, call)), Some(((input_len, _), _))) if len >= input_len => {
-                self.calls.refuse(call, error, &mut self.wire);
-            }
-            (_, Some(((_, call), seat))) => seat.drop_input(call, error, &mut self.wire),
-            (Some((_, call)), None) => self.calls.refuse(call, error, &mut self.wire),
-            (None, None) => {}
-        }
+    /// Answers a request in the server's place, which would close the connection for the frame's size.
+    pub(super) fn too_large(&mut self, id: i64) {
+        let refusal = Message::new("error")
+            .with_text("code", ErrorCode::TooLarge.as_str())
+            .with_text("message", "the frame is larger than the server takes")
+            .with("details", Tree::Map(BTreeMap::new()));
+        self.answered(id, refusal);
     }
 }
