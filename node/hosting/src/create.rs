@@ -55,7 +55,7 @@ impl Matches {
     ///
     /// # Errors
     /// As [`Matches::create`].
-    pub async fn create_room(
+    pub async fn create_with_code(
         self: &Arc<Self>,
         player: PlayerId,
         request: CreateRequest,

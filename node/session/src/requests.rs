@@ -98,7 +98,7 @@ impl SessionHandle for Session {
                         quick_key: None,
                     };
                     let (target, code) = if code {
-                        let (match_id, code) = hub.create_room(session.player(), new_match).await?;
+                        let (match_id, code) = hub.create_with_code(session.player(), new_match).await?;
                         (match_id, Some(code))
                     } else {
                         (hub.matches().create(session.player(), new_match).await?, None)

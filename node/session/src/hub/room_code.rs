@@ -23,7 +23,7 @@ impl Hub {
     ///
     /// # Errors
     /// As [`Matches::create`](rookery_hosting::matches::Matches::create), and `bad_message` for a request with a name.
-    pub(crate) async fn create_room(
+    pub(crate) async fn create_with_code(
         &self,
         player: PlayerId,
         request: CreateRequest,
@@ -32,7 +32,7 @@ impl Hub {
             let message = "a match has a `name` or a `code`, not both";
             return Err(Refusal::new(ErrorCode::BadMessage, message));
         }
-        under_free_code(|code| self.matches().create_room(player, request.clone(), code)).await
+        under_free_code(|code| self.matches().create_with_code(player, request.clone(), code)).await
     }
 }
 
