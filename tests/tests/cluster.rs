@@ -40,6 +40,7 @@ mod cluster {
     mod registry;
     mod replicated;
     mod resuming;
+    mod rooms;
     mod rotation;
     mod saying;
     mod seats;
