@@ -376,7 +376,8 @@ export class Rookery extends Events<GameEvents> implements Requester {
 
   #report(why: Reason): void {
     if (this.isHeard("error")) this.emit("error", errorOf(why));
-    else console.warn(`Rookery: ${why.message}`);
+    // A duplicated tab has lost nothing: the original keeps the account.
+    else console[why.details.why === "in_use" ? "info" : "warn"](`Rookery: ${why.message}`);
   }
 
   #hear(signedIn: SignedIn, effect: Effect & { do: "link" | "match" | "push" }): void {

@@ -97,6 +97,8 @@ test("a duplicated tab becomes a new guest and says so, and the first tab plays 
   await browser.done(copy.guest());
   assert.deepEqual([first.player, first.link, copy.player], ["guest-1", "online", "guest-2"]);
   assert.deepEqual(errors[0]?.details, { previous: "guest-1", player: "guest-2", why: "in_use" });
+  await browser.guest({ keep: "tab" }, new FakeStorage(storage));
+  assert.deepEqual(browser.warnings, []);
 });
 
 test("a late signed_out leaves the account that was stored since", async () => {

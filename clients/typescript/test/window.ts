@@ -86,7 +86,7 @@ export class Browser {
       performance: { now: () => clock.now },
       Math: Object.create(Math, { random: { value: clock.chance } }),
       AbortSignal: { timeout, any: AbortSignal.any },
-      console: { warn: (text: string) => this.warnings.push(text) },
+      console: { info: () => {}, warn: (text: string) => this.warnings.push(text) },
       fetch: cluster.fetch,
       WebSocket: socketsTo(cluster),
       navigator: { locks: this.locks },

@@ -44,11 +44,12 @@ async fn a_room_is_found_by_its_code_on_any_node_until_it_ends() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_player_who_sits_already_is_told_that_the_ctx_was_not_used() {
     let cluster = TestCluster::builder(1)
-        .set("worlds.town.zones.square", "counter")
+        .set("worlds.town.zones.square", "village")
         .start()
         .await;
     cluster.publish("echo").await;
-    cluster.publish("counter").await;
+    cluster.publish("village").await;
+    cluster.publish("duel").await;
     let ana = cluster.node(0).guest(Encoding::Json).await;
     let private = ana
         .create_with(json!({"module": "echo", "private": true}))
@@ -57,9 +58,9 @@ async fn a_player_who_sits_already_is_told_that_the_ctx_was_not_used() {
     let is_online = async || ana.ask("world.list", json!({})).await.unwrap()["worlds"][0]["online"] == true;
     eventually("the world is online", is_online).await;
     for (kind, fields) in [
-        ("match.quick", json!({"module": "echo", "ctx": "red"})),
+        ("match.quick", json!({"module": "duel", "ctx": "red"})),
         ("match.join", json!({"match": private, "ctx": "red"})),
-        ("world.enter", json!({"world": "town", "ctx": "red"})),
+        ("world.enter", json!({"world": "town"})),
     ] {
         let first = ana.ask(kind, fields.clone()).await.unwrap();
         let again = ana.ask(kind, fields).await.unwrap();
