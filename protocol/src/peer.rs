@@ -348,7 +348,15 @@ pub enum PeerRequest {
     /// Compile this module: a match of it is about to be moved to the receiver.
     Prepare { digest: Digest },
     /// Upgrade a match that the receiver runs to this version of its module. Answered when it runs with it, or cannot.
-    Upgrade { target: MatchId, digest: Digest },
+    Upgrade {
+        target: MatchId,
+        digest: Digest,
+        /// Without a trial on a copy, and without a return if the match fails afterwards.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        force: bool,
+    },
+    /// Give the signal `operator` with this JSON text to a match that the receiver runs. Answered after the call.
+    Signal { target: MatchId, data: String },
     /// Take over a match that is moved to the receiver: one piece of its encoded [`Handover`], counted from 0. The last piece is answered when the
     /// receiver owns the match, or will not.
     Take {
@@ -646,6 +654,37 @@ pub struct MatchView {
     /// Why the match is paused, while it is: `store` or `backup`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
+    /// The version in the module's manifest. Owners of earlier versions do not say it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<LastUpgrade>,
+}
+
+/// What became of the last upgrade of a match.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastUpgrade {
+    pub from: Digest,
+    pub to: Digest,
+    /// The match time of the upgrade.
+    pub at_ms: u64,
+    pub state: UpgradeState,
+    /// How the match returned, or why it could not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub why: Option<String>,
+}
+
+/// Whether a match has kept the version that it was upgraded to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum UpgradeState {
+    /// The match would still return to the old version if the new one failed.
+    Watched,
+    Kept,
+    /// The new version failed, and the match runs the old one again.
+    Returned,
+    /// The new version failed, and the match could not return.
+    Stuck,
 }
 
 /// A failed call of the match logic, for its author.

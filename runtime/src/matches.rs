@@ -14,6 +14,7 @@ pub mod part;
 pub mod published;
 pub mod recording;
 pub mod ring;
+pub mod scan;
 pub mod seats;
 pub mod timers;
 mod varint;

@@ -19,6 +19,7 @@ mod cluster {
     mod discovery;
     mod drain;
     mod effects;
+    mod ending;
     mod hostile;
     mod intruders;
     mod issuer;
@@ -39,6 +40,7 @@ mod cluster {
     mod registry;
     mod replicated;
     mod resuming;
+    mod rolling_back;
     mod rotation;
     mod saying;
     mod seats;

@@ -16,6 +16,7 @@ mod upgrade {
     mod metrics;
     mod recordings;
     mod released;
+    mod rolling_back;
     mod scripts;
     mod secrets;
 }

@@ -1,5 +1,6 @@
 //! Carries out operators' requests for the whole cluster, on whichever node they arrive: asks the node concerned, or the store.
 
+mod orders;
 mod silent;
 mod views;
 
@@ -20,6 +21,7 @@ use rookery_gossip::{JoinPeerError, MemberState};
 use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::{Publication, unavailable};
 use rookery_hosting::recordings;
+use rookery_hosting::upgrading::Care;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{self, MoveCause, PeerAnswer, PeerRequest};
 use rookery_protocol::{Digest, MatchId, NodeName, PlayerId};
@@ -41,6 +43,7 @@ use crate::ops::view::{
     PageRequest, Published, QueuesView, Rebalanced, RecordPage, RecordRequest, RecordView, UpgradeRequest, Upgraded,
     WorldsView,
 };
+use crate::ops::view::{CreateMatchRequest, CreatedMatch, RollbackRequest, RolledBack, SignalRequest};
 
 /// The timeout of a request to the node concerned.
 const ASK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -271,6 +274,7 @@ impl Operations for Operator {
             .flatten();
         // A node of an earlier version ignores the filter.
         matches.retain(|view| page.module.as_ref().is_none_or(|module| *module == view.module));
+        self.name_versions(&mut matches).await;
         Ok(MatchPage { matches, cursor })
     }
 
@@ -284,14 +288,14 @@ impl Operations for Operator {
                 .ask(&row.configuration.owner.name, &request, ASK_TIMEOUT)
                 .await
             {
-                return Ok(view_of_peer(*view));
+                return Ok(self.with_version(view_of_peer(*view)).await);
             }
             // The match may have ended meanwhile.
             let row = self.row(target).await?;
             let waits = row.status.is_live() && !self.parts.member.is_member(&row.configuration.owner);
             return Ok(MatchView {
                 waits: waits.then(|| "owner".into()),
-                ..view_of_row(row)
+                ..self.with_version(view_of_row(row)).await
             });
         }
         let players = self.parts.context.store().players_of(&[row.id]).await;
@@ -305,7 +309,7 @@ impl Operations for Operator {
         Ok(MatchView {
             record: Some(record),
             saved: saved.map(saved_view),
-            ..view_of_row(row)
+            ..self.with_version(view_of_row(row)).await
         })
     }
 
@@ -386,10 +390,11 @@ impl Operations for Operator {
         let modules = self.parts.matches.modules();
         let published = match &request.to {
             None => modules.resolve(&row.module).await?,
-            Some(digest) => modules.resolve(&format!("{}@{digest}", row.module)).await?,
+            Some(wanted) => modules.resolve_version(&row.module, wanted).await?,
         };
         let to = published.row.digest;
-        self.parts.matches.upgrade_match(&row, to).await?;
+        let care = Care::of(request.force);
+        self.parts.matches.upgrade_match_with(&row, to, care).await?;
         Ok(Upgraded {
             id: row.id,
             module: row.module,
@@ -397,6 +402,18 @@ impl Operations for Operator {
             digest: to,
             from: row.digest,
         })
+    }
+
+    async fn create_match(&self, request: CreateMatchRequest) -> Result<CreatedMatch, Refusal> {
+        self.create(request).await
+    }
+
+    async fn signal(&self, target: &str, request: SignalRequest) -> Result<(), Refusal> {
+        self.send_signal(target, request).await
+    }
+
+    async fn roll_back_module(&self, name: &str, request: RollbackRequest) -> Result<RolledBack, Refusal> {
+        self.roll_back(name, request).await
     }
 
     async fn rebalance(&self) -> Result<Rebalanced, Refusal> {

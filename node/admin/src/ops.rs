@@ -5,6 +5,7 @@
 mod access;
 pub mod content;
 pub mod modules;
+mod orders;
 pub mod view;
 
 #[cfg(test)]
@@ -74,6 +75,25 @@ pub trait Operations: Send + Sync + 'static {
         target: &str,
         request: UpgradeRequest,
     ) -> impl Future<Output = Result<Upgraded, Refusal>> + Send;
+    /// Creates a match, also of a module that clients may not create.
+    fn create_match(
+        &self,
+        _request: view::CreateMatchRequest,
+    ) -> impl Future<Output = Result<view::CreatedMatch, Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
+    /// Gives a match the signal `operator`. Returns after the call.
+    fn signal(&self, _target: &str, _request: view::SignalRequest) -> impl Future<Output = Result<(), Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
+    /// Makes the name of a module mean an earlier version again.
+    fn roll_back_module(
+        &self,
+        _name: &str,
+        _request: view::RollbackRequest,
+    ) -> impl Future<Output = Result<view::RolledBack, Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
     /// Carries out one round of evening out matches, backups and sessions.
     fn rebalance(&self) -> impl Future<Output = Result<view::Rebalanced, Refusal>> + Send {
         async { Ok(view::Rebalanced::default()) }
@@ -149,6 +169,7 @@ pub fn router<O: Operations>(operations: Arc<O>, metrics: Arc<Metrics>, token: O
         .route("/v1/records", get(records::<O>))
         .merge(content::routes::<O>())
         .merge(modules::routes::<O>())
+        .merge(orders::routes::<O>())
         .route("/console/", get(not_served))
         .with_state(operations.clone())
         .route("/metrics", get(move || async move { render(&metrics) }))

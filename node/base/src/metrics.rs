@@ -25,7 +25,7 @@ use families::{CALL_SECONDS, Families, LATE_SECONDS, TRIP_SECONDS, WAIT_SECONDS}
 use labels::{DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, ZONE_STATES};
 pub use labels::{
     DiscoverySource, MeshLimit, ModuleFault, ModuleWork, MoveReason, PauseReason, Publishing, RateClass, ResumedFrom,
-    SaveOutcome,
+    SaveOutcome, UpgradeOutcome,
 };
 pub use mesh::MeshFigures;
 
@@ -271,6 +271,12 @@ metrics! {
         "Calls of match logic that were cut off, by kind.",
         &["module", "kind"],
     );
+    match_upgrades: IntCounterVec = counters_from(
+        "rookery_match_upgrades_total",
+        "Upgrades of this node's matches. One that was done counts again if the match then failed, and returned to its old version or could not.",
+        "outcome",
+        UpgradeOutcome::LABELS,
+    );
     matches_moved: IntCounterVec = counters_from(
         "rookery_matches_moved_total",
         "Matches that came to this node from another one, alive.",
@@ -499,6 +505,10 @@ impl Metrics {
 
     pub fn session_resumed(&self, from: ResumedFrom) {
         self.sessions_resumed.with_label_values(&[from.label()]).inc();
+    }
+
+    pub fn match_upgraded(&self, outcome: UpgradeOutcome) {
+        self.match_upgrades.with_label_values(&[outcome.label()]).inc();
     }
 
     pub fn match_moved(&self, reason: MoveReason) {

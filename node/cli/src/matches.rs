@@ -1,15 +1,20 @@
 //! `rookery match …`: works with any match through any node.
 
+mod orders;
+mod upgrade;
+
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use rookery_admin::ops::view::{KickRequest, MatchPage, MatchView, MoveRequest, Moved, UpgradeRequest, Upgraded};
+use rookery_admin::ops::view::{KickRequest, MatchPage, MatchView, MoveRequest, Moved};
 use rookery_protocol::peer::MatchFailure;
 use rookery_tools::operator::{OpsClient, OpsError, OpsOptions, pretty, segment};
 use serde_json::{Value, json};
 
+use self::orders::{Create, Signal};
+use self::upgrade::Upgrade;
 use super::records::time;
 use super::replay::Replay;
 use super::say;
@@ -30,6 +35,8 @@ enum MatchCommand {
     End(End),
     Move(Move),
     Upgrade(Upgrade),
+    Create(Create),
+    Signal(Signal),
     Kick(Kick),
     Export(Export),
     Replay(Replay),
@@ -43,6 +50,8 @@ impl Match {
             MatchCommand::End(command) => command.run(),
             MatchCommand::Move(command) => command.run(),
             MatchCommand::Upgrade(command) => command.run(),
+            MatchCommand::Create(command) => command.run(),
+            MatchCommand::Signal(command) => command.run(),
             MatchCommand::Kick(command) => command.run(),
             MatchCommand::Export(command) => command.run(),
             MatchCommand::Replay(command) => command.run(),
@@ -66,7 +75,7 @@ struct List {
 
 impl List {
     fn run(self) -> anyhow::Result<ExitCode> {
-        let page = self.fetch(&self.ops.client()?)?;
+        let page = fetch(&self.ops.client()?, self.module.as_deref(), self.limit)?;
         if self.ops.json {
             say(pretty(&page));
             return Ok(ExitCode::SUCCESS);
@@ -80,11 +89,15 @@ impl List {
                 game_match.players.to_string(),
                 game_match.owner.clone(),
                 or_dash(game_match.backup.as_deref()),
+                or_dash(game_match.version.as_deref()),
+                upgrade::short(&game_match.digest),
             ]
         };
         let rows: Vec<_> = page.matches.iter().map(row).collect();
         say(table(
-            &["MATCH", "MODULE", "NAME", "STATUS", "PLAYERS", "OWNER", "BACKUP"],
+            &[
+                "MATCH", "MODULE", "NAME", "STATUS", "PLAYERS", "OWNER", "BACKUP", "VERSION", "DIGEST",
+            ],
             &rows,
         ));
         if page.cursor.is_some() {
@@ -92,29 +105,27 @@ impl List {
         }
         Ok(ExitCode::SUCCESS)
     }
+}
 
-    /// Fetches pages until there are enough matches.
-    fn fetch(&self, client: &OpsClient) -> Result<MatchPage, OpsError> {
-        let module = self
-            .module
-            .as_ref()
-            .map(|module| format!("&module={}", segment(module)))
+/// Fetches pages until there are enough matches.
+fn fetch(client: &OpsClient, module: Option<&str>, most: usize) -> Result<MatchPage, OpsError> {
+    let module = module
+        .map(|module| format!("&module={}", segment(module)))
+        .unwrap_or_default();
+    let mut all = MatchPage::default();
+    loop {
+        let limit = (most - all.matches.len()).clamp(1, 1_000);
+        let cursor = all
+            .cursor
+            .map(|cursor| format!("&cursor={}", segment(&cursor)))
             .unwrap_or_default();
-        let mut all = MatchPage::default();
-        loop {
-            let limit = (self.limit - all.matches.len()).clamp(1, 1_000);
-            let cursor = all
-                .cursor
-                .map(|cursor| format!("&cursor={}", segment(&cursor)))
-                .unwrap_or_default();
-            let page: MatchPage = client.get(&format!("/v1/matches?limit={limit}{module}{cursor}"))?;
-            let is_empty = page.matches.is_empty();
-            all.matches.extend(page.matches);
-            all.cursor = page.cursor;
-            if all.cursor.is_none() || is_empty || all.matches.len() >= self.limit {
-                all.matches.truncate(self.limit);
-                return Ok(all);
-            }
+        let page: MatchPage = client.get(&format!("/v1/matches?limit={limit}{module}{cursor}"))?;
+        let is_empty = page.matches.is_empty();
+        all.matches.extend(page.matches);
+        all.cursor = page.cursor;
+        if all.cursor.is_none() || is_empty || all.matches.len() >= most {
+            all.matches.truncate(most);
+            return Ok(all);
         }
     }
 }
@@ -153,6 +164,7 @@ impl Show {
         let mut entries = vec![
             ("match", shown.id.to_string()),
             ("module", shown.module),
+            ("version", or_dash(shown.version)),
             ("digest", shown.digest.to_string()),
             ("name", or_dash(shown.name)),
             ("status", status),
@@ -164,6 +176,7 @@ impl Show {
             ("state_hash", or_dash(shown.state_hash)),
         ];
         entries.extend(lacks_backup.then(|| ("warning", "no other node has a copy of this match".to_owned())));
+        entries.extend(shown.upgrade.map(|last| ("upgrade", upgrade::describe(&last))));
         entries.extend(shown.outcome.map(|outcome| ("outcome", outcome.to_string())));
         entries.extend(shown.reason.map(|reason| ("reason", reason)));
         for failure in shown.failures {
@@ -251,39 +264,6 @@ impl Move {
             pretty(&answer)
         } else {
             format!("{} is on {}", self.target, answer.owner)
-        });
-        Ok(ExitCode::SUCCESS)
-    }
-}
-
-/// Have a match go on under another version of its module. One that does not go on from what this one saves leaves it as it is.
-#[derive(Debug, Args)]
-#[command(after_help = "Example:\n  rookery match upgrade village/square")]
-struct Upgrade {
-    /// The match's id or name.
-    #[arg(value_name = "ID")]
-    target: String,
-    /// The digest of the version. The newest one when it is not given.
-    #[arg(long, value_name = "DIGEST")]
-    to: Option<String>,
-    #[command(flatten)]
-    ops: OpsOptions,
-}
-
-impl Upgrade {
-    fn run(self) -> anyhow::Result<ExitCode> {
-        let path = format!("/v1/matches/{}/upgrade", segment(&self.target));
-        let answer: Upgraded = self.ops.client()?.post(&path, UpgradeRequest { to: self.to })?;
-        say(if self.ops.json {
-            pretty(&answer)
-        } else {
-            let Upgraded {
-                module,
-                version,
-                digest,
-                ..
-            } = answer;
-            format!("{} runs {module} {version} {digest}", self.target)
         });
         Ok(ExitCode::SUCCESS)
     }

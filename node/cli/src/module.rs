@@ -1,5 +1,7 @@
 //! `rookery module …`: checks, signs, publishes, lists and removes match logic, and creates signing keys.
 
+mod rollback;
+
 use std::fs;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -16,6 +18,7 @@ use rookery_tools::operator::{OpsOptions, pretty, segment};
 use rookery_tools::script::{self, read_module};
 use serde_json::{Value, json};
 
+use self::rollback::Rollback;
 use super::say;
 use super::table::table;
 
@@ -37,6 +40,7 @@ enum ModuleCommand {
     Publish(Publish),
     List(List),
     Remove(Remove),
+    Rollback(Rollback),
     Keygen(Keygen),
     Sign(Sign),
 }
@@ -49,6 +53,7 @@ impl Module {
             ModuleCommand::Publish(command) => command.run(),
             ModuleCommand::List(command) => command.run(),
             ModuleCommand::Remove(command) => command.run(),
+            ModuleCommand::Rollback(command) => command.run(),
             ModuleCommand::Keygen(command) => command.run(),
             ModuleCommand::Sign(command) => command.run(),
         }

@@ -56,6 +56,24 @@ impl Matches {
                 "only the server creates matches of this module",
             ));
         }
+        self.create_published(published, Some(player), request).await
+    }
+
+    /// Creates a match for an operator, also of a module that only the server may create.
+    ///
+    /// # Errors
+    /// As [`Matches::create`].
+    pub async fn create_for_operator(self: &Arc<Self>, request: CreateRequest) -> Result<MatchId, Refusal> {
+        let published = self.modules().resolve(&request.module).await?;
+        self.create_published(published, None, request).await
+    }
+
+    async fn create_published(
+        self: &Arc<Self>,
+        published: Published,
+        creator: Option<PlayerId>,
+        request: CreateRequest,
+    ) -> Result<MatchId, Refusal> {
         if let Some(name) = &request.name
             && !is_match_name(name)
         {
@@ -67,11 +85,12 @@ impl Matches {
             .into_bytes(published.manifest.codec)
             .map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("params: {error}")))?;
         self.check_room()?;
-        let row = self.new_row(&published, params, Some(player));
+        let row = self.new_row(&published, params, creator);
         let row = NewRow {
             private: request.private,
             name: request.name,
             quick_key: request.quick_key,
+            creator_alive_max: creator.and(row.creator_alive_max),
             ..row
         };
         self.create_row(published, row).await

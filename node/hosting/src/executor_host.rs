@@ -72,6 +72,7 @@ pub struct ExecutorHost {
     forgetting: Arc<Forgetting>,
     ends: mpsc::Sender<End>,
     kept: mpsc::Sender<(MatchId, MatchCapture)>,
+    rollbacks: mpsc::UnboundedSender<MatchId>,
 }
 
 /// The requests of matches to the services, in order.
@@ -79,6 +80,8 @@ pub struct Requests {
     /// Bounded by the outboxes of the matches: an effect stays in its outbox until it is answered, and a match whose outbox is
     /// full is answered `busy`. A bound for the whole node would refuse one match for the others' sake, or refuse a repeat.
     pub effects: mpsc::UnboundedReceiver<EffectOf>,
+    /// Matches that wait to be rolled back. Each comes once for an upgrade.
+    pub rollbacks: mpsc::UnboundedReceiver<MatchId>,
 }
 
 impl ExecutorHost {
@@ -87,6 +90,7 @@ impl ExecutorHost {
         let (effects, performed) = mpsc::unbounded_channel();
         let (ends, ending) = mpsc::channel(ENDS_MAX);
         let (kept, keeping) = mpsc::channel(KEPT_MAX);
+        let (rollbacks, failing) = mpsc::unbounded_channel();
         let context = &parts.context;
         let (records, executor) = (Arc::clone(&parts.records), parts.executor.clone());
         context.spawn(write_ends(Arc::clone(context), records, executor, ending));
@@ -98,8 +102,12 @@ impl ExecutorHost {
             forgetting,
             ends,
             kept,
+            rollbacks,
         };
-        let requests = Requests { effects: performed };
+        let requests = Requests {
+            effects: performed,
+            rollbacks: failing,
+        };
         (Arc::new(host), requests)
     }
 }
@@ -215,6 +223,11 @@ impl Callbacks for ExecutorHost {
         if self.kept.try_send((match_id, taken)).is_err() {
             tracing::warn!(target = %match_id, "the recording of a failed match is not kept: too many wait");
         }
+    }
+
+    fn roll_back(&self, match_id: MatchId) {
+        // Nobody receives while the node stops.
+        let _ = self.rollbacks.send(match_id);
     }
 
     fn not_created(&self, match_id: MatchId, module: &str, failure: &Failure) {

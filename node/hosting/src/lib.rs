@@ -18,6 +18,7 @@ mod promotion;
 pub mod recordings;
 pub mod records;
 pub mod replication;
+pub mod rolling_back;
 pub mod searches;
 pub mod shedding;
 mod start;

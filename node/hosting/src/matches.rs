@@ -68,6 +68,8 @@ pub struct Matches {
     pub(super) under_way: UnderWay,
     pub(super) pinned: Pinned,
     pub(super) turns: super::promotion::Turns,
+    /// Trials and rollbacks that play a copy at the same time.
+    pub(super) trials: tokio::sync::Semaphore,
     /// Matches, with their epochs, of which it is not known yet whether their rows say `running`.
     pub(super) unconfirmed: Mutex<HashSet<(MatchId, u64)>>,
     pub(super) lost: mpsc::Sender<MatchId>,
@@ -96,6 +98,7 @@ impl Matches {
             under_way: UnderWay::default(),
             pinned: Pinned::default(),
             turns: super::promotion::Turns::default(),
+            trials: tokio::sync::Semaphore::new(std::thread::available_parallelism().map_or(1, |count| count.get())),
             context,
             member,
             peers,

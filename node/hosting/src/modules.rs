@@ -9,6 +9,7 @@
 
 pub mod precompile;
 pub mod task;
+mod versions;
 
 #[cfg(test)]
 mod tests;

@@ -26,7 +26,7 @@ use rookery_gossip::{Member, MemberState};
 use rookery_ownership::message::{Answer, Batch, Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;
 use rookery_protocol::peer::MoveCause;
-use rookery_protocol::peer::replication::{FORMAT, FORMAT_PACKED, Piece, Replication, ReplicationBody};
+use rookery_protocol::peer::replication::{FORMAT, FORMAT_PACKED, Piece, RECORDS_2, Replication, ReplicationBody};
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
 
 pub use self::copies::Promotion;
@@ -116,7 +116,7 @@ impl Replicator {
         context.spawn(Arc::clone(self).compare_copies());
         if let Err(error) = context
             .cluster()
-            .set_fact(FORMATS, &format!("{FORMAT},{FORMAT_PACKED}"))
+            .set_fact(FORMATS, &format!("{FORMAT},{FORMAT_PACKED},{RECORDS_2}"))
         {
             tracing::error!(%error, "this node cannot offer itself as a backup");
         }
@@ -414,6 +414,12 @@ impl PrimaryIo for Replicator {
         true
     }
 
+    fn is_older(&self, node: &NodeLife) -> bool {
+        let member = self.parts.member.find(&node.name);
+        let stated = member.as_ref().and_then(|member| member.facts.get(FORMATS));
+        !stated.is_some_and(|stated| stated.split(',').any(|format| format == RECORDS_2))
+    }
+
     fn is_store_up(&self) -> bool {
         *self.parts.context.store().up().borrow()
     }
@@ -436,7 +442,7 @@ fn common_format(stated: &str) -> Option<u32> {
 mod tests {
     #[test]
     fn a_node_gets_the_newest_format_that_both_know() {
-        let chosen = ["1", "1,2", "2,3", "3", ""].map(super::common_format);
+        let chosen = ["1", "1,2,r2", "2,3", "3", ""].map(super::common_format);
         assert_eq!(chosen, [Some(1), Some(2), Some(2), None, None]);
     }
 }

@@ -1,5 +1,6 @@
 //! Upgrading a running match to another version of its module: at an event boundary, the new version loads what the old
-//! one has saved. Its players notice only what the new version does differently.
+//! one has saved. Its players notice only what the new version does differently. It is tried on a copy first, while the
+//! match plays on. If it fails soon afterwards, the match is rolled back (`rolling_back`).
 //!
 //! Invariants: if the new version cannot be used here, refuses or fails, the match is unchanged. After the event that
 //! put the new version in, the match neither sends nor takes events until its row names that version. So if the node
@@ -9,11 +10,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rookery_base::metrics::PauseReason;
+use rookery_base::metrics::{PauseReason, UpgradeOutcome};
 use rookery_cluster::retry;
+use rookery_owner::executor::Switch;
+use rookery_owner::trial::stays;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_protocol::{Digest, MatchId};
+use rookery_runtime::wasm::Module;
 use rookery_store::{Cas, MatchRow, MatchStatus, Pin};
 
 use crate::matches::Matches;
@@ -23,6 +27,25 @@ use crate::moving::prepare_on;
 /// How long a node that asks for an upgrade waits for the owner, which may have to fetch and compile the component.
 const UPGRADE_WITHIN: Duration = Duration::from_secs(30);
 
+/// How long the ticks and timers of a trial may take.
+const TRIAL_FOR: Duration = Duration::from_millis(500);
+
+/// Whether an upgrade takes precautions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Care {
+    /// The new version is tried first, and the match is rolled back if it fails soon.
+    Tried,
+    /// Neither happens.
+    Forced,
+}
+
+impl Care {
+    /// By the field `force` of a request.
+    pub fn of(force: bool) -> Self {
+        if force { Self::Forced } else { Self::Tried }
+    }
+}
+
 impl Matches {
     /// Asks the owner of this live match to continue under this version of its module.
     ///
@@ -30,10 +53,22 @@ impl Matches {
     /// Why the match keeps its version: `match.closed`, `match.refused` (with the `reason`), `module.not_found`,
     /// `module.invalid`, `unavailable`.
     pub async fn upgrade_match(self: &Arc<Self>, row: &MatchRow, digest: Digest) -> Result<(), Refusal> {
+        self.upgrade_match_with(row, digest, Care::Tried).await
+    }
+
+    /// Like [`Matches::upgrade_match`], with or without precautions.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn upgrade_match_with(&self, row: &MatchRow, digest: Digest, care: Care) -> Result<(), Refusal> {
         if !row.status.is_live() {
             return Err(Refusal::new(ErrorCode::MatchClosed, "the match is over").with("status", row.status.as_str()));
         }
-        let order = PeerRequest::Upgrade { target: row.id, digest };
+        let order = PeerRequest::Upgrade {
+            target: row.id,
+            digest,
+            force: care == Care::Forced,
+        };
         match self
             .peers
             .ask(&row.configuration.owner.name, &order, UPGRADE_WITHIN)
@@ -47,10 +82,25 @@ impl Matches {
             )),
         }
     }
+
+    /// Plays a copy of a match on a thread that may block, when a processor is free for it.
+    pub(super) async fn on_a_copy<T: Send + 'static>(
+        &self,
+        play: impl FnOnce() -> Result<T, String> + Send + 'static,
+    ) -> Result<T, String> {
+        let _turn = self.trials.acquire().await;
+        let played = tokio::task::spawn_blocking(play).await;
+        played.map_err(|error| format!("playing a copy was cut short: {error}"))?
+    }
 }
 
 /// Upgrades a match of this node.
 pub async fn upgrade(matches: Arc<Matches>, match_id: MatchId, digest: Digest) -> PeerAnswer {
+    upgrade_with(matches, match_id, digest, Care::Tried).await
+}
+
+/// Like [`upgrade`], with or without precautions.
+pub async fn upgrade_with(matches: Arc<Matches>, match_id: MatchId, digest: Digest, care: Care) -> PeerAnswer {
     if matches.executor.epoch_of(match_id).is_none() {
         return PeerAnswer::NotHere;
     }
@@ -58,8 +108,11 @@ pub async fn upgrade(matches: Arc<Matches>, match_id: MatchId, digest: Digest) -
     let upgrading = Arc::clone(&matches);
     let (told, answer) = tokio::sync::oneshot::channel();
     matches.context.spawn(async move {
-        let upgraded = try_upgrade(&upgrading, match_id, digest).await;
+        let upgraded = try_upgrade(&upgrading, match_id, digest, care).await;
         if let Err(refusal) = &upgraded {
+            if refusal.code == ErrorCode::MatchRefused {
+                upgrading.context.metrics().match_upgraded(UpgradeOutcome::Refused);
+            }
             let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
             tracing::warn!(target = %match_id, %digest, %refusal, reason, "a match was not upgraded");
         }
@@ -72,7 +125,7 @@ pub async fn upgrade(matches: Arc<Matches>, match_id: MatchId, digest: Digest) -
     }
 }
 
-async fn try_upgrade(matches: &Arc<Matches>, match_id: MatchId, digest: Digest) -> Result<(), Refusal> {
+async fn try_upgrade(matches: &Arc<Matches>, match_id: MatchId, digest: Digest, care: Care) -> Result<(), Refusal> {
     // The match continues while the module is fetched and compiled.
     let module = matches.modules.load(digest, Purpose::NewMatch).await?;
     let row = matches.context.store().read_match(match_id).await;
@@ -85,15 +138,37 @@ async fn try_upgrade(matches: &Arc<Matches>, match_id: MatchId, digest: Digest) 
     if row.digest == digest {
         return Ok(());
     }
+    let how = match care {
+        Care::Tried => try_on_a_copy(matches, match_id, module.clone())
+            .await
+            .map(|()| Switch::Watched)?,
+        Care::Forced => Switch::Forced,
+    };
     if let Some(backup) = &row.configuration.backup {
         prepare_on(matches, &backup.name, digest).await?;
     }
-    let paused = Instant::now();
-    let epoch = matches.executor.upgrade(match_id, module).await?;
+    switch(matches, match_id, module, how).await?;
+    matches.context.metrics().match_upgraded(UpgradeOutcome::Done);
+    Ok(())
+}
+
+async fn try_on_a_copy(matches: &Matches, match_id: MatchId, module: Module) -> Result<(), Refusal> {
+    let portable = matches.executor.save_for(match_id, module.clone()).await?;
+    let tried = matches.on_a_copy(move || {
+        let until = Instant::now() + TRIAL_FOR;
+        portable.try_out(&module, || Instant::now() < until)
+    });
+    tried.await.map_err(stays)
+}
+
+/// Puts a version under a match, and has its row name it.
+pub(super) async fn switch(matches: &Matches, match_id: MatchId, module: Module, how: Switch) -> Result<(), Refusal> {
+    let (paused, digest) = (Instant::now(), module.digest());
+    let (epoch, from) = matches.executor.switch(match_id, module, how).await?;
     let pin = Pin {
         id: match_id,
         epoch,
-        from: row.digest,
+        from,
         to: digest,
     };
     match pin_until_known(matches, &pin).await {
@@ -103,7 +178,7 @@ async fn try_upgrade(matches: &Arc<Matches>, match_id: MatchId, digest: Digest) 
                 .context
                 .metrics()
                 .match_paused(PauseReason::Upgrade, paused.elapsed());
-            tracing::info!(target = %match_id, from = %row.digest, to = %digest, pause_ms = paused.elapsed().as_millis() as u64, "a match was upgraded");
+            tracing::info!(target = %match_id, %from, to = %digest, pause_ms = paused.elapsed().as_millis() as u64, "a match was upgraded");
             Ok(())
         }
         Cas::Superseded(_) => {

@@ -31,7 +31,7 @@ use tokio_util::task::TaskTracker;
 
 pub use self::callbacks::{Callbacks, EffectOf};
 use self::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
-pub use self::command::{Frozen, Seats};
+pub use self::command::{Frozen, Seats, Switch};
 pub use self::new_match::{NewMatch, Origin, Restored};
 pub use self::shard::Listing;
 use rookery_cluster::directory::Tenure;
@@ -44,8 +44,10 @@ use self::shard::{Shard, Threads};
 use self::worker::{Place, Worker};
 use super::fence::Fence;
 use super::primary::OwnerInput;
+use super::rollback::Rollback;
 use super::room::Absence;
 use super::throttle::REST_MAX;
+use super::trial::Portable;
 
 /// The handle to all executor threads. Cheap to clone.
 #[derive(Clone)]
@@ -286,9 +288,45 @@ impl Executor {
     /// # Errors
     /// Why the match keeps its version: `match.refused` (with the `reason`), `unavailable`.
     pub async fn upgrade(&self, match_id: MatchId, module: Module) -> Result<u64, Refusal> {
+        let (epoch, _) = self.switch(match_id, module, Switch::Watched).await?;
+        Ok(epoch)
+    }
+
+    /// Like [`Executor::upgrade`], in any of the ways. Also returns the version that the match had.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn switch(&self, match_id: MatchId, module: Module, how: Switch) -> Result<(u64, Digest), Refusal> {
         let (reply, answer) = oneshot::channel();
-        self.control(match_id, ControlCommand::Upgrade { module, reply });
+        self.control(match_id, ControlCommand::Upgrade { module, how, reply });
         answer.await.map_err(|_| busy())?
+    }
+
+    /// Saves a match for a trial of another version. It plays on.
+    ///
+    /// # Errors
+    /// As [`Executor::upgrade`].
+    pub async fn save_for(&self, match_id: MatchId, module: Module) -> Result<Portable, Refusal> {
+        let saved = self.ask(match_id, |reply| ControlCommand::SaveFor { module, reply });
+        saved.await.ok_or_else(busy)?
+    }
+
+    /// What the rollback of a match is planned from; none if it waits for none, or cannot be asked now.
+    pub async fn rollback(&self, match_id: MatchId) -> Option<Box<Rollback>> {
+        let rollback = self.ask(match_id, |reply| ControlCommand::Rollback { reply });
+        rollback.await.flatten()
+    }
+
+    /// A match that waits for its rollback plays on under the version that fails.
+    pub fn stay(&self, match_id: MatchId, why: String) {
+        self.control(match_id, ControlCommand::Stay { why });
+    }
+
+    /// Gives a match the signal `operator` with this JSON text, and returns after the call; none if the match is not here.
+    pub async fn signal(&self, match_id: MatchId, data: String) -> Option<Result<(), Refusal>> {
+        let (reply, answer) = oneshot::channel();
+        self.send(match_id, RoomCommand::Signal { data, reply });
+        answer.await.ok()
     }
 
     /// Tells the players of the matches under the lapsed lease why these are paused. They are told again when the lease is restored.

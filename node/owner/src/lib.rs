@@ -10,10 +10,12 @@ pub mod lease;
 pub mod log_limit;
 pub mod player_search;
 pub mod primary;
+pub mod rollback;
 pub mod room;
 pub mod save_schedule;
 pub mod saver;
 pub mod stream;
 pub mod throttle;
+pub mod trial;
 
 pub use executor::Executor;

@@ -69,6 +69,11 @@ pub trait PrimaryIo {
         false
     }
 
+    /// Whether this node is of 0.1.0, and cannot replay all records of this version.
+    fn is_older(&self, _node: &NodeLife) -> bool {
+        false
+    }
+
     /// Whether the database answers and takes writes.
     fn is_store_up(&self) -> bool {
         true
@@ -267,6 +272,7 @@ impl Primary {
             // A match that continues from a save is a new incarnation, whatever the save includes. The last one is the result.
             RoomEffect::Save(_) => room.match_end().is_some(),
             RoomEffect::Find { .. } | RoomEffect::Log { .. } | RoomEffect::Failure(_) | RoomEffect::Keep(_) => false,
+            RoomEffect::RollBack => false,
         }));
     }
 
@@ -288,6 +294,9 @@ impl Primary {
         self.inputs = inputs;
         self.wake(moment, room, io);
         room.set_epoch(self.owner.configuration().epoch);
+        if room.has_older_copy() {
+            room.set_older_copy(self.owner.followers().any(|node| io.is_older(node)));
+        }
         if let Some(swap) = self.swap.take_if(|_| !pass.is_writing && !pass.is_frozen) {
             io.ask_row(room.id(), Some(swap));
         }
@@ -332,6 +341,9 @@ impl Primary {
                     io.send(&to, Replication { match_id, epoch, body });
                 }
                 Effect::SendImage { to, epoch, at } => {
+                    if io.is_older(&to) {
+                        room.set_older_copy(true);
+                    }
                     if let Some(captured) = room.capture_room(moment.now_ms) {
                         io.send_snapshot(&to, match_id, epoch, at, captured);
                     }
@@ -366,6 +378,11 @@ impl Primary {
                 Effect::Stayed => self.moving = None,
                 Effect::Stop => self.is_stopped = true,
             }
+        }
+        // The snapshot of a match that is over has its last events as records, `match.ending` among them.
+        if matches!(&found, Some(BackupChoice::Node(node)) if room.match_end().is_some() && !room.has_older_copy() && io.is_older(node))
+        {
+            found = Some(BackupChoice::Nobody);
         }
         match found {
             Some(BackupChoice::Node(node)) => self.step(moment, Input::Found(Some(node)), room, io),

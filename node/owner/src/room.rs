@@ -7,7 +7,8 @@
 //!
 //! Here are the parts of a room and its requests. The files of `room/` have its other methods: `apply` (one event and
 //! its results), `schedule` (what is due when), `gateways` (messages of gateways), `mail` (messages of other matches),
-//! `resume` (saved states), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store may forget).
+//! `resume` (saved states), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store may forget),
+//! `signals` (an operator's, and the last call), `retries` (timers whose call failed), `watch` (the time after an upgrade).
 
 #![deny(clippy::disallowed_methods)]
 
@@ -20,9 +21,12 @@ mod mail;
 mod missed;
 mod repeats;
 mod resume;
+mod retries;
 mod schedule;
+mod signals;
+mod watch;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,15 +41,17 @@ pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedState};
 pub use self::mail::Absence;
 use self::mail::Mailbox;
 use self::repeats::Repeats;
+use self::watch::Upgraded;
 use super::log_limit::LogLimiter;
 use super::save_schedule::SaveSchedule;
 use super::stream::Stream;
-use rookery_runtime::matches::effect::EffectId;
+use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::{EndReason, Entry, Event, Topic, TrapKind};
 use rookery_runtime::matches::incident::Incidents;
-use rookery_runtime::matches::machine::{Applied, IncludeRing, Match};
+use rookery_runtime::matches::machine::{Applied, IncludeRing, LogLevel, Match};
 use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::matches::recording::MatchCapture;
+use rookery_runtime::matches::scan::{self, SCAN_MAX};
 
 /// Answers and signals that are queued until a match is released: as many as a full outbox has, and as many changes of
 /// content.
@@ -119,6 +125,12 @@ pub struct Room {
     is_changed: bool,
     /// Until then the ring keeps what gateways have confirmed, too.
     keeps_outputs_until_ms: u64,
+    /// The last upgrade, if there was one.
+    upgraded: Option<Box<Upgraded>>,
+    /// Timers that were set again because their calls failed, and how often in a row that was.
+    failed_timers: BTreeMap<u32, u32>,
+    /// A node of 0.1.0 gets the records of the events, so there must be none that it cannot replay.
+    has_older_copy: bool,
 }
 
 /// A numbered input on which the match logic failed.
@@ -166,6 +178,9 @@ impl Room {
             failed_inputs: VecDeque::new(),
             is_changed: false,
             keeps_outputs_until_ms: 0,
+            upgraded: None,
+            failed_timers: BTreeMap::new(),
+            has_older_copy: false,
         }
     }
 
@@ -335,11 +350,40 @@ impl Room {
             Some((request, outcome)) => Event::Answer {
                 request,
                 effect: Some(id),
-                outcome,
+                outcome: outcome.map(|entries| self.fit_scan(now_ms, id, entries, out)),
             },
             None => Event::Settled { effect: id },
         };
         self.external_event(now_ms, event, out);
+    }
+
+    /// A module that knows no cursor gets none with its scan. Its log says so if it got less than it asked for.
+    fn fit_scan(
+        &mut self,
+        now_ms: u64,
+        id: EffectId,
+        mut entries: Vec<Entry>,
+        out: &mut Vec<RoomEffect>,
+    ) -> Vec<Entry> {
+        if let Some(&Effect::StorageScan { request, limit, .. }) = self.game.part().outbox().get(&id)
+            && scan::withhold_cursor(&mut entries, self.game.module().manifest())
+            && limit > SCAN_MAX
+        {
+            let line = format!(
+                "scan {request} was cut off at {SCAN_MAX} values: build the module again, and continue from the cursor"
+            );
+            self.warn(now_ms, line, out);
+        }
+        entries
+    }
+
+    /// Adds a warning of the node to the match's log.
+    fn warn(&mut self, now_ms: u64, line: String, out: &mut Vec<RoomEffect>) {
+        let level = LogLevel::Warn;
+        match self.log_limiter.allow(now_ms, level) {
+            Some(_) => out.push(RoomEffect::Log { level, line }),
+            None => self.counts.log_dropped += 1,
+        }
     }
 
     /// Applies an event from outside that no gateway has sent. Before the match is released, the event is queued.
@@ -485,6 +529,8 @@ impl Room {
             failures: self.incidents.kept().cloned().collect(),
             usage: Some(self.game.usage()),
             waits: None,
+            version: Some(self.config.version.to_string()),
+            upgrade: self.upgraded.as_ref().map(|upgraded| upgraded.last.clone()),
         }
     }
 }

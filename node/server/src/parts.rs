@@ -173,6 +173,10 @@ pub(super) fn build(
         chat: Arc::clone(&services.chat),
     });
     context.spawn(effects.perform(requests.effects));
+    context.spawn(rookery_hosting::rolling_back::run(
+        Arc::clone(&matches),
+        requests.rollbacks,
+    ));
 
     // Players: the hub connects their sessions to matches, and calls the services.
     let hub = Hub::start(

@@ -30,6 +30,9 @@ use rookery_session::hub::Hub;
 /// The most matches in one answer to an operator's list.
 const VIEWS_MAX: u32 = 1_000;
 
+/// How long an operator's signal waits for a match that is paused. The node that asks waits 3 s.
+const SIGNAL_WITHIN: Duration = Duration::from_secs(2);
+
 /// The parts of the node that handle messages and requests of other nodes.
 pub(super) struct Receivers {
     pub context: Arc<NodeContext>,
@@ -234,7 +237,16 @@ async fn answer(node: Arc<Receivers>, request: PeerRequest) -> PeerAnswer {
         PeerRequest::Upgrade {
             target: match_id,
             digest,
-        } => upgrading::upgrade(Arc::clone(&node.matches), match_id, digest).await,
+            force,
+        } => upgrading::upgrade_with(Arc::clone(&node.matches), match_id, digest, upgrading::Care::of(force)).await,
+        PeerRequest::Signal { target: match_id, data } => {
+            match tokio::time::timeout(SIGNAL_WITHIN, node.matches.executor().signal(match_id, data)).await {
+                Ok(Some(Ok(()))) => PeerAnswer::Done,
+                Ok(Some(Err(refusal))) => PeerAnswer::Refused(refusal),
+                Ok(None) => PeerAnswer::NotHere,
+                Err(_) => PeerAnswer::Refused(Refusal::new(ErrorCode::Unavailable, "the match is paused; try again")),
+            }
+        }
         PeerRequest::Take {
             target: match_id,
             epoch,

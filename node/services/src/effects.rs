@@ -19,6 +19,7 @@ use rookery_hosting::executor_host::stored_id;
 use rookery_owner::Executor;
 use rookery_owner::executor::EffectOf;
 use rookery_runtime::matches::event::Entry;
+use rookery_runtime::matches::scan::{self, SCAN_MAX};
 use rookery_store::{Change, Changed, ClaimError, EffectWrite, Fenced, Scan, StoreError, ValueRow, WriteOutcome};
 use tokio::sync::{Semaphore, mpsc};
 
@@ -26,9 +27,6 @@ use self::queue::{Attempt, Failure, Item, Queue, Run, Way};
 use self::work::{Job, Work};
 use super::chat::Chat;
 use super::content::Content;
-
-/// The most values that one scan returns, whatever limit the module sets.
-const SCAN_MAX: u32 = 1_000;
 
 /// Effects that are taken from the executor before the next attempt begins.
 const RECEIVED_AT_ONCE: usize = 1_024;
@@ -207,15 +205,17 @@ impl Effects {
         let store = self.context.store();
         Ok(Ok(match &item.work.job {
             Job::Scan { prefix, limit } => {
-                let scan = Scan {
+                let ((start, after), limit) = (scan::split(&prefix.key), (*limit).min(SCAN_MAX));
+                let wanted = Scan {
                     module: prefix.module.as_deref(),
                     owner: prefix.owner,
                     collection: &prefix.collection,
-                    prefix: &prefix.key,
-                    after: None,
-                    limit: (*limit).min(SCAN_MAX),
+                    prefix: start,
+                    after,
+                    // One more shows whether more remain.
+                    limit: limit + 1,
                 };
-                Ok(entries(store.scan_values(&scan).await?))
+                Ok(scan::page(entries(store.scan_values(&wanted).await?), limit))
             }
             Job::Claim(name) => match store.claim_name(name, run.match_id, run.epoch).await {
                 Ok(()) => Ok(Vec::new()),

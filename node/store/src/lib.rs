@@ -89,7 +89,7 @@ use self::health::{Health, ping, watch_database};
 use self::sql::{Database, Sql, Transaction};
 
 /// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
-pub const BUILD: u64 = 5;
+pub const BUILD: u64 = 6;
 
 /// The timeout of an operation on PostgreSQL: the server's own `statement_timeout` of 2 s, plus the round trip.
 const POSTGRES_DEADLINE: Duration = Duration::from_secs(3);
@@ -136,6 +136,7 @@ pub const OPERATIONS: &[&str] = &[
     "pin_match",
     "ping",
     "put_module",
+    "move_module_head",
     "read_content",
     "read_lease",
     "read_lines",

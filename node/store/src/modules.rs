@@ -1,7 +1,7 @@
 //! Published modules: components by digest, and the newest digest of each name.
 //!
-//! A component never changes under its digest. Publishing a stored one again makes it the newest of its name, which is how an author
-//! rolls back, and adds a signature to the existing ones. Which signatures are trusted is not decided here.
+//! A component never changes under its digest. Publishing a stored one again makes it the newest of its name, and adds a
+//! signature to the existing ones. Which signatures are trusted is not decided here.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -118,6 +118,18 @@ const SET_HEAD: Sql = Sql::both(
      on conflict (name) do update set digest = excluded.digest, published_at = excluded.published_at",
 );
 
+/// Runs before the head is set.
+const SET_PREVIOUS: Sql = Sql::both(
+    "update modules set previous = (select digest from module_heads where name = $1)
+     where digest = $2 and exists (select 1 from module_heads where name = $1 and digest <> $2)",
+);
+
+const MOVE_HEAD: Sql = Sql::both(
+    "update module_heads set digest = $3, published_at = (select now_ms from clock)
+     where name = $1 and digest in ($2, $3) and exists (select 1 from modules where name = $1 and digest = $3)
+     returning digest",
+);
+
 const INSERT_SIGNATURE: Sql = Sql::both(
     "insert into module_signatures (digest, signature, key_id, signed_at)
      values ($1, $2, $3, (select now_ms from clock))
@@ -181,6 +193,11 @@ macro_rules! read {
 const READ: Sql = read!(", m.component from modules m where m.digest = $1");
 const READ_HEAD: Sql = read!(" from module_heads n join modules m on m.digest = n.digest where n.name = $1");
 const READ_VERSION: Sql = read!(" from modules m where m.name = $1 and m.digest = $2");
+const READ_PREVIOUS: Sql = read!(
+    " from modules n join modules m on m.name = n.name and m.digest <> n.digest
+      where n.digest = $1 and (m.digest = n.previous or m.published_at < n.published_at)
+      order by case when m.digest = n.previous then 0 else 1 end, m.published_at desc limit 1"
+);
 const LIST_HEADS: Sql = read!(" from module_heads n join modules m on m.digest = n.digest order by m.digest");
 const LIST: Sql = read!(" from modules m order by m.name, m.published_at, m.digest");
 
@@ -209,6 +226,9 @@ impl Store {
                 module.component.to_vec(),
             ];
             let is_new = !transaction.large_rows(&INSERT, args).await?.is_empty();
+            transaction
+                .rows(&SET_PREVIOUS, args![module.name.as_str(), digest.as_str()])
+                .await?;
             transaction
                 .rows(&SET_HEAD, args![module.name.as_str(), digest.as_str()])
                 .await?;
@@ -288,6 +308,23 @@ impl Store {
             },
         };
         rows.first().map(module_row).transpose()
+    }
+
+    /// The version that a name meant before this one. If that is not known or was removed, the last one that was first published earlier.
+    pub async fn previous_module(&self, digest: &Digest) -> Result<Option<ModuleRow>, StoreError> {
+        let rows = self
+            .read("read_module", &READ_PREVIOUS, args![digest.to_string()])
+            .await?;
+        rows.first().map(module_row).transpose()
+    }
+
+    /// Makes a stored version the newest of its name, if `from` still is. Returns whether it is the newest now.
+    pub async fn move_module_head(&self, name: &str, from: &Digest, to: &Digest) -> Result<bool, StoreError> {
+        self.write("move_module_head", async |transaction| {
+            let args = args![name, from.to_string(), to.to_string()];
+            Ok(transaction.row(&MOVE_HEAD, args).await?.is_some())
+        })
+        .await
     }
 
     /// The number of live matches of each module that has any.

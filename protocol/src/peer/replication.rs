@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{HandedStream, MoveCause, Over};
+use super::{HandedStream, LastUpgrade, MoveCause, Over};
 use crate::{Digest, MatchId};
 
 /// The version of these messages, and of the journals, images and host's parts in them. A node states in gossip which versions it reads,
@@ -17,6 +17,9 @@ pub const FORMAT: u32 = 1;
 
 /// The same, but the ring of recent outputs in a [`Snapshot`] has a compact encoding.
 pub const FORMAT_PACKED: u32 = 2;
+
+/// Stated beside the formats by a node that replays the signal `match.ending` and amendments. Others get neither.
+pub const RECORDS_2: &str = "r2";
 
 /// A message about the copy of one match.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -102,6 +105,8 @@ pub struct RoomState {
     /// The last event that is saved in the database.
     pub saved_event: u64,
     pub over: Option<Over>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<Box<LastUpgrade>>,
 }
 
 /// Part of an encoded [`Replication`] that is too large to be sent between small ones. The pieces of a sender follow each other.

@@ -116,6 +116,9 @@ pub enum Event {
     /// The match logic is asked for its logical state. This is an event because the call may change the guest's memory.
     /// Outputs and requests of this call are discarded.
     Save,
+    /// The host changes timers and published values in the name of the match logic. No guest call. Nodes of 0.1.0
+    /// cannot read it.
+    Amend(Box<Amendment>),
 }
 
 impl Event {
@@ -132,6 +135,17 @@ impl Event {
             _ => 0,
         }
     }
+}
+
+/// What [`Event::Amend`] changes. All that it does not name stays.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Amendment {
+    /// Ids and when they are due; none cancels.
+    pub timers: Vec<(u32, Option<u64>)>,
+    /// For whom, the key and its value; none removes.
+    pub published: Vec<(Option<Seat>, String, Option<Bytes>)>,
+    pub label: Option<Vec<(String, String)>>,
+    pub joinable: Option<bool>,
 }
 
 /// The topics of `signal`, with the fields of their JSON.
@@ -157,6 +171,10 @@ pub enum Topic {
     InviteeAbsent {
         player: PlayerId,
         reason: LeaveReason,
+    },
+    /// The last call, after the event that ended the match. Nodes of 0.1.0 cannot read it.
+    MatchEnding {
+        reason: String,
     },
 }
 

@@ -48,6 +48,13 @@ impl Incidents {
         });
     }
 
+    /// Adds to the last incident's reason why the match is over.
+    pub fn explain_end(&mut self, more: &str) {
+        if let Some(why) = self.kept.back_mut().and_then(|last| last.why_over.as_mut()) {
+            *why = format!("{why}; {more}");
+        }
+    }
+
     pub fn kept(&self) -> impl ExactSizeIterator<Item = &MatchFailure> {
         self.kept.iter()
     }
@@ -81,6 +88,7 @@ fn call_and_input(event: &Event) -> (&'static str, String) {
             Topic::SeatBack { seat } => ("signal", format!("seat.back {seat}")),
             Topic::Operator { data } => ("signal", format!("operator {}", excerpt(data.as_bytes()))),
             Topic::MatchResumed { reason } => ("signal", format!("match.resumed {reason}")),
+            Topic::MatchEnding { reason } => ("signal", format!("match.ending {reason}")),
             Topic::ContentChanged { collection, key } => ("signal", format!("content.changed {collection} {key}")),
             Topic::InviteeAbsent { player, reason } => {
                 ("signal", format!("invitee.absent {player} {}", reason.as_str()))
@@ -93,6 +101,7 @@ fn call_and_input(event: &Event) -> (&'static str, String) {
         | Event::Settled { .. }
         | Event::Unreserve { .. }
         | Event::Kick { .. }
+        | Event::Amend(_)
         | Event::End { .. } => ("", String::new()),
     }
 }

@@ -284,6 +284,7 @@ fn tag_of(event: &Event) -> u8 {
         | Event::Rejoin { .. }
         | Event::Unreserve { .. }
         | Event::Kick { .. }
+        | Event::Amend(_)
         | Event::End { .. } => tag::NAMED,
     }
 }
@@ -322,6 +323,7 @@ fn put_event(out: &mut Vec<u8>, event: &Event) {
         | Event::Rejoin { .. }
         | Event::Unreserve { .. }
         | Event::Kick { .. }
+        | Event::Amend(_)
         | Event::End { .. } => {
             // Reserves four bytes for the length, which is known only afterwards.
             let start = out.len();

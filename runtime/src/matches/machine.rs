@@ -34,9 +34,11 @@ use crate::wasm::instance::Instance;
 use crate::wasm::module::digest_of;
 use crate::wasm::{Image, Module};
 
+mod amend;
 mod applied;
 mod commit;
 mod copy;
+mod ending;
 mod events;
 mod seating;
 mod undo;

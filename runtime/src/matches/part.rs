@@ -488,6 +488,11 @@ impl HostPart {
         self.traps_at_ms.len() >= max as usize
     }
 
+    /// The number of aborted calls within the window that ended with the last one.
+    pub fn recent_traps(&self) -> usize {
+        self.traps_at_ms.len()
+    }
+
     /// The number of aborted calls, by kind.
     pub fn traps(&self) -> &BTreeMap<TrapKind, u32> {
         &self.traps

@@ -79,6 +79,13 @@ impl Published {
         (was != 0).then_some(was)
     }
 
+    /// All values, each with the seat that it is for.
+    pub fn iter(&self) -> impl Iterator<Item = (Option<Seat>, &PublishedValue)> {
+        let by_seat = self.by_seat.iter();
+        let own = by_seat.flat_map(|(seat, values)| values.values().map(|value| (Some(*seat), value)));
+        self.everyone.values().map(|value| (None, value)).chain(own)
+    }
+
     /// The values that a seat may see, in key order. If a key has a value for everyone and one for the seat, the seat's
     /// comes second.
     pub fn visible(&self, seat: Seat) -> impl Iterator<Item = &PublishedValue> {

@@ -36,6 +36,10 @@ impl Timers {
         self.by_due.first().copied()
     }
 
+    pub fn ids(&self) -> impl Iterator<Item = u32> {
+        self.by_id.keys().copied()
+    }
+
     pub fn len(&self) -> usize {
         self.by_id.len()
     }

@@ -331,6 +331,47 @@ impl Texts {
     }
 }
 
+/// A `json` guest that appends the first byte of each input to a tape, sends the tape to everyone as a string, and
+/// saves it. Its length is at [`SCRATCH`]. It refuses a state that begins with `#`.
+pub fn tape(version: &str) -> Guest {
+    let mut guest = Guest::new("tape").json().on("message", TAPE_APPEND);
+    guest.version = version.into();
+    guest
+        .on("save", "(call $bytes (i32.const 8193) (i32.load (i32.const 768)))")
+        .on(
+            "load",
+            "(if (i32.and (i32.ne (local.get $len) (i32.const 0)) (i32.eq (i32.load8_u (local.get $ptr)) (i32.const 35)))
+               (then (return (call $refuse @'another format'))))
+             (i32.store (i32.const 768) (local.get $len))
+             (memory.copy (i32.const 8193) (local.get $ptr) (local.get $len))
+             (call $ok)",
+        )
+}
+
+/// What a [`tape`] does with an input.
+pub const TAPE_APPEND: &str = "
+    (local.set $i (i32.load (i32.const 768)))
+    (i32.store8 (i32.const 8192) (i32.const 34))
+    (i32.store8 offset=8193 (local.get $i) (i32.load8_u (local.get $ptr)))
+    (i32.store8 offset=8194 (local.get $i) (i32.const 34))
+    (i32.store (i32.const 768) (i32.add (local.get $i) (i32.const 1)))
+    (call $send_all (i32.const 8192) (i32.add (local.get $i) (i32.const 3)))";
+
+/// A [`tape`] at 50 Hz whose ticks fail once it has this many inputs.
+pub fn breaking_tape(version: &str, inputs: u32) -> Guest {
+    let tick = format!("(if (i32.ge_u (i32.load (i32.const 768)) (i32.const {inputs})) (then unreachable))");
+    tape(version).ticking(50).on("tick", tick)
+}
+
+/// A body of `signal` that stores the signal's data for the player whose id the last join left at address 4096, under its topic in
+/// the collection `signals`. See [`KEEP_PLAYER`].
+pub const STORE_SIGNAL: &str = "
+    (call $storage_write (i32.const 1) (i32.const 1) (i32.const 4096) (i32.const 26) @'signals' (local.get $topic) (local.get $topic_len)
+      (i32.const 1) (local.get $ptr) (local.get $len) (i32.const 0) (i32.const 0) (i32.const 0))";
+
+/// A body of `join` for [`STORE_SIGNAL`].
+pub const KEEP_PLAYER: &str = "(memory.copy (i32.const 4096) (local.get $id) (local.get $id_len)) (call $ok)";
+
 /// Makes a component of the match-logic world from a core module.
 pub fn component_of(mut core: Vec<u8>) -> Vec<u8> {
     let mut resolve = Resolve::default();

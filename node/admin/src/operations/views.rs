@@ -66,6 +66,8 @@ pub(super) fn view_of_row(row: MatchRow) -> MatchView {
         waits: None,
         record: None,
         saved: None,
+        version: None,
+        upgrade: None,
     }
 }
 
@@ -95,6 +97,8 @@ pub(super) fn view_of_peer(view: peer::MatchView) -> MatchView {
         waits: view.waits,
         record: None,
         saved: None,
+        version: view.version,
+        upgrade: view.upgrade,
     }
 }
 

@@ -41,6 +41,8 @@ fn known_match() -> MatchView {
         waits: None,
         record: None,
         saved: None,
+        version: None,
+        upgrade: None,
     }
 }
 

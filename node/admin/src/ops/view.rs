@@ -1,9 +1,10 @@
 //! The requests and responses of the operators' HTTP interface. The node writes them and the commands read them.
 
 use rookery_protocol::client::PayloadCodec;
-use rookery_protocol::peer::{MatchFailure, MatchUsage};
+use rookery_protocol::peer::{LastUpgrade, MatchFailure, MatchUsage};
 use rookery_protocol::{Digest, MatchId, PlayerId};
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
 pub use rookery_services::matchmaker::view::{QueueView, QueuesView};
 pub use rookery_services::worlds::view::{WorldView, WorldsView, ZoneView};
@@ -243,6 +244,12 @@ pub struct MatchView {
     /// The last state of an ended match, if it was saved: zones and matches of durability `stored`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub saved: Option<SavedView>,
+    /// The version in the manifest of its module. None if that was removed, or cannot be looked up now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    /// What became of its last upgrade, as long as its owner has the match.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<LastUpgrade>,
 }
 
 /// The last saved state of a match.
@@ -403,9 +410,12 @@ pub struct Moved {
 /// `POST /v1/matches/{id}/upgrade`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpgradeRequest {
-    /// The digest of the version to run. By default it is the newest version of the module.
+    /// The version to run: its digest, the beginning of that, or the `version` of its manifest. By default it is the newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
+    /// Without a trial on a copy, and without a rollback if the match fails afterwards.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
 }
 
 /// The response to an [`UpgradeRequest`].
@@ -418,6 +428,54 @@ pub struct Upgraded {
     pub version: String,
     pub digest: Digest,
     pub from: Digest,
+}
+
+/// `POST /v1/matches`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CreateMatchRequest {
+    /// A name, or `name@digest`.
+    pub module: String,
+    /// Any JSON; one string in base64 for a `binary` module.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub params: Option<Box<RawValue>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    #[serde(default)]
+    pub private: bool,
+}
+
+/// The response to a [`CreateMatchRequest`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreatedMatch {
+    #[serde(rename = "match")]
+    pub id: MatchId,
+}
+
+/// `POST /v1/matches/{id}/signal`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct SignalRequest {
+    /// Any JSON, whatever the module's codec.
+    pub data: Box<RawValue>,
+}
+
+/// `POST /v1/modules/{name}/rollback`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RollbackRequest {
+    /// A version, named as in an [`UpgradeRequest`]. By default it is the one that the name meant before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+}
+
+/// The response to a [`RollbackRequest`]: the version that the name means now, and the one that it meant.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RolledBack {
+    pub name: String,
+    pub version: String,
+    pub digest: Digest,
+    pub from_version: String,
+    pub from: Digest,
+    /// The live matches that still run the version that it meant.
+    pub matches: u64,
 }
 
 /// `POST /v1/cluster/join`.

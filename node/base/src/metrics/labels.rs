@@ -65,6 +65,10 @@ labels! {
     pub MoveReason { Drain = "drain", Rebalance = "rebalance", Operator = "operator", }
 }
 labels! {
+    /// What came of an upgrade of a match: at once (`done`, `refused`), or after it failed under the new version.
+    pub UpgradeOutcome { Done = "done", Refused = "refused", Returned = "returned", Stuck = "stuck", }
+}
+labels! {
     /// The outcome of saving a match's state.
     pub SaveOutcome { Written = "written", Refused = "refused", Failed = "failed", }
 }

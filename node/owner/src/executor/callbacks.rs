@@ -56,6 +56,9 @@ pub trait Callbacks: Send + Sync + 'static {
     fn match_gone(&self, match_id: MatchId);
     /// The match failed for good: its recording is kept for the author of the module.
     fn keep_recording(&self, match_id: MatchId, taken: MatchCapture);
+    /// The match keeps failing after an upgrade. It rests until it is rolled back, or told to
+    /// [stay](super::Executor::stay).
+    fn roll_back(&self, _match_id: MatchId) {}
     /// The module could not be instantiated.
     fn not_created(&self, match_id: MatchId, module: &str, failure: &Failure);
     /// A call of the match logic was cut off.

@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{MailMessage, MatchView, MoveCause, Receipt, Standing, Up};
-use rookery_protocol::{MatchId, NodeLife, NodeName, PlayerId};
+use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use tokio::sync::{mpsc, oneshot};
 
 use super::new_match::NewMatch;
 use super::worker::owned::Parcel;
 use crate::primary::OwnerInput;
+use crate::rollback::{Rollback, RollbackPlan};
 use crate::room::{Absence, HandedRoom};
+use crate::trial::Portable;
 use rookery_runtime::matches::effect::EffectId;
 use rookery_runtime::matches::event::{EndReason, Entry};
 use rookery_runtime::matches::recording::MatchCapture;
@@ -107,6 +109,11 @@ pub(super) enum RoomCommand {
         player: PlayerId,
         reason: String,
         reply: oneshot::Sender<bool>,
+    },
+    /// The signal `operator`.
+    Signal {
+        data: String,
+        reply: oneshot::Sender<Result<(), Refusal>>,
     },
 }
 
@@ -205,10 +212,24 @@ pub(super) enum ControlCommand {
     Thaw {
         epoch: u64,
     },
-    /// Continue under another version of the module, and answer with the epoch. The match is frozen from then on.
+    /// Continue under another version of the module, and answer with the epoch and the version before. The match is frozen from then on.
     Upgrade {
         module: Module,
-        reply: oneshot::Sender<Result<u64, Refusal>>,
+        how: Switch,
+        reply: oneshot::Sender<Result<(u64, Digest), Refusal>>,
+    },
+    /// Save the match for a trial of this version.
+    SaveFor {
+        module: Module,
+        reply: oneshot::Sender<Result<Portable, Refusal>>,
+    },
+    /// Answer with what a rollback is planned from, if the match waits for one.
+    Rollback {
+        reply: oneshot::Sender<Option<Box<Rollback>>>,
+    },
+    /// The match cannot be rolled back.
+    Stay {
+        why: String,
     },
     View {
         reply: oneshot::Sender<Option<MatchView>>,
@@ -232,6 +253,16 @@ pub(super) enum ControlCommand {
     Drop {
         epoch: u64,
     },
+}
+
+/// How a match gets another version of its module.
+#[derive(Debug)]
+pub enum Switch {
+    /// It is rolled back if that version fails soon.
+    Watched,
+    Forced,
+    /// The version is the one that it had before.
+    Back(Box<RollbackPlan>),
 }
 
 /// Who is in a match.

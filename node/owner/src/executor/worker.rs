@@ -11,6 +11,7 @@ mod pausing;
 mod replica_state;
 mod replicating;
 mod tallies;
+mod versions;
 mod wakes;
 mod writes;
 
@@ -481,6 +482,7 @@ impl Worker {
                 RoomEffect::Seated { player } => self.callbacks.player_seated(match_id, player),
                 RoomEffect::Log { level, line } => self.callbacks.log(match_id, owned.room.module(), level, line),
                 RoomEffect::Keep(taken) => self.callbacks.keep_recording(match_id, *taken),
+                RoomEffect::RollBack => self.callbacks.roll_back(match_id),
                 RoomEffect::Failure(failure) => self.callbacks.call_failed(match_id, owned.room.module(), &failure),
             }
         }

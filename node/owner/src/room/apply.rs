@@ -53,6 +53,7 @@ impl Room {
     /// Handles the results of an event. `left` is the seat that the event freed, with its last input.
     pub(super) fn handle_results(&mut self, now_ms: u64, left: Option<(Seat, u64)>, out: &mut Vec<RoomEffect>) {
         self.counts.events += 1;
+        self.watch_event(now_ms, out);
         for output in &self.applied.outputs {
             for stream in &mut self.streams {
                 missed::collect(stream, self.game.part(), output);
@@ -110,7 +111,8 @@ impl Room {
             }
             self.note_failure(out);
         }
-        let match_end = match (&self.applied.given_up, self.applied.ended.take()) {
+        let ending = self.applied.ended.take();
+        let match_end = match (&self.applied.given_up, ending.clone()) {
             (Some(given_up), _) => Some(MatchEnd::Failed {
                 reason: match (given_up, &self.applied.failure) {
                     (GivenUp::Diverged(_), _) | (_, None) => "diverged".into(),
@@ -130,8 +132,10 @@ impl Room {
             (None, None) => None,
         };
         if let Some(match_end) = match_end {
+            let match_end = self.call_last(now_ms, ending, match_end, out);
             self.finish(now_ms, match_end, out);
         }
+        self.retry_timer(now_ms, out);
         self.note_emptiness(now_ms);
         if self.mail.is_due {
             self.send_mail(now_ms, false, out);
@@ -142,6 +146,7 @@ impl Room {
     /// A call of the match logic was cut off. The match was restored to its state before the call, or is over.
     fn note_failure(&mut self, out: &mut Vec<RoomEffect>) {
         self.incidents.note(self.game.part().start(), &self.applied);
+        self.explain_end();
         if let Some(incident) = self.incidents.last() {
             out.push(RoomEffect::Failure(Box::new(incident.clone())));
         }

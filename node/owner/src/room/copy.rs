@@ -22,6 +22,7 @@ use rookery_runtime::wasm::{Image, ImageError, Module};
 
 use super::apply::FAILED_INPUTS_MAX;
 use super::gateways::STREAMS_MAX;
+use super::watch::Upgraded;
 use super::{FailedInput, MatchEnd, Resumption, Room, RoomConfig, RoomEffect};
 use crate::save_schedule::SaveSchedule;
 use crate::stream::Stream;
@@ -200,6 +201,7 @@ impl Room {
             streams,
             failed_inputs,
             resumption: Some(Resumption::Copied),
+            upgraded: state.upgrade.as_deref().cloned().map(Upgraded::elsewhere),
             empty_since_ms: (game.part().human_count() == 0).then_some(now_ms),
             saving: config
                 .save_every_ms
@@ -221,6 +223,15 @@ impl Room {
 
     pub fn end_copying(&mut self) {
         self.game.end_copying();
+    }
+
+    /// Whether a node of 0.1.0 gets the changes.
+    pub fn has_older_copy(&self) -> bool {
+        self.has_older_copy
+    }
+
+    pub fn set_older_copy(&mut self, has_older_copy: bool) {
+        self.has_older_copy = has_older_copy;
     }
 
     /// Has the room's state sent with the next changes.
@@ -274,6 +285,7 @@ impl Room {
             streams: self.streams.iter().map(stream).collect(),
             saved_event: self.saving.as_ref().map_or(0, SaveSchedule::saved_event),
             over: self.match_end.as_ref().map(MatchEnd::over),
+            upgrade: self.upgraded.as_ref().map(|upgraded| Box::new(upgraded.last.clone())),
         })
     }
 }

@@ -39,6 +39,8 @@ pub enum RoomEffect {
     Failure(Box<MatchFailure>),
     /// The match failed for good. This is its recording.
     Keep(Box<MatchCapture>),
+    /// The version that the match was upgraded to keeps failing. The match rests until it is rolled back or stays.
+    RollBack,
 }
 
 /// The state of a match that is handed over to another node.

@@ -11,9 +11,10 @@ use rookery_protocol::peer::HandedStream;
 use super::gateways::STREAMS_MAX;
 use super::{HandedRoom, MatchEnd, Phase, Resumption, Room, RoomEffect, head_of, tick_ms_of};
 use crate::stream::Stream;
+use crate::trial::{Portable, with_last_words};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::{Event, Topic};
-use rookery_runtime::matches::machine::{IncludeRing, LogLevel, NotUpgraded, Saved};
+use rookery_runtime::matches::machine::{IncludeRing, NotUpgraded, Saved};
 use rookery_runtime::wasm::Module;
 
 /// After a match has resumed elsewhere, a seat that no gateway reclaims within this time counts as away. A gateway
@@ -72,6 +73,19 @@ impl Room {
     /// # Errors
     /// Why the match keeps its version, for the author of the new one.
     pub fn upgrade(&mut self, now_ms: u64, module: &Module, out: &mut Vec<RoomEffect>) -> Result<(), String> {
+        let (before, old) = (self.save_for(now_ms, module, out)?, self.game.module().clone());
+        self.switch(now_ms, module, before.saved.clone())?;
+        self.begin_watch(old, before);
+        self.handle_results(now_ms, None, out);
+        self.run_follow_ups(now_ms, out);
+        Ok(())
+    }
+
+    /// Saves the match for another version of its module.
+    ///
+    /// # Errors
+    /// Why the match keeps its version.
+    pub fn save_for(&mut self, now_ms: u64, module: &Module, out: &mut Vec<RoomEffect>) -> Result<Portable, String> {
         if self.phase != Phase::Running || self.match_end.is_some() {
             return Err(NotUpgraded::Over.to_string());
         }
@@ -83,24 +97,21 @@ impl Room {
             return Err(format!("the match could not be saved: {why}"));
         };
         let by = self.config.version.to_string();
-        let upgraded = self
-            .game
-            .upgrade(now_ms, module, Saved { by, state }, &mut self.applied);
-        if let Err(why) = upgraded {
-            let applied = std::mem::take(&mut self.applied);
-            // When a guest panics, the panic message is its last log line.
-            let words = match applied.log.last() {
-                Some((LogLevel::Error, words)) => format!("; its log says: {words}"),
-                Some(_) | None => String::new(),
-            };
-            return Err(format!("{why}{words}"));
+        Ok(Portable {
+            saved: Saved { by, state },
+            part: self.game.encode_part(IncludeRing::No),
+        })
+    }
+
+    /// Has another version load this state. The caller handles the results of that event.
+    pub(super) fn switch(&mut self, now_ms: u64, module: &Module, saved: Saved) -> Result<(), String> {
+        if let Err(why) = self.game.upgrade(now_ms, module, saved, &mut self.applied) {
+            return Err(with_last_words(why, &std::mem::take(&mut self.applied)));
         }
         self.config.version = module.manifest().version.as_str().into();
         self.is_changed = true;
         let start = self.game.part().start();
         (self.head, self.grace_ms, self.tick_ms) = (head_of(start), u64::from(start.grace_ms), tick_ms_of(start));
-        self.handle_results(now_ms, None, out);
-        self.run_follow_ups(now_ms, out);
         Ok(())
     }
 

@@ -57,6 +57,7 @@ impl Room {
                 let (empty, mail) = (empty.filter(|_| !part.is_finishing()), self.mail_due_ms());
                 [play, grace, empty, save, reserved, self.reclaim_by_ms, mail]
                     .into_iter()
+                    .chain([self.watched_until_ms()])
                     .flatten()
                     .min()
             }
@@ -72,6 +73,7 @@ impl Room {
         {
             return;
         }
+        self.expire_watch(now_ms);
         if self.mail_due_ms().is_some_and(|due_ms| now_ms >= due_ms) {
             self.wake_mail(now_ms, out);
         }

@@ -2,8 +2,10 @@
 //! saved. The ordinary exchange between rooms and gateways is tested by `session::simulation`.
 
 mod effects;
+mod ending;
 mod replicated;
 mod returning;
+mod versions;
 
 use std::sync::OnceLock;
 

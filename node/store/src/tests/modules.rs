@@ -9,6 +9,7 @@ suite! {
     signatures_gather_and_the_oldest_goes_when_there_are_too_many,
     what_does_not_fit_is_not_stored_and_what_is_there_may_come_again,
     a_version_goes_when_no_live_match_uses_it_and_its_name_means_another,
+    a_rollback_goes_to_what_the_name_meant_before_and_not_to_what_was_rolled_back,
 }
 
 const ROOM: ModuleLimits = ModuleLimits {
@@ -204,4 +205,23 @@ async fn a_large_component_goes_over_a_slow_link_both_ways_while_others_are_serv
     );
     done.send(true).unwrap();
     assert!(others.await.unwrap() > 20);
+}
+
+async fn a_rollback_goes_to_what_the_name_meant_before_and_not_to_what_was_rolled_back(place: &Place) {
+    let store = place.open().await;
+    let [good, bad, worse] = [1, 2, 3].map(|fill| module("duel", fill));
+    let previous = async |of: &NewModule| store.previous_module(&of.digest).await.unwrap().map(|row| row.digest);
+    let move_head = async |from: &NewModule, to: &NewModule| {
+        store.move_module_head("duel", &from.digest, &to.digest).await.unwrap()
+    };
+    for module in [&good, &module("arena", 9), &bad, &bad] {
+        put(&store, module).await;
+    }
+    assert_eq!((previous(&good).await, previous(&bad).await), (None, Some(good.digest)));
+    assert!(!move_head(&bad, &worse).await, "it is not stored");
+    assert!(move_head(&bad, &good).await);
+    assert_eq!(found(&store, "duel").await.unwrap().digest, good.digest);
+    put(&store, &worse).await;
+    assert_eq!(previous(&worse).await, Some(good.digest));
+    assert!(!move_head(&bad, &good).await, "another version was published since");
 }

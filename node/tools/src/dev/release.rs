@@ -20,7 +20,7 @@ pub(super) fn release(
     for game_match in matches_of(client, &name)?.iter().filter(|found| found.digest != digest) {
         let path = format!("/v1/matches/{}/upgrade", game_match.id);
         let to = Some(digest.to_string());
-        match client.post::<Upgraded>(&path, UpgradeRequest { to }) {
+        match client.post::<Upgraded>(&path, UpgradeRequest { to, force: false }) {
             Ok(_) => upgraded += 1,
             Err(error) => tell(format!("match {} stays as it is: {error}", game_match.id), true),
         }

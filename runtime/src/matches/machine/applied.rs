@@ -29,6 +29,8 @@ pub struct Applied {
     pub ended: Option<Ending>,
     /// Why the guest's share was undone.
     pub failure: Option<Failure>,
+    /// The failed call was that of a timer, and had set it again for this time.
+    pub timer_again_ms: Option<u64>,
     /// Processor time of the failed call and of undoing it.
     pub cost: Duration,
     /// Set when the match cannot continue after the failure.
@@ -46,6 +48,7 @@ impl Applied {
         self.refused = None;
         self.ended = None;
         self.failure = None;
+        self.timer_again_ms = None;
         self.cost = Duration::ZERO;
         self.given_up = None;
         self.saved = None;

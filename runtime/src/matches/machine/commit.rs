@@ -31,6 +31,9 @@ impl Match {
                 Outcome::Refused
             }
             CallResult::Failed(failure) => {
+                if let Event::Timer { id } = event {
+                    applied.timer_again_ms = host.part.timers.due_ms(id);
+                }
                 host.roll_back();
                 applied.given_up = match event {
                     _ if host.part.note_trap(failure.kind) => Some(GivenUp::TooOften),

@@ -71,7 +71,14 @@ fn read(path: &Path) -> Vec<u8> {
 
 fn candidate(component: Vec<u8>) -> Candidate {
     let module = engine().compile(&component).unwrap();
-    let [(name, language)] = module.manifest().extra.as_slice() else {
+    // The SDKs add that they know the cursor of a scan.
+    let extra: Vec<_> = module
+        .manifest()
+        .extra
+        .iter()
+        .filter(|(name, _)| name != "scan")
+        .collect();
+    let [(name, language)] = extra.as_slice() else {
         panic!("extra: {:?}", module.manifest().extra)
     };
     assert_eq!(name, "language");

@@ -142,13 +142,20 @@ impl Match {
             },
             Event::End { reason } => CallResult::Ended(*reason),
             Event::Save => self.save(),
+            Event::Amend(amendment) => self.amend(amendment),
         }
     }
 
-    /// A match that has ended only finishes the delivery of its mail, and can be saved.
+    /// A match that has ended only gets its last call, finishes the delivery of its mail, and can be saved.
     pub(super) fn run_after_end(&mut self, event: &Event) -> CallResult {
         if matches!(event, Event::Save) && self.state == State::Ended {
             return self.save();
+        }
+        if let Event::Signal {
+            topic: topic @ Topic::MatchEnding { .. },
+        } = event
+        {
+            return self.call_last(topic);
         }
         let part = &mut self.host().part;
         let done = match event {
@@ -247,6 +254,7 @@ impl Match {
                     return CallResult::Stale;
                 }
             }
+            Topic::MatchEnding { .. } => return self.call_last(topic),
             Topic::Operator { .. }
             | Topic::MatchResumed { .. }
             | Topic::ContentChanged { .. }
@@ -293,7 +301,7 @@ impl Match {
         }
     }
 
-    fn call_signal(&mut self, topic: &Topic) -> Result<(), Failure> {
+    pub(super) fn call_signal(&mut self, topic: &Topic) -> Result<(), Failure> {
         let (topic, data) = signal_text(topic);
         self.call_guest(|guest, store| guest.call_signal(store, topic, &data))
     }
@@ -336,6 +344,7 @@ fn signal_text(topic: &Topic) -> (&'static str, String) {
             ("operator", format!("{{\"data\":{data}}}"))
         }
         Topic::MatchResumed { reason } => ("match.resumed", serde_json::json!({ "reason": reason }).to_string()),
+        Topic::MatchEnding { reason } => ("match.ending", serde_json::json!({ "reason": reason }).to_string()),
         Topic::ContentChanged { collection, key } => (
             "content.changed",
             serde_json::json!({ "collection": collection, "key": key }).to_string(),

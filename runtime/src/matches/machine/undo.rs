@@ -121,7 +121,8 @@ impl Match {
             return;
         }
         let now_ms = self.part().now_ms;
-        if self.undo_time.is_used_up(now_ms) {
+        // A match that has ended is still saved, and a replay must come to the same.
+        if self.state != State::Ended && self.undo_time.is_used_up(now_ms) {
             applied.given_up.get_or_insert(GivenUp::TooSlow);
             self.state = State::Failed;
             return;
@@ -135,7 +136,7 @@ impl Match {
         applied.cost += took;
     }
 
-    fn rebuild_guest(&mut self, applied: &mut Applied) {
+    pub(super) fn rebuild_guest(&mut self, applied: &mut Applied) {
         let history = match &self.history {
             Ok(history) => history,
             Err(why) => {

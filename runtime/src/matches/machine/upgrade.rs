@@ -70,6 +70,11 @@ impl Match {
         Ok(())
     }
 
+    /// The version of the module that the match runs.
+    pub fn module(&self) -> &Module {
+        &self.module
+    }
+
     /// Checks whether another version may take over this match at all.
     ///
     /// # Errors

@@ -11,7 +11,7 @@ use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::HostPart;
 
 use super::owned::Owned;
-use super::pausing::cannot_upgrade;
+use super::versions::cannot_upgrade;
 use super::{Place, Worker};
 use crate::executor::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, Seats, busy};
 use crate::executor::new_match::{NewMatch, Origin, Restored};
@@ -123,6 +123,7 @@ impl Worker {
             | RoomCommand::Answer { .. }
             | RoomCommand::Node(_)
             | RoomCommand::End { .. }
+            | RoomCommand::Signal { .. }
             | RoomCommand::Kick { .. } => true,
         }
     }
@@ -149,7 +150,7 @@ impl Worker {
             RoomCommand::Mail(MailCommand::Message { from, message }) => self.callbacks.mail_not_here(&from, &message),
             RoomCommand::End { reply, .. } | RoomCommand::Kick { reply, .. } => drop(reply.send(false)),
             // The match is over, or on another node: its owner there asks again.
-            RoomCommand::Mail(_) | RoomCommand::Answer { .. } | RoomCommand::Node(_) => {}
+            RoomCommand::Mail(_) | RoomCommand::Answer { .. } | RoomCommand::Node(_) | RoomCommand::Signal { .. } => {}
         }
     }
 
@@ -227,6 +228,13 @@ impl Worker {
                 let found = self.finish_and_step(slot, |room, now_ms, out| room.kick(now_ms, player, &reason, out));
                 let _ = reply.send(found.unwrap_or(false));
             }
+            // Nobody waits any more for a signal that was deferred for long, and its sender was told that it failed.
+            RoomCommand::Signal { reply, .. } if reply.is_closed() => {}
+            RoomCommand::Signal { data, reply } => {
+                if let Some(called) = self.finish_and_step(slot, |room, now_ms, out| room.signal(now_ms, data, out)) {
+                    let _ = reply.send(called);
+                }
+            }
         }
     }
 
@@ -293,9 +301,19 @@ impl Worker {
                     self.thaw(slot, epoch);
                 }
             }
-            ControlCommand::Upgrade { module, reply } => {
-                let upgraded = slot.map(|slot| self.upgrade(slot, &module));
+            ControlCommand::Upgrade { module, how, reply } => {
+                let upgraded = slot.map(|slot| self.upgrade(slot, &module, how));
                 let _ = reply.send(upgraded.unwrap_or_else(|| Err(cannot_upgrade())));
+            }
+            ControlCommand::SaveFor { module, reply } => {
+                let saved = slot.map(|slot| self.save_for(slot, &module));
+                let _ = reply.send(saved.unwrap_or_else(|| Err(cannot_upgrade())));
+            }
+            ControlCommand::Rollback { reply } => drop(reply.send(slot.and_then(|slot| self.rollback(slot)))),
+            ControlCommand::Stay { why } => {
+                if let Some(slot) = slot {
+                    self.step_room(slot, |room, now_ms, out| room.stay(now_ms, why, out));
+                }
             }
             ControlCommand::View { reply } => {
                 let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
@@ -369,9 +387,10 @@ impl Worker {
             } => {
                 let mut effects = Vec::new();
                 let mut room = Room::rebuilt(now_ms, *rebuilt, config, &mut effects);
-                if backup.is_some() {
+                if let Some(backup) = &backup {
                     // The backup's copy ends here.
                     room.begin_copying();
+                    room.set_older_copy(self.callbacks.replication().is_older(backup));
                 }
                 let slot = self.add_new(room, now_ms, metrics);
                 if let Some(owned) = &mut self.rooms[slot] {

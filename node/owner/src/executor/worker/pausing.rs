@@ -3,13 +3,11 @@
 
 use std::sync::Arc;
 
-use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{Down, DownFrame};
 
 use super::Worker;
 use crate::executor::command::{Frozen, MailCommand, RoomCommand};
 use crate::primary::OwnerInput;
-use rookery_runtime::wasm::Module;
 
 impl Worker {
     /// Checks whether the lease holds. The clock is read only if a match on this thread depends on the lease.
@@ -62,28 +60,6 @@ impl Worker {
         queued.into_iter().for_each(|command| self.deliver(slot, command));
     }
 
-    /// Puts another version of the module under a match. The match is frozen first, so that the effects of the new version are held.
-    pub(super) fn upgrade(&mut self, slot: usize, module: &Module) -> Result<u64, Refusal> {
-        self.flush();
-        let is_paused = self.is_paused(slot) || self.is_changing(slot);
-        let Some(Some(owned)) = self.rooms.get_mut(slot).filter(|_| !is_paused) else {
-            return Err(cannot_upgrade());
-        };
-        let epoch = owned.room.epoch();
-        owned.frozen = Some(std::mem::take(&mut owned.deferred));
-        owned.listing = None;
-        let upgraded = self.finish_and_step(slot, |room, now_ms, out| room.upgrade(now_ms, module, out));
-        if let Some(Err(reason)) = upgraded {
-            self.thaw(slot, epoch);
-            let refusal = Refusal::new(
-                ErrorCode::MatchRefused,
-                "the match stays with its version of the module",
-            );
-            return Err(refusal.with("reason", reason));
-        }
-        Ok(epoch)
-    }
-
     /// Tells the gateways of a match under the lapsed lease that it is paused. This reveals nothing of what happened in the match, and a
     /// gateway that knows a later owner ignores it.
     pub(super) fn notify_paused(&mut self, slot: usize, why: &'static str) {
@@ -133,9 +109,4 @@ impl Worker {
             self.send_pause_state(slot, None);
         }
     }
-}
-
-pub(super) fn cannot_upgrade() -> Refusal {
-    let message = "the match is not here, or being moved or upgraded, or its lease has lapsed";
-    Refusal::new(ErrorCode::Unavailable, message)
 }

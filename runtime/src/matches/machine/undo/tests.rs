@@ -7,9 +7,9 @@ use rookery_protocol::client::Role;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_test_guest::Guest;
 
-use crate::matches::event::{Event, Outcome, Stamp, TransferredPlayer, TrapKind};
+use crate::matches::event::{Event, Outcome, Stamp, Topic, TransferredPlayer, TrapKind};
 use crate::matches::journal::{Journal, Recorded, Records};
-use crate::matches::machine::stage::{Stage, module, start_record};
+use crate::matches::machine::stage::{Stage, engine, module, start_record};
 use crate::matches::machine::tests::{event_of, happenings, puppet};
 use crate::matches::machine::{Applied, Diverged, Divergence, GivenUp, Match};
 use crate::matches::part::StartRecord;
@@ -357,4 +357,31 @@ proptest! {
             Ok(())
         })?;
     }
+}
+
+#[test]
+fn a_match_whose_undoing_took_too_long_is_put_back_once_more_for_its_last_call_and_its_recording_replays() {
+    let guest = Guest::new("slow")
+        .on("message", "(i32.store8 (i32.const 800) (i32.const 33)) unreachable")
+        .on("signal", "(call $send_all (i32.const 800) (i32.const 1))");
+    let mut stage = Stage::with_history(&guest);
+    stage.apply(Event::Start);
+    let seat = stage.join(1, Role::Player);
+    stage.game.count_undo_time(2 * super::UNDO_TIME_MAX);
+    assert_eq!(stage.send(seat, b"").given_up, Some(GivenUp::TooSlow));
+    assert!(stage.game.prepare_last_call(&GivenUp::TooSlow));
+    let topic = Topic::MatchEnding {
+        reason: "failed".into(),
+    };
+    stage.apply(Event::Signal { topic });
+    assert_eq!(stage.output_lines(), ["everyone \0"]);
+
+    let mut recording = stage.game.capture().unwrap().record();
+    recording.component = guest.component().into();
+    let mut playback = recording.play(engine()).unwrap();
+    while let Some(played) = playback.next(&mut Applied::default()) {
+        played.unwrap();
+    }
+    assert_eq!(playback.finish(), Ok(stage.game.state_hash()));
+    assert!(!playback.game().is_running());
 }

@@ -1,0 +1,90 @@
+//! `rookery match upgrade`: one match, or all in stages.
+
+mod stages;
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+use rookery_admin::ops::view::{UpgradeRequest, Upgraded};
+use rookery_config::parse_duration;
+use rookery_protocol::Digest;
+use rookery_protocol::peer::{LastUpgrade, UpgradeState};
+use rookery_tools::operator::{OpsOptions, pretty, segment};
+
+use crate::say;
+
+/// Have a match go on under another version of its module. That is tried on a copy first, and a match that keeps failing in the
+/// next minute returns to its old version.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Examples:\n  rookery match upgrade village/square\n  rookery match upgrade --all --module arena"
+)]
+pub(super) struct Upgrade {
+    /// The match's id or name.
+    #[arg(value_name = "ID", required_unless_present = "all", conflicts_with = "all")]
+    target: Option<String>,
+    /// The version: its digest, the beginning of that, or the version in its manifest. The newest one when it is not given.
+    #[arg(long, value_name = "DIGEST")]
+    to: Option<String>,
+    /// Upgrade all live matches, in stages of 1, 10, 100 and so on, and stop at failures.
+    #[arg(long)]
+    all: bool,
+    /// With --all: only the matches of this module.
+    #[arg(long, value_name = "NAME", conflicts_with = "target")]
+    module: Option<String>,
+    /// With --all: how long the matches are watched after each stage.
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = read_time, conflicts_with = "target")]
+    wait: Duration,
+    /// With --all: how many matches may refuse or fail before it stops.
+    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with = "target")]
+    max_failures: usize,
+    /// Neither try the version first, nor return to the old one.
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    ops: OpsOptions,
+}
+
+fn read_time(text: &str) -> Result<Duration, String> {
+    parse_duration(text)
+}
+
+impl Upgrade {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        let Some(target) = &self.target else {
+            return stages::run(&self);
+        };
+        let path = format!("/v1/matches/{}/upgrade", segment(target));
+        let (to, force) = (self.to, self.force);
+        let answer: Upgraded = self.ops.client()?.post(&path, UpgradeRequest { to, force })?;
+        say(if self.ops.json {
+            pretty(&answer)
+        } else {
+            format!("{target} runs {} {} {}", answer.module, answer.version, answer.digest)
+        });
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// The beginning of a digest, which `--to` takes too.
+pub(super) fn short(digest: &Digest) -> String {
+    digest.to_string()[..12].to_owned()
+}
+
+/// What became of an upgrade, in one line.
+pub(super) fn describe(last: &LastUpgrade) -> String {
+    let state = match last.state {
+        UpgradeState::Watched => "it returns if the new version fails",
+        UpgradeState::Kept => "kept",
+        UpgradeState::Returned => "the new version failed, and the match has returned",
+        UpgradeState::Stuck => "the new version failed, and the match could not return",
+    };
+    let why = last.why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+    format!(
+        "from {} to {} at {} ms; {state}{why}",
+        short(&last.from),
+        short(&last.to),
+        last.at_ms
+    )
+}

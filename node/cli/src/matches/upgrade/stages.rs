@@ -1,0 +1,228 @@
+//! `rookery match upgrade --all`: upgrades one match, then ten times as many in each stage, and looks at all of them after each. A
+//! module has stages of its own. The command keeps no state, so it can be interrupted, and run again for the rest.
+
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use anyhow::bail;
+use rookery_admin::ops::view::{MatchView, ModuleView, ModulesView, UpgradeRequest, Upgraded};
+use rookery_protocol::peer::UpgradeState;
+use rookery_protocol::{Digest, ErrorCode, MatchId};
+use rookery_tools::operator::{OpsClient, OpsError, pretty};
+use serde_json::{Value, json};
+
+use super::{Upgrade, describe, short};
+use crate::matches::fetch;
+use crate::say;
+
+/// Matches that are upgraded at the same time. So many may fail before the first failure is known.
+const AT_ONCE: usize = 8;
+
+/// A match that is starting or being moved is asked so often, with this pause.
+const TRIES: u32 = 10;
+const AGAIN_AFTER: Duration = Duration::from_millis(500);
+
+/// The pause between two lines of progress within a stage.
+const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+
+/// One run of the command.
+struct Rollout<'a> {
+    options: &'a Upgrade,
+    client: OpsClient,
+    /// Matches that got their new version, and have not failed since.
+    upgraded: Vec<MatchId>,
+    /// Matches that were over before their turn.
+    ended: usize,
+    failed: BTreeMap<MatchId, String>,
+}
+
+pub(super) fn run(options: &Upgrade) -> anyhow::Result<ExitCode> {
+    let client = options.ops.client()?;
+    let ModulesView { modules } = client.get("/v1/modules")?;
+    let targets = targets(&modules, options.module.as_deref(), options.to.as_deref())?;
+    let live = fetch(&client, options.module.as_deref(), usize::MAX)?.matches;
+    let mut rollout = Rollout {
+        options,
+        client,
+        upgraded: Vec::new(),
+        ended: 0,
+        failed: BTreeMap::new(),
+    };
+    let mut left = 0;
+    for target in targets {
+        let is_behind = |view: &&MatchView| view.module == target.name && view.digest != target.digest;
+        let mut behind: Vec<&MatchView> = live.iter().filter(is_behind).collect();
+        // The first stages risk the fewest players, but need some: a match without any shows little.
+        behind.sort_by_key(|view| (view.players == 0, view.players));
+        left += rollout.upgrade_module(target, &behind)?;
+    }
+    rollout.report(left);
+    Ok(if rollout.failed.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
+}
+
+/// The version that the matches of each module are to run. It is fixed here, whatever is published meanwhile.
+fn targets<'a>(modules: &'a [ModuleView], name: Option<&str>, to: Option<&str>) -> anyhow::Result<Vec<&'a ModuleView>> {
+    let is_meant = |module: &&ModuleView| {
+        let is_version = to.map(str::trim).map_or(module.newest, |to| {
+            module.version == to || to.len() >= 6 && module.digest.to_string().starts_with(&to.to_ascii_lowercase())
+        });
+        is_version && name.is_none_or(|name| name == module.name)
+    };
+    let targets: Vec<&ModuleView> = modules.iter().filter(is_meant).collect();
+    match (targets.len(), to, name) {
+        (0, Some(to), _) => bail!("no such version is published: {to}; see `rookery module list`"),
+        (0, None, Some(name)) => bail!("no module {name} is published; see `rookery module list`"),
+        (count @ 2.., Some(to), _) => bail!("{count} versions fit {to}: name one by its digest"),
+        _ => Ok(targets),
+    }
+}
+
+impl Rollout<'_> {
+    fn has_stopped(&self) -> bool {
+        self.failed.len() > self.options.max_failures
+    }
+
+    /// Returns how many matches were not asked.
+    fn upgrade_module(&mut self, target: &ModuleView, matches: &[&MatchView]) -> anyhow::Result<usize> {
+        let (mut asked, mut stage_len, total) = (0, 1_usize, matches.len());
+        let mut watched = Vec::new();
+        let title = format!("{} {} {}", target.name, target.version, short(&target.digest));
+        while asked < total && !self.has_stopped() {
+            let mut told = Instant::now();
+            for group in matches[asked..total.min(asked + stage_len)].chunks(AT_ONCE) {
+                if self.has_stopped() {
+                    break;
+                }
+                watched.extend(self.upgrade_group(group, target.digest)?);
+                asked += group.len();
+                if told.elapsed() >= PROGRESS_EVERY {
+                    eprintln!("{title}: {asked} of {total} matches");
+                    told = Instant::now();
+                }
+            }
+            if !self.has_stopped() {
+                let wait = humantime::format_duration(self.options.wait);
+                eprintln!("{title}: {asked} of {total} matches; watching them for {wait}");
+                std::thread::sleep(self.options.wait);
+            }
+            self.check(target, &mut watched)?;
+            stage_len = stage_len.saturating_mul(10);
+        }
+        self.upgraded.extend(
+            watched
+                .iter()
+                .map(|(id, _)| *id)
+                .filter(|id| !self.failed.contains_key(id)),
+        );
+        Ok(total - asked)
+    }
+
+    /// Returns the matches that were upgraded, each with an event that came before that; none once it is over.
+    fn upgrade_group(&mut self, group: &[&MatchView], to: Digest) -> anyhow::Result<Vec<(MatchId, Option<u64>)>> {
+        let answers: Vec<_> = std::thread::scope(|scope| {
+            let asking = group.iter().map(|view| scope.spawn(|| self.upgrade_one(view.id, to)));
+            let asking: Vec<_> = asking.collect();
+            asking
+                .into_iter()
+                .map(|thread| thread.join().expect("a request does not panic"))
+                .collect()
+        });
+        let mut upgraded = Vec::new();
+        for (view, answer) in group.iter().zip(answers) {
+            match answer {
+                Ok(_) => upgraded.push((view.id, Some(view.usage.as_ref().map_or(0, |usage| usage.events)))),
+                Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::MatchClosed => self.ended += 1,
+                Err(OpsError::Refused(_)) if self.view(view.id)?.status == "ended" => self.ended += 1,
+                Err(error @ OpsError::Refused(_)) => self.fail(view.id, error.to_string()),
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(upgraded)
+    }
+
+    fn upgrade_one(&self, id: MatchId, to: Digest) -> Result<Upgraded, OpsError> {
+        let request = UpgradeRequest {
+            to: Some(to.to_string()),
+            force: self.options.force,
+        };
+        let ask = || self.client.post(&format!("/v1/matches/{id}/upgrade"), &request);
+        for _ in 1..TRIES {
+            match ask() {
+                Err(OpsError::Refused(refusal)) if refusal.code == ErrorCode::Unavailable => {
+                    std::thread::sleep(AGAIN_AFTER)
+                }
+                answer => return answer,
+            }
+        }
+        ask()
+    }
+
+    fn view(&self, id: MatchId) -> Result<MatchView, OpsError> {
+        self.client.get(&format!("/v1/matches/{id}"))
+    }
+
+    /// Finds the matches that have failed since their upgrade.
+    fn check(&mut self, target: &ModuleView, watched: &mut [(MatchId, Option<u64>)]) -> anyhow::Result<()> {
+        let live = fetch(&self.client, Some(&target.name), usize::MAX)?.matches;
+        let mut live: BTreeMap<MatchId, MatchView> = live.into_iter().map(|view| (view.id, view)).collect();
+        for (id, since) in watched {
+            let Some(event) = *since else { continue };
+            let view = live.remove(id).map_or_else(|| self.view(*id), Ok)?;
+            let fault = fault(&view, target.digest, event);
+            if fault.is_some() || view.record.is_some() {
+                *since = None;
+            }
+            if let Some(why) = fault {
+                self.fail(*id, why);
+            }
+        }
+        Ok(())
+    }
+
+    fn fail(&mut self, id: MatchId, why: String) {
+        eprintln!("match {id}: {why}");
+        self.failed.insert(id, why);
+    }
+
+    fn report(&self, left: usize) {
+        let (upgraded, failed, ended) = (self.upgraded.len(), self.failed.len(), self.ended);
+        if self.options.ops.json {
+            let failed = self.failed.iter().map(|(id, why)| json!({"match": id, "why": why}));
+            let failed: Vec<Value> = failed.collect();
+            say(pretty(
+                &json!({"upgraded": self.upgraded, "failed": failed, "ended": ended, "left": left}),
+            ));
+        } else {
+            say(format!(
+                "{upgraded} matches upgraded, {failed} failed, {ended} over before their turn, {left} left as they are"
+            ));
+        }
+        if self.has_stopped() {
+            eprintln!(
+                "rookery: stopped at a failure. Publish a mended version, or go back with `rookery module rollback NAME`, and run this \
+                 again; --max-failures passes over some"
+            );
+        }
+    }
+}
+
+/// What has gone wrong with a match under this version, after this event.
+fn fault(view: &MatchView, version: Digest, after_event: u64) -> Option<String> {
+    let mut failures = view.failures.iter().rev();
+    let failure = failures.find(|failure| failure.digest == version && failure.event > after_event);
+    let failure = failure.map(|failure| format!("{} failed: {}, {}", failure.call, failure.kind, failure.message));
+    let upgrade = view.upgrade.as_ref();
+    let upgrade = upgrade.filter(|last| matches!(last.state, UpgradeState::Returned | UpgradeState::Stuck));
+    let end =
+        (view.status == "failed").then(|| format!("it has failed for good: {}", view.reason.as_deref().unwrap_or("?")));
+    let faults: Vec<String> = [failure, upgrade.map(|last| format!("upgrade {}", describe(last))), end]
+        .into_iter()
+        .flatten()
+        .collect();
+    (!faults.is_empty()).then(|| faults.join("; "))
+}

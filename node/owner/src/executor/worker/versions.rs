@@ -1,0 +1,64 @@
+//! The thread's part in changing the version of a match's module: saving for a trial, the upgrade, and the rollback.
+
+use rookery_protocol::Digest;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_runtime::wasm::Module;
+
+use super::Worker;
+use crate::executor::command::Switch;
+use crate::rollback::Rollback;
+use crate::trial::{Portable, stays};
+
+impl Worker {
+    pub(super) fn save_for(&mut self, slot: usize, module: &Module) -> Result<Portable, Refusal> {
+        if self.stands_still(slot) {
+            return Err(cannot_upgrade());
+        }
+        let saved = self.finish_and_step(slot, |room, now_ms, out| room.save_for(now_ms, module, out));
+        saved.ok_or_else(cannot_upgrade)?.map_err(stays)
+    }
+
+    pub(super) fn rollback(&mut self, slot: usize) -> Option<Box<Rollback>> {
+        if self.stands_still(slot) {
+            return None;
+        }
+        let rollback = self.finish_and_step(slot, |room, now_ms, out| room.rollback(now_ms, out));
+        rollback.flatten().map(Box::new)
+    }
+
+    /// Whether the match may have no further event here for now: it is paused, or its next owner is taking it over.
+    fn stands_still(&self, slot: usize) -> bool {
+        let primary = self.rooms[slot].as_ref().and_then(|owned| owned.primary());
+        self.is_paused(slot) || primary.is_some_and(|primary| primary.is_moving())
+    }
+
+    /// Puts another version of the module under a match. The match is frozen first, so that the effects of the new version are held.
+    pub(super) fn upgrade(&mut self, slot: usize, module: &Module, how: Switch) -> Result<(u64, Digest), Refusal> {
+        self.flush();
+        let is_paused = self.is_paused(slot) || self.is_changing(slot);
+        let Some(Some(owned)) = self.rooms.get_mut(slot).filter(|_| !is_paused) else {
+            return Err(cannot_upgrade());
+        };
+        if matches!(&how, Switch::Back(plan) if !owned.room.fits(plan)) {
+            return Err(cannot_upgrade());
+        }
+        let (epoch, before) = (owned.room.epoch(), owned.room.game().module().digest());
+        owned.frozen = Some(std::mem::take(&mut owned.deferred));
+        owned.listing = None;
+        let upgraded = self.finish_and_step(slot, |room, now_ms, out| match how {
+            Switch::Watched => room.upgrade(now_ms, module, out),
+            Switch::Forced => room.upgrade(now_ms, module, out).map(|()| room.keep_version(now_ms)),
+            Switch::Back(plan) => room.roll_back(now_ms, module, *plan, out),
+        });
+        if let Some(Err(reason)) = upgraded {
+            self.thaw(slot, epoch);
+            return Err(stays(reason));
+        }
+        Ok((epoch, before))
+    }
+}
+
+pub(super) fn cannot_upgrade() -> Refusal {
+    let message = "the match is not here, or being moved or upgraded, or its lease has lapsed";
+    Refusal::new(ErrorCode::Unavailable, message)
+}

@@ -1,0 +1,121 @@
+//! Tries another version of a module on a copy of a match, before the match itself gets it: `load`, then the ticks and
+//! timers that come next, then `save`. The copy gets no inputs and no answers, and all that it says or asks for is
+//! dropped.
+//!
+//! Pure. A trial takes as long as its calls, so it runs beside the match and not on its thread.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::VecDeque;
+use std::fmt::Display;
+
+use bytes::Bytes;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_runtime::matches::event::Event;
+use rookery_runtime::matches::incident::Incidents;
+use rookery_runtime::matches::machine::{Applied, LogLevel, Match, NotUpgraded, Saved};
+use rookery_runtime::matches::part::HostPart;
+use rookery_runtime::wasm::Module;
+
+/// A trial ends after this much match time, which takes in the timer of a usual turn, or after this many ticks and
+/// timers: ten seconds at 20 Hz.
+const TRIAL_MS: u64 = 60_000;
+const TRIAL_CALLS: usize = 200;
+
+/// So many ticks and timers are tried however long they take.
+const CALLS_MIN: usize = 3;
+
+/// A match between two events, in the form that any version of its module can continue from.
+#[derive(Debug, Clone)]
+pub struct Portable {
+    pub(crate) saved: Saved,
+    /// The host's part, encoded, without its ring.
+    pub(crate) part: Bytes,
+}
+
+impl Portable {
+    /// Plays a copy under this version, without waiting for the times of its events.
+    ///
+    /// # Errors
+    /// What failed, for the author of the version.
+    pub fn try_out(&self, module: &Module, has_time: impl Fn() -> bool) -> Result<(), String> {
+        let mut applied = Applied::default();
+        let mut copy = self.load(module, &mut applied)?;
+        let began_ms = copy.part().now_ms();
+        play(&mut copy, began_ms, began_ms, next_events(&mut applied))?;
+        for calls in 0..TRIAL_CALLS {
+            let part = copy.part();
+            let next_ms = part.next_wake_ms().map(|due_ms| due_ms.max(part.now_ms()));
+            let goes_on = !part.is_finishing() && (calls < CALLS_MIN || has_time());
+            let Some(now_ms) = next_ms.filter(|next_ms| goes_on && *next_ms <= began_ms + TRIAL_MS) else {
+                break;
+            };
+            let timer = part.due_timer(now_ms).map(|id| Event::Timer { id });
+            let tick = part.due_tick(now_ms).map(|due| Event::Tick {
+                elapsed_ms: due.elapsed_ms,
+            });
+            play(&mut copy, began_ms, now_ms, timer.or(tick).into_iter().collect())?;
+        }
+        play(&mut copy, began_ms, began_ms, [Event::Save].into())
+    }
+
+    /// Makes a copy of the match under this version. `applied` has the results of that event.
+    pub(crate) fn load(&self, module: &Module, applied: &mut Applied) -> Result<Match, String> {
+        let part = HostPart::decode(&self.part).map_err(|error| error.to_string())?;
+        let (from, now_ms) = (part.start().digest, part.now_ms());
+        let mut copy = Match::restore(module, part).map_err(|failure| NotUpgraded::Failed(failure).to_string())?;
+        let event = Event::Upgrade {
+            from,
+            to: module.digest(),
+            saved_by: self.saved.by.clone(),
+            state: self.saved.state.clone(),
+        };
+        copy.apply(now_ms, event, applied);
+        let refused = applied.refused.take().map(NotUpgraded::Refused);
+        match refused.or(applied.failure.take().map(NotUpgraded::Failed)) {
+            Some(why) => Err(with_last_words(why, applied)),
+            None => Ok(copy),
+        }
+    }
+}
+
+/// The refusal of an upgrade, with the reason for the author.
+pub fn stays(reason: String) -> Refusal {
+    Refusal::new(
+        ErrorCode::MatchRefused,
+        "the match stays with its version of the module",
+    )
+    .with("reason", reason)
+}
+
+/// Applies events with all that follows from them, up to the first failure.
+fn play(copy: &mut Match, began_ms: u64, now_ms: u64, mut events: VecDeque<Event>) -> Result<(), String> {
+    let mut applied = Applied::default();
+    while let Some(event) = events.pop_front() {
+        copy.apply(now_ms, event, &mut applied);
+        let mut incidents = Incidents::default();
+        incidents.note(copy.part().start(), &applied);
+        if let Some((incident, failure)) = incidents.last().zip(applied.failure.as_ref()) {
+            let (call, after_ms) = (&incident.call, incident.at_ms - began_ms);
+            let why =
+                format!("the new version failed on a copy of the match, in {call} after {after_ms} ms: {failure}");
+            return Err(with_last_words(why, &applied));
+        }
+        events.append(&mut next_events(&mut applied));
+    }
+    Ok(())
+}
+
+/// The follow-ups of an event. Its requests are settled without an answer, or they would fill the outbox.
+fn next_events(applied: &mut Applied) -> VecDeque<Event> {
+    let settled = applied.effects.drain(..).map(|(effect, _)| Event::Settled { effect });
+    applied.follow_ups.drain(..).chain(settled).collect()
+}
+
+/// When a guest panics, the panic message is its last log line.
+pub(crate) fn with_last_words(why: impl Display, applied: &Applied) -> String {
+    match applied.log.last() {
+        Some((LogLevel::Error, words)) => format!("{why}; its log says: {words}"),
+        Some(_) | None => why.to_string(),
+    }
+}

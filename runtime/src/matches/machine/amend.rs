@@ -1,0 +1,53 @@
+//! Changes that the host makes in the name of the match logic: a timer that is set again after its call failed, and the
+//! timers and values of a version that the match returns to. The owner decides them; a replay only repeats them.
+
+use std::collections::BTreeSet;
+
+use super::Match;
+use super::events::CallResult;
+use crate::matches::event::Amendment;
+use crate::matches::output::{Audience, Body};
+use crate::matches::part::{HostPart, TIME_MS_MAX};
+
+impl Match {
+    pub(super) fn amend(&mut self, amendment: &Amendment) -> CallResult {
+        let host = self.host();
+        for (id, due_ms) in &amendment.timers {
+            host.part.timers.put(*id, due_ms.map(|due_ms| due_ms.min(TIME_MS_MAX)));
+        }
+        for (to, key, data) in &amendment.published {
+            if to.is_none_or(|seat| host.part.seats.contains(seat)) {
+                let (key, _) = host.part.published.put(*to, key, data.clone());
+                let (audience, data) = (to.map_or(Audience::Everyone, Audience::One), data.clone());
+                host.call.outputs.push((audience, Body::Published { key, data }));
+            }
+        }
+        if let Some(label) = &amendment.label {
+            host.part.label.clone_from(label);
+        }
+        host.part.joinable = amendment.joinable.unwrap_or(host.part.joinable);
+        CallResult::Done
+    }
+}
+
+impl HostPart {
+    /// What gives this part the timers, the published values, the label and the openness of another one.
+    pub fn amendment_to(&self, other: &HostPart) -> Amendment {
+        let ids: BTreeSet<u32> = self.timers.ids().chain(other.timers.ids()).collect();
+        let timers = ids.into_iter().map(|id| (id, other.timers.due_ms(id)));
+        let values = self.published.iter().chain(other.published.iter());
+        let keys: BTreeSet<_> = values.map(|(to, value)| (to, &*value.key)).collect();
+        let changed = keys.into_iter().filter_map(|(to, key)| {
+            let [ours, theirs] = [self, other].map(|part| part.published(to, key).map(|value| &value.data));
+            (ours != theirs).then(|| (to, key.to_owned(), theirs.cloned()))
+        });
+        Amendment {
+            timers: timers
+                .filter(|(id, due_ms)| self.timers.due_ms(*id) != *due_ms)
+                .collect(),
+            published: changed.collect(),
+            label: (self.label != other.label).then(|| other.label.clone()),
+            joinable: (self.joinable != other.joinable).then_some(other.joinable),
+        }
+    }
+}
