@@ -1,7 +1,7 @@
 // The `Context` that match logic gets, on top of a host.
 
 import type { Codec } from "./codec.ts";
-import { type Host, TO } from "./host.ts";
+import { type Host, SCAN, TO } from "./host.ts";
 import type { Context, Mail, Random, Storage } from "./rookery.d.ts";
 import { delayOf, FIRST_TIMEOUT } from "./timeouts.ts";
 
@@ -88,6 +88,9 @@ function storageOf(host: Host, { encode }: Codec, owner: string | undefined, col
     read: (request, key) => host.read(request, owner, collection, key),
     write: (request, key, value, ifVersion) => host.write(request, owner, collection, key, encode(value), ifVersion),
     delete: (request, key, ifVersion) => host.write(request, owner, collection, key, undefined, ifVersion),
-    scan: (request, prefix, limit) => host.scan(request, owner, collection, prefix, limit),
+    scan(request, prefix, limit, cursor) {
+      if (cursor !== undefined && typeof cursor !== "string") throw new TypeError(`scan takes the cursor of an outcome, not ${cursor}`);
+      host.scan(request, owner, collection, cursor === undefined ? prefix : prefix + SCAN.after + cursor, limit);
+    },
   };
 }

@@ -8,6 +8,8 @@ export const ROLES = ["player", "spectator", "bot"] as const;
 export const LEAVE_REASONS = ["left", "timed-out", "kicked", "transferred", "ended"] as const;
 export const LEVELS = { debug: 0, info: 1, warn: 2, error: 3 } as const;
 export const TO = { everyone: 0, players: 1, spectators: 2, one: 3, except: 5 } as const;
+/** The cursor of a scan, as match.wit has it: what precedes it in a prefix, the key of the entry that brings it, and the most values. */
+export const SCAN = { after: "\0>", more: "\0", max: 1_000 } as const;
 
 /** The node (engine/imports.c), or its mock. */
 export interface Host {

@@ -2,11 +2,11 @@
 
 import { CODECS, type Codec } from "./codec.ts";
 import { enter } from "./globals.ts";
-import { engine, LEAVE_REASONS, type Pairs, type Payload, ROLES } from "./host.ts";
+import { engine, LEAVE_REASONS, type Pairs, type Payload, ROLES, SCAN } from "./host.ts";
 import { manifestOf } from "./manifest.ts";
 import { Recorder, type Request } from "./recorder.ts";
 import { Refusal } from "./refusal.ts";
-import type { Entry, Invitee, LeaveReason, MatchClass, Seat, Signal, StateOf, TypesOf } from "./rookery.d.ts";
+import type { EndReason, Entry, Invitee, LeaveReason, MatchClass, Seat, Signal, StateOf, TypesOf } from "./rookery.d.ts";
 import { Runner, type SetupRow } from "./runner.ts";
 
 export interface MockOptions {
@@ -34,6 +34,7 @@ export class MockHost<M extends object> {
   readonly #inputs = new Map<Seat, number>();
   #runner: Runner;
   #tickedMs = 0;
+  #isOver = false;
 
   constructor(
     private readonly logic: MatchClass<M>,
@@ -90,7 +91,7 @@ export class MockHost<M extends object> {
   advance(ms: number): void {
     const node = this.#node;
     const untilMs = node.nowMs + ms;
-    while (!node.finished) {
+    while (!this.#isOver) {
       const { tickHz } = this.#runner.manifest;
       const tickMs = tickHz ? Math.ceil(((Math.floor((this.#tickedMs * tickHz) / 1_000) + 1) * 1_000) / tickHz) : Infinity;
       const [id, timerMs] = [...node.timers].sort((one, other) => one[1] - other[1] || one[0] - other[0])[0] ?? [0, Infinity];
@@ -127,6 +128,28 @@ export class MockHost<M extends object> {
     this.#call((runner) => runner.answer(request, typeof outcome === "string" ? outcome : outcome.map(rowOf)));
   }
 
+  /** Answers a scan as a node would if these were all values of the collection: with those that it asks for, and a cursor if more remain. */
+  answerScan(request: number, stored: Entry[]): void {
+    const scan = this.#node.scans.get(request);
+    if (!scan) throw new Error(`request ${request} is no scan`);
+    const found = stored.filter(({ key }) => key.startsWith(scan.prefix) && compareKeys(key, scan.cursor ?? "") > 0);
+    const page = found.sort((one, other) => compareKeys(one.key, other.key)).slice(0, Math.min(scan.limit, SCAN.max));
+    const last = found.length > page.length ? page.at(-1) : undefined;
+    this.answer(request, last ? [...page, { key: SCAN.more, data: undefined, version: last.key }] : page);
+  }
+
+  /** Ends the match from outside, with the signal `match.ending`. A match that calls `finish` gets that signal by itself. */
+  end(reason: EndReason = "operator"): void {
+    this.#call((runner) => {
+      this.#isOver = true;
+      const { requests } = this.#node;
+      const before = requests.length;
+      runner.signal("match.ending", JSON.stringify({ reason }));
+      engine.settle();
+      requests.push(...requests.splice(before).filter(({ kind }) => kind !== "transfer"));
+    });
+  }
+
   receive(sender: string, data: unknown): void {
     this.#call((runner) => runner.receive(sender, this.#payload(data)));
   }
@@ -153,14 +176,22 @@ export class MockHost<M extends object> {
   }
 
   #call<R>(call: (runner: Runner) => R): R {
-    if (this.#node.finished) throw new Error("the match is over");
+    if (this.#isOver) throw new Error("the match is over");
     enter(this.#runner);
     engine.setClock(this.#node.unix());
     const result = call(this.#runner);
     engine.settle();
-    for (const [seat, reason] of this.#node.leaving.splice(0)) if (!this.#node.finished) this.leave(seat, reason);
+    for (const [seat, reason] of this.#node.leaving.splice(0)) if (!this.#node.finished && !this.#isOver) this.leave(seat, reason);
+    if (this.#node.finished && !this.#isOver) this.end("finished");
     return result;
   }
+}
+
+/** Keys are ordered by their bytes in UTF-8. */
+function compareKeys(one: string, other: string): number {
+  const [ours, theirs] = [engine.encode(one), engine.encode(other)];
+  const at = ours.findIndex((byte, index) => byte !== theirs[index]);
+  return at < 0 ? ours.length - theirs.length : (ours[at] ?? 0) - (theirs[at] ?? -1);
 }
 
 function refuse(reason: string | undefined): void {

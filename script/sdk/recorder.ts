@@ -1,7 +1,7 @@
 // The node's side of a match in tests: it keeps what the match asks for.
 
 import type { Codec } from "./codec.ts";
-import { engine, type Host, type Payload, TO } from "./host.ts";
+import { engine, type Host, type Payload, SCAN, TO } from "./host.ts";
 import type { LeaveReason, Player, Seat } from "./rookery.d.ts";
 
 /** Something that a match has asked of the world outside. `kind` is the name of the method, and the other fields are its arguments. */
@@ -20,6 +20,8 @@ export class Recorder implements Host {
   readonly timers = new Map<number, number>();
   readonly leaving: [Seat, LeaveReason][] = [];
   readonly requests: Request[] = [];
+  /** By the numbers of their requests. */
+  readonly scans = new Map<number, { prefix: string; cursor: string | undefined; limit: number }>();
   readonly lines: string[] = [];
   label: Record<string, string> = {};
   finished: { result: unknown } | undefined;
@@ -78,7 +80,7 @@ export class Recorder implements Host {
   }
 
   finish(result: Payload): void {
-    this.finished = { result: this.received(result) };
+    this.finished ??= { result: this.received(result) };
   }
 
   now(): number {
@@ -149,8 +151,10 @@ export class Recorder implements Host {
     this.requests.push(value === undefined ? { kind: "delete", ...place } : { kind: "write", ...place, value: this.received(value) });
   }
 
-  scan(request: number, playerId: string | undefined, collection: string, prefix: string, limit: number): void {
-    this.requests.push({ kind: "scan", request, playerId, collection, prefix, limit });
+  scan(request: number, playerId: string | undefined, collection: string, from: string, limit: number): void {
+    const [prefix = "", cursor] = from.split(SCAN.after);
+    this.scans.set(request, { prefix, cursor, limit });
+    this.requests.push({ kind: "scan", request, playerId, collection, prefix, limit, ...(cursor === undefined ? {} : { cursor }) });
   }
 
   readContent(request: number, collection: string, key: string): void {

@@ -59,7 +59,7 @@ export interface Match<T extends MatchTypes = MatchTypes> {
   start?(ctx: Context<T>, setup: Setup): void;
   /** Called when a player gets a seat. `data` comes from the client or the transferring match. Throw a `Refusal` to reject the player. */
   join?(ctx: Context<T>, player: Player, data: unknown): void;
-  /** Called when a seat is freed. A disconnected player leaves only after `graceMs`. */
+  /** Called when a seat is freed. A disconnected player leaves only after `graceMs`. It is not called at the end of the match. */
   leave?(ctx: Context<T>, seat: Seat, reason: LeaveReason): void;
   /** Called with a client's input, which must be validated. `n` is the client's number for it, or 0. */
   message?(ctx: Context<T>, from: Seat, input: T["input"], n: number): void;
@@ -71,7 +71,7 @@ export interface Match<T extends MatchTypes = MatchTypes> {
   receive?(ctx: Context<T>, sender: string, data: unknown): void;
   /** Called with the result of a numbered request. */
   answer?(ctx: Context<T>, request: number, outcome: Outcome): void;
-  /** Called for other notifications, such as disconnects. Ignore unknown topics. Nothing sends the topic `operator` yet. */
+  /** Called for other notifications, such as disconnects. Ignore unknown topics. `match.ending` is the last call of a match. */
   signal?(ctx: Context<T>, signal: Signal): void;
   /** Called when a seat has missed messages that are no longer kept: send it the state that is not published. */
   resync?(ctx: Context<T>, seat: Seat): void;
@@ -139,14 +139,20 @@ export interface Entry {
 /** The result of a request: no entry or one for a read, many for a scan, and one with the new version for a write. */
 export interface Outcome {
   entries: Entry[];
+  /** Set when a scan has left values out. Pass it to the next `scan` to get them. */
+  cursor?: string;
   /** Why the request failed: conflict, not_found, too_large, no_target, refused, taken, busy or unavailable. Newer nodes may add more. */
   error?: string;
 }
+
+/** Why a match ends. The messages and writes of the call for `match.ending` count, but it gets no answers. */
+export type EndReason = "finished" | "empty" | "operator" | "failed" | "draining";
 
 export type Signal =
   | { topic: "seat.away" | "seat.back"; seat: Seat }
   | { topic: "operator"; data: unknown }
   | { topic: "match.resumed"; reason: string }
+  | { topic: "match.ending"; reason: EndReason }
   | { topic: "content.changed"; collection: string; key: string }
   | { topic: "invitee.absent"; player_id: string; reason: string };
 
@@ -169,7 +175,7 @@ export interface Context<T extends MatchTypes = MatchTypes> {
   setJoinable(joinable: boolean): void;
   /** Sets the label that match lists show and filter by; at most 16 keys. */
   setLabel(label: Record<string, string> | [string, string][]): void;
-  /** Ends the match after this call. Its writes, chat and mail still happen, and its record is written after them. */
+  /** Ends the match after this call and the signal `match.ending`. Its writes, chat and mail still happen, and its record is written after them. */
   finish(result: T["result"]): void;
   /** Milliseconds since the match began, as `performance.now()`. The value is constant within a call. */
   readonly nowMs: number;
@@ -229,5 +235,6 @@ export interface Storage {
   read(request: number, key: string): void;
   write(request: number, key: string, value: unknown, ifVersion?: string): void;
   delete(request: number, key: string, ifVersion?: string): void;
-  scan(request: number, prefix: string, limit: number): void;
+  /** Reads up to `limit` values whose keys begin with `prefix`, in key order, and 1,000 at most. The outcome has a `cursor` if more remain. */
+  scan(request: number, prefix: string, limit: number, cursor?: string): void;
 }

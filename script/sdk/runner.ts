@@ -3,7 +3,7 @@
 import { CODECS, type Codec } from "./codec.ts";
 import { contextOf } from "./context.ts";
 import { enter } from "./globals.ts";
-import { engine, type Host, LEAVE_REASONS, type Pairs, type Payload, ROLES } from "./host.ts";
+import { engine, type Host, LEAVE_REASONS, type Pairs, type Payload, ROLES, SCAN } from "./host.ts";
 import { manifestOf, manifestRow } from "./manifest.ts";
 import { Refusal } from "./refusal.ts";
 import type { Context, Manifest, Match, MatchClass, Setup } from "./rookery.d.ts";
@@ -38,7 +38,7 @@ export class Runner {
   }
 
   describe(): unknown[] {
-    return manifestRow(this.manifest);
+    return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, scan: "cursor" } });
   }
 
   start(setup: SetupRow): string | undefined {
@@ -81,11 +81,12 @@ export class Runner {
   }
 
   answer(request: number, rows: EntryRow[] | string): void {
+    const more = typeof rows !== "string" && rows.length > 1 && rows.at(-1)?.[0] === SCAN.more ? rows.pop() : undefined;
     const outcome =
       typeof rows === "string"
         ? { entries: [], error: rows }
         : { entries: rows.map(([key, data, version]) => ({ key, data: this.decodeForeign(data), version })) };
-    this.game.answer?.(this.ctx, request, outcome);
+    this.game.answer?.(this.ctx, request, more ? { ...outcome, cursor: more[2] } : outcome);
   }
 
   signal(topic: string, data: string): void {

@@ -4,7 +4,7 @@
 use serde::Serialize;
 
 use crate::payload::{to_json, to_msgpack};
-use crate::types::{Seat, To};
+use crate::types::{Entry, Failure, Seat, To};
 
 #[cfg(target_arch = "wasm32")]
 use crate::guest::Node as Host;
@@ -66,6 +66,17 @@ pub(crate) struct Place<'a> {
 pub struct Context {
     pub(crate) host: Host,
     pub(crate) input_number: u32,
+    pub(crate) scan_cursor: Option<String>,
+}
+
+/// The cursor of a scan, as `match.wit` has it: what precedes it in a prefix, and the key of the entry that brings it.
+pub(crate) const SCAN_AFTER: &str = "\0>";
+pub(crate) const SCAN_MORE: &str = "\0";
+
+/// Takes the cursor out of the answer to a scan.
+pub(crate) fn take_cursor(outcome: &mut Result<Vec<Entry>, Failure>) -> Option<String> {
+    let entries = outcome.as_mut().ok().filter(|entries| entries.len() > 1)?;
+    entries.pop_if(|last| last.key == SCAN_MORE).map(|more| more.version)
 }
 
 /// Messages, state and seats.
@@ -185,6 +196,12 @@ impl Context {
     /// [`message`](crate::Match::message).
     pub fn input_number(&self) -> Option<u32> {
         (self.input_number > 0).then_some(self.input_number)
+    }
+
+    /// Returns the cursor for [`Storage::scan_after`], in the [`answer`](crate::Match::answer) to a scan that has left
+    /// values out. Returns `None` when the scan is complete, and in all other calls.
+    pub fn scan_cursor(&self) -> Option<String> {
+        self.scan_cursor.clone()
     }
 }
 
@@ -454,8 +471,14 @@ impl Storage<'_> {
             .storage_write(request, self.place, key, None, condition.version());
     }
 
-    /// Reads up to `limit` values whose keys begin with `prefix`, in key order.
+    /// Reads up to `limit` values whose keys begin with `prefix`, in key order, and 1,000 at most. In the answer,
+    /// [`Context::scan_cursor`] says whether more remain.
     pub fn scan(&mut self, request: u32, prefix: &str, limit: u32) {
         self.host.storage_scan(request, self.place, prefix, limit);
+    }
+
+    /// Continues a [`scan`](Storage::scan) from the cursor of its answer.
+    pub fn scan_after(&mut self, request: u32, prefix: &str, limit: u32, cursor: &str) {
+        self.scan(request, &[prefix, SCAN_AFTER, cursor].concat(), limit);
     }
 }

@@ -3,7 +3,7 @@
 
 use std::cell::RefCell;
 
-use crate::context::{Context, Imports, Level, Place};
+use crate::context::{Context, Imports, Level, Place, take_cursor};
 use crate::manifest::{Codec, Durability, Manifest};
 use crate::matches::Match;
 use crate::payload::Payload;
@@ -40,6 +40,7 @@ fn context() -> Context {
     Context {
         host: Node,
         input_number: 0,
+        scan_cursor: None,
     }
 }
 
@@ -70,7 +71,7 @@ fn tell_panics() {
 impl<S: Slot> bindings::Guest for S {
     fn describe() -> bindings::Manifest {
         tell_panics();
-        manifest(S::Game::manifest())
+        manifest(S::Game::manifest().extra("scan", "cursor"))
     }
 
     fn start(made: bindings::Setup) -> Result<(), String> {
@@ -96,8 +97,8 @@ impl<S: Slot> bindings::Guest for S {
 
     fn message(seat: u32, n: u32, data: Vec<u8>) {
         let mut context = Context {
-            host: Node,
             input_number: n,
+            ..context()
         };
         play::<S, _>(|game| game.message(&mut context, Seat(seat), Payload::from(data)));
     }
@@ -115,11 +116,15 @@ impl<S: Slot> bindings::Guest for S {
     }
 
     fn answer(request: u32, outcome: Result<Vec<bindings::Entry>, String>) {
-        let outcome = match outcome {
+        let mut outcome = match outcome {
             Ok(entries) => Ok(entries.into_iter().map(entry).collect()),
             Err(reason) => Err(Failure::from(reason.as_str())),
         };
-        play::<S, _>(|game| game.answer(&mut context(), request, outcome));
+        let mut context = Context {
+            scan_cursor: take_cursor(&mut outcome),
+            ..context()
+        };
+        play::<S, _>(|game| game.answer(&mut context, request, outcome));
     }
 
     fn signal(topic: String, data: String) {

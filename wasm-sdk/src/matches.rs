@@ -31,7 +31,8 @@ pub trait Match: Sized + 'static {
         Ok(())
     }
 
-    /// Called when a seat is freed. A disconnected player leaves only after the grace period.
+    /// Called when a seat is freed. A disconnected player leaves only after the grace period. It is not called at the
+    /// end of the match: see [`Notice::Ending`](crate::Notice::Ending).
     fn leave(&mut self, ctx: &mut Context, seat: Seat, reason: LeaveReason) {
         let _ = (ctx, seat, reason);
     }

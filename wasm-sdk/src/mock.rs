@@ -52,7 +52,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::context::{Context, Level};
+use crate::context::{Context, Level, SCAN_MORE, take_cursor};
 use crate::matches::Match;
 use crate::payload::Payload;
 use crate::types::{Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, Saved, Seat, Setup, Signal, To};
@@ -63,6 +63,9 @@ pub(crate) use recorder::Recorder;
 
 /// Unix time at which a mock match starts unless the test says otherwise: the first second of 2024.
 const EPOCH_MS: u64 = 1_704_067_200_000;
+
+/// The most values that a node returns for one scan.
+const SCAN_MAX: u32 = 1_000;
 
 /// A message that the match sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -184,6 +187,7 @@ enum Step {
     Answer(u32, Result<Vec<Entry>, Failure>),
     Signal(Signal),
     Resync(Seat),
+    End(String),
     Save,
     Load(Saved),
     Script(Vec<u64>),
@@ -293,6 +297,7 @@ impl<M: Match> Host<M> {
         let mut ctx = Context {
             host: recorder,
             input_number: 0,
+            scan_cursor: None,
         };
         let game = M::start(&mut ctx, &beginning.setup)?;
         let mut host = Host {
@@ -417,7 +422,7 @@ impl<M: Match> Host<M> {
         let data = data.into();
         self.steps.push(Step::Message(from, n, data.clone()));
         assert!(self.ctx.host.seats.contains_key(&from), "nobody sits on seat {from}");
-        assert!(self.ctx.host.outcome.is_none(), "the match has ended");
+        assert!(!self.ctx.host.is_over, "the match has ended");
         self.ctx.host.check("the input", &data);
         self.ctx.input_number = n;
         self.ctx.host.begin(0);
@@ -430,7 +435,7 @@ impl<M: Match> Host<M> {
     pub fn advance(&mut self, ms: u64) {
         self.steps.push(Step::Advance(ms));
         let until_ms = self.ctx.host.now_ms + ms;
-        while self.ctx.host.outcome.is_none() {
+        while !self.ctx.host.is_over {
             let timer = self.ctx.host.timers.iter().map(|(id, due_ms)| (*due_ms, *id)).min();
             let tick_ms = self.next_tick_ms();
             self.ctx.host.begin(0);
@@ -475,11 +480,67 @@ impl<M: Match> Host<M> {
     }
 
     /// Answers a request.
-    pub fn answer(&mut self, request: u32, outcome: Result<Vec<Entry>, Failure>) {
+    pub fn answer(&mut self, request: u32, mut outcome: Result<Vec<Entry>, Failure>) {
         self.steps.push(Step::Answer(request, outcome.clone()));
         self.ctx.host.begin(0);
+        self.ctx.scan_cursor = take_cursor(&mut outcome);
         self.game.answer(&mut self.ctx, request, outcome);
+        self.ctx.scan_cursor = None;
         self.settle();
+    }
+
+    /// Answers a scan as a node would if these were all values of the collection: with those that it asks for, and a
+    /// cursor if more remain.
+    ///
+    /// # Panics
+    /// When the match has made no scan with this number.
+    pub fn answer_scan(&mut self, request: u32, stored: &[Entry]) {
+        let (prefix, cursor, limit) = self.ctx.host.scans.get(&request).expect("the request is no scan");
+        let found = stored
+            .iter()
+            .filter(|entry| entry.key.starts_with(prefix) && entry.key > *cursor);
+        let mut page: Vec<Entry> = found.cloned().collect();
+        page.sort_by(|one, other| one.key.cmp(&other.key));
+        let limit = SCAN_MAX.min(*limit) as usize;
+        if page.len() > limit {
+            page.truncate(limit);
+            let more = page.last().map(|last| Entry {
+                key: SCAN_MORE.to_owned(),
+                data: Payload::default(),
+                version: last.key.clone(),
+            });
+            page.extend(more);
+        }
+        self.answer(request, Ok(page));
+    }
+
+    /// Ends the match from outside, with the signal `match.ending` and a reason such as `operator` or `empty`. A match
+    /// that finishes gets that signal by itself.
+    ///
+    /// # Panics
+    /// When the match has ended.
+    pub fn end(&mut self, reason: &str) {
+        self.steps.push(Step::End(reason.to_owned()));
+        assert!(!self.ctx.host.is_over, "the match has ended");
+        self.call_last(reason);
+    }
+
+    /// No call follows this one, so it transfers nobody.
+    fn call_last(&mut self, reason: &str) {
+        self.ctx.host.is_over = true;
+        self.ctx.host.begin(0);
+        let before = self.ctx.host.requests.len();
+        let signal = Signal {
+            topic: "match.ending".to_owned(),
+            data: serde_json::json!({ "reason": reason }).to_string(),
+        };
+        self.game.signal(&mut self.ctx, signal);
+        let Recorder {
+            requests, follow_ups, ..
+        } = &mut self.ctx.host;
+        let last = requests.split_off(before).into_iter();
+        requests.extend(last.filter(|request| !matches!(request, Request::Transfer { .. })));
+        follow_ups.clear();
     }
 
     /// Sends a signal, such as `("seat.away", json!({"seat": seat}))`.
@@ -603,6 +664,7 @@ impl<M: Match> Host<M> {
             Step::Answer(request, outcome) => self.answer(request, outcome),
             Step::Signal(signal) => self.signal_text(signal),
             Step::Resync(seat) => self.resync(seat),
+            Step::End(reason) => self.end(&reason),
             Step::Save => {
                 self.save();
             }
@@ -767,6 +829,9 @@ impl<M: Match> Host<M> {
     fn settle(&mut self) {
         while let Some((depth, follow_up)) = self.ctx.host.follow_ups.pop_front() {
             self.follow(depth, follow_up);
+        }
+        if self.ctx.host.outcome.is_some() && !self.ctx.host.is_over {
+            self.call_last("finished");
         }
     }
 

@@ -71,7 +71,7 @@ pub enum LeaveReason {
     Kicked,
     /// The player went to another match.
     Transferred,
-    /// The match is over.
+    /// No node sends it: [`Notice::Ending`] reports the end of the match.
     Ended,
 }
 
@@ -253,11 +253,16 @@ pub enum Notice {
     Away(Seat),
     /// The seat's player reconnected within the grace period.
     Back(Seat),
-    /// A JSON value from an operator. Reserved: no route or command sends it yet.
+    /// A JSON value from an operator, by `rookery match signal`.
     Operator(serde_json::Value),
     /// The match continues after a [`load`](crate::Match::load).
     Resumed {
         /// Why the match was loaded: `restored`, `moved` or `upgrade`.
+        reason: String,
+    },
+    /// The last call of the match. Its messages and writes count, but it gets no answers.
+    Ending {
+        /// `finished`, `empty`, `operator`, `failed` or `draining`.
         reason: String,
     },
     /// Shared read-only data changed.
@@ -298,6 +303,9 @@ impl Signal {
             "seat.back" => data.seat.map(Notice::Back),
             "operator" => Some(Notice::Operator(data.data.unwrap_or_default())),
             "match.resumed" => Some(Notice::Resumed {
+                reason: data.reason.unwrap_or_default(),
+            }),
+            "match.ending" => Some(Notice::Ending {
                 reason: data.reason.unwrap_or_default(),
             }),
             "content.changed" => data

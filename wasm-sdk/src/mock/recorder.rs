@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::budget::{self, Meter, fail};
 use super::{EPOCH_MS, Output, Request};
-use crate::context::{Imports, Level, Place};
+use crate::context::{Imports, Level, Place, SCAN_AFTER};
 use crate::manifest::{Codec, Manifest};
 use crate::payload::Payload;
 use crate::types::{Failure, LeaveReason, Role, Seat, To};
@@ -46,6 +46,10 @@ pub(crate) struct Recorder {
     pub(super) label: BTreeMap<String, String>,
     pub(super) outcome: Option<Payload>,
     pub(super) requests: Vec<Request>,
+    /// The prefix, the cursor and the limit of the last scan with each number.
+    pub(super) scans: BTreeMap<u32, (String, String, u32)>,
+    /// The match has had its last call.
+    pub(super) is_over: bool,
     pub(super) log: Vec<(Level, String)>,
     pub(super) meter: Meter,
     /// Requests of the running call and what they carry.
@@ -78,6 +82,8 @@ impl Recorder {
             label: BTreeMap::new(),
             outcome: None,
             requests: Vec::new(),
+            scans: BTreeMap::new(),
+            is_over: false,
             log: Vec::new(),
             meter: Meter::default(),
             requested: (0, 0),
@@ -437,6 +443,9 @@ impl Imports for Recorder {
 
     fn storage_scan(&mut self, request: u32, at: Place<'_>, prefix: &str, limit: u32) {
         let bytes = at.bytes() + prefix.len();
+        let (prefix, cursor) = prefix.split_once(SCAN_AFTER).unwrap_or((prefix, ""));
+        self.scans
+            .insert(request, (prefix.to_owned(), cursor.to_owned(), limit));
         let (owner, collection) = at.owned();
         let scan = Request::Scan {
             request,

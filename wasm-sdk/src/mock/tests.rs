@@ -499,3 +499,53 @@ fn units_can_be_decided_too() {
     assert_eq!(host.game().0, [0.25, 0.0, 0.999]);
     assert_eq!(host.published_msgpack("unix"), Some(8_000));
 }
+
+/// Reads a collection in pages of two, and stores what it has read when it ends.
+struct Census(Vec<String>);
+
+impl Match for Census {
+    fn manifest() -> Manifest {
+        Manifest::json("census")
+    }
+
+    fn start(ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {
+        ctx.storage("people").scan(1, "b", 2);
+        Ok(Self(Vec::new()))
+    }
+
+    fn answer(&mut self, ctx: &mut Context, _request: u32, outcome: Result<Vec<Entry>, Failure>) {
+        self.0.extend(outcome.unwrap().into_iter().map(|entry| entry.key));
+        match ctx.scan_cursor() {
+            Some(cursor) => ctx.storage("people").scan_after(1, "b", 2, &cursor),
+            None => ctx.finish_json(&self.0),
+        }
+    }
+
+    fn signal(&mut self, ctx: &mut Context, signal: Signal) {
+        if let Notice::Ending { reason } = signal.read() {
+            ctx.storage("ends").write_json(2, &reason, &self.0, If::Any);
+        }
+    }
+}
+
+#[test]
+fn a_scan_continues_from_its_cursor_and_every_end_has_a_last_call() {
+    let stored = ["bo", "al", "bea", "cy", "ben", "bob"].map(|key| Entry {
+        key: key.into(),
+        data: "0".into(),
+        version: "1".into(),
+    });
+    let mut host = Host::<Census>::start(json!(null)).unwrap();
+    host.answer_scan(1, &stored);
+    assert_eq!(host.game().0, ["bea", "ben"]);
+    host.answer_scan(1, &stored);
+    assert_eq!(host.outcome_json(), Some(json!(["bea", "ben", "bo", "bob"])));
+    assert!(
+        matches!(&host.take_requests()[..], [_, Request::Scan { prefix, .. }, Request::Write { key, .. }]
+        if prefix == "b" && key == "finished")
+    );
+
+    let mut host = Host::<Census>::start(json!(null)).unwrap();
+    host.end("empty");
+    assert!(matches!(&host.take_requests()[..], [_, Request::Write { key, .. }] if key == "empty"));
+}

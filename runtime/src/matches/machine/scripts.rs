@@ -94,6 +94,7 @@ impl Stage {
 #[test]
 fn the_tests_of_the_sdk_and_of_the_templates_pass() {
     let files = [
+        "test/ending",
         "test/sdk",
         "templates/realtime/match",
         "templates/turn-based/match",
