@@ -19,6 +19,7 @@ mod cluster {
     mod discovery;
     mod drain;
     mod effects;
+    mod ending;
     mod hostile;
     mod insight;
     mod intruders;
@@ -41,6 +42,7 @@ mod cluster {
     mod replicated;
     mod resuming;
     mod rooms;
+    mod rolling_back;
     mod rotation;
     mod saying;
     mod seats;

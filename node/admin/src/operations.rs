@@ -1,6 +1,7 @@
 //! Carries out operators' requests for the whole cluster, on whichever node they arrive: asks the node concerned, or the store.
 
 mod insight;
+mod orders;
 mod silent;
 mod views;
 
@@ -21,6 +22,7 @@ use rookery_gossip::{JoinPeerError, MemberState};
 use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::{Publication, unavailable};
 use rookery_hosting::recordings;
+use rookery_hosting::upgrading::Care;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::insight::MatchProfile;
 use rookery_protocol::peer::{self, MoveCause, PeerAnswer, PeerRequest};
@@ -44,6 +46,7 @@ use crate::ops::view::{
     PageRequest, Published, QueuesView, Rebalanced, RecordPage, RecordRequest, RecordView, UpgradeRequest, Upgraded,
     WorldsView,
 };
+use crate::ops::view::{CreateMatchRequest, CreatedMatch, RollbackRequest, RolledBack, SignalRequest};
 
 /// The timeout of a request to the node concerned.
 const ASK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -105,7 +108,7 @@ impl Operator {
             failures,
             record: Some(record),
             saved: saved.map(saved_view),
-            ..view_of_row(row)
+            ..self.with_version(view_of_row(row)).await
         })
     }
 
@@ -301,6 +304,7 @@ impl Operations for Operator {
             .flatten();
         // A node of an earlier version ignores the filter.
         matches.retain(|view| page.module.as_ref().is_none_or(|module| *module == view.module));
+        self.name_versions(&mut matches).await;
         Ok(MatchPage { matches, cursor })
     }
 
@@ -321,7 +325,7 @@ impl Operations for Operator {
                     row = self.row(&row.id.to_string()).await?;
                 }
                 return match row.status.is_live() {
-                    true => Ok(view_of_peer(*view)),
+                    true => Ok(self.with_version(view_of_peer(*view)).await),
                     false => self.view_of_record(row).await,
                 };
             }
@@ -330,7 +334,7 @@ impl Operations for Operator {
             let waits = row.status.is_live() && !self.parts.member.is_member(&row.configuration.owner);
             return Ok(MatchView {
                 waits: waits.then(|| "owner".into()),
-                ..view_of_row(row)
+                ..self.with_version(view_of_row(row)).await
             });
         }
         self.view_of_record(row).await
@@ -428,10 +432,11 @@ impl Operations for Operator {
         let modules = self.parts.matches.modules();
         let published = match &request.to {
             None => modules.resolve(&row.module).await?,
-            Some(digest) => modules.resolve(&format!("{}@{digest}", row.module)).await?,
+            Some(wanted) => modules.resolve_version(&row.module, wanted).await?,
         };
         let to = published.row.digest;
-        self.parts.matches.upgrade_match(&row, to).await?;
+        let care = Care::of(request.force);
+        self.parts.matches.upgrade_match_with(&row, to, care).await?;
         Ok(Upgraded {
             id: row.id,
             module: row.module,
@@ -439,6 +444,18 @@ impl Operations for Operator {
             digest: to,
             from: row.digest,
         })
+    }
+
+    async fn create_match(&self, request: CreateMatchRequest) -> Result<CreatedMatch, Refusal> {
+        self.create(request).await
+    }
+
+    async fn signal(&self, target: &str, request: SignalRequest) -> Result<(), Refusal> {
+        self.send_signal(target, request).await
+    }
+
+    async fn roll_back_module(&self, name: &str, request: RollbackRequest) -> Result<RolledBack, Refusal> {
+        self.roll_back(name, request).await
     }
 
     async fn rebalance(&self) -> Result<Rebalanced, Refusal> {

@@ -20,6 +20,7 @@ pub mod recordings;
 pub mod records;
 pub mod replication;
 mod save_health;
+pub mod rolling_back;
 pub mod searches;
 pub mod shedding;
 mod start;

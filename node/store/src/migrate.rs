@@ -65,6 +65,10 @@ pub(super) const MIGRATIONS: &[Migration] = &[
         sql: migration!("0010_match_logs"),
         min_build: 1,
     },
+    Migration {
+        sql: migration!("0011_previous_modules"),
+        min_build: 1,
+    },
 ];
 
 /// On PostgreSQL, nodes that start at the same time wait here for each other, for longer than a statement may usually

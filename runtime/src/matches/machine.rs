@@ -36,9 +36,11 @@ use crate::wasm::limits::CpuBudgets;
 use crate::wasm::module::digest_of;
 use crate::wasm::{Image, Module};
 
+mod amend;
 mod applied;
 mod commit;
 mod copy;
+mod ending;
 mod events;
 mod insight;
 mod seating;

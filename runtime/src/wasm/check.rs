@@ -17,9 +17,6 @@ use crate::matches::event::{Attachment, Event, Occupant, Outcome, Topic, TrapKin
 use crate::matches::machine::{Applied, Match};
 use crate::matches::part::{Admission, StartRecord};
 
-/// The innermost frames of a failure that a report shows.
-const FRAMES_SHOWN_MAX: usize = 8;
-
 impl Engine {
     /// Compiles a component and plays a short match with it. Returns what `rookery module check` prints.
     pub fn check(&self, component: &[u8]) -> Report {
@@ -256,8 +253,7 @@ impl DryRun<'_> {
         let mut applied = Applied::default();
         self.game_match.apply(self.at_ms, event, &mut applied);
         if let Some(failure) = applied.failure {
-            let frames = failure.backtrace.iter().take(FRAMES_SHOWN_MAX);
-            let frames: String = frames.map(|frame| format!("\n    at {frame}")).collect();
+            let frames = failure.frames();
             // `save` refuses by a trap with a reason. Where images can be taken, only an upgrade needs it.
             let has_reason = failure.kind == TrapKind::Trap && matches!(applied.log.last(), Some((LogLevel::Error, _)));
             if name == "save" && has_reason && self.has_images {

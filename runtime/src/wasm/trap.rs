@@ -10,6 +10,9 @@ use crate::matches::event::TrapKind;
 /// The most stack frames that are kept. An endless recursion has thousands that are all the same.
 pub(crate) const FRAMES_MAX: usize = 32;
 
+/// The frames that follow a message.
+const FRAMES_SHOWN_MAX: usize = 8;
+
 /// The most characters that are kept of a function's name. Names of generic functions are long.
 const NAME_CHARS_MAX: usize = 120;
 
@@ -34,6 +37,12 @@ impl Failure {
             backtrace: Vec::new(),
             is_system_error: false,
         }
+    }
+
+    /// The innermost frames, each on a new line, to follow a message.
+    pub fn frames(&self) -> String {
+        let frames = self.backtrace.iter().take(FRAMES_SHOWN_MAX);
+        frames.map(|frame| format!("\n    at {frame}")).collect()
     }
 
     /// Makes a failure of an error of wasmtime. `abort_reason` is the host's own reason to abort the call; if there is

@@ -69,6 +69,8 @@ pub(super) fn view_of_row(row: MatchRow) -> MatchView {
         waits: None,
         record: None,
         saved: None,
+        version: None,
+        upgrade: None,
     }
 }
 
@@ -100,6 +102,8 @@ pub(super) fn view_of_peer(view: peer::MatchView) -> MatchView {
         waits: view.waits,
         record: None,
         saved: None,
+        version: view.version,
+        upgrade: view.upgrade,
     }
 }
 

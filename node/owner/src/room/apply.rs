@@ -55,6 +55,7 @@ impl Room {
     pub(super) fn handle_results(&mut self, now_ms: u64, left: Option<(Seat, u64)>, out: &mut Vec<RoomEffect>) {
         self.counts.events += 1;
         self.counts.cpu += self.applied.cpu;
+        self.watch_event(now_ms, out);
         for output in &self.applied.outputs {
             for stream in &mut self.streams {
                 missed::collect(stream, self.game.part(), output);
@@ -112,7 +113,8 @@ impl Room {
             }
             self.note_failure(now_ms, out);
         }
-        let match_end = match (&self.applied.given_up, self.applied.ended.take()) {
+        let ending = self.applied.ended.take();
+        let match_end = match (&self.applied.given_up, ending.clone()) {
             (Some(given_up), _) => Some(MatchEnd::Failed {
                 reason: match (given_up, &self.applied.failure) {
                     (GivenUp::Diverged(_), _) | (_, None) => "diverged".into(),
@@ -132,8 +134,10 @@ impl Room {
             (None, None) => None,
         };
         if let Some(match_end) = match_end {
+            let match_end = self.call_last(now_ms, ending, match_end, out);
             self.finish(now_ms, match_end, out);
         }
+        self.retry_timer(now_ms, out);
         self.note_emptiness(now_ms);
         if self.mail.is_due {
             self.send_mail(now_ms, false, out);
@@ -144,6 +148,7 @@ impl Room {
     /// A call of the match logic was cut off. The match was restored to its state before the call, or is over.
     fn note_failure(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         self.incidents.note(self.game.part().start(), &self.applied);
+        self.explain_end();
         if let Some(incident) = self.incidents.last() {
             out.push(RoomEffect::Failure(Box::new(incident.clone())));
         }

@@ -3,8 +3,10 @@
 
 mod effects;
 mod images;
+mod ending;
 mod replicated;
 mod returning;
+mod versions;
 
 use std::sync::OnceLock;
 
@@ -342,7 +344,7 @@ fn a_room_whose_new_version_fails_hears_why_in_the_words_of_its_log() {
     let mut out = Vec::new();
     let why = room.upgrade(5_000, &broken, &mut out).unwrap_err();
     assert!(
-        why.starts_with("the new version failed: trap: ") && why.ends_with("; its log says: no gold field"),
+        why.starts_with("the new version failed: trap: no gold field\n    at "),
         "{why}"
     );
     assert!(out.is_empty() && room.match_end().is_none());

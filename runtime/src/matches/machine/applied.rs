@@ -31,6 +31,8 @@ pub struct Applied {
     pub failure: Option<Failure>,
     /// Processor time of the guest's calls. Below a millisecond it is the time that has passed.
     pub cpu: Duration,
+    /// The failed call was that of a timer, and had set it again for this time.
+    pub timer_again_ms: Option<u64>,
     /// Processor time of the failed call and of undoing it.
     pub cost: Duration,
     /// Set when the match cannot continue after the failure.
@@ -48,6 +50,7 @@ impl Applied {
         self.refused = None;
         self.ended = None;
         self.failure = None;
+        self.timer_again_ms = None;
         self.cost = Duration::ZERO;
         self.given_up = None;
         self.saved = None;

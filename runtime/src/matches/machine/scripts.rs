@@ -96,6 +96,7 @@ impl Stage {
 #[test]
 fn the_tests_of_the_sdk_and_of_the_templates_pass() {
     let files = [
+        "test/ending",
         "test/sdk",
         "test/state",
         "test/graphs",

@@ -27,7 +27,7 @@ pub enum NotUpgraded {
     OtherPromise(&'static str),
     #[error("the new version does not go on from what this one saved: {0}")]
     Refused(String),
-    #[error("the new version failed: {0}")]
+    #[error("the new version failed: {0}{frames}", frames = .0.frames())]
     Failed(Failure),
 }
 
@@ -68,6 +68,11 @@ impl Match {
         }
         *self = next;
         Ok(())
+    }
+
+    /// The version of the module that the match runs.
+    pub fn module(&self) -> &Module {
+        &self.module
     }
 
     /// Checks whether another version may take over this match at all.
