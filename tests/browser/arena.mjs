@@ -56,6 +56,22 @@ await play("arena.mjs", Arena, 800, async (stage, { first, second, out }) => {
     }
     expect((await ana.data()).owner === (await ben.data()).owner, "the tabs disagree about the owner");
   });
+  await check("the lines of a node stay in its box, also with large numbers and a long name", async () => {
+    await ben.page.route("**/v1/demo/cluster", async (route) => {
+      const view = await (await route.fetch()).json();
+      const nodes = view.nodes.map((node) => ({ ...node, sessions: 98765, matches: 432 }));
+      nodes.push({ ...nodes[0], name: "WWW-game-worker-17" });
+      await route.fulfill({ json: { ...view, nodes }, headers: { "access-control-allow-origin": "*" } });
+    });
+    await ben.page.locator('#picture [data-node^="WWW"]').waitFor();
+    const outside = await ben.page.evaluate(() =>
+      [...document.querySelectorAll("#picture [data-node] :is(.name, .soft)")]
+        .filter((line) => line.getBoundingClientRect().right > line.parentNode.querySelector(".box").getBoundingClientRect().right)
+        .map((line) => line.textContent));
+    await ben.page.locator("#picture").screenshot({ path: path.join(out, "crowded.png") });
+    await ben.page.unrouteAll({ behavior: "wait" });
+    expect(outside.length === 0, outside.join("\n"));
+  });
   await check("both latencies are measured", async () => {
     for (const id of ["#latency-node", "#latency-match"]) {
       await eventually(`${id} has a value`, async () => /^[\d.]+ ms$/.test(await ana.page.locator(id).textContent()));

@@ -21,6 +21,7 @@ const YOU_BELOW = 78;
 const FOOT = 26;
 const TRAVEL_MS = 750;
 const CROWN = "M-13 7L-14-6L-6 0L0-10L6 0L14-6L13 7Z";
+const COMPACT = new Intl.NumberFormat("en", { notation: "compact" });
 const LAMPS = { ready: "good", joining: "warn", draining: "warn", leaving: "warn", suspect: "warn", dead: "bad" };
 
 export class Cluster {
@@ -172,6 +173,7 @@ export class Cluster {
     const left = this.nodes.length - chosen.length;
     if (left > 0) you.append(text(`and ${left} more`, 4, tab.y + 4, "soft"));
     picture.replaceChildren(mesh, route, dotLayer, ...boxes, you);
+    for (const box of boxes) fit(box);
     this.#route = route;
     this.#dotLayer = dotLayer;
     if (focused) picture.querySelector(`[data-node="${CSS.escape(focused)}"]`)?.focus();
@@ -242,8 +244,19 @@ function text(content, x, y, kind, anchor = "start") {
   return Object.assign(make("text", { x, y, class: kind, "text-anchor": anchor }), { textContent: content });
 }
 
+/** Shrinks the lines of a node's box that are too long for it. Their length depends on the visitor's fonts. */
+function fit(box) {
+  const right = box.querySelector(".box").x.baseVal.value + BOX.width - 8;
+  for (const line of box.querySelectorAll(".name, .soft")) {
+    const [room, length] = [right - Number(line.getAttribute("x")), line.getComputedTextLength()];
+    if (length <= room) continue;
+    line.style.fontSize = `${(parseFloat(getComputedStyle(line).fontSize) * room) / length}px`;
+    line.setAttribute("textLength", room);
+  }
+}
+
 function count(number, one, many) {
-  return `${number ?? "–"} ${number === 1 ? one : many}`;
+  return `${number == null ? "–" : COMPACT.format(number)} ${number === 1 ? one : many}`;
 }
 
 function strong(content) {
