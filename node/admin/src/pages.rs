@@ -1,6 +1,8 @@
 //! Serves the demo page and the playground: files that are embedded in the binary, with entity tags. Only files in a list of [`File`]s
-//! are served. The pages get their data over the client protocol, from `/v1/demo/cluster` and from `/v1/dev`.
+//! are served. The pages get their data over the client protocol, from `/v1/demo/cluster` and from `/v1/dev`. A game's own page is
+//! served by [`folder`].
 
+pub mod folder;
 pub mod live;
 pub mod playground;
 

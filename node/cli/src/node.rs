@@ -48,6 +48,9 @@ pub(super) struct Node {
     /// Where it keeps its files, `node.data_dir`.
     #[arg(long, value_name = "DIR")]
     data_dir: Option<String>,
+    /// A folder with a game's web page to serve, `node.page_dir`.
+    #[arg(long, value_name = "DIR")]
+    page_dir: Option<String>,
     /// Where players connect, `listen.client`.
     #[arg(long, value_name = "ADDRESS")]
     listen_client: Option<String>,
@@ -110,6 +113,7 @@ impl Node {
         let flags = [
             ("node.name", &self.name),
             ("node.data_dir", &self.data_dir),
+            ("node.page_dir", &self.page_dir),
             ("listen.client", &self.listen_client),
             ("listen.peer", &self.listen_peer),
             ("listen.ops", &self.listen_ops),

@@ -93,6 +93,7 @@ pub(super) fn check(config: &Config, faults: &mut Faults) {
     check_certificates(config, faults);
     check_listeners(config, faults);
     check_files(config, faults);
+    check_page_dir(config, faults);
     check_limits(config, faults);
     check_module_keys(config, faults);
     if config.queues.reserve.is_zero() {
@@ -344,6 +345,44 @@ fn check_files(config: &Config, faults: &mut Faults) {
     for (key, path) in named {
         if let Some(error) = path.and_then(|path| unreadable(path)) {
             faults.rule(key, error);
+        }
+    }
+}
+
+fn check_page_dir(config: &Config, faults: &mut Faults) {
+    const KEY: &str = "node.page_dir";
+    let Some(given) = &config.node.page_dir else { return };
+    if config.node.demo_page {
+        faults.rule(
+            KEY,
+            "`node.demo_page` is set too, and has the same paths; keep one of the two",
+        );
+    }
+    let dir = match given.read_dir().and_then(|_| given.canonicalize()) {
+        Ok(dir) => dir,
+        Err(error) => {
+            return faults.rule(
+                KEY,
+                format!("{} is no folder that can be read: {error}", given.display()),
+            );
+        }
+    };
+    let private = [
+        ("node.data_dir", Some(&config.node.data_dir)),
+        ("tls.key", config.tls.key.as_ref()),
+        ("cluster.secret_file", config.cluster.secret_file.as_ref()),
+        ("cluster.secret_next_file", config.cluster.secret_next_file.as_ref()),
+        ("ops.token_file", config.ops.token_file.as_ref()),
+    ];
+    for (key, path) in private {
+        // The data directory may not be there yet.
+        let path = path.and_then(|path| std::path::absolute(path).ok());
+        let nearest = path.and_then(|path| path.ancestors().find_map(|path| path.canonicalize().ok()));
+        if nearest.is_some_and(|path| path.starts_with(&dir)) {
+            faults.rule(
+                KEY,
+                format!("would publish `{key}`; name a folder with the page alone, such as dist"),
+            );
         }
     }
 }

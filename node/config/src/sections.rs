@@ -55,6 +55,9 @@ section! {
         /// Whether the client listener serves the playground at `/dev`, and what it shows of matches. `rookery dev` sets it; leave it
         /// off where strangers reach the listener.
         playground: bool = false,
+        /// A folder with a game's web page, such as the `dist/` of `rookery build`, which the client listener serves at `/`. Everything in it
+        /// is public but hidden files. Set it to need no other web server.
+        page_dir: Option<PathBuf> = None,
         /// Services that this node does not run: what is asked of them is answered `unavailable`. To see what depends on a service;
         /// leave it empty otherwise. A node without `backups` keeps no copies of matches, and its own matches get none.
         without: Vec<Service> = Vec::new(),

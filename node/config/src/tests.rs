@@ -341,6 +341,18 @@ fn rules_over_several_keys_name_the_key_to_change() {
 
 /// One of the neighbours is not a zone, which is allowed.
 #[test]
+fn the_folder_of_the_page_is_there_and_has_nothing_private() {
+    let project = tempfile::tempdir().unwrap();
+    let root = project.path().display();
+    let file = |dir: &str| format!("[node]\ndata_dir = '{root}/rookery-data'\npage_dir = '{root}/{dir}'\n");
+    assert!(problems(&file("dist"), &[])[0].contains("dist is no folder that can be read"));
+    std::fs::create_dir(project.path().join("dist")).unwrap();
+    assert!(load(&file("dist"), &[], &[]).is_ok());
+    assert!(problems(&file("dist/.."), &[])[0].contains("would publish `node.data_dir`"));
+    assert!(problems(&(file("dist") + "demo_page = true"), &[])[0].contains("`node.demo_page` is set too"));
+}
+
+#[test]
 fn queues_and_worlds_are_read_from_their_tables() {
     let config = load(
         r#"

@@ -264,6 +264,9 @@ impl Node {
         if config.node.playground {
             routes = routes.merge(rookery_admin::pages::playground::routes(&operator));
         }
+        if let Some(dir) = &config.node.page_dir {
+            routes = routes.merge(rookery_admin::pages::folder::routes(dir));
+        }
         node.supervise(
             &fault,
             "the client listener",

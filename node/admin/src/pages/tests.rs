@@ -5,11 +5,15 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 
-/// Sends one request over a real socket, as a browser does, and returns status, headers in lower case, and body.
 async fn fetch(request: &str) -> (u16, Vec<(String, String)>, String) {
+    fetch_from(routes(), request).await
+}
+
+/// Sends one request over a real socket, as a browser does, and returns status, headers in lower case, and body.
+pub(super) async fn fetch_from(routes: Router, request: &str) -> (u16, Vec<(String, String)>, String) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let server = tokio::spawn(async move { axum::serve(listener, routes()).await });
+    let server = tokio::spawn(async move { axum::serve(listener, routes).await });
     let mut socket = TcpStream::connect(address).await.unwrap();
     socket
         .write_all(format!("{request}\r\nhost: demo\r\nconnection: close\r\n\r\n").as_bytes())
@@ -28,7 +32,7 @@ async fn fetch(request: &str) -> (u16, Vec<(String, String)>, String) {
     (status, headers, body.to_owned())
 }
 
-fn header<'a>(headers: &'a [(String, String)], name: &str) -> &'a str {
+pub(super) fn header<'a>(headers: &'a [(String, String)], name: &str) -> &'a str {
     headers
         .iter()
         .find(|(key, _)| key == name)

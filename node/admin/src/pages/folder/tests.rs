@@ -1,0 +1,131 @@
+use std::os::unix::fs::symlink;
+
+use tempfile::TempDir;
+
+use super::*;
+use crate::pages::tests::{fetch_from, header};
+
+const SCRIPT: &str = "main-0f3a9c1b5d7e2468.js";
+
+/// A folder `dist`, with a secret beside it.
+fn project() -> TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    for (file, text) in [
+        ("secret", "secret"),
+        ("dist/.env", "secret"),
+        ("dist/index.html", "<p>home"),
+        ("dist/rules/index.html", "<p>rules"),
+        ("dist/a b.ogg", "0123456789"),
+        ("dist/v1/players", "secret"),
+        (&format!("dist/{SCRIPT}"), "play()"),
+    ] {
+        let path = dir.path().join(file);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+    }
+    dir
+}
+
+async fn get(project: &TempDir, path: &str, more: &str) -> (u16, Vec<(String, String)>, String) {
+    let routes = routes(&project.path().join("dist"));
+    fetch_from(routes, &format!("GET {path} HTTP/1.1{more}")).await
+}
+
+#[tokio::test]
+async fn hashed_files_are_cached_for_good_and_others_are_revalidated() {
+    let project = project();
+    let (status, headers, body) = get(&project, &format!("/{SCRIPT}"), "").await;
+    assert_eq!((status, body.as_str()), (200, "play()"));
+    assert_eq!(header(&headers, "content-type"), "text/javascript; charset=utf-8");
+    assert!(header(&headers, "cache-control").ends_with("immutable"));
+
+    let (_, headers, body) = get(&project, "/?name=Rook", "").await;
+    assert_eq!(
+        (header(&headers, "cache-control"), body.as_str()),
+        ("no-cache", "<p>home")
+    );
+    let known = format!("\r\nif-none-match: {}", header(&headers, "etag"));
+    assert_eq!(get(&project, "/", &known).await.0, 304);
+
+    // The next version has the same length and time of modification.
+    let index = project.path().join("dist/index.html");
+    let modified = index.metadata().unwrap().modified().unwrap();
+    tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    std::fs::write(&index, "<p>next").unwrap();
+    std::fs::File::open(&index).unwrap().set_modified(modified).unwrap();
+    assert_eq!(get(&project, "/", &known).await.2, "<p>next");
+}
+
+#[test]
+fn words_and_dates_are_no_hashes() {
+    for name in [SCRIPT, "app.0f3a9c1b5d7e24680f3a.css"] {
+        assert!(is_hashed(name), "{name}");
+    }
+    for name in [
+        "card-backside.png",
+        "face-deadbeef.png",
+        "shot-2030010112000000.png",
+        "index.html",
+    ] {
+        assert!(!is_hashed(name), "{name}");
+    }
+}
+
+#[tokio::test]
+async fn nothing_hidden_or_outside_of_the_folder_is_served() {
+    let project = project();
+    for (target, link) in [
+        ("../secret", "out"),
+        ("..", "up"),
+        (".env", "env"),
+        ("index.html", "home.html"),
+    ] {
+        symlink(target, project.path().join("dist").join(link)).unwrap();
+    }
+    let absolute = format!("/{}/secret", project.path().display());
+    let relative = [
+        "/../secret",
+        "/%2e%2e/secret",
+        "/rules/..%2f..%2fsecret",
+        "/.env",
+        "/%2eenv",
+    ];
+    let others = ["/out", "/up/secret", "/env", "/v1/players", "/a%00", &absolute];
+    for path in relative.into_iter().chain(others) {
+        let (status, headers, body) = get(&project, path, "").await;
+        assert_eq!(
+            (status, header(&headers, "cache-control")),
+            (404, "no-store"),
+            "{path}: {body}"
+        );
+    }
+    assert_eq!(get(&project, "/home.html", "").await.2, "<p>home");
+}
+
+#[tokio::test]
+async fn a_directory_is_reached_by_a_relative_redirect() {
+    let project = project();
+    let (status, headers, _) = get(&project, "/rules?page=2", "").await;
+    assert_eq!((status, header(&headers, "location")), (307, "./rules/?page=2"));
+    assert_eq!(get(&project, "/rules/", "").await.2, "<p>rules");
+}
+
+#[tokio::test]
+async fn one_range_of_the_same_version_is_served_alone() {
+    let project = project();
+    for (asked, status, range, body) in [
+        ("bytes=2-4", 206, "bytes 2-4/10", "234"),
+        ("bytes=-2", 206, "bytes 8-9/10", "89"),
+        ("bytes=8-99", 206, "bytes 8-9/10", "89"),
+        ("bytes=10-", 200, "", "0123456789"),
+        ("bytes=0-1,4-5", 200, "", "0123456789"),
+        ("bytes=2-4\r\nif-range: \"older\"", 200, "", "0123456789"),
+    ] {
+        let got = get(&project, "/a%20b.ogg", &format!("\r\nrange: {asked}")).await;
+        assert_eq!(
+            (got.0, header(&got.1, "content-range"), got.2.as_str()),
+            (status, range, body),
+            "{asked}"
+        );
+    }
+}
