@@ -6,6 +6,11 @@ use crate::ScriptError;
 use crate::graph::{BUILT_IN, Project, Target, quoted};
 
 impl Project {
+    /// The name that a module has among the files of [`Project::page`].
+    pub fn page_file(module: &str) -> String {
+        file_name(module)
+    }
+
     /// Files by their names. Each of `entries` is the name of one of them, and the author's file that it runs and exports. `packages` has
     /// what may be imported, and its JavaScript.
     pub fn page(

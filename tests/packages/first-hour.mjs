@@ -150,7 +150,8 @@ async function commands({ stage: { check }, author }) {
     await check(`${game} passes its tests and the type checker, and builds`, async () => {
       const said = await author.run(`cd ${game} && npm test && ${TSC} && npx rookery build --server https://play.example.net`);
       const files = readdirSync(path.join(author.home, game, "dist"));
-      expect(said.includes("3 passed") && files.includes("main.js") && !files.some((file) => /match|\.ts$/.test(file)), `${said} ${files}`);
+      const isBuilt = files.some((file) => /^main-[0-9a-f]{16}\.js$/.test(file)) && !files.some((file) => /match|\.ts\b/.test(file));
+      expect(said.includes("3 passed") && isBuilt, `${said} ${files}`);
     });
   }
   await check("a test that fails, and an input of the wrong type, are found", async () => {

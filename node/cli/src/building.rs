@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context;
-use rookery_tools::script::site::{MAIN, Site};
+use rookery_tools::script::site::{MAIN, Site, own_server};
 use rookery_tools::script::{self, Script};
 
 use super::new::BadArgument;
@@ -20,9 +20,13 @@ pub(super) struct Build {
     /// Where the component goes; <DIR>/<name>.wasm when it is not said.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// The node or load balancer that a project's page connects to; the page's own origin when it is not said.
+    /// The node or load balancer that a project's page connects to, with its path; the node that serves the page, or else the page's
+    /// own origin, when it is not said.
     #[arg(long, value_name = "URL", value_parser = server_url)]
     server: Option<String>,
+    /// Put source maps into the page's scripts. They hold your files as you wrote them.
+    #[arg(long)]
+    sources: bool,
 }
 
 impl Build {
@@ -30,6 +34,7 @@ impl Build {
         match Script::at(&self.dir) {
             Some(script) => self.build_script(&script),
             None if self.server.is_some() => Err(BadArgument::OnlyFor("--server", "a project in TypeScript").into()),
+            None if self.sources => Err(BadArgument::OnlyFor("--sources", "a project in TypeScript").into()),
             None => self.build_crate(),
         }
     }
@@ -49,10 +54,21 @@ impl Build {
         if Site::exists(script) {
             let server = self
                 .server
-                .map_or_else(|| "location.origin".into(), |url| serde_json::json!(url).to_string());
+                .as_ref()
+                .map_or_else(own_server, |url| serde_json::json!(url).to_string());
             let dist = script.root.join("dist");
-            Site::build(script, &mut script.sources(), &[MAIN], name, &server)?.write(&dist)?;
-            super::say(format!("{} has the page, which connects to {server}", dist.display()));
+            let site = Site::build(script, &mut script.sources(), &[MAIN], name, &server)?;
+            match self.sources {
+                true => site.write_with_sources(&dist)?,
+                false => site.write(&dist)?,
+            }
+            let dist = dist.display();
+            super::say(match self.server {
+                Some(_) => format!("{dist} has the page, which connects to {server}"),
+                None => {
+                    format!("{dist} has the page, which connects to where it is served: rookery node --page-dir {dist}")
+                }
+            });
         }
         Ok(ExitCode::SUCCESS)
     }
@@ -75,6 +91,19 @@ fn server_url(given: &str) -> Result<String, &'static str> {
     let url = url::Url::parse(given)
         .ok()
         .filter(|url| matches!(url.scheme(), "http" | "https" | "ws" | "wss"));
-    url.map(|url| url.origin().ascii_serialization())
+    url.map(|url| url.origin().ascii_serialization() + url.path().trim_end_matches('/'))
         .ok_or("write it as https://play.example.net")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_server_keeps_its_path() {
+        for (given, url) in [
+            ("https://Play.example.net/", "https://play.example.net"),
+            ("https://example.net/games/cards/", "https://example.net/games/cards"),
+        ] {
+            assert_eq!(super::server_url(given).as_deref(), Ok(url));
+        }
+    }
 }

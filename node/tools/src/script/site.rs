@@ -1,14 +1,18 @@
 //! A project's web page: the files in `client/`, with `main.ts` and what it imports as JavaScript.
 
+mod dist;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use rookery_admin::pages::folder::SERVED_BY_NODE;
 use rookery_config::text;
 use rookery_script::Project;
 
 use super::types::game_values;
-use super::{Script, files_below, write};
+use super::{Script, files_below};
+use dist::Sources;
 
 pub const CLIENT_JS: &str = include_str!("../../../assets/client.js");
 pub const INDEX: &str = "index.html";
@@ -80,26 +84,30 @@ impl Site {
         is_public.then(|| std::fs::read(self.dir.join(path)).ok())?
     }
 
-    /// Writes the page for a web server. Other files in `out` stay.
+    /// Writes the page for a web server, with hashed names and without sources. Files in `out` that no build has written stay.
     pub fn write(&self, out: &Path) -> anyhow::Result<()> {
-        let files = files_below(&self.dir)?;
-        for file in files
-            .iter()
-            .filter(|file| !file.ends_with(".ts"))
-            .chain(self.made.keys())
-        {
-            write(
-                &out.join(file),
-                self.read(file).with_context(|| format!("cannot read {DIR}/{file}"))?,
-            )?;
-        }
-        Ok(())
+        dist::write_site(self, out, Sources::LeftOut)
     }
+
+    /// Writes the page with source maps, which hold the author's files.
+    pub fn write_with_sources(&self, out: &Path) -> anyhow::Result<()> {
+        dist::write_site(self, out, Sources::Included)
+    }
+}
+
+/// The expression for the server of a page that was told none: its own directory if a node serves it there, behind a proxy with a path,
+/// and otherwise its origin.
+pub fn own_server() -> String {
+    format!(
+        "new URL(\".\", import.meta.url).pathname !== \"/\" && (await fetch(import.meta.url)).headers.has(\"{SERVED_BY_NODE}\") \
+         ? new URL(\".\", import.meta.url).href : location.origin"
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::script::write;
 
     #[test]
     fn nothing_hidden_or_outside_of_the_page_is_served() {
