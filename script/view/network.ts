@@ -1,7 +1,12 @@
-// A bad network for the WebSockets of one page. As with TCP, a lost frame is sent again, and holds up all behind it.
+// A bad network between one page and the nodes. As with TCP, a lost frame is sent again, and holds up all behind it.
 
 /** The least that TCP waits before it sends again. */
 const RESEND_MS = 200;
+
+function sizeOf(frame: Parameters<WebSocket["send"]>[0]): number {
+  if (typeof frame === "string") return new TextEncoder().encode(frame).length;
+  return "size" in frame ? frame.size : frame.byteLength;
+}
 
 export class Network {
   /** There and back. */
@@ -9,6 +14,11 @@ export class Network {
   /** From 0 to 1. */
   loss = 0;
   readonly sockets = new Set<WebSocket>();
+  /** Bytes of all frames so far. */
+  readonly bytes = { up: 0, down: 0 };
+
+  /** `hear` gets each frame when the page does. */
+  constructor(private readonly hear: (frame: unknown) => void) {}
 
   /** What was on its way is gone. */
   drop(): void {
@@ -18,14 +28,17 @@ export class Network {
 
   /** A class that takes the place of a page's `WebSocket`. */
   socketClass(Base: typeof WebSocket): typeof WebSocket {
-    const { sockets } = this;
+    const { sockets, bytes, hear } = this;
     const direction = (): ((deliver: () => void) => void) => this.direction();
     sockets.clear();
     return class extends Base {
-      private readonly up = direction();
+      // Other sockets, such as that of a bundler's hot reloading, are left alone.
+      readonly #isGame = new URL(this.url).pathname.endsWith("/v1/ws");
+      readonly #up = direction();
 
       constructor(url: string | URL, protocols?: string | string[]) {
         super(url, protocols);
+        if (!this.#isGame) return;
         sockets.add(this);
         const down = direction();
         // These listeners are the first. They hold back the browser's events, and let their own copies pass.
@@ -35,7 +48,12 @@ export class Network {
           down(deliver);
         };
         this.addEventListener("message", (event) =>
-          delay(event, () => sockets.has(this) && this.dispatchEvent(new MessageEvent("message", { data: event.data }))),
+          delay(event, () => {
+            if (!sockets.has(this)) return;
+            this.dispatchEvent(new MessageEvent("message", { data: event.data }));
+            bytes.down += sizeOf(event.data);
+            hear(event.data);
+          }),
         );
         this.addEventListener("close", (event) =>
           delay(event, () => {
@@ -46,12 +64,15 @@ export class Network {
       }
 
       override send(...data: Parameters<WebSocket["send"]>): void {
-        this.up(() => this.readyState === Base.OPEN && super.send(...data));
+        if (this.#isGame) {
+          bytes.up += sizeOf(data[0]);
+          this.#up(() => this.readyState === Base.OPEN && super.send(...data));
+        } else super.send(...data);
       }
 
       override close(code?: number, reason?: string): void {
-        if (reason === "dropped") super.close(code, reason);
-        else this.up(() => super.close(code, reason));
+        if (reason === "dropped" || !this.#isGame) super.close(code, reason);
+        else this.#up(() => super.close(code, reason));
       }
     };
   }

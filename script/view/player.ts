@@ -1,6 +1,13 @@
 // One player of the view: the project's page in a frame, with a network and a storage of its own.
 
 import { Network } from "./network.ts";
+import { Published } from "./published.ts";
+import { separate } from "./storage.ts";
+
+/** Bytes a second are the mean over this time. */
+const TRAFFIC_MS = 2000;
+/** More would make the view slower than the game. */
+const VALUES_SHOWN = 200;
 
 export type Page = Window & typeof globalThis;
 
@@ -14,7 +21,10 @@ export function copyOf(template: string): HTMLElement {
 
 export class Player {
   private readonly section = find("main").appendChild(copyOf("#player"));
-  private readonly network = new Network();
+  private readonly published = new Published();
+  private readonly network = new Network((frame) => this.published.hear(frame));
+  private readonly traffic: { at: number; up: number; down: number }[] = [];
+  private readonly rows = new Map<string, HTMLElement>();
   readonly frame = find<HTMLIFrameElement>("iframe", this.section);
 
   constructor(private readonly name: string) {
@@ -28,27 +38,56 @@ export class Player {
     find("button", this.section).addEventListener("click", () => this.network.drop());
   }
 
-  load(): void {
-    this.frame.src = `/?name=${this.name}`;
+  /** `start` is the page's path. */
+  load(start: string): void {
+    const url = new URL(start, location.origin);
+    url.searchParams.set("name", this.name);
+    // A frame that is there already would only scroll to a fragment.
+    if (url.hash && this.frame.contentWindow?.location.href === url.href) this.frame.contentWindow.location.reload();
+    else this.frame.src = url.href;
   }
 
   /** Called before the page's own scripts run. */
   adopt(page: Page, server: string | undefined): void {
     Object.assign(page, { WebSocket: this.network.socketClass(page.WebSocket), rookeryServer: server });
-    // Frames of one origin share their storage, and would be one guest.
-    const prefix = `${this.name}:`;
-    for (const method of ["getItem", "setItem", "removeItem"] as const) {
-      const shared = page.Storage.prototype[method];
-      page.Storage.prototype[method] = function (this: Storage, key: string, value?: string) {
-        return Reflect.apply(shared, this, [prefix + key, value]);
+    separate(page, `${this.name}:`);
+    this.published.clear();
+  }
+
+  showTraffic(): void {
+    const now = { at: performance.now(), ...this.network.bytes };
+    this.traffic.push(now);
+    while (this.traffic.length > 2 && now.at - this.traffic[1].at > TRAFFIC_MS) this.traffic.shift();
+    const [then] = this.traffic;
+    const rate = (way: "up" | "down"): string => {
+      const bytes = ((now[way] - then[way]) * 1000) / (now.at - then.at || 1);
+      return bytes < 1000 ? `${Math.round(bytes)} B/s` : `${(bytes / 1000).toFixed(1)} kB/s`;
+    };
+    find(".traffic", this.section).textContent = `↓ ${rate("down")} · ↑ ${rate("up")}`;
+  }
+
+  /** Rows stay the same elements, so that one that is unfolded stays so. */
+  showState(): void {
+    const entries = this.published.entries();
+    const values = new Map(entries.slice(0, VALUES_SHOWN));
+    if (entries.length > VALUES_SHOWN) values.set("…", `${entries.length - VALUES_SHOWN} more keys`);
+    for (const [key, row] of this.rows) if (!values.has(key) && this.rows.delete(key)) row.remove();
+    for (const [key, value] of values) {
+      const row = this.rows.get(key) ?? find(".published", this.section).appendChild(copyOf("#value"));
+      this.rows.set(key, row);
+      const texts = {
+        b: key,
+        span: JSON.stringify(value)?.slice(0, 200),
+        pre: row.hasAttribute("open") ? JSON.stringify(value, null, 2) : "",
       };
+      for (const [part, text] of Object.entries(texts)) if (find(part, row).textContent !== text) find(part, row).textContent = text;
     }
   }
 
   showNode(nodes: { name: string; url: string }[]): void {
     const hosts = [...this.network.sockets].map((socket) => new URL(socket.url).host);
     const node = nodes.find(({ url }) => hosts.includes(new URL(url).host));
-    find("strong", this.section).textContent = node && nodes.length > 1 ? `${this.name} on ${node.name}` : this.name;
+    find("h2", this.section).textContent = node && nodes.length > 1 ? `${this.name} on ${node.name}` : this.name;
   }
 
   private slider(name: string, unit: string, set: (value: number) => void): void {

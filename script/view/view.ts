@@ -1,14 +1,23 @@
-// The view of `rookery dev`: two players, bots, nodes and the log. It asks node/tools/src/dev/view.rs for the state.
+// The view of `rookery dev`: two players, bots, nodes, modules and the log. It asks node/tools/src/dev/view.rs for the state.
 
+import { type Figures, type Module, showFigures } from "./figures.ts";
 import { copyOf, find, type Page, Player } from "./player.ts";
 
 interface State {
-  board: { module: string | null; faults: (string | null)[]; page: number; lines: { text: string; is_error: boolean; count: number }[] };
+  board: {
+    modules: (Module | null)[];
+    faults: (string | null)[];
+    page: number;
+    lines: { text: string; is_error: boolean; count: number }[];
+  };
   has_bot: boolean;
+  /** The page's path. */
+  start: string;
   nodes: { name: string; url: string; is_ready: boolean; owns: number; backs: number }[];
 }
 
 const ASK_EVERY_MS = 300;
+const FIGURES_EVERY_MS = 1000;
 
 const players = [new Player("Rook"), new Player("Wren")];
 const bots: HTMLIFrameElement[] = [];
@@ -40,10 +49,10 @@ function removeBots(): void {
   }
 }
 
-function reload(): void {
+function reload(start: string): void {
   const count = bots.length;
   removeBots();
-  for (const player of players) player.load();
+  for (const player of players) player.load(start);
   // After the players: nobody is sent to a match whose players are all away.
   for (let bot = 0; bot < count; bot++) setTimeout(addBot, 1000);
 }
@@ -74,15 +83,20 @@ function showLog(lines: State["board"]["lines"]): void {
 }
 
 function show(next: State): void {
-  const [before, { board, nodes, has_bot }] = [state?.board, next];
+  const [before, { board, nodes, has_bot, start }] = [state?.board, next];
   state = next;
-  if (board.page !== before?.page) reload();
+  // There is no page until the first module is live.
+  if (board.page !== (before?.page ?? 0)) reload(start);
   if (JSON.stringify(board.lines) !== JSON.stringify(before?.lines)) showLog(board.lines);
   if (nodes.length > 1) showNodes(nodes);
-  for (const player of players) player.showNode(nodes);
+  for (const player of players) {
+    player.showNode(nodes);
+    player.showTraffic();
+    player.showState();
+  }
   showFault([...new Set(board.faults.filter(Boolean))].join("\n"));
-  find("h1").textContent = board.module ?? "rookery dev";
-  Object.assign(find("#add-bot"), { disabled: !has_bot, title: "Runs `play` of client/bot.ts" });
+  find<HTMLAnchorElement>("#another").href = start;
+  find("#add-bot").hidden = !has_bot;
   find("#remove-bots").hidden = bots.length === 0;
 }
 
@@ -91,8 +105,15 @@ find("#add-bot").addEventListener("click", addBot);
 find("#remove-bots").addEventListener("click", removeBots);
 find("#restart").addEventListener("click", () => fetch("/dev/restart", { method: "POST" }));
 
-for (;;) {
-  const asked = fetch("/dev/state").then((answer) => answer.json());
-  await asked.then(show, () => showFault("`rookery dev` does not answer. This page continues when it runs again."));
-  await new Promise((resolve) => setTimeout(resolve, ASK_EVERY_MS));
+async function keepAsking<T>(path: string, everyMs: number, use: (answer: T) => void): Promise<void> {
+  for (;;) {
+    const asked = fetch(path).then((answer) => answer.json());
+    await asked.then(use, () => showFault("`rookery dev` does not answer. This page continues when it runs again."));
+    await new Promise((resolve) => setTimeout(resolve, everyMs));
+  }
 }
+
+void keepAsking("/dev/state", ASK_EVERY_MS, show);
+void keepAsking("/dev/figures", FIGURES_EVERY_MS, (figures: Record<string, Figures>) =>
+  showFigures(state?.board.modules.filter((module) => module !== null) ?? [], figures),
+);

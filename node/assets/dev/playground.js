@@ -32,7 +32,12 @@ async function look() {
 }
 
 function show(view) {
-  module = view.module ?? null;
+  const choice = find("modules");
+  for (const { name } of view.modules) {
+    if (![...choice.options].some((option) => option.value === name)) choice.append(new Option(name, name, false, name === view.module.name));
+  }
+  choice.hidden = view.modules.length < 2;
+  module = view.modules.find(({ name }) => name === choice.value) ?? null;
   document.body.dataset.module = module ? `${module.name}@${module.digest}` : "";
   find("module").textContent = module ? `${module.name} ${module.version}, ${module.codec}, ${module.digest.slice(0, 12)}` : "no module is published";
   if (performance.now() > troubleUntil) stand(module ? "playing" : "waiting", module ? `${module.name} ${module.version} is ready.` : "Waiting for a module…");
@@ -127,7 +132,8 @@ function on(id, event, act) {
   });
 }
 
-on("create", "submit", create);
+on("modules", "change", () => {});
+on("create", "submit", () => look().then(create));
 on("open", "submit", () => use(find("target").value.trim()));
 on("add-player", "click", () => add("player"));
 on("add-spectator", "click", () => add("spectator"));

@@ -10,6 +10,7 @@ use rookery_base::log;
 use rookery_config::{Config, Sources};
 use rookery_tools::demo::NODES_MAX;
 use rookery_tools::dev;
+use rookery_tools::dev::outside::OutsidePage;
 use rookery_tools::script::Script;
 
 use super::LogOptions;
@@ -21,18 +22,23 @@ const LEVEL: &str = "warn,module=debug,rookery::node::open_files=error";
 
 /// Play a game while you write it: as several players, and with each change put under the running matches.
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  rookery dev match.ts --nodes 3\n  rookery dev chess.wasm --watch")]
+#[command(
+    after_help = "Example:\n  rookery dev match.ts --nodes 3\n  rookery dev chess.wasm --watch\n  rookery dev lobby.ts match.ts --page http://localhost:5173"
+)]
 pub(super) struct Dev {
-    /// A script, a project with match.ts, or a component as `rookery build` makes it.
-    #[arg(default_value = ".")]
-    module: PathBuf,
+    /// A script, a project with match.ts, or a component as `rookery build` makes it. Several run side by side.
+    #[arg(value_name = "MODULE", default_value = ".")]
+    modules: Vec<PathBuf>,
+    /// Play this page, which a bundler's development server serves, instead of the project's client/.
+    #[arg(long, value_name = "URL")]
+    page: Option<OutsidePage>,
     /// Put each new version of a component under the running matches. A script is always watched.
     #[arg(long)]
     watch: bool,
-    /// For a script: how many nodes run it. The ports of each are 10 above those of the one before.
+    /// How many nodes run the modules. The ports of each are 10 above those of the one before.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=i64::from(NODES_MAX)))]
     nodes: u16,
-    /// For a script: open no browser. None is opened without a terminal.
+    /// Open no browser. None is opened without a terminal, or for a component alone.
     #[arg(long)]
     no_open: bool,
     /// Where players connect; peers' port is this + 1, operators' this + 2 and a project's page this + 3. 0 takes any that are free.
@@ -47,22 +53,31 @@ pub(super) struct Dev {
 
 impl Dev {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        match Script::at(&self.module) {
-            Some(script) => block_on(dev::project::run(dev::project::Options {
-                script,
-                nodes: self.nodes,
-                port: self.port,
-                config: self.file.config,
-                log_level: self.log.level_or(LEVEL),
-                opens_browser: !self.no_open && std::io::stdout().is_terminal(),
-            })),
-            None if self.module.is_dir() => Err(BadArgument::NoProject(self.module.display().to_string()).into()),
-            None if self.nodes > 1 => Err(BadArgument::OnlyFor("--nodes", "a script").into()),
-            None => self.run_component(),
+        let is_script = |path: &PathBuf| Script::at(path).is_some();
+        if let Some(dir) = self.modules.iter().find(|path| path.is_dir() && !is_script(path)) {
+            return Err(BadArgument::NoProject(dir.display().to_string()).into());
         }
+        if let [module] = &self.modules[..]
+            && !is_script(module)
+            && self.nodes == 1
+            && self.page.is_none()
+        {
+            let module = module.clone();
+            return self.run_component(module);
+        }
+        block_on(dev::project::run(dev::project::Options {
+            modules: self.modules,
+            watch: self.watch,
+            page: self.page,
+            nodes: self.nodes,
+            port: self.port,
+            config: self.file.config,
+            log_level: self.log.level_or(LEVEL),
+            opens_browser: !self.no_open && std::io::stdout().is_terminal(),
+        }))
     }
 
-    fn run_component(self) -> anyhow::Result<ExitCode> {
+    fn run_component(self, module: PathBuf) -> anyhow::Result<ExitCode> {
         let directory = tempfile::Builder::new()
             .prefix("rookery-dev-")
             .tempdir()
@@ -86,7 +101,7 @@ impl Dev {
         })?;
         log::init(self.log.log_format, &self.log.level_or(LEVEL), None)?;
         let options = dev::Options {
-            module: self.module,
+            module,
             watch: self.watch,
             config,
         };

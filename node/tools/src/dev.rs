@@ -1,4 +1,4 @@
-//! `rookery dev` for a component ([`project`] is for a script):
+//! `rookery dev` for one component ([`project`] is for scripts, several modules, nodes and pages):
 //! one node in this process with one module and the playground. It leaves nothing behind when it ends.
 //! If it watches the component's file, each new version is checked, published, and applied to the running matches.
 //!
@@ -6,7 +6,9 @@
 
 mod board;
 mod builder;
+mod figures;
 mod nodes;
+pub mod outside;
 pub mod project;
 mod release;
 mod view;
@@ -150,7 +152,7 @@ impl Publisher {
     /// Checks a component and publishes it if it passes. Prints the result of the check, and returns false if it fails.
     fn publish(&self, component: &[u8]) -> anyhow::Result<bool> {
         let report = self.engine.check(component);
-        say(&report);
+        say(release::with_short_digest(&report));
         if report.is_ok() {
             let _: Published = self.client()?.publish(component, None)?;
         }
@@ -162,6 +164,7 @@ impl Publisher {
         let began = Instant::now();
         let report = self.engine.check(component);
         if !report.is_ok() {
+            let report = release::with_short_digest(&report);
             bail!("{report}\nthis version is not played; the matches go on as they are");
         }
         release::release(self.client()?, component, began, |line, _| say(line)).map(drop)

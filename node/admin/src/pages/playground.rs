@@ -1,4 +1,4 @@
-//! The additional data of the playground of `rookery dev`: the newest module, and a match as operators see it. It is
+//! The additional data of the playground of `rookery dev`: the newest modules, and a match as operators see it. It is
 //! served on the client listener only if `node.playground` is set, because it reveals more than strangers need to know.
 
 use std::sync::Arc;
@@ -23,6 +23,8 @@ struct Parameters {
 struct View {
     /// The version that was published last.
     module: Option<ModuleView>,
+    /// The newest version of each module.
+    modules: Vec<ModuleView>,
     #[serde(rename = "match")]
     game_match: Option<MatchView>,
 }
@@ -36,13 +38,14 @@ pub fn routes(operator: &Arc<Operator>) -> Router {
 
 async fn view(operator: &Operator, parameters: Parameters) -> View {
     let published = operator.modules().await.map(|view| view.modules).unwrap_or_default();
-    let newest = published.into_iter().filter(|module| module.newest);
+    let modules: Vec<_> = published.into_iter().filter(|module| module.newest).collect();
     let game_match = match parameters.target {
         Some(target) => operator.match_view(&target).await.ok(),
         None => None,
     };
     View {
-        module: newest.max_by_key(|module| module.published_at),
+        module: modules.iter().max_by_key(|module| module.published_at).cloned(),
+        modules,
         game_match,
     }
 }

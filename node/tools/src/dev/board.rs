@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use rookery_protocol::Digest;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -20,15 +21,22 @@ pub(super) type SharedBoard = Arc<Mutex<Board>>;
 
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Board {
-    /// The name of the module that was published last.
-    pub(super) module: Option<String>,
-    /// Why the match logic, and the page, is not as the files say.
-    pub(super) faults: [Option<String>; 2],
+    /// For each source, the version that was published last.
+    pub(super) modules: Vec<Option<Module>>,
+    /// Why each module, and then the page, is not as the files say.
+    pub(super) faults: Vec<Option<String>>,
     /// Changes when the page is to be loaded again.
     pub(super) page: u32,
     #[serde(skip)]
     pub(super) site: Option<Arc<Site>>,
     lines: VecDeque<Line>,
+}
+
+#[derive(Debug, Clone, Serialize)]
+pub(super) struct Module {
+    pub(super) name: String,
+    pub(super) digest: Digest,
+    pub(super) tick_hz: u32,
 }
 
 #[derive(Debug, Serialize)]
@@ -39,6 +47,20 @@ struct Line {
 }
 
 impl Board {
+    /// Makes room for so many modules.
+    pub(super) fn expect(&mut self, modules: usize) {
+        (self.modules, self.faults) = (vec![None; modules], vec![None; modules + 1]);
+    }
+
+    /// The names of the modules that are published.
+    pub(super) fn names(&self) -> Vec<String> {
+        self.modules
+            .iter()
+            .flatten()
+            .map(|module| module.name.clone())
+            .collect()
+    }
+
     pub(super) fn tell(&mut self, text: String, is_error: bool) {
         let mut errors = self
             .lines

@@ -1,5 +1,6 @@
-//! Builds a project's match logic and its page whenever their files have changed. A version with a fault is shown, and the last one stays.
+//! Builds the modules and the page whenever their files have changed. A version with a fault is shown, and the last one stays.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -7,11 +8,11 @@ use anyhow::bail;
 use rookery_protocol::Digest;
 use rookery_runtime::wasm::{Engine, Severity};
 use rookery_script::Project;
-use serde_json::json;
 
-use super::board::SharedBoard;
+use super::board::{Module, SharedBoard};
 use super::nodes::Nodes;
 use super::release::release;
+use super::watch::Watched;
 use crate::console::say;
 use crate::script::site::{BOT, MAIN, Site};
 use crate::script::{self, Script, types};
@@ -19,48 +20,133 @@ use crate::script::{self, Script, types};
 /// What the check finds with an input or parameters that it has made up does not keep a game from being tried.
 const FORGIVEN: [&str; 3] = ["message failed", "join failed", "start was refused"];
 
+/// What a module is made of.
+pub(super) enum Source {
+    Script {
+        script: Script,
+        /// What the last build has read.
+        read: Option<Project>,
+    },
+    Component {
+        file: Watched,
+        is_watched: bool,
+        /// The version that is to be published next.
+        next: Option<Vec<u8>>,
+    },
+}
+
+impl Source {
+    pub(super) fn at(path: &Path, is_watched: bool) -> anyhow::Result<Self> {
+        let Some(script) = Script::at(path) else {
+            let mut file = Watched::new(path.into());
+            let next = Some(file.read()?);
+            return Ok(Self::Component { file, is_watched, next });
+        };
+        let source = Self::Script { script, read: None };
+        anyhow::ensure!(source.path().is_file(), "there is no file {}", source.path().display());
+        Ok(source)
+    }
+
+    pub(super) fn script(&self) -> Option<&Script> {
+        match self {
+            Self::Script { script, .. } => Some(script),
+            Self::Component { .. } => None,
+        }
+    }
+
+    /// The line that says that it is watched, if it is.
+    pub(super) fn watching(&self) -> Option<String> {
+        let line = format!("watching {}", self.path().display());
+        match self {
+            Self::Script { .. } => Some(line + " and what it imports"),
+            Self::Component { is_watched, .. } => is_watched.then_some(line),
+        }
+    }
+
+    fn path(&self) -> PathBuf {
+        match self {
+            Self::Script { script, .. } => script.root.join(&script.file),
+            Self::Component { file, .. } => file.path().into(),
+        }
+    }
+
+    fn is_stale(&mut self) -> bool {
+        match self {
+            Self::Script { read, .. } => read.as_ref().is_none_or(Project::has_changed),
+            Self::Component { file, is_watched, next } => {
+                if *is_watched && next.is_none() {
+                    *next = file.check();
+                }
+                next.is_some()
+            }
+        }
+    }
+
+    fn component(&mut self, engine: &Engine) -> anyhow::Result<Vec<u8>> {
+        match self {
+            Self::Script { script, read } => script.component(engine, read.insert(script.sources())),
+            Self::Component { next, .. } => Ok(next.take().unwrap_or_default()),
+        }
+    }
+}
+
+/// Where the view's page comes from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Page {
+    /// It is the `client/` of the source with this index.
+    Own(usize),
+    Outside,
+    /// The node's playground stands in for it.
+    None,
+}
+
 pub(super) struct Builder {
-    script: Script,
+    sources: Vec<Source>,
+    page: Page,
     engine: Engine,
     nodes: Arc<Nodes>,
     board: SharedBoard,
-    /// What the last builds have read.
-    logic: Option<Project>,
-    page: Option<Project>,
-    live: Option<Digest>,
-}
-
-fn is_stale(sources: Option<&Project>) -> bool {
-    sources.is_none_or(Project::has_changed)
+    /// What the last build of the page has read.
+    page_read: Option<Project>,
 }
 
 impl Builder {
-    pub(super) fn new(script: Script, nodes: Arc<Nodes>, board: SharedBoard) -> anyhow::Result<Self> {
+    pub(super) fn new(sources: Vec<Source>, page: Page, nodes: Arc<Nodes>, board: SharedBoard) -> anyhow::Result<Self> {
+        board.lock().expect(sources.len());
         Ok(Self {
-            script,
+            sources,
+            page,
             engine: script::engine()?,
             nodes,
             board,
-            logic: None,
-            page: None,
-            live: None,
+            page_read: None,
         })
     }
 
-    pub(super) fn has_work(&self) -> bool {
-        is_stale(self.logic.as_ref()) || self.page.as_ref().is_some_and(Project::has_changed)
+    pub(super) fn has_work(&mut self) -> bool {
+        self.sources.iter_mut().any(Source::is_stale) || self.page_read.as_ref().is_some_and(Project::has_changed)
     }
 
     /// Blocks.
     pub(super) fn update(&mut self) {
-        if is_stale(self.logic.as_ref()) {
-            let built = self.build_logic();
-            self.show(0, built);
+        let names_before = self.board.lock().names();
+        for index in 0..self.sources.len() {
+            if self.sources[index].is_stale() {
+                let built = self.build_logic(index).map_err(|error| match self.sources.len() {
+                    1 => error,
+                    _ => error.context(self.sources[index].path().display().to_string()),
+                });
+                self.show(index, built);
+            }
         }
-        let module = self.board.lock().module.clone();
-        if let Some(module) = module.filter(|_| is_stale(self.page.as_ref()) && Site::exists(&self.script)) {
-            let built = self.build_page(&module);
-            self.show(1, built);
+        match self.page {
+            Page::Own(index) if self.page_read.as_ref().is_none_or(Project::has_changed) => {
+                let built = self.build_page(index);
+                self.show(self.sources.len(), built);
+            }
+            // Its own server reloads it when it changes. The view does when there is another module to play.
+            Page::Outside if self.board.lock().names() != names_before => self.board.lock().page = rand::random(),
+            Page::Own(_) | Page::Outside | Page::None => {}
         }
     }
 
@@ -71,13 +157,19 @@ impl Builder {
             .inspect(|fault| say(fault));
     }
 
-    fn build_logic(&mut self) -> anyhow::Result<()> {
+    fn live(&self, index: usize) -> Option<(String, Digest)> {
+        let board = self.board.lock();
+        board.modules[index]
+            .as_ref()
+            .map(|live| (live.name.clone(), live.digest))
+    }
+
+    fn build_logic(&mut self, index: usize) -> anyhow::Result<()> {
         let began = Instant::now();
-        let component = self
-            .script
-            .component(&self.engine, self.logic.insert(self.script.sources()))?;
+        let component = self.sources[index].component(&self.engine)?;
         let report = self.engine.check(&component);
-        if self.live == Some(report.digest) {
+        let (name_before, digest_before) = self.live(index).unzip();
+        if digest_before == Some(report.digest) {
             return Ok(());
         }
         for finding in report
@@ -97,31 +189,52 @@ impl Builder {
                 true,
             );
         }
+        let Some(manifest) = &report.manifest else {
+            bail!("{report}")
+        };
+        let is_namesake = |other: &usize| self.live(*other).is_some_and(|(name, _)| name == manifest.name);
+        if let Some(other) = (0..self.sources.len())
+            .filter(|other| *other != index)
+            .find(is_namesake)
+        {
+            let other = self.sources[other].path();
+            bail!("the module of {} is called {} too", other.display(), manifest.name);
+        }
         let tell = |line, is_error| self.board.lock().tell(line, is_error);
-        let module = release(&self.nodes.ops()?, &component, began, tell)?;
-        self.live = Some(report.digest);
-        if self.board.lock().module.replace(module.clone()).as_ref() != Some(&module) {
-            self.page = None;
-            if Site::exists(&self.script) || self.script.root.join(types::DIR).exists() {
-                types::write_for(&self.script, &module, &self.nodes.ports[0].client_url())?;
-            }
+        let name = release(&self.nodes.ops()?, &component, began, tell)?;
+        self.board.lock().modules[index] = Some(Module {
+            name: name.clone(),
+            digest: report.digest,
+            tick_hz: manifest.tick_hz,
+        });
+        if name_before.as_ref() != Some(&name) {
+            self.page_read = None;
+            self.write_types(index, &name)?;
         }
         Ok(())
     }
 
-    fn build_page(&mut self, module: &str) -> anyhow::Result<()> {
-        // The view gives each of its players a node.
-        let server = format!(
-            "globalThis.rookeryServer ?? {}",
-            json!(self.nodes.ports[0].client_url())
-        );
-        let site = Site::build(
-            &self.script,
-            self.page.insert(self.script.sources()),
-            &[MAIN, BOT],
-            module,
-            &server,
-        )?;
+    /// Writes the types for a project that has a page or types. Of the scripts in one directory, the first is `rookery/game`.
+    fn write_types(&self, index: usize, name: &str) -> anyhow::Result<()> {
+        let Some(script) = self.sources[index].script() else {
+            return Ok(());
+        };
+        let root = script.root.canonicalize()?;
+        let mut before = self.sources[..index].iter().filter_map(Source::script);
+        let is_first = !before.any(|other| other.root.canonicalize().is_ok_and(|other| other == root));
+        if is_first && (Site::exists(script) || root.join(types::DIR).exists()) {
+            types::write_for(script, name, &self.nodes.ports[0].client_url())?;
+        }
+        Ok(())
+    }
+
+    fn build_page(&mut self, index: usize) -> anyhow::Result<()> {
+        let (Some(script), Some((module, _))) = (self.sources[index].script(), self.live(index)) else {
+            return Ok(());
+        };
+        let server = types::server_in_view(&self.nodes.ports[0].client_url());
+        let read = self.page_read.insert(script.sources());
+        let site = Site::build(script, read, &[MAIN, BOT], &module, &server)?;
         let mut board = self.board.lock();
         (board.site, board.page) = (Some(Arc::new(site)), rand::random());
         Ok(())

@@ -1,4 +1,4 @@
-//! `rookery dev` for a script: nodes, a web server, and a build after each change of a file.
+//! `rookery dev` for scripts, or any modules: nodes, a web server, and a build after each change of a file.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -10,12 +10,12 @@ use anyhow::Context;
 use tokio::net::TcpListener;
 
 use super::board::SharedBoard;
-use super::builder::Builder;
+use super::builder::{Builder, Page, Source};
 use super::nodes::Nodes;
+use super::outside::OutsidePage;
 use super::view;
 use crate::console::say;
 use crate::local::{Ports, Stop, check_free};
-use crate::script::Script;
 use crate::script::site::Site;
 
 /// How often the files are checked, and how long an editor then has to finish writing them.
@@ -26,7 +26,12 @@ const WORLD: &str = "world.toml";
 
 #[derive(Debug)]
 pub struct Options {
-    pub script: Script,
+    /// Scripts, projects and components.
+    pub modules: Vec<PathBuf>,
+    /// Whether components are watched, as scripts always are.
+    pub watch: bool,
+    /// The page to show instead of a project's own.
+    pub page: Option<OutsidePage>,
     pub nodes: u16,
     /// The first node's client port; 0 for any free ones.
     pub port: u16,
@@ -37,11 +42,23 @@ pub struct Options {
 
 /// Runs until a signal ends it, or a node does not start.
 pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
-    let Options { script, port, .. } = options;
-    let file = script.root.join(&script.file);
-    anyhow::ensure!(file.is_file(), "there is no file {}", file.display());
+    let port = options.port;
+    let sources = options.modules.iter().map(|path| Source::at(path, options.watch));
+    let sources = sources.collect::<anyhow::Result<Vec<_>>>()?;
+    let watching: Vec<String> = sources.iter().filter_map(Source::watching).collect();
+    let page = match options.page {
+        Some(_) => Page::Outside,
+        None => sources
+            .iter()
+            .position(|source| source.script().is_some_and(Site::exists))
+            .map_or(Page::None, Page::Own),
+    };
     let mut stop = Stop::listen()?;
     let web_port = if port == 0 { 0 } else { port + 3 };
+    anyhow::ensure!(
+        !options.page.as_ref().is_some_and(|page| page.is_at(web_port)),
+        "port {web_port} is the view's own; --page names the server of your page"
+    );
     let web = TcpListener::bind((Ipv4Addr::LOCALHOST, web_port)).await;
     let web = web.with_context(|| format!("port {web_port} is taken; choose another first port with --port"))?;
     let ports = match port {
@@ -49,21 +66,23 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
         first => (0..options.nodes).map(|index| Ports::of(first, index)).collect(),
     };
     ports.iter().try_for_each(|ports| check_free(*ports))?;
-    let view_at = match Site::exists(&script) {
-        true => web.local_addr()?,
-        // The node's playground.
-        false => SocketAddr::from((Ipv4Addr::LOCALHOST, ports[0].client)),
+    let view_at = match page {
+        Page::Own(_) | Page::Outside => web.local_addr()?,
+        Page::None => SocketAddr::from((Ipv4Addr::LOCALHOST, ports[0].client)),
     };
-    let config = options
-        .config
-        .or_else(|| Some(script.root.join(WORLD)).filter(|file| file.is_file()));
+    let mut worlds = sources
+        .iter()
+        .filter_map(Source::script)
+        .map(|script| script.root.join(WORLD));
+    let config = options.config.or_else(|| worlds.find(|file| file.is_file()));
     let board = SharedBoard::default();
     let (nodes, reports) = Nodes::start(ports, config, options.log_level, Arc::clone(&board))?;
     let nodes = Arc::new(nodes);
-    let routes = view::routes(Arc::clone(&board), Arc::clone(&nodes))?;
-    let builder = Builder::new(script, Arc::clone(&nodes), Arc::clone(&board))?;
+    let routes = view::routes(Arc::clone(&board), Arc::clone(&nodes), options.page)?;
+    let builder = Builder::new(sources, page, Arc::clone(&nodes), Arc::clone(&board))?;
     let announce = async || {
-        if board.lock().module.is_some() && !nodes.wait_for_worlds().await? {
+        let is_published = board.lock().modules.iter().all(Option::is_some);
+        if is_published && !nodes.wait_for_worlds().await? {
             say("a world is not online yet; `rookery status` says why");
         }
         let Ports { client, peer, ops } = nodes.ports[0];
@@ -71,7 +90,8 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
             "rookery ready node=node-1 client=127.0.0.1:{client} peer=127.0.0.1:{peer} ops=127.0.0.1:{ops}"
         ));
         let url = format!("http://{view_at}/dev");
-        say(format!("open {url}\nwatching {} and what it imports", file.display()));
+        say(format!("open {url}"));
+        watching.iter().for_each(say);
         if options.opens_browser {
             open(&url);
         }

@@ -3,6 +3,8 @@
 use std::time::Instant;
 
 use rookery_admin::ops::view::{MatchPage, MatchView, Published, UpgradeRequest, Upgraded};
+use rookery_protocol::Digest;
+use rookery_runtime::wasm::Report;
 
 use crate::operator::{OpsClient, segment};
 
@@ -27,10 +29,24 @@ pub(super) fn release(
     }
     let took_ms = began.elapsed().as_millis();
     tell(
-        format!("{name} {version} {digest} is live; {upgraded} matches upgraded in {took_ms} ms"),
+        format!(
+            "{name} {version} {} is live; {upgraded} matches upgraded in {took_ms} ms",
+            short(digest)
+        ),
         false,
     );
     Ok(name)
+}
+
+/// As many digits as the playground shows. `rookery module list` has them all.
+fn short(digest: Digest) -> String {
+    digest.to_string()[..12].to_owned()
+}
+
+pub(super) fn with_short_digest(report: &Report) -> String {
+    report
+        .to_string()
+        .replace(&report.digest.to_string(), &short(report.digest))
 }
 
 /// All live matches of a module.

@@ -1,4 +1,4 @@
-//! The web server of a project: its page at `/`, and at `/dev` the view with two players (`script/view`).
+//! The web server of a project: its page, or an outside one, at `/`, and at `/dev` the view with two players (`script/view`).
 
 use std::sync::Arc;
 
@@ -10,11 +10,14 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use rookery_admin::ops::view::MatchView;
+use rookery_admin::pages::folder::content_type;
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
 use super::board::SharedBoard;
+use super::figures;
 use super::nodes::Nodes;
+use super::outside::OutsidePage;
 use super::release::matches_of;
 use crate::local::process;
 use crate::script::site::{CLIENT_JS, INDEX};
@@ -23,14 +26,28 @@ macro_rules! files {
     ($($name:literal),*) => { [$(($name, include_str!(concat!("../../../../script/view/", $name)))),*] };
 }
 
-const FILES: [(&str, &str); 6] = files!(
+const FILES: [(&str, &str); 9] = files!(
     "index.html",
     "bot.html",
     "view.css",
     "view.ts",
+    "figures.ts",
     "network.ts",
-    "player.ts"
+    "player.ts",
+    "published.ts",
+    "storage.ts"
 );
+
+/// What the view shares with the demo and the client.
+const SHARED: [(&str, &str); 4] = [
+    ("client.js", CLIENT_JS),
+    (
+        "msgpack.ts",
+        include_str!("../../../../clients/typescript/src/msgpack.ts"),
+    ),
+    ("style.css", include_str!("../../../assets/style.css")),
+    ("favicon.svg", include_str!("../../../assets/favicon.svg")),
+];
 
 /// Lets the view give a page a network and a storage of its own, before the page's scripts run.
 const HOOK: &str = "<script>parent.rookeryAdopt?.(window)</script>";
@@ -39,13 +56,14 @@ const HOOK: &str = "<script>parent.rookeryAdopt?.(window)</script>";
 struct Parts {
     board: SharedBoard,
     nodes: Arc<Nodes>,
+    outside: Option<OutsidePage>,
 }
 
-pub(super) fn routes(board: SharedBoard, nodes: Arc<Nodes>) -> anyhow::Result<Router> {
+pub(super) fn routes(board: SharedBoard, nodes: Arc<Nodes>, outside: Option<OutsidePage>) -> anyhow::Result<Router> {
     let mut routes = Router::new();
-    for (name, text) in FILES.into_iter().chain([("client.js", CLIENT_JS)]) {
+    for (name, text) in FILES.into_iter().chain(SHARED) {
         let text = if name.ends_with(".ts") {
-            rookery_script::to_javascript(name, text)?
+            rookery_script::to_javascript(name, &text.replace("../../clients/typescript/src/", "./"))?
         } else {
             text.into()
         };
@@ -56,14 +74,19 @@ pub(super) fn routes(board: SharedBoard, nodes: Arc<Nodes>) -> anyhow::Result<Ro
         };
         routes = routes.route(&path, get(move || async move { file(name, text.into_bytes()) }));
     }
+    routes = match outside.clone() {
+        Some(page) => routes.fallback(async move |request: Request| page.forward(request, with_hook).await),
+        None => routes
+            .route("/", get(|parts| page(parts, Path(INDEX.into()))))
+            .route("/{*path}", get(page)),
+    };
     Ok(routes
         .route("/dev/state", get(state))
+        .route("/dev/figures", get(figures))
         .route("/dev/nodes/{index}/kill", post(kill))
         .route("/dev/restart", post(restart))
-        .route("/", get(|parts| page(parts, Path(INDEX.into()))))
-        .route("/{*path}", get(page))
         .layer(middleware::from_fn(only_own_pages))
-        .with_state(Parts { board, nodes }))
+        .with_state(Parts { board, nodes, outside }))
 }
 
 /// Other sites in the author's browser may neither press the buttons nor, under a name of theirs, read the sources.
@@ -88,10 +111,7 @@ fn is_own(headers: &HeaderMap) -> bool {
 async fn page(State(parts): State<Parts>, Path(path): Path<String>) -> Response {
     let site = parts.board.lock().site.clone();
     match site.and_then(|site| block_in_place(|| site.read(&path))) {
-        Some(html) if path == INDEX => {
-            let html = String::from_utf8_lossy(&html).replacen("<script", &format!("{HOOK}<script"), 1);
-            file(INDEX, html.into_bytes())
-        }
+        Some(html) if path.ends_with(".html") => file(&path, with_hook(&html)),
         Some(bytes) => file(&path, bytes),
         None => (
             StatusCode::NOT_FOUND,
@@ -101,36 +121,41 @@ async fn page(State(parts): State<Parts>, Path(path): Path<String>) -> Response 
     }
 }
 
+/// Puts the hook before all else of a document but its doctype, without which a browser would lay it out differently.
+fn with_hook(html: &[u8]) -> Vec<u8> {
+    let doctype = html.windows(9).position(|word| word.eq_ignore_ascii_case(b"<!doctype"));
+    let end = doctype.and_then(|at| Some(at + html[at..].iter().position(|byte| *byte == b'>')? + 1));
+    let mark = if html.starts_with("\u{feff}".as_bytes()) { 3 } else { 0 };
+    let (before, after) = html.split_at(end.unwrap_or(mark));
+    [before, HOOK.as_bytes(), after].concat()
+}
+
 fn file(name: &str, bytes: Vec<u8>) -> Response {
-    // Browsers find out the kinds of pictures, sounds and fonts by themselves.
-    let kind = match name.to_ascii_lowercase().rsplit('.').next() {
-        Some("html") => "text/html; charset=utf-8",
-        Some("js" | "mjs" | "ts") => "text/javascript; charset=utf-8",
-        Some("css") => "text/css; charset=utf-8",
-        Some("json") => "application/json",
-        Some("svg") => "image/svg+xml",
-        Some("wasm") => "application/wasm",
-        _ => "application/octet-stream",
-    };
-    ([(CONTENT_TYPE, kind), (CACHE_CONTROL, "no-store")], bytes).into_response()
+    // The view's TypeScript is served without its types.
+    let kind = content_type(if name.ends_with(".ts") { "script.js" } else { name });
+    ([(CONTENT_TYPE, kind.as_str()), (CACHE_CONTROL, "no-store")], bytes).into_response()
 }
 
 impl Parts {
     /// Blocks.
     fn matches(&self) -> anyhow::Result<Vec<MatchView>> {
-        let module = self.board.lock().module.clone();
-        module.map_or(Ok(Vec::new()), |module| matches_of(&self.nodes.ops()?, &module))
+        let (modules, mut matches) = (self.board.lock().names(), Vec::new());
+        for module in modules {
+            matches.extend(matches_of(&self.nodes.ops()?, &module)?);
+        }
+        Ok(matches)
+    }
+
+    /// The matches, or none while a node is down: a list waits for a node that has just been killed. Blocks.
+    fn matches_at_once(&self) -> Vec<MatchView> {
+        let is_whole = self.nodes.ready().len() == self.nodes.ports.len();
+        is_whole.then(|| self.matches().ok()).flatten().unwrap_or_default()
     }
 }
 
 async fn state(State(parts): State<Parts>) -> Json<Value> {
     let ready = parts.nodes.ready();
-    // A list waits for a node that has just been killed.
-    let is_whole = ready.len() == parts.nodes.ports.len();
-    let matches = is_whole
-        .then(|| block_in_place(|| parts.matches()).ok())
-        .flatten()
-        .unwrap_or_default();
+    let matches = block_in_place(|| parts.matches_at_once());
     let nodes = (0..).zip(&parts.nodes.ports).map(|(index, ports)| {
         let name = process::name(index);
         let owns = matches.iter().filter(|found| found.owner == name).count();
@@ -139,7 +164,15 @@ async fn state(State(parts): State<Parts>) -> Json<Value> {
     });
     let board = parts.board.lock();
     let has_bot = board.site.as_ref().is_some_and(|site| site.has_bot());
-    Json(json!({"board": *board, "has_bot": has_bot, "nodes": nodes.collect::<Vec<_>>()}))
+    let start = parts.outside.as_ref().map_or("/", OutsidePage::start);
+    Json(json!({"board": *board, "has_bot": has_bot, "start": start, "nodes": nodes.collect::<Vec<_>>()}))
+}
+
+async fn figures(State(parts): State<Parts>) -> Json<Value> {
+    Json(json!(block_in_place(|| figures::gather(
+        &parts.nodes,
+        &parts.matches_at_once()
+    ))))
 }
 
 async fn kill(State(parts): State<Parts>, Path(index): Path<u16>) -> StatusCode {
@@ -173,4 +206,22 @@ async fn restart(State(parts): State<Parts>) -> StatusCode {
         Err(error) => board.tell(format!("{error:#}"), true),
     }
     StatusCode::NO_CONTENT
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hook_comes_first_in_any_document() {
+        for (before, after) in [
+            ("<!DOCTYPE html>", "<!-- <script> --><SCRIPT src=a.js></SCRIPT>"),
+            ("\u{feff}<!-- mine -->\n<!doctype html>", "\n<html>"),
+            ("\u{feff}", "<p>"),
+            ("", ""),
+        ] {
+            let html = with_hook(format!("{before}{after}").as_bytes());
+            assert_eq!(String::from_utf8(html).unwrap(), format!("{before}{HOOK}{after}"));
+        }
+    }
 }

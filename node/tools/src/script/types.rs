@@ -33,6 +33,7 @@ const CLIENT: &[(&str, &str)] = client!(
     "places.ts",
     "presence.ts",
     "protocol.ts",
+    "react.ts",
     "refusal.ts",
     "requester.ts",
     "rookery.ts",
@@ -52,6 +53,11 @@ pub fn game_values(name: &str, server: &str) -> String {
     )
 }
 
+/// The expression for a page's server during development. The view of `rookery dev` gives each of its players a node.
+pub fn server_in_view(otherwise: &str) -> String {
+    format!("Reflect.get(globalThis, \"rookeryServer\") ?? {}", json!(otherwise))
+}
+
 /// Writes the types of a project whose module has this name. A `tsconfig.json` that is there stays.
 pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()> {
     let dir = script.root.join(DIR);
@@ -65,7 +71,7 @@ pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()
         "// Written by `rookery dev`.\nimport type {{ TypesOf }} from \"./sdk/rookery.d.ts\";\nimport type Logic from {};\n\n\
          /** What the match and its clients say to each other. */\nexport type Types = TypesOf<Logic>;\n{}",
         json!(format!("../{}", script.file)),
-        game_values(name, &json!(server).to_string())
+        game_values(name, &format!("({}) as string", server_in_view(server)))
     );
     write(&dir.join("game.ts"), game)?;
     let config = json!({
@@ -74,7 +80,7 @@ pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()
             "strict": true, "noEmit": true, "allowJs": true, "allowImportingTsExtensions": true, "isolatedModules": true,
             "paths": {
                 "rookery": ["./sdk/rookery.d.ts"], "rookery/testing": ["./sdk/testing.ts"], "rookery/game": ["./game.ts"],
-                "@rookery/client": ["./client/index.ts"],
+                "@rookery/client": ["./client/index.ts"], "@rookery/client/react": ["./client/react.ts"],
             },
         },
         "exclude": ["../dist", "../node_modules"],
@@ -91,8 +97,7 @@ mod tests {
     #[test]
     fn every_file_of_the_client_is_embedded() {
         let sources = concat!(env!("CARGO_MANIFEST_DIR"), "/../../clients/typescript/src");
-        let mut files = super::super::files_below(sources.as_ref()).unwrap();
-        files.retain(|file| file != "react.ts");
+        let files = super::super::files_below(sources.as_ref()).unwrap();
         assert_eq!(files, CLIENT.iter().map(|(file, _)| *file).collect::<Vec<_>>());
     }
 }
