@@ -39,6 +39,7 @@ select_changed() {
             node/assets/*) changed+=(rookery-admin rookery-tools) ;;
             clients/typescript/*) steps+=(client) changed+=(rookery-tools) ;;
             examples/* | tests/guests/* | wasm-sdk/*) steps+=(guests rebuilt) changed+=(rookery-sdk rookery-runtime) ;;
+            script/templates/* | script/view/*) steps+=(scripts) changed+=(rookery-tools) ;;
             script/*) steps+=(scripts) changed+=(rookery-script) ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
             tests/browser/*) steps+=(browser) ;;

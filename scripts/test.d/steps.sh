@@ -31,7 +31,7 @@ step_guests() {
 }
 
 # Linter and types of what scripts are made of, with the client's tools; and the committed engine is what its sources make. The types of
-# the templates are checked where they are projects, in the step `packages`.
+# the templates are checked where they are projects, in the steps `packages` and `browser`.
 step_scripts() {
     local tools=clients/typescript/node_modules/.bin
     $tools/tsc -p script || return

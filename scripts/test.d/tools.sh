@@ -35,6 +35,7 @@ install_tools() {
     ! asked cluster measured || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer ip:iproute2)
     ! asked client scripts browser packages || wanted+=(npm:npm)
     ! asked browser packages || wanted+=(chromium:chromium)
+    ! asked browser || wanted+=(nginx:nginx-light)
     ! asked packages || wanted+=(systemd-analyze:systemd)
     ! asked shell || wanted+=(shellcheck:shellcheck)
     from_debian "${wanted[@]}" || return

@@ -129,8 +129,10 @@ export async function play(title, kind, height, body) {
   const browser = await chromium.launch({
     executablePath: process.env.CHROMIUM || "/usr/bin/chromium",
     headless: true,
+    // Playwright makes a new --user-data-dir, and passes --no-sandbox unless it is told otherwise. Root cannot have the sandbox.
+    chromiumSandbox: process.getuid() !== 0,
     args: [
-      "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+      "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
       "--disable-component-update", "--disable-sync",
     ],
   });

@@ -7,7 +7,7 @@ import { createRequire } from "node:module";
 const require = createRequire(import.meta.url);
 const [name, ...options] = process.argv.slice(2);
 if (!name || name.startsWith("-")) {
-  console.error("usage: npm create rookery NAME [-- --template realtime|turn-based|zone]");
+  console.error("usage: npm create rookery NAME [-- --template realtime|turn-based|zone|cards]");
   process.exit(64);
 }
 
@@ -25,4 +25,4 @@ function run(cwd, program, ...words) {
 run(".", process.execPath, require.resolve("rookery/rookery.mjs"), "new", name, "--lang", "ts", ...options);
 console.log(`${name} is written; installing the server into it`);
 run(name, "npm", "install", "--save-dev", "--save-exact", "--no-audit", "--no-fund", `rookery@${require("rookery/package.json").version}`);
-console.log(`Next:\n  cd ${name}\n  npx rookery dev    plays it in a browser, as two players\n  npm test           needs no server`);
+console.log(`Next:\n  cd ${name}\n  npm run dev        plays it in a browser, as two players\n  npm test           needs no server`);

@@ -26,7 +26,7 @@ use sdk::Dependency;
 /// Write a new game that passes its own tests: a crate of match logic, or a project in TypeScript with its web page.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  rookery new chess --template turn-based\n  rookery new racers --lang ts\n\nThe same match in C, \
+    after_help = "Example:\n  rookery new chess --template turn-based\n  rookery new racers --lang ts\n  rookery new eights --template cards\n\nThe same match in C, \
                         AssemblyScript, JavaScript and Python is in examples/languages\nof the repository, each a directory to copy."
 )]
 pub(super) struct New {
@@ -37,7 +37,13 @@ pub(super) struct New {
     #[arg(long, value_enum)]
     template: Option<Template>,
     /// The language of the match logic.
-    #[arg(long, value_enum, default_value_t, ignore_case = true)]
+    #[arg(
+        long,
+        value_enum,
+        default_value_t,
+        default_value_if("template", "cards", "ts"),
+        ignore_case = true
+    )]
     lang: Language,
     /// The SDK to depend on instead of the one in this binary: the directory of its sources, or a version on the registry.
     #[arg(long, value_name = "PATH|VERSION")]
@@ -53,6 +59,8 @@ pub(super) enum Template {
     Realtime,
     /// A place of a world that players walk through.
     Zone,
+    /// A card game with hidden hands and private rooms, in TypeScript with Vite and React.
+    Cards,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
@@ -93,6 +101,9 @@ pub(super) enum BadArgument {
 impl New {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         match self.lang {
+            Language::Rust if self.template == Some(Template::Cards) => {
+                Err(BadArgument::OnlyFor("--template cards", "TypeScript").into())
+            }
             Language::Rust => self.write_crate(),
             Language::Ts if self.sdk.is_some() => Err(BadArgument::OnlyFor("--sdk", "Rust").into()),
             Language::Ts => self.write_project(),
@@ -110,7 +121,12 @@ impl New {
             "{0} is a game in TypeScript. Next:\n  cd {0}",
             self.path.display()
         ));
-        say("  rookery dev     plays it in a browser, as two players");
+        say(match self.template {
+            Some(Template::Cards) => {
+                "  npm install     gets Vite and React\n  npm run dev     plays it in a browser, as two players"
+            }
+            _ => "  rookery dev     plays it in a browser, as two players",
+        });
         say("  rookery test    plays whole matches without a server");
         Ok(ExitCode::SUCCESS)
     }

@@ -1,4 +1,5 @@
-//! The projects of `rookery new --lang ts`: the games in `script/templates`, each with the common files there.
+//! The projects of `rookery new --lang ts`: the games in `script/templates`, each with the common files there. `cards` is a
+//! project of Vite, and has its own.
 
 use std::path::Path;
 
@@ -29,6 +30,28 @@ macro_rules! game {
 
 const COMMON: Files = files!("common", "README.md", "client/page.ts", "client/style.css");
 
+const CARDS: Files = files!(
+    "cards",
+    "README.md",
+    "dev.js",
+    "index.html",
+    "match.test.ts",
+    "match.ts",
+    "package-lock.json",
+    "package.json",
+    "shared/cards.ts",
+    "shared/types.ts",
+    "src/App.tsx",
+    "src/Card.tsx",
+    "src/Lobby.tsx",
+    "src/Table.tsx",
+    "src/game.ts",
+    "src/main.tsx",
+    "src/style.css",
+    "tsconfig.json",
+    "vite.config.ts"
+);
+
 /// The files, and what the README says of the game.
 fn game(template: Template) -> (Files, &'static str) {
     match template {
@@ -49,20 +72,24 @@ fn game(template: Template) -> (Files, &'static str) {
             game!("zone", "shared/world.ts", "world.toml"),
             "A hunt for gems in a world of three zones. Nodes need `--config world.toml` for it, which `rookery dev` finds by itself.",
         ),
+        Template::Cards => (CARDS, ""),
     }
 }
 
 pub(super) fn create(dir: &Path, name: &str, template: Template) -> anyhow::Result<()> {
     let (files, about) = game(template);
-    for (path, text) in files.iter().chain(COMMON) {
+    let has_own_package = template == Template::Cards;
+    for (path, text) in files.iter().chain(if has_own_package { &[] } else { COMMON }) {
         write(
             &dir.join(path),
             text.replace("\nGAME\n", &format!("\n{about}\n")).replace(NAME, name),
         )?;
     }
-    let scripts = json!({"dev": "rookery dev", "test": "rookery test", "build": "rookery build"});
-    let package = json!({"name": name, "private": true, "type": "module", "scripts": scripts});
-    write(&dir.join("package.json"), format!("{package:#}\n"))?;
+    if !has_own_package {
+        let scripts = json!({"dev": "rookery dev", "test": "rookery test", "build": "rookery build"});
+        let package = json!({"name": name, "private": true, "type": "module", "scripts": scripts});
+        write(&dir.join("package.json"), format!("{package:#}\n"))?;
+    }
     write(&dir.join(".gitignore"), IGNORED)?;
     types::write_for(
         &Script {

@@ -39,8 +39,8 @@ fn written(template: Template, dependency: &Dependency) -> BTreeMap<String, Stri
 
 #[test]
 fn a_new_crate_has_its_name_and_its_sdk_and_nothing_of_the_template_s() {
-    for template in Template::value_variants() {
-        let files = written(*template, &Dependency::Own);
+    for template in [Template::TurnBased, Template::Realtime, Template::Zone] {
+        let files = written(template, &Dependency::Own);
         for (path, text) in &files {
             let own = !path.starts_with(".rookery") && path != "Cargo.lock";
             assert!(!own || !text.contains("template-"), "{path} of {template:?}: {text}");
@@ -120,4 +120,22 @@ fn the_sdk_of_a_crate_is_replaced_as_a_whole() {
     renew().unwrap();
     assert!(!old.exists());
     assert_eq!(files_below(&dir.path().join(sdk::DIR)).len(), sdk::files().len());
+}
+
+#[test]
+fn the_card_game_is_written_whole_and_needs_no_language() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("eights");
+    let line = ["rookery", "new", path.to_str().unwrap(), "--template", "cards"];
+    assert_eq!(crate::run(line.map(Into::into).into_iter()), ExitCode::SUCCESS);
+    let template = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../script/templates/cards");
+    for file in files_below(&template) {
+        let text = std::fs::read_to_string(template.join(&file)).unwrap();
+        assert_eq!(
+            std::fs::read_to_string(path.join(&file)).unwrap(),
+            text.replace("template-game", "eights"),
+            "{file}"
+        );
+    }
+    assert!(path.join(".rookery/client/react.ts").is_file());
 }

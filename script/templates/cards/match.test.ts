@@ -1,0 +1,106 @@
+import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";
+import Eights, { HAND_SIZE, TURN_SECONDS } from "./match.ts";
+import { type Card, DECK } from "./shared/cards.ts";
+import type { Input } from "./shared/types.ts";
+
+/** A round that has begun. `seats[0]` has the turn. */
+function dealt({ seed = 1, names = ["Rook", "Wren"] } = {}) {
+  const host = new MockHost(Eights, { seed });
+  const seats = names.map((name) => host.join(name));
+  const spectator = host.join("Owl", { role: "spectator" });
+  for (const seat of seats) host.message(seat, { do: "ready" });
+  seats.push(...seats.splice(0, seats.indexOf(host.game.turn)));
+  return { host, seats, spectator };
+}
+
+/** Gives the player whose turn it is this hand, with the five of spades on the pile. */
+function arrange({ game }: MockHost<Eights>, hand: Card[]): void {
+  Object.assign(game, { pile: ["5S"], suit: "S" });
+  Object.assign(game.players.get(game.turn) ?? {}, { hand });
+}
+
+test("a card fits by suit or rank, and an eight names the suit", () => {
+  for (const [card, suit] of [
+    ["KS", "S"],
+    ["5H", "H"],
+    ["8C", "D"],
+  ] as const) {
+    const { host, seats } = dealt();
+    arrange(host, [card, "2C"]);
+    host.message(seats[0], { do: "play", card, suit: "D" });
+    const table = host.published("table");
+    assertEqual([table?.top, table?.suit, table?.turn], [card, suit, seats[1]]);
+  }
+});
+
+test("what is no legal move is refused and changes nothing", () => {
+  const { host, seats, spectator } = dealt();
+  arrange(host, ["2C", "8C"]);
+  const before = host.published("table");
+  for (const [seat, input, refused] of [
+    [seats[1], { do: "draw" }, "It is not your turn"],
+    [spectator, { do: "draw" }, "Spectators only watch"],
+    [seats[0], { do: "play", card: "KS" }, "You do not have that card"],
+    [seats[0], { do: "play", card: "2C" }, "That card does not fit"],
+    [seats[0], { do: "play", card: "8C", suit: "X" }, "An eight names a suit"],
+    [seats[0], { do: "ready" }, "The round has begun"],
+    [seats[0], null, "That is no move"],
+  ] as const) {
+    host.message(seat, input as Input);
+    assertEqual(host.heard(seat), [{ refused }]);
+  }
+  assertEqual(host.published("table"), before);
+});
+
+test("the clock counts down, and then moves for the player", () => {
+  const { host, seats } = dealt();
+  arrange(host, ["2C"]);
+  host.advance((TURN_SECONDS - 1) * 1000);
+  assertEqual([host.published("clock")?.left, host.game.turn], [1, seats[0]]);
+  host.advance(1000);
+  assertEqual([host.published("clock")?.left, host.game.turn], [TURN_SECONDS, seats[1]]);
+  assertEqual(host.published("hand", seats[0])?.length, 2);
+});
+
+test("through whole rounds no card is lost, and each hand is shown to its seat alone", () => {
+  for (let seed = 1; seed <= 5; seed++) {
+    const { host, spectator } = dealt({ seed, names: ["Rook", "Wren", "Jay"] });
+    host.upgrade();
+    while (host.game.turn) {
+      const { players, stock, pile } = host.game;
+      const hidden = [...stock, ...[...players.values()].flatMap(({ hand }) => hand)];
+      assertEqual([...hidden, ...pile].sort(), [...DECK].sort());
+      for (const [seat, { hand }] of players) assertEqual(host.published("hand", seat), hand);
+      const open = JSON.stringify([host.published("table"), host.published("hand"), host.published("hand", spectator)]);
+      assert(!hidden.some((card) => open.includes(`"${card}"`)), `a hidden card is in ${open}`);
+      host.advance(TURN_SECONDS * 1000);
+    }
+    assert(host.published("table")?.winner);
+  }
+});
+
+test("a rematch begins when all want it, and the wins are kept", () => {
+  const { host, seats } = dealt();
+  assertThrows(() => host.join("Late"), "closed");
+  arrange(host, ["KS"]);
+  host.message(seats[0], { do: "play", card: "KS" });
+  host.message(seats[0], { do: "ready" });
+  assertEqual([host.game.turn, host.published("clock")], [0, undefined]);
+  host.message(seats[1], { do: "ready" });
+  const players = seats.map((seat) => host.published("table")?.players.find((player) => player.seat === seat));
+  assertEqual(
+    players.map((player) => [player?.cards, player?.wins]),
+    [
+      [HAND_SIZE, 1],
+      [HAND_SIZE, 0],
+    ],
+  );
+});
+
+test("whoever leaves passes the turn on, and the last one at the table wins", () => {
+  const { host, seats } = dealt({ names: ["Rook", "Wren", "Jay"] });
+  host.leave(seats[0]);
+  assertEqual(host.game.turn, seats[1]);
+  host.leave(seats[2]);
+  assertEqual(host.published("table")?.winner, host.game.players.get(seats[1])?.name);
+});

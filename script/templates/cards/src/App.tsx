@@ -1,0 +1,107 @@
+// The URL says where the player is, so a reload or a link leads back there: #quick, #play/CODE or #watch/CODE.
+
+import { RookeryError } from "@rookery/client";
+import { useLink, useMatch } from "@rookery/client/react";
+import { type ReactNode, useState, useSyncExternalStore } from "react";
+import { name, type Types } from "rookery/game";
+import { game } from "./game.ts";
+import { Lobby } from "./Lobby.tsx";
+import { Table } from "./Table.tsx";
+
+/** The longest text that is shown as a code. A quick game has only its id. */
+const CODE_LENGTH = 8;
+
+const REFUSALS: Record<string, string> = {
+  "match.not_found": "There is no room with this code.",
+  "match.full": "This room is full.",
+  "match.closed": "A round is under way, or the room has closed.",
+};
+
+function onHashChange(changed: () => void): () => void {
+  addEventListener("hashchange", changed);
+  return () => removeEventListener("hashchange", changed);
+}
+
+export function App() {
+  const [, way, code] = /^#(quick|play|watch)\/?(.*)/.exec(useSyncExternalStore(onHashChange, () => location.hash)) ?? [];
+  const link = useLink(game);
+  return (
+    <>
+      {link !== "online" && <output className="link">{link === "offline" ? "Offline. Reload the page." : "Connecting…"}</output>}
+      {way ? <Room way={way} code={code} /> : <Lobby />}
+    </>
+  );
+}
+
+function Room({ way, code }: { way: string; code: string }) {
+  const [attempt, setAttempt] = useState(0);
+  const { match, error } = useMatch<Types>(
+    game,
+    async (signal) => {
+      if (way !== "quick") return game.join(code, null, { signal, role: way === "watch" ? "spectator" : "player" });
+      // A quick game is remembered for a reload, in the history's entry: a new URL would leave it and join again.
+      const last = history.state && (await game.join<Types>(history.state, null, { signal }).catch(() => undefined));
+      const found = last || (await game.quick<Types>(name, null, { signal }));
+      history.replaceState(found.id, "");
+      return found;
+    },
+    [way, code, attempt],
+  );
+  const again = (text: string) => (
+    <button type="button" onClick={() => setAttempt(attempt + 1)}>
+      {text}
+    </button>
+  );
+  const leave = <a href="#lobby">Leave</a>;
+  if (error) {
+    return (
+      <Notice text={(error instanceof RookeryError && REFUSALS[error.code]) || error.message}>
+        {again("Try again")}
+        {way === "play" && <a href={`#watch/${code}`}>Watch</a>}
+        {leave}
+      </Notice>
+    );
+  }
+  if (!match) return <Notice text="Finding your seat…">{leave}</Notice>;
+  if (match.isOver) {
+    return (
+      <Notice text="Your seat is in another tab now, or the room has closed.">
+        {again("Play here")}
+        {leave}
+      </Notice>
+    );
+  }
+  return (
+    <>
+      <header>
+        {code.length === CODE_LENGTH ? (
+          <p>
+            Room <strong className="code">{code.toUpperCase()}</strong>
+          </p>
+        ) : (
+          <p>Quick game</p>
+        )}
+        <a href={`#watch/${code || match.id}`} onClick={(event) => share(event.currentTarget.href, event)}>
+          Link for spectators
+        </a>
+        {leave}
+      </header>
+      <Table match={match} />
+    </>
+  );
+}
+
+/** Shows a link to copy. Following it would give up the seat. */
+function share(url: string, click: { preventDefault(): void }): void {
+  click.preventDefault();
+  prompt("Whoever opens this link watches the game:", url.replace(location.search, ""));
+}
+
+export function Notice({ text, children }: { text: string; children: ReactNode }) {
+  return (
+    <section className="panel">
+      <p role="status">{text}</p>
+      {children}
+    </section>
+  );
+}

@@ -1,0 +1,24 @@
+import react from "@vitejs/plugin-react";
+import { defineConfig } from "vite";
+
+// A node lets browsers keep a file for good if its name ends in 16 hexadecimal digits.
+const HASHED = "assets/[name]-[hash:16]";
+
+export default defineConfig({
+  plugins: [react()],
+  // Relative links work under any path.
+  base: "./",
+  clearScreen: false,
+  // `@rookery/client` and `rookery/game` are in .rookery/, as tsconfig.json says.
+  resolve: { tsconfigPaths: true },
+  build: {
+    rolldownOptions: {
+      output: {
+        hashCharacters: "hex",
+        entryFileNames: `${HASHED}.js`,
+        chunkFileNames: `${HASHED}.js`,
+        assetFileNames: `${HASHED}[extname]`,
+      },
+    },
+  },
+});
