@@ -16,6 +16,11 @@ const SOURCE_BYTES_MAX: u64 = 64 << 20;
 const NAME_BYTES_MAX: usize = 200;
 
 impl Project {
+    /// The name that a module has among the files of [`Project::page`].
+    pub fn page_file(module: &str) -> String {
+        file_name(module)
+    }
+
     /// Files by their names. Each of `entries` is the name of one of them, and the author's file that it runs and exports. `packages` has
     /// what may be imported, and its JavaScript.
     pub fn page(

@@ -41,8 +41,8 @@ mod cluster {
     mod registry;
     mod replicated;
     mod resuming;
-    mod rooms;
     mod rolling_back;
+    mod rooms;
     mod rotation;
     mod saying;
     mod seats;

@@ -22,7 +22,7 @@ use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::matches::scan;
 use rookery_runtime::wasm::Module;
 
-use crate::trial::{Portable, with_last_words};
+use crate::trial::Portable;
 
 /// A match as it was saved for its upgrade, and what has happened since.
 #[derive(Debug, Clone)]
@@ -118,7 +118,7 @@ impl SinceUpgrade {
                 &mut applied,
             );
             if let Some(failure) = &applied.failure {
-                return Err(with_last_words(format!("it fails at event {no}: {failure}"), &applied));
+                return Err(format!("it fails at event {no}: {failure}{}", failure.frames()));
             }
             if copy.part().is_finishing() || must_agree && applied.record.outcome != outcome {
                 return Err(format!("the versions decide differently at event {no}"));
@@ -163,9 +163,13 @@ impl Rollback {
         let mut applied = Applied::default();
         copy.apply(part.now_ms(), Event::Save, &mut applied);
         let state = applied.saved.take();
+        let why = applied
+            .failure
+            .map(|failure| format!(": {failure}"))
+            .unwrap_or_default();
         let saved = Saved {
             by: old.manifest().version.clone(),
-            state: state.ok_or_else(|| with_last_words("it cannot save afterwards", &applied))?,
+            state: state.ok_or_else(|| format!("it cannot save afterwards{why}"))?,
         };
         Ok(RollbackPlan {
             event_no: part.event_no(),

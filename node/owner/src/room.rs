@@ -21,11 +21,11 @@ mod mail;
 mod missed;
 mod repeats;
 mod resume;
+mod retries;
 mod saving;
 mod schedule;
-mod tick_pace;
-mod retries;
 mod signals;
+mod tick_pace;
 mod watch;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -43,9 +43,9 @@ pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState}
 pub use self::mail::Absence;
 use self::mail::Mailbox;
 use self::repeats::Repeats;
-use self::tick_pace::TickPace;
 pub use self::saving::SaveHealth;
 use self::saving::SaveMode;
+use self::tick_pace::TickPace;
 use self::watch::Upgraded;
 use super::log_limit::LogLimiter;
 use super::save_schedule::SaveSchedule;

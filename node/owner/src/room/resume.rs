@@ -11,7 +11,7 @@ use rookery_protocol::peer::HandedStream;
 use super::gateways::STREAMS_MAX;
 use super::{HandedRoom, MatchEnd, Phase, Resumption, Room, RoomEffect, head_of, tick_ms_of};
 use crate::stream::Stream;
-use crate::trial::{Portable, with_last_words};
+use crate::trial::Portable;
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::{Event, Topic};
 use rookery_runtime::matches::machine::{IncludeRing, NotUpgraded, Saved};
@@ -111,7 +111,8 @@ impl Room {
     /// Has another version load this state. The caller handles the results of that event.
     pub(super) fn switch(&mut self, now_ms: u64, module: &Module, saved: Saved) -> Result<(), String> {
         if let Err(why) = self.game.upgrade(now_ms, module, saved, &mut self.applied) {
-            return Err(with_last_words(why, &std::mem::take(&mut self.applied)));
+            std::mem::take(&mut self.applied);
+            return Err(why.to_string());
         }
         self.config.version = module.manifest().version.as_str().into();
         self.is_changed = true;

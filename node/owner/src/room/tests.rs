@@ -2,8 +2,8 @@
 //! saved. The ordinary exchange between rooms and gateways is tested by `session::simulation`.
 
 mod effects;
-mod images;
 mod ending;
+mod images;
 mod replicated;
 mod returning;
 mod versions;
