@@ -78,7 +78,7 @@ impl Matches {
                 "only the server creates matches of this module",
             ));
         }
-        self.create_published(published, Some(player), request).await
+        self.create_published(published, Some(player), request, code).await
     }
 
     /// Creates a match for an operator, also of a module that only the server may create.
@@ -87,7 +87,7 @@ impl Matches {
     /// As [`Matches::create`].
     pub async fn create_for_operator(self: &Arc<Self>, request: CreateRequest) -> Result<MatchId, Refusal> {
         let published = self.modules().resolve(&request.module).await?;
-        self.create_published(published, None, request).await
+        self.create_published(published, None, request, None).await
     }
 
     async fn create_published(
@@ -95,6 +95,7 @@ impl Matches {
         published: Published,
         creator: Option<PlayerId>,
         request: CreateRequest,
+        code: Option<String>,
     ) -> Result<MatchId, Refusal> {
         if let Some(name) = &request.name
             && !is_match_name(name)
