@@ -42,7 +42,11 @@ impl Files {
         self.look_for(path).ok_or("is not there")?;
         let text = (self.read)(path)?;
         let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
-        Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+        // Each build reads megabytes of packages, which seldom have one.
+        match text.contains('\r') {
+            true => Ok(text.replace("\r\n", "\n").replace('\r', "\n")),
+            false => Ok(text.into()),
+        }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {

@@ -39,9 +39,9 @@ pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState}
 pub use self::mail::Absence;
 use self::mail::Mailbox;
 use self::repeats::Repeats;
-use self::tick_pace::TickPace;
 pub use self::saving::SaveHealth;
 use self::saving::SaveMode;
+use self::tick_pace::TickPace;
 use super::log_limit::LogLimiter;
 use super::save_schedule::SaveSchedule;
 use super::stream::Stream;
