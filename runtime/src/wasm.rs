@@ -20,6 +20,7 @@ pub mod manifest;
 pub mod module;
 pub mod preinit;
 pub mod profile;
+mod sampler;
 mod sections;
 mod shared_code;
 mod spares;

@@ -14,7 +14,7 @@ use wasmtime::component::WasmList;
 
 use self::call::{Call, Undo};
 use self::guard::ResourceGuard;
-use super::profile::Samples;
+use super::sampler::Sampler;
 use super::stack::Stack;
 use super::trap::Failure;
 use crate::matches::effect::Effect;
@@ -61,7 +61,7 @@ pub struct HostState {
     /// Of a guest that is an interpreter.
     pub(super) stack: Option<Box<Stack>>,
     /// While the match is profiled.
-    pub(crate) samples: Option<Box<Samples>>,
+    pub(crate) samples: Option<Box<Sampler>>,
 }
 
 /// The peak usage of single calls of this instance.

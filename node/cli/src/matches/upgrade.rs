@@ -18,7 +18,7 @@ use crate::say;
 /// next minute returns to its old version.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Examples:\n  rookery match upgrade village/square\n  rookery match upgrade --all --module arena"
+    after_help = "Example:\n  rookery match upgrade village/square\n  rookery match upgrade --all --module arena"
 )]
 pub(super) struct Upgrade {
     /// The match's id or name.

@@ -29,6 +29,8 @@ const SOURCES: &[(&str, &str)] = sources!(
     "src/mock/tests.rs",
     "src/payload.rs",
     "src/state.rs",
+    "src/state/check.rs",
+    "src/state/tests.rs",
     "src/types.rs",
     "wit/match.wit"
 );

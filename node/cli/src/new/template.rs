@@ -104,7 +104,8 @@ mod tests {
     #[test]
     fn the_profile_of_a_new_crate_is_that_of_the_templates() {
         let workspace: toml::Table = include_str!("../../../../examples/Cargo.toml").parse().unwrap();
-        let root: toml::Table = ROOT.parse().unwrap();
+        // The examples are part of the binary, and do without the names of their functions.
+        let root: toml::Table = ROOT.replace(r#"strip = "debuginfo""#, "strip = true").parse().unwrap();
         assert_eq!(root["profile"], workspace["profile"]);
     }
 

@@ -241,7 +241,7 @@ async fn what_somebody_has_written_into_the_store_does_not_run() {
     let signature = signature(&world.others, &evil).unwrap();
     world
         .tamper(&format!(
-            "insert into modules select '{digest}', 'duel', '6.6.6', manifest, x'{hex}', 1 from modules limit 1;
+            "insert into modules select '{digest}', 'duel', '6.6.6', manifest, x'{hex}', 1, null from modules limit 1;
              update module_heads set digest = '{digest}' where name = 'duel';
              insert into module_signatures values ('{digest}', '{signature}', '{}', 1)",
             world.ours.public().id()
@@ -334,7 +334,7 @@ async fn what_is_published_is_compiled_ahead_of_its_use_and_what_nothing_needs_i
     let new_digest = publish(&writer, &new, signature(&world.ours, &new)).await.unwrap();
     world
         .tamper(&format!(
-            "insert into modules select '{evil}', 'evil', version, manifest, component, 9 from modules limit 1;
+            "insert into modules select '{evil}', 'evil', version, manifest, component, 9, null from modules limit 1;
              insert into module_heads values ('evil', '{evil}', 9)",
             evil = Digest([0xee; 32])
         ))

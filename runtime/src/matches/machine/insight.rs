@@ -49,11 +49,12 @@ impl Match {
 
     /// Adds samples of this match's calls to those of another match of its module.
     pub fn continue_profile(&mut self, samples: Samples) {
-        self.host().samples = Some(Box::new(samples));
+        self.host().samples = Some(samples.sampler);
     }
 
     /// None if the match was not sampled, or has got another version of its module since.
     pub fn end_profile(&mut self) -> Option<Samples> {
-        self.host().samples.take().map(|samples| *samples)
+        let (module, sampler) = (self.module.clone(), self.host().samples.take()?);
+        Some(Samples { module, sampler })
     }
 }
