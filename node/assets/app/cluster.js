@@ -246,9 +246,10 @@ function text(content, x, y, kind, anchor = "start") {
 
 /** Shrinks the lines of a node's box that are too long for it. Their length depends on the visitor's fonts. */
 function fit(box) {
-  const right = box.querySelector(".box").x.baseVal.value + BOX.width - 8;
-  for (const line of box.querySelectorAll(".name, .soft")) {
-    const [room, length] = [right - Number(line.getAttribute("x")), line.getComputedTextLength()];
+  const left = box.querySelector(".box").x.baseVal.value;
+  for (const line of box.querySelectorAll("text")) {
+    const [x, length] = [Number(line.getAttribute("x")), line.getComputedTextLength()];
+    const room = line.getAttribute("text-anchor") === "end" ? x - left : left + BOX.width - 8 - x;
     if (length <= room) continue;
     line.style.fontSize = `${(parseFloat(getComputedStyle(line).fontSize) * room) / length}px`;
     line.setAttribute("textLength", room);
