@@ -227,7 +227,7 @@ async function picture(stage, tabs, file) {
 async function developing({ stage, shop, out }) {
   const { check } = stage;
   const job = shop.start(`cd eights && npm run dev -- . ../ticks.ts '${ECHO}' --port 0`);
-  const [, ops, url] = await job.says(/ops=(\S+)\nopen (\S+)/);
+  const [, client, ops, url] = await job.says(/client=(\S+) .* ops=(\S+)\nopen (\S+)/);
   const { page } = await stage.tab("the view", { colorScheme: "dark", viewport: { width: 1280, height: 860 } });
   await page.goto(url);
   const frames = ["Rook", "Wren"].map((name) => page.frameLocator(`[title=${name}]`));
@@ -283,6 +283,14 @@ async function developing({ stage, shop, out }) {
     await shows(cards[1], ".value summary", /"of":90/);
     const { matches } = await (await fetch(`http://${ops}/v1/matches?module=eights`)).json();
     expect(matches.length === 1 && matches[0].players === 2, JSON.stringify(matches));
+  });
+  await check("the node's playground makes a match of the module that is chosen", async () => {
+    await page.goto(`http://${client}/dev`);
+    await page.getByLabel("Module").selectOption("ticks");
+    await press(page, "New match");
+    const id = await eventually("a match", () => page.locator("body").getAttribute("data-match"));
+    const { module } = await (await fetch(`http://${ops}/v1/matches/${id}`)).json();
+    expect(module === "ticks", module);
   });
   await page.close();
   await check("Ctrl-C ends Vite and the node", async () => {

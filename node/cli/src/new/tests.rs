@@ -127,7 +127,7 @@ fn the_card_game_is_written_whole_and_needs_no_language() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("eights");
     let line = ["rookery", "new", path.to_str().unwrap(), "--template", "cards"];
-    assert_eq!(crate::run(line.map(Into::into).into_iter()), ExitCode::SUCCESS);
+    assert_eq!(crate::run(line.map(Into::into)), ExitCode::SUCCESS);
     let template = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../script/templates/cards");
     for file in files_below(&template) {
         let text = std::fs::read_to_string(template.join(&file)).unwrap();
