@@ -36,6 +36,8 @@ export class Visit {
    */
   constructor(hooks) {
     this.#hooks = hooks;
+    // A duplicated tab is meant to be a new guest, and a demo's guests have nothing to lose.
+    this.game.on("error", (error) => error.code !== "account_replaced" && console.warn(error));
     this.game.on("link", (state, why) => this.#linked(state, why));
     setInterval(() => this.#measure(), PING_EVERY_MS);
   }
