@@ -31,7 +31,7 @@ use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::task::TaskTracker;
 
-pub use self::callbacks::{Callbacks, EffectOf};
+pub use self::callbacks::{Callbacks, EffectOf, ImageToSave};
 use self::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
 pub use self::command::{Frozen, Seats, Switch};
 pub use self::new_match::{NewMatch, Origin, Restored};

@@ -13,8 +13,7 @@ use rookery_protocol::MatchId;
 use rookery_store::{Save, StoreError};
 use tokio::sync::{Notify, mpsc, watch};
 
-pub use self::images::ImageToSave;
-use super::executor::Executor;
+use super::executor::{Executor, ImageToSave};
 
 /// States that wait. A match has only one save in progress. When the queue is full a state is refused, and the match is
 /// saved again an interval later.

@@ -142,7 +142,7 @@ async fn with_keys_a_cluster_runs_what_one_of_them_signed_and_nothing_else() {
         &cluster,
         &format!(
             "begin immediate;
-             insert into modules select '{digest}', 'evil', '6.6.6', manifest, x'{}', 1 from modules limit 1;
+             insert into modules select '{digest}', 'evil', '6.6.6', manifest, x'{}', 1, null from modules limit 1;
              insert into module_heads values ('evil', '{digest}', 1);
              insert into module_signatures values ('{digest}', '{id}', '{text}', 1);
              update modules set component = x'{}' where name = 'echo';

@@ -3,17 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use rookery_cluster::directory::Tenure;
 use rookery_protocol::peer::{Down, MailMessage, MatchFailure, Receipt};
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::recording::MatchCapture;
+use rookery_runtime::wasm::Image;
 use rookery_store::Save;
 
 use crate::primary::PrimaryIo;
 use crate::room::MatchEnd;
-use crate::saver::ImageToSave;
 
 /// Called from executor threads: no method may block.
 pub trait Callbacks: Send + Sync + 'static {
@@ -78,4 +79,15 @@ pub struct EffectOf {
     pub module: Arc<str>,
     pub id: EffectId,
     pub effect: Effect,
+}
+
+/// An image on its way to the store. It shares its pages with the match, and is encoded when its turn has come.
+#[derive(Debug, Clone)]
+pub struct ImageToSave {
+    pub id: MatchId,
+    pub epoch: u64,
+    pub event: u64,
+    pub image: Image,
+    /// The host's part, encoded.
+    pub part: Bytes,
 }

@@ -70,7 +70,7 @@ impl Callbacks for Recorder {
         self.effects.lock().push(wanted);
     }
     fn forget_effects(&self, _: MatchId, _: EffectId) {}
-    fn save_image(&self, _: crate::saver::ImageToSave) -> bool {
+    fn save_image(&self, _: ImageToSave) -> bool {
         true
     }
 

@@ -34,13 +34,12 @@ use self::owned::Owned;
 use self::station::Station;
 use self::tallies::Tallies;
 use self::wakes::Wakes;
-use super::callbacks::Callbacks;
+use super::callbacks::{Callbacks, ImageToSave};
 use super::command::{Command, ControlCommand, EachMatch};
 use super::id_map::IdMap;
 use super::shard::{Shard, Threads};
 use crate::fence::{Fence, Holds};
 use crate::room::{Room, RoomEffect};
-use crate::saver::ImageToSave;
 use crate::throttle::CutOn;
 
 /// Commands taken between two checks for due wake-ups.

@@ -4,28 +4,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bytes::Bytes;
 use rookery_protocol::MatchId;
-use rookery_runtime::wasm::Image;
 use rookery_store::ImageSave;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::{GROUP_BYTES_MAX, Progress, Writer};
+use crate::executor::ImageToSave;
 
 /// Images in one transaction. Each is a statement of its own.
 const GROUP_LEN_MAX: usize = 32;
-
-/// An image on its way to the store. It shares its pages with the match, and is encoded when its turn has come.
-#[derive(Debug, Clone)]
-pub struct ImageToSave {
-    pub id: MatchId,
-    pub epoch: u64,
-    pub event: u64,
-    pub image: Image,
-    /// The host's part, encoded.
-    pub part: Bytes,
-}
 
 impl ImageToSave {
     fn bytes(&self) -> usize {

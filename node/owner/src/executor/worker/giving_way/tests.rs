@@ -76,7 +76,7 @@ async fn is_cut_later(executor: Executor, recorder: Arc<Recorder>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn commands_behind_a_long_call_and_tasks_beside_it_do_not_wait() {
-    let (executor, recorder) = beside(Guest::new("odd").on("join", &format!("{LOOP} (call $ok)"))).await;
+    let (executor, recorder) = beside(Guest::new("odd").on("join", format!("{LOOP} (call $ok)"))).await;
     // The thread sleeps by then, so a task makes the call.
     tokio::time::sleep(super::NOT_BRIEF_FOR + Duration::from_millis(100)).await;
     assert!(executor.up(life(), join(2)) && executor.up(life(), join(1)));
