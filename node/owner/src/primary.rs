@@ -11,6 +11,7 @@
 mod refresh;
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::time::Duration;
 
 use rookery_ownership::lease::Moment;
@@ -36,6 +37,9 @@ const TELL_AFTER_MS: u64 = 1_500;
 
 /// How long the next owner may take to get its copy.
 const MOVE_WITHIN_MS: u64 = 25_000;
+
+/// After a call of this length or more, time-outs that fell into it wait as long again: the backup's answer has not been looked at yet.
+const HEARS_WITHIN_MS: u64 = 50;
 
 /// What the machine of an owner takes.
 pub type OwnerInput = Input<NodeLife, Changes>;
@@ -129,8 +133,10 @@ pub struct Primary {
     first_backup_by_ms: Option<u64>,
     moving: Option<Move>,
     refresh: RefreshSchedule,
-    /// The time that events have taken since the last pass. An answer that came meanwhile still waits in the thread's inbox.
+    /// The time that events have taken since the last pass.
     busy: Duration,
+    /// From the beginning of the last long call until a moment after its end. An answer that came then may still wait in an inbox.
+    deaf_ms: Range<u64>,
     is_stopped: bool,
 }
 
@@ -162,6 +168,7 @@ impl Primary {
             moving: None,
             refresh: RefreshSchedule::default(),
             busy: Duration::ZERO,
+            deaf_ms: 0..0,
             is_stopped: false,
         }
     }
@@ -315,8 +322,16 @@ impl Primary {
 
     fn wake(&mut self, moment: Moment, room: &mut Room, io: &dyn PrimaryIo) {
         let now_ms = moment.now_ms;
-        let listened_ms = now_ms.saturating_sub(std::mem::take(&mut self.busy).as_millis() as u64);
-        if self.owner.next_wake_ms().is_some_and(|wake_ms| listened_ms >= wake_ms) {
+        let busy_ms = std::mem::take(&mut self.busy).as_millis() as u64;
+        if busy_ms >= HEARS_WITHIN_MS {
+            self.deaf_ms = now_ms.saturating_sub(busy_ms)..now_ms + HEARS_WITHIN_MS;
+        }
+        let is_excused = |wake_ms| self.deaf_ms.contains(&wake_ms) && self.deaf_ms.contains(&now_ms);
+        if self
+            .owner
+            .next_wake_ms()
+            .is_some_and(|wake_ms| now_ms >= wake_ms && !is_excused(wake_ms))
+        {
             self.step(moment, Input::Wake, room, io);
         }
         if let Some(moving) = &mut self.moving

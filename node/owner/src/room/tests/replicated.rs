@@ -207,3 +207,27 @@ fn a_copy_knows_which_inputs_failed_and_undoes_later_failures() {
         });
     assert_eq!((failed.collect(), next.match_end()), (vec![2, 4], None));
 }
+
+#[test]
+fn the_backups_answer_is_waited_for_a_moment_after_a_long_call_of_the_owner() {
+    let mut owning = Owning::new();
+    owning.pass(false);
+    owning.answer_swap();
+    owning.claim(1);
+    owning.pass(false);
+    let due_ms = owning.primary.machine().next_wake_ms().expect("an answer is due");
+    owning.primary.took(Duration::from_secs(2));
+    for (now_ms, is_still_due) in [(2_000, true), (2_001, true), (2_050, false)] {
+        let pass = Pass {
+            moment: Moment::without_lease(now_ms),
+            is_writing: false,
+            is_frozen: false,
+        };
+        owning.primary.replicate(pass, &mut owning.room, &owning.asked);
+        assert_eq!(
+            owning.primary.machine().next_wake_ms() == Some(due_ms),
+            is_still_due,
+            "{now_ms}"
+        );
+    }
+}
