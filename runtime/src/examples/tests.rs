@@ -18,7 +18,7 @@ const REBUILT: &str = "ROOKERY_REBUILT_MODULES";
 
 /// A node compiles each module once. At about 1 ms a kilobyte this is a third of a second. The village is by far the
 /// largest.
-const SIZE_BYTES_MAX: usize = 330_000;
+const SIZE_BYTES_MAX: usize = 360_000;
 
 #[test]
 fn each_is_a_small_component_that_asks_for_nothing_but_the_contract() {

@@ -77,7 +77,8 @@ async fn killed_nodes_lose_nothing_by_default() {
 async fn an_owner_that_was_stopped_or_cut_off_is_never_heard_beside_the_next_one() {
     const OWNER: usize = 2;
     let relays = Relays::start(3).await;
-    let builder = three_nodes().postgres();
+    // Only who began on that node may be reset: nobody else is to be sent there.
+    let builder = three_nodes().postgres().set("cluster.rebalance", false);
     let mut cluster = builder.on(&relays).start().await;
     let store = StoreLine::of(&mut cluster, OWNER).await;
     let mut crowd = Crowd::seat(&cluster, size(3, 30), 0, Resets::OfPlayersOn(OWNER)).await;

@@ -219,7 +219,9 @@ async fn events(cluster: &TestCluster) -> f64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_abuse_in_every_call_is_cut_off_and_the_matches_beside_it_keep_their_tick() {
+    // Enough for a call to give way and go on. With the default budgets each round of `loop` would take five seconds.
     let cluster = TestCluster::builder(1)
+        .set("limits.match_cpu", "25ms")
         .set("matches.empty_after", "1h")
         .set("limits.control", "100000/s burst 100000")
         .start()

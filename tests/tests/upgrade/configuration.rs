@@ -154,7 +154,9 @@ fn variable(key: &str, value: &Value) -> Option<(String, String)> {
 
 fn assert_same(what: &str, then: &BTreeMap<String, Value>, now: &BTreeMap<String, Value>) {
     let mut comparison = Comparison::of_the_same(&[]);
-    for (key, then) in then {
+    // A time that is not set is longer now. The files set another one than this.
+    let is_old_default = |key: &str, then: &Value| key == "limits.match_cpu" && then == "10ms";
+    for (key, then) in then.iter().filter(|(key, then)| !is_old_default(key, then)) {
         comparison.compare(&format!("{what}: {key}"), then, now.get(key).unwrap_or(&Value::Null));
     }
     comparison.assert_nothing_is_lost();

@@ -152,7 +152,12 @@ async fn check(builder: Builder, released: Released) {
 
     restart(&mut cluster, &released.program()).await;
     let seen_by_then = play(SEEN, &cluster).await;
-    assert_all_is_there("the released version after this one", &seen, &seen_by_then);
+    // Against its own answers: it does not know the fields that this version adds.
+    assert_all_is_there("the released version after this one", &left, &seen_by_then);
+    assert!(
+        count(&seen_by_then) > count(&seen),
+        "the zone went back with the version"
+    );
 
     restart(&mut cluster, rookery_binary()).await;
     assert_nothing_is_refused(&play(PLAYED_ON, &cluster).await);

@@ -173,8 +173,7 @@ impl SharedThread {
     }
 }
 
-/// How often the match ticked between the first and the last of this many cut-off calls of other matches on its thread.
-/// `set_off` triggers those calls.
+/// How often the match ticked until this many calls of other matches of its thread were cut off. `set_off` triggers those calls.
 async fn ticks_beside(looper: Guest, failures: u64, set_off: impl FnOnce(&Executor)) -> u64 {
     let engine = Engine::new(EngineConfig::default()).unwrap();
     let looper = engine.compile(&looper.component()).unwrap();
@@ -187,6 +186,7 @@ async fn ticks_beside(looper: Guest, failures: u64, set_off: impl FnOnce(&Execut
             .unwrap();
     }
     (1..=LOOPERS).for_each(|number| executor.release(MatchId::from_u128(number.into())));
+    let before = thread.recorder.ticker.events.get();
     set_off(executor);
     let deadline = Instant::now() + Duration::from_secs(120);
     let ticks = loop {
@@ -198,7 +198,7 @@ async fn ticks_beside(looper: Guest, failures: u64, set_off: impl FnOnce(&Execut
         tokio::time::sleep(Duration::from_millis(10)).await;
     };
     thread.stop().await;
-    ticks[ticks.len() - 1] - ticks[0]
+    ticks[ticks.len() - 1] - before
 }
 
 /// A call that is cut off has used at least 10 ms of processor time, so six ticks fall due meanwhile even on the

@@ -1,6 +1,8 @@
 //! Failures and profiles of scripts name the author's functions and lines.
 
-use super::{Applied, Event, class, engine, module, of_text, started};
+use parking_lot::Mutex;
+
+use super::{Applied, BUDGET, ENGINE, Event, class, engine, module, of_text, project, started};
 
 const TEXT: &str = "type Unused = 1;
 function spin(): never {
@@ -131,5 +133,28 @@ fn a_check_says_what_a_node_would_do_about_slow_calls() {
     assert!(
         text.contains("more than 2 ms of CPU time in one call\n    at tick (match.ts:1:"),
         "{text}"
+    );
+}
+
+#[test]
+fn a_test_is_warned_once_of_each_call_that_a_node_would_have_cut() {
+    static SAID: Mutex<String> = Mutex::new(String::new());
+    let text = "import { MockHost, test } from 'rookery/testing';
+        class Game { static manifest = { name: 'a', cpuMs: 1 };
+          message(ctx, from, [turns, lines]) { while (turns--); while (lines--) console.log(); } }
+        test('plays', () => { const host = new MockHost(Game), seat = host.join('a');
+          for (const input of [[0, 100], [0, 101], [0, 102], [2e6, 0]]) host.message(seat, input); });";
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("a.test.ts"), text).unwrap();
+    let bundle = project(dir.path()).tests(&["a.test.ts".into()]).unwrap();
+    let ran = engine().run_tests(ENGINE, &bundle, BUDGET, |line| SAID.lock().push_str(line));
+    let said = SAID.lock();
+    assert!(
+        ran.is_ok() && said.contains("ms of CPU time: a node would have cut it at 1"),
+        "{said}"
+    );
+    assert!(
+        said.matches("log lines").count() == 1 && said.contains("used 101 log lines"),
+        "{said}"
     );
 }
