@@ -75,15 +75,12 @@ async function racers(scene) {
     await both("#status", /of 8/);
     await shows(page, "#fault", /^$/);
   });
-  await check("a tick that throws a hundred times is shown with file and line, and the match plays on", async () => {
-    const fault = "if (this.racers.size > 1) throw new Error('<b>boom</b>');";
+  const fault = "if (this.racers.size > 1) throw new Error('<b>boom</b>');";
+  await check("a version whose tick throws is refused with file and line, and the match plays on", async () => {
     const line = author.edit("racers/match.ts", "const countdown", `${fault} const countdown`);
-    const place = `Error: <b>boom</b>\\n    at tick \\(match.ts:${line}:\\d+\\)`;
-    await job.says(new RegExp(place));
-    await shows(page, "#log", new RegExp(`${place} \\(\\d{3} times`));
-    await view.picture("racers-throws");
-    author.edit("racers/match.ts", fault, "const LAPS = 9;");
-    await both("#status", /of 9/);
+    await shows(page, "#log", new RegExp(`failed on a copy of the match.*Error: <b>boom</b>\\n +at tick \\(match.ts:${line}:`));
+    author.edit("racers/match.ts", fault, "const LAPS = 11;");
+    await both("#status", /of 11/);
     await press("Remove the bots");
     await both("#scores", /^(?!.*Bot)/);
   });
@@ -107,6 +104,18 @@ async function racers(scene) {
     expect(status === 403, String(status));
     await press("New match");
     await eventually("a new match", async () => (await view.matches()).some((one) => one.match !== match && one.players === 2));
+  });
+  await check("a tick that throws a hundred times is shown with file and line, and the match plays on", async () => {
+    const line = author.edit("racers/match.ts", "const LAPS = 11;", fault.replace("boom", "bang"));
+    await job.says(/failed on a copy of the match.*bang/);
+    // A new match starts on the version that the running one has refused.
+    await press("New match");
+    const place = `Error: <b>bang</b>\\n    at tick \\(match.ts:${line}:\\d+\\)`;
+    await job.says(new RegExp(place));
+    await shows(page, "#log", new RegExp(`${place} \\(\\d{3} times`));
+    await view.picture("racers-throws");
+    author.edit("racers/match.ts", fault.replace("boom", "bang"), "const LAPS = 9;");
+    await both("#status", /of 9/);
   });
   await check("Ctrl-C leaves nothing behind", view.end);
 }
