@@ -26,7 +26,7 @@ bench_hostile() {
     head_of_rows "500 matches at 20 Hz beside $(json_figure "$line" cases) hostile cases, one core"
     row 'cases with an unexpected outcome' hostile wrong '' most:0
     row 'tick lateness, p99, with no hostile match' hostile quiet_p99_ms ms before:latency
-    # A promise rather than a speed: at p99, hostile matches delay their neighbours by at most the default budget of one call.
+    # A promise rather than a speed: at p99, hostile matches delay their neighbours by at most the time after which a call gives way.
     row 'tick lateness, p99, over all cases' hostile p99_ms ms most:10
     row "tick lateness, p99, during the worst case ($(sed -n 's/.*"worst":"\([^"]*\)".*/\1/p' <<<"$line"))" hostile worst_p99_ms ms
     row 'tick lateness, p99, beside 25 matches whose inputs loop' hostile beside_loops_p99_ms ms most:10
