@@ -63,7 +63,7 @@ export class Browser {
   readonly clock: Clock;
   readonly cluster: Cluster;
   readonly localStorage = new FakeStorage();
-  /** What the clients wrote to the console. */
+  /** The warnings that clients in this window wrote to the console. */
   readonly warnings: string[] = [];
   locks: Pick<FakeLocks, "request"> | undefined = new FakeLocks();
 

@@ -311,7 +311,7 @@ impl Executor {
         saved.await.ok_or_else(busy)?
     }
 
-    /// What the rollback of a match is planned from; none if it waits for none, or cannot be asked now.
+    /// Asks a match for the data to plan its rollback from. `None` if no rollback is due, or the match cannot be asked now.
     pub async fn rollback(&self, match_id: MatchId) -> Option<Box<Rollback>> {
         let rollback = self.ask(match_id, |reply| ControlCommand::Rollback { reply });
         rollback.await.flatten()

@@ -34,13 +34,13 @@ pub(crate) struct SinceUpgrade {
     effect_bytes: usize,
 }
 
-/// What is known of a match that is to be rolled back.
+/// The data from which a match's return to its previous version is planned.
 #[derive(Debug)]
 pub struct Rollback {
     /// The old version.
     pub to: Digest,
     pub(crate) since: Result<SinceUpgrade, &'static str>,
-    /// What the failing version saves, or why it does not.
+    /// The state that the failing version's `save` returned, or the reason why it returned none.
     pub(crate) saved: Result<Saved, String>,
     /// The host's part as of now, encoded.
     pub(crate) part: Bytes,

@@ -1,4 +1,4 @@
-//! What a room writes into the store: the state that its `save` returns, or an image of its memory.
+//! Saving a room to the store, as either the state that its `save` returns, or an image of its memory.
 //!
 //! A state is small and any version can load it, so it is preferred. Images take its place while `save` fails, returns nothing or is
 //! slow, and one is added when the node stops. Pure as the room is, except that it reads the processor time of `save`; that decides no

@@ -42,7 +42,7 @@ enum Home {
     },
 }
 
-/// What a home has to know of the room that it leaves behind.
+/// The room whose call gave way, as its worker remembers it while it goes on with the other rooms on a new thread.
 struct Stepped {
     slot: usize,
     match_id: MatchId,
