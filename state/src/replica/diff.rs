@@ -1,0 +1,402 @@
+//! Compares the rows that were put with a replica's tables, changes these, and writes the changes as a step's tables.
+//!
+//! Invariant: the step depends on the tables and the rows alone. All that a [`Differ`] remembers only makes it quicker, or avoids repeating
+//! a fault.
+
+use super::put::{Fault, FaultKind, PutRows, Puts};
+use crate::bits::Writer;
+use crate::rows::{Gaps, write_added, write_removed};
+use crate::schema::{Column, Schema, TableSchema};
+use crate::table::{Key, RowRef, Slot, Table};
+use crate::{BYTES_MAX, ROWS_MAX};
+
+/// Stands for the slot of a row that was left out, or is not added yet.
+const NO_SLOT: Slot = Slot::MAX;
+
+/// A step counts so much in the average size of a table's steps.
+const AVERAGE_WEIGHT: f32 = 1.0 / 16.0;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Differ {
+    memories: Vec<Memory>,
+    /// Counts the diffs, also those that found nothing.
+    pass: u64,
+    /// The changes of one table, in the order in which its rows were put.
+    changes: Writer,
+    spare_slots: Vec<Slot>,
+    last_step_bytes: usize,
+}
+
+/// What the last diffs of one table have left.
+#[derive(Debug, Clone, Default)]
+struct Memory {
+    /// The slots of the rows, in the order in which they were put.
+    slots: Vec<Slot>,
+    /// By slot: the last pass that had the row, and its position in `slots`.
+    seen: Vec<(u64, u32)>,
+    /// The last pass in which the table was put.
+    put_in: u64,
+    /// The kinds of faults that were found, and those that were reported, as bits.
+    found: u32,
+    reported: u32,
+    step_bits: f32,
+}
+
+impl Memory {
+    fn note(&mut self, kind: FaultKind) {
+        self.found |= 1 << kind as u32;
+    }
+}
+
+/// What the tables that are put may still take of the limits.
+struct Room {
+    rows: usize,
+    bytes: usize,
+}
+
+/// A row that the table does not have yet.
+struct NewRow<'a> {
+    parent: RowRef,
+    key: Key,
+    position: usize,
+    bytes: &'a [u8],
+}
+
+/// How the rows that were put compare with a table.
+#[derive(Default)]
+struct Comparison<'a> {
+    kept: usize,
+    changed: usize,
+    new: Vec<NewRow<'a>>,
+}
+
+/// One table during a diff.
+struct TableDiff<'a> {
+    schema: &'a TableSchema,
+    table: &'a mut Table,
+    memory: &'a mut Memory,
+    /// The parent table unless it is the root, and the slots of its rows as they were put.
+    parent: Option<(&'a Table, &'a [Slot])>,
+    changes: &'a mut Writer,
+    pass: u64,
+    step: u64,
+}
+
+impl Differ {
+    pub(super) fn new(tables: usize) -> Differ {
+        Differ {
+            memories: vec![Memory::default(); tables],
+            ..Differ::default()
+        }
+    }
+
+    pub(super) fn step_bytes(&self, table: usize) -> usize {
+        (self.memories[table].step_bits / 8.0).round() as usize
+    }
+
+    pub(super) fn last_step_bytes(&self) -> usize {
+        self.last_step_bytes
+    }
+
+    /// Returns whether any row came, went or changed.
+    pub(super) fn diff(
+        &mut self,
+        schema: &Schema,
+        tables: &mut [Table],
+        puts: &Puts,
+        step: u64,
+        out: &mut Writer,
+        faults: &mut Vec<Fault>,
+    ) -> bool {
+        self.pass += 1;
+        let mut room = self.begin(schema, tables, puts);
+        for (index, schema) in schema.tables().iter().enumerate() {
+            let ((above, rest), start) = (tables.split_at_mut(index), out.len());
+            let (memories_above, memories) = self.memories.split_at_mut(index);
+            let mut diff = TableDiff {
+                schema,
+                table: &mut rest[0],
+                memory: &mut memories[0],
+                parent: (schema.nested_in()).map(|parent| (&above[parent], &memories_above[parent].slots[..])),
+                changes: &mut self.changes,
+                pass: self.pass,
+                step,
+            };
+            match puts.get(index).filter(|_| diff.memory.put_in == self.pass) {
+                Some(bytes) => diff.take(bytes, &mut room, &mut self.spare_slots, out),
+                None => diff.drop_orphans(out),
+            }
+            let memory = &mut memories[0];
+            memory.step_bits += ((out.len() - start) as f32 - memory.step_bits) * AVERAGE_WEIGHT;
+            if memory.found != memory.reported {
+                report(schema, memory, faults);
+            }
+        }
+        self.last_step_bytes = out.len() / 8;
+        tables.iter().any(|table| table.changed == step)
+    }
+
+    /// Marks the tables that are put, and returns what the others leave them of the limits.
+    fn begin(&mut self, schema: &Schema, tables: &[Table], puts: &Puts) -> Room {
+        if puts.iter().any(|(table, _)| table >= tables.len()) {
+            self.memories[0].note(FaultKind::UnknownTable);
+        }
+        let (mut rows, mut bytes) = (ROWS_MAX, BYTES_MAX);
+        for (index, (schema, table)) in schema.tables().iter().zip(tables).enumerate() {
+            let has_parent = (schema.nested_in()).is_none_or(|parent| self.memories[parent].put_in == self.pass);
+            match puts.get(index) {
+                Some(_) if has_parent => self.memories[index].put_in = self.pass,
+                put => {
+                    if put.is_some() {
+                        self.memories[index].note(FaultKind::WithoutParent);
+                    }
+                    rows = rows.saturating_sub(table.order.len());
+                    bytes = bytes.saturating_sub(table.bytes());
+                }
+            }
+        }
+        Room { rows, bytes }
+    }
+}
+
+fn report(schema: &TableSchema, memory: &mut Memory, faults: &mut Vec<Fault>) {
+    use FaultKind::*;
+    let kinds = [
+        CutOff,
+        TooManyRows,
+        TooManyBytes,
+        LongKey,
+        RepeatedKey,
+        NoParent,
+        WithoutParent,
+        Repaired,
+        UnknownTable,
+    ];
+    let is_new = |kind: &FaultKind| memory.found & !memory.reported & (1 << *kind as u32) != 0;
+    faults.extend(kinds.into_iter().filter(is_new).map(|kind| Fault {
+        table: schema.name.clone(),
+        kind,
+    }));
+    memory.reported = memory.found;
+}
+
+impl<'a> TableDiff<'a> {
+    /// A table that was not put only loses the rows whose parents are gone.
+    fn drop_orphans(&mut self, out: &mut Writer) {
+        let removed = match self.parent.filter(|(parents, _)| parents.reshaped == self.step) {
+            Some((parents, _)) => self.places(|slot| !parents.has(self.table.row(slot).parent)),
+            None => Vec::new(),
+        };
+        out.bit(!removed.is_empty());
+        if !removed.is_empty() {
+            self.remove(&removed, out);
+            out.count(0);
+            out.count(0);
+        }
+    }
+
+    fn places(&self, is_meant: impl Fn(Slot) -> bool) -> Vec<usize> {
+        let order = self.table.order.iter().enumerate();
+        order
+            .filter_map(|(place, slot)| is_meant(*slot).then_some(place))
+            .collect()
+    }
+
+    fn remove(&mut self, places: &[usize], out: &mut Writer) {
+        write_removed(out, places);
+        self.table.remove(places);
+        self.table.changed = self.step;
+        if !places.is_empty() {
+            self.table.reshaped = self.step;
+        }
+    }
+
+    /// Makes the table hold the rows that were put.
+    fn take(&mut self, bytes: &'a [u8], room: &mut Room, spare_slots: &mut Vec<Slot>, out: &mut Writer) {
+        let mut rows = PutRows::new(self.schema, bytes);
+        spare_slots.clear();
+        std::mem::swap(spare_slots, &mut self.memory.slots);
+        self.memory.seen.resize(self.table.rows.len(), (0, 0));
+        self.changes.clear();
+        let Comparison { kept, changed, new } = self.compare(&mut rows, spare_slots, room);
+        let mut removed = Vec::new();
+        if kept < self.table.order.len() {
+            match self.schema.parent {
+                Some(_) => removed = self.places(|slot| self.memory.seen[slot as usize].0 != self.pass),
+                // The root keeps its row.
+                None => {
+                    (room.rows, room.bytes) = (
+                        room.rows.saturating_sub(1),
+                        room.bytes.saturating_sub(self.table.bytes()),
+                    )
+                }
+            }
+        }
+        let is_changed = !removed.is_empty() || changed > 0 || !new.is_empty();
+        out.bit(is_changed);
+        if is_changed {
+            self.remove(&removed, out);
+            self.write_changed(changed, out);
+            self.add(new, &mut rows, out);
+        }
+    }
+
+    /// Changes the rows that the table has already. `before` has the slots as they were put the last time.
+    fn compare(&mut self, rows: &mut PutRows<'a>, before: &[Slot], room: &mut Room) -> Comparison<'a> {
+        let (mut comparison, mut guess) = (Comparison::default(), 0);
+        for position in 0..rows.remaining as usize {
+            let bytes = rows.rest();
+            // Rows that are left out count too, since rows may have no bytes at all.
+            if room.rows == 0 || position == ROWS_MAX {
+                self.memory.note(FaultKind::TooManyRows);
+                break;
+            }
+            if rows.read(bytes).is_none() {
+                self.memory.note(FaultKind::CutOff);
+                break;
+            }
+            self.memory.slots.push(NO_SLOT);
+            let Some(parent) = self.parent_of(rows) else { continue };
+            let size = bytes.len() - rows.rest().len();
+            if size > room.bytes {
+                // To go on with smaller rows would leave holes in lists.
+                self.memory.note(FaultKind::TooManyBytes);
+                break;
+            }
+            (room.rows, room.bytes) = (room.rows - 1, room.bytes - size);
+            let guessed = before.get(guess).copied().filter(|slot| {
+                let row = self.table.rows.get(*slot as usize);
+                row.is_some_and(|row| row.id != 0 && row.parent.id == parent.id && rows.has_key(&row.key))
+            });
+            let Some(slot) = guessed.or_else(|| self.table.find(parent.id, &rows.key())) else {
+                comparison.new.push(NewRow {
+                    parent,
+                    key: rows.key(),
+                    position,
+                    bytes,
+                });
+                continue;
+            };
+            let (pass, position_before) = self.memory.seen[slot as usize];
+            if pass == self.pass {
+                self.memory.note(FaultKind::RepeatedKey);
+                continue;
+            }
+            guess = position_before as usize + 1;
+            self.memory.seen[slot as usize] = (self.pass, position as u32);
+            self.memory.slots[position] = slot;
+            comparison.kept += 1;
+            if self.differs(slot, rows) {
+                if rows.repair() {
+                    self.memory.note(FaultKind::Repaired);
+                }
+                if self.differs(slot, rows) {
+                    self.change(slot, rows);
+                    comparison.changed += 1;
+                }
+            }
+        }
+        comparison
+    }
+
+    /// The parent of the row that was read; none if the row is left out.
+    #[inline]
+    fn parent_of(&mut self, rows: &PutRows<'_>) -> Option<RowRef> {
+        if rows.has_long_key() {
+            self.memory.note(FaultKind::LongKey);
+            return None;
+        }
+        let Some((parents, slots)) = self.parent else {
+            return Some(RowRef::default());
+        };
+        match slots.get(rows.parent as usize) {
+            Some(&NO_SLOT) => None,
+            Some(slot) => Some(parents.row_ref(*slot)),
+            None => {
+                self.memory.note(FaultKind::NoParent);
+                None
+            }
+        }
+    }
+
+    #[inline]
+    fn differs(&self, slot: Slot, rows: &PutRows<'_>) -> bool {
+        let mut blobs = self.table.blobs(slot).iter().zip(&rows.blobs);
+        self.table.words(slot).iter().ne(&rows.words) || blobs.any(|(held, put)| **held != **put)
+    }
+
+    #[inline]
+    fn change(&mut self, slot: Slot, rows: &PutRows<'_>) {
+        let (layout, table, out) = (&self.schema.layout, &mut *self.table, &mut *self.changes);
+        let (start, is_moving) = (out.len() as u32, table.row(slot).changed + 1 == self.step);
+        let (words, movements) = table.numbers_mut(slot);
+        for (smooth, movement) in layout.smooth.iter().zip(movements) {
+            let before = if is_moving { *movement } else { 0 };
+            *movement = smooth.wrap(rows.words[smooth.word].wrapping_sub(words[smooth.word]) as i32);
+            words[smooth.word] = rows.words[smooth.word];
+            out.number(smooth.wrap(movement.wrapping_sub(before)));
+        }
+        let middle = out.len() as u32;
+        let differs = |table: &Table, column: Column| match column {
+            Column::Word(word) => table.words(slot)[word] != rows.words[word],
+            Column::Blob(blob) => *table.blobs(slot)[blob] != *rows.blobs[blob],
+        };
+        let has_plain = layout.plain.iter().any(|column| differs(table, *column));
+        out.bit(has_plain);
+        for column in layout.plain.iter().take_while(|_| has_plain) {
+            let is_changed = differs(table, *column);
+            out.bit(is_changed);
+            match *column {
+                _ if !is_changed => {}
+                Column::Word(word) => {
+                    let before = std::mem::replace(&mut table.numbers_mut(slot).0[word], rows.words[word]);
+                    out.number(rows.words[word].wrapping_sub(before) as i32);
+                }
+                Column::Blob(blob) => {
+                    out.blob(&rows.blobs[blob]);
+                    table.set_blob(slot, blob, &rows.blobs[blob]);
+                }
+            }
+        }
+        let row = &mut table.rows[slot as usize];
+        (row.changed, row.bits) = (self.step, [start, middle, out.len() as u32]);
+    }
+
+    fn write_changed(&mut self, count: usize, out: &mut Writer) {
+        out.count(count);
+        let (changes, mut gaps) = (self.changes.finish(), Gaps::default());
+        let rows = self.table.order.iter().map(|slot| self.table.row(*slot));
+        for row in rows.filter(|row| row.changed == self.step).take(count) {
+            gaps.write(out, row.place as usize);
+            out.copy(changes, row.bits[0] as usize..row.bits[2] as usize);
+        }
+    }
+
+    /// Adds rows in the order of their keys: the order in which they were put may be a secret, such as that of a shuffled deck.
+    fn add(&mut self, mut new: Vec<NewRow<'a>>, rows: &mut PutRows<'a>, out: &mut Writer) {
+        let count = new.len();
+        new.sort_by(|a, b| (a.parent.id, &a.key).cmp(&(b.parent.id, &b.key)));
+        new.dedup_by(|a, b| (a.parent.id, &a.key) == (b.parent.id, &b.key));
+        if new.len() < count {
+            self.memory.note(FaultKind::RepeatedKey);
+        }
+        out.count(new.len());
+        for row in new {
+            rows.read(row.bytes).expect("it was read before");
+            if rows.repair() {
+                self.memory.note(FaultKind::Repaired);
+            }
+            let slot = self.table.add(row.parent, row.key).expect("it was not found");
+            self.table.numbers_mut(slot).0.copy_from_slice(&rows.words);
+            for (blob, bytes) in rows.blobs.iter().enumerate() {
+                self.table.set_blob(slot, blob, bytes);
+            }
+            self.table.reshaped = self.step;
+            self.memory.seen.resize(self.table.rows.len(), (0, 0));
+            self.memory.seen[slot as usize] = (self.pass, row.position as u32);
+            self.memory.slots[row.position] = slot;
+            let place_of = |_, slot| self.parent.map_or(0, |(parents, _)| parents.row(slot).place);
+            write_added(out, self.schema, self.table, slot, place_of);
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! The rows that a guest puts (docs/state-tables.md): collected during a call, and read one by one. They are the guest's word, so reading never
+//! fails: it stops, or repairs a value.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use crate::schema::{Column, FieldKind, KeyKind, TABLES_MAX, TableSchema};
+use crate::table::Key;
+use crate::{BYTES_MAX, KEY_BYTES_MAX, ROWS_MAX};
+
+/// The tables that one call has put.
+#[derive(Debug, Clone, Default)]
+pub struct Puts {
+    tables: Vec<Option<Vec<u8>>>,
+}
+
+impl Puts {
+    /// Keeps the rows of a table, in place of those that the call has put before. Bytes that no state has room for are dropped.
+    pub fn put(&mut self, table: u32, mut rows: Vec<u8>) {
+        let table = (table as usize).min(TABLES_MAX);
+        if self.tables.len() <= table {
+            self.tables.resize(table + 1, None);
+        }
+        self.tables[table] = None;
+        let held: usize = self.tables.iter().flatten().map(Vec::len).sum();
+        let room = (2 * BYTES_MAX).min((4 * BYTES_MAX).saturating_sub(held));
+        if rows.len() > room {
+            rows = rows[..room].to_vec();
+        }
+        self.tables[table] = Some(rows);
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.tables.is_empty()
+    }
+
+    pub fn clear(&mut self) {
+        self.tables.clear();
+    }
+
+    /// The tables that were put, in their order.
+    pub fn iter(&self) -> impl Iterator<Item = (usize, &[u8])> {
+        (0..self.tables.len()).filter_map(|table| Some((table, self.get(table)?)))
+    }
+
+    pub(super) fn get(&self, table: usize) -> Option<&[u8]> {
+        self.tables.get(table)?.as_deref()
+    }
+}
+
+/// Something that was wrong with what a match has put. It is displayed as a line for the author.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Fault {
+    pub(super) table: String,
+    pub(super) kind: FaultKind,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum FaultKind {
+    CutOff,
+    TooManyRows,
+    TooManyBytes,
+    LongKey,
+    RepeatedKey,
+    NoParent,
+    WithoutParent,
+    Repaired,
+    UnknownTable,
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let dot = if self.table.is_empty() { "" } else { "." };
+        write!(f, "state{dot}{}: ", self.table)?;
+        match self.kind {
+            FaultKind::CutOff => write!(
+                f,
+                "its bytes end within a row, or exceed {BYTES_MAX}; the rest is left out"
+            ),
+            FaultKind::TooManyRows => write!(f, "the state has more than {ROWS_MAX} rows; the rest is left out"),
+            FaultKind::TooManyBytes => write!(f, "the state has more than {BYTES_MAX} bytes; rows are left out"),
+            FaultKind::LongKey => write!(f, "a key has more than {KEY_BYTES_MAX} bytes; its row is left out"),
+            FaultKind::RepeatedKey => write!(f, "two rows have the same key; the second is left out"),
+            FaultKind::NoParent => write!(f, "a row names a parent that was not put; it is left out"),
+            FaultKind::WithoutParent => write!(f, "it was put without its parent table, and stays as it was"),
+            FaultKind::Repaired => write!(f, "a value does not fit its type, and was repaired"),
+            FaultKind::UnknownTable => write!(f, "a table was put that the schema does not have"),
+        }
+    }
+}
+
+/// Reads rows one after the other, and holds the last one.
+pub(super) struct PutRows<'a> {
+    schema: &'a TableSchema,
+    rest: &'a [u8],
+    /// The rows that were announced and not read yet.
+    pub(super) remaining: u32,
+    pub(super) parent: u32,
+    int_key: i32,
+    text_key: &'a [u8],
+    pub(super) words: Vec<u32>,
+    pub(super) blobs: Vec<Cow<'a, [u8]>>,
+}
+
+impl<'a> PutRows<'a> {
+    pub(super) fn new(schema: &'a TableSchema, bytes: &'a [u8]) -> Self {
+        let mut rows = PutRows {
+            schema,
+            rest: bytes,
+            remaining: 0,
+            parent: 0,
+            int_key: 0,
+            text_key: &[],
+            words: vec![0; schema.layout.words],
+            blobs: vec![Cow::Borrowed(&[][..]); schema.layout.blobs],
+        };
+        rows.remaining = rows.word().unwrap_or(0);
+        rows
+    }
+
+    /// The bytes from the next row on.
+    pub(super) fn rest(&self) -> &'a [u8] {
+        self.rest
+    }
+
+    /// Reads the row at the beginning of these bytes. None if it is cut off.
+    #[inline]
+    pub(super) fn read(&mut self, bytes: &'a [u8]) -> Option<()> {
+        self.rest = bytes;
+        if self.schema.nested_in().is_some() {
+            self.parent = self.word()?;
+        }
+        match self.schema.key {
+            KeyKind::None => {}
+            KeyKind::Index | KeyKind::Int | KeyKind::Seat => self.int_key = self.word()? as i32,
+            KeyKind::Text => self.text_key = self.blob()?,
+        }
+        for column in &self.schema.layout.columns {
+            match *column {
+                Column::Word(word) => self.words[word] = self.word()?,
+                Column::Blob(blob) => self.blobs[blob] = Cow::Borrowed(self.blob()?),
+            }
+        }
+        Some(())
+    }
+
+    #[inline]
+    fn word(&mut self) -> Option<u32> {
+        let (word, rest) = self.rest.split_first_chunk()?;
+        self.rest = rest;
+        Some(u32::from_le_bytes(*word))
+    }
+
+    #[inline]
+    fn blob(&mut self) -> Option<&'a [u8]> {
+        let len = self.word()?;
+        self.rest.split_off(..len as usize)
+    }
+
+    pub(super) fn has_long_key(&self) -> bool {
+        self.text_key.len() > KEY_BYTES_MAX
+    }
+
+    #[inline]
+    pub(super) fn has_key(&self, key: &Key) -> bool {
+        match key {
+            Key::Int(key) => *key == self.int_key,
+            Key::Text(key) => key.as_bytes() == self.text_key,
+        }
+    }
+
+    pub(super) fn key(&self) -> Key {
+        match self.schema.key {
+            KeyKind::Text => Key::text(repaired(self.text_key).as_deref().unwrap_or(self.text_key)),
+            KeyKind::None | KeyKind::Index | KeyKind::Int | KeyKind::Seat => Key::Int(self.int_key),
+        }
+    }
+
+    /// Makes the row's values fit their types. Returns whether the author should know of a repair.
+    #[inline]
+    pub(super) fn repair(&mut self) -> bool {
+        let mut is_repaired = false;
+        for field in &self.schema.fields {
+            let (words, at) = (&mut self.words, field.at);
+            if let Some(present) = field.present {
+                words[present] = words[present].min(1);
+            }
+            let is_present = field.is_present(words);
+            match &field.kind {
+                FieldKind::Text | FieldKind::Bytes if !is_present => self.blobs[at] = Cow::Borrowed(&[]),
+                FieldKind::Double if !is_present => words[at..at + 2].fill(0),
+                _ if !is_present => words[at] = 0,
+                FieldKind::Bool => words[at] = words[at].min(1),
+                FieldKind::Angle { bits } => words[at] &= (1 << bits) - 1,
+                FieldKind::Enum { values } if words[at] as usize >= values.len() => {
+                    (words[at], is_repaired) = (0, true)
+                }
+                FieldKind::Float if !f32::from_bits(words[at]).is_finite() => (words[at], is_repaired) = (0, true),
+                FieldKind::Double if field.number(words).is_some_and(|number| !number.is_finite()) => {
+                    (words[at], words[at + 1], is_repaired) = (0, 0, true);
+                }
+                FieldKind::Text => {
+                    if let Some(text) = repaired(&self.blobs[at]) {
+                        (self.blobs[at], is_repaired) = (Cow::Owned(text), true);
+                    }
+                }
+                _ => {}
+            }
+        }
+        is_repaired
+    }
+}
+
+/// The text with a question mark for each byte that is no UTF-8, so that it stays as long; none if it is valid.
+#[inline]
+fn repaired(text: &[u8]) -> Option<Vec<u8>> {
+    (!text.is_ascii() && str::from_utf8(text).is_err()).then(|| {
+        let chunks = text.utf8_chunks();
+        let bytes = chunks.flat_map(|chunk| chunk.valid().bytes().chain(chunk.invalid().iter().map(|_| b'?')));
+        bytes.collect()
+    })
+}

@@ -1,0 +1,233 @@
+//! The rows of one table, in flat vectors. A row keeps its slot as long as it lives, and slots are used again. The list (`order`) has the
+//! rows in the order in which they were added, which is the same on the owner, on gateways and, for a public table, on clients.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::Range;
+use std::sync::Arc;
+
+use crate::schema::{KeyKind, TableSchema};
+
+/// A position in a table's vectors.
+pub(crate) type Slot = u32;
+
+pub(crate) type Blob = Arc<[u8]>;
+
+/// The key of a row among the children of its parent. A table without keys has `Int(0)`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Key {
+    Int(i32),
+    Text(Arc<str>),
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Int(key) => key.fmt(f),
+            Self::Text(key) => key.fmt(f),
+        }
+    }
+}
+
+impl Key {
+    pub(crate) const NONE: Key = Key::Int(0);
+
+    pub(crate) fn text(bytes: &[u8]) -> Key {
+        Key::Text(String::from_utf8_lossy(bytes).into())
+    }
+
+    fn text_bytes(&self) -> usize {
+        match self {
+            Self::Int(_) => 0,
+            Self::Text(key) => key.len(),
+        }
+    }
+}
+
+/// A row that may be gone, with another one in its slot.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct RowRef {
+    pub(crate) slot: Slot,
+    /// Rises along the list, and is never used again. 0 for the parent of the root's and of top-level rows.
+    pub(crate) id: u64,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Row {
+    /// See [`RowRef::id`]; 0 in a free slot.
+    pub(crate) id: u64,
+    pub(crate) key: Key,
+    pub(crate) parent: RowRef,
+    /// The position in the list.
+    pub(crate) place: u32,
+    /// The last step that changed it; 0 if none has.
+    pub(crate) changed: u64,
+    /// Where that step has its change: the smooth columns, the other columns, and the end.
+    pub(crate) bits: [u32; 3],
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Table {
+    pub(crate) order: Vec<Slot>,
+    pub(crate) rows: Vec<Row>,
+    /// The last step in which a row came, went or changed.
+    pub(crate) changed: u64,
+    /// The last step in which a row came or went.
+    pub(crate) reshaped: u64,
+    words: Vec<u32>,
+    /// The movement of each smooth column in the step that last changed the row.
+    movements: Vec<i32>,
+    blobs: Vec<Blob>,
+    /// Words, smooth columns and blobs in a row.
+    widths: [usize; 3],
+    free: Vec<Slot>,
+    by_key: BTreeMap<(u64, Key), Slot>,
+    last_id: u64,
+    row_bytes: usize,
+    /// The bytes of blobs and of keys of text.
+    loose_bytes: usize,
+}
+
+impl Table {
+    pub(crate) fn new(schema: &TableSchema) -> Table {
+        let layout = &schema.layout;
+        Table {
+            widths: [layout.words, layout.smooth.len(), layout.blobs],
+            row_bytes: layout.row_bytes,
+            ..Table::default()
+        }
+    }
+
+    /// The size of the rows as they are put.
+    pub(crate) fn bytes(&self) -> usize {
+        self.order.len() * self.row_bytes + self.loose_bytes
+    }
+
+    #[inline]
+    fn span(&self, width: usize, slot: Slot) -> Range<usize> {
+        let (slot, width) = (slot as usize, self.widths[width]);
+        slot * width..(slot + 1) * width
+    }
+
+    #[inline]
+    pub(crate) fn row(&self, slot: Slot) -> &Row {
+        &self.rows[slot as usize]
+    }
+
+    pub(crate) fn row_ref(&self, slot: Slot) -> RowRef {
+        let id = self.row(slot).id;
+        RowRef { slot, id }
+    }
+
+    #[inline]
+    pub(crate) fn has(&self, row: RowRef) -> bool {
+        self.rows.get(row.slot as usize).is_some_and(|held| held.id == row.id)
+    }
+
+    #[inline]
+    pub(crate) fn words(&self, slot: Slot) -> &[u32] {
+        &self.words[self.span(0, slot)]
+    }
+
+    #[inline]
+    pub(crate) fn movements(&self, slot: Slot) -> &[i32] {
+        &self.movements[self.span(1, slot)]
+    }
+
+    #[inline]
+    pub(crate) fn blobs(&self, slot: Slot) -> &[Blob] {
+        &self.blobs[self.span(2, slot)]
+    }
+
+    /// A row's words and movements.
+    #[inline]
+    pub(crate) fn numbers_mut(&mut self, slot: Slot) -> (&mut [u32], &mut [i32]) {
+        let (words, movements) = (self.span(0, slot), self.span(1, slot));
+        (&mut self.words[words], &mut self.movements[movements])
+    }
+
+    pub(crate) fn set_blob(&mut self, slot: Slot, blob: usize, bytes: &[u8]) {
+        let at = self.span(2, slot).start + blob;
+        self.loose_bytes = self.loose_bytes + bytes.len() - self.blobs[at].len();
+        self.blobs[at] = if bytes.is_empty() {
+            Blob::default()
+        } else {
+            bytes.into()
+        };
+    }
+
+    pub(crate) fn find(&self, parent_id: u64, key: &Key) -> Option<Slot> {
+        self.by_key.get(&(parent_id, key.clone())).copied()
+    }
+
+    /// The rows under one parent, in key order.
+    pub(crate) fn children(&self, parent_id: u64) -> impl Iterator<Item = Slot> {
+        let from = self.by_key.range((parent_id, Key::Int(i32::MIN))..);
+        from.map_while(move |((parent, _), slot)| (*parent == parent_id).then_some(*slot))
+    }
+
+    /// Adds a row of zeros at the end of the list. None if its parent has a row with this key.
+    pub(crate) fn add(&mut self, parent: RowRef, key: Key) -> Option<Slot> {
+        let slot = self.free.last().copied().unwrap_or(self.rows.len() as Slot);
+        if *self.by_key.entry((parent.id, key.clone())).or_insert(slot) != slot {
+            return None;
+        }
+        self.last_id += 1;
+        self.loose_bytes += key.text_bytes();
+        let row = Row {
+            id: self.last_id,
+            key,
+            parent,
+            place: self.order.len() as u32,
+            changed: 0,
+            bits: [0; 3],
+        };
+        self.order.push(slot);
+        if self.free.pop().is_some() {
+            self.rows[slot as usize] = row;
+            let (words, movements) = self.numbers_mut(slot);
+            words.fill(0);
+            movements.fill(0);
+        } else {
+            self.rows.push(row);
+            self.words.resize(self.span(0, slot).end, 0);
+            self.movements.resize(self.span(1, slot).end, 0);
+            self.blobs.resize(self.span(2, slot).end, Blob::default());
+        }
+        Some(slot)
+    }
+
+    /// Removes the rows at these ascending positions of the list.
+    pub(crate) fn remove(&mut self, places: &[usize]) {
+        let Some(first) = places.first() else { return };
+        for place in places {
+            let slot = self.order[*place];
+            (0..self.widths[2]).for_each(|blob| self.set_blob(slot, blob, &[]));
+            let row = &mut self.rows[slot as usize];
+            row.id = 0;
+            let key = std::mem::replace(&mut row.key, Key::NONE);
+            self.loose_bytes -= key.text_bytes();
+            self.by_key.remove(&(row.parent.id, key));
+            self.free.push(slot);
+        }
+        self.order.retain(|slot| self.rows[*slot as usize].id != 0);
+        for (place, slot) in self.order.iter().enumerate().skip(*first) {
+            self.rows[*slot as usize].place = place as u32;
+        }
+    }
+}
+
+/// The keys of a row and its ancestors, the outermost first. Tables without keys are left out.
+pub(crate) fn keys_of(schemas: &[TableSchema], tables: &[Table], mut table: usize, mut slot: Slot) -> Vec<Key> {
+    let mut keys = Vec::new();
+    loop {
+        let row = tables[table].row(slot);
+        if schemas[table].key != KeyKind::None {
+            keys.insert(0, row.key.clone());
+        }
+        match schemas[table].nested_in() {
+            Some(parent) => (table, slot) = (parent, row.parent.slot),
+            None => return keys,
+        }
+    }
+}

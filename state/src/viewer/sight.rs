@@ -1,0 +1,279 @@
+//! Who sees what: the rules of docs/state-tables.md. Visibility is computed anew for each frame, from indexes that are built once a step and
+//! shared by all viewers, so a frame costs as much as the rows that its seat sees.
+
+use super::grid::{Grid, Point, position};
+use crate::Seat;
+use crate::bits::Writer;
+use crate::replica::Replica;
+use crate::schema::{FieldKind, KeyKind, Near, Rule, Source};
+use crate::table::{Key, RowRef, Slot};
+
+/// A row that a seat sees stays until it is so many times the radius away. Otherwise one on the edge would come and go with each step.
+const LEAVES_AT: f64 = 1.1;
+
+/// The most groups of a viewer that count.
+const GROUPS_MAX: usize = 64;
+
+/// The indexes and buffers that the viewers of one replica share. It is replaced with the replica.
+#[derive(Debug, Default)]
+pub struct Sight {
+    pub(super) out: Writer,
+    tables: Vec<TableSight>,
+    /// Counts the calls of [`Sight::look`].
+    looks: u64,
+    near: Vec<(f64, Slot)>,
+    new_rows: Vec<Slot>,
+}
+
+#[derive(Debug, Default)]
+struct TableSight {
+    /// The step for which the index was built.
+    indexed: u64,
+    grid: Grid,
+    /// The rows with their owners or groups, sorted by these.
+    labelled: Vec<(Key, Slot)>,
+    /// The last look at this table, and the rows that it found.
+    look: u64,
+    visible: Vec<Slot>,
+    marks: Vec<Mark>,
+}
+
+/// What the last looks found of the row in a slot.
+#[derive(Debug, Clone, Copy, Default)]
+struct Mark {
+    /// The last look whose client had the row, and the last that found it visible.
+    held: u64,
+    visible: u64,
+    /// The position in that client's list.
+    place: u32,
+}
+
+/// What a seat sees with, by the table of viewers.
+pub(super) struct Eye {
+    /// The seat itself, or the one that it follows.
+    seat: Key,
+    position: Option<(f64, f64)>,
+    radius: Option<f64>,
+    sees_all: bool,
+    /// The id of its row among the viewers.
+    viewer: Option<u64>,
+}
+
+impl Eye {
+    pub(super) fn of(replica: &Replica, seat: Seat) -> Eye {
+        let (own, follows) = Self::read(replica, seat as i32);
+        match follows {
+            Some(other) if !own.sees_all => Self::read(replica, other).0,
+            _ => own,
+        }
+    }
+
+    /// Returns the eye of a seat that follows nobody, and whom it follows.
+    fn read(replica: &Replica, seat: i32) -> (Eye, Option<i32>) {
+        let seat = Key::Int(seat);
+        let row = (replica.schema.viewers).and_then(|table| Some((table, replica.tables[table].find(0, &seat)?)));
+        let [x, y, radius, follows, all] = std::array::from_fn(|field| {
+            let (table, slot) = row?;
+            replica.schema.tables()[table].fields[field].number(replica.tables[table].words(slot))
+        });
+        let eye = Eye {
+            seat,
+            position: x.zip(y),
+            radius: radius.map(|radius| radius.max(0.0)),
+            sees_all: all.is_some_and(|all| all != 0.0),
+            viewer: row.map(|(table, slot)| replica.tables[table].row(slot).id),
+        };
+        (eye, follows.map(|seat| seat as i32))
+    }
+
+    fn groups<'a>(&self, replica: &'a Replica) -> impl Iterator<Item = &'a [u8]> {
+        let groups = replica.schema.viewers.map(|viewers| &replica.tables[viewers + 1]);
+        let rows = groups.zip(self.viewer).into_iter();
+        rows.flat_map(|(groups, viewer)| groups.children(viewer).map(|slot| &*groups.blobs(slot)[0]))
+            .take(GROUPS_MAX)
+    }
+}
+
+impl Sight {
+    /// Finds the rows of a table that an eye sees. `held` are those that its client has. A parent that is not public was looked at before.
+    pub(super) fn look(&mut self, replica: &Replica, eye: &Eye, index: usize, held: &[RowRef]) {
+        let (schema, table) = (&replica.schema.tables()[index], &replica.tables[index]);
+        self.tables.resize_with(replica.tables.len(), TableSight::default);
+        self.looks += 1;
+        let (above, rest) = self.tables.split_at_mut(index);
+        let own = &mut rest[0];
+        own.look = self.looks;
+        own.visible.clear();
+        own.marks.resize(table.rows.len(), Mark::default());
+        for row in held.iter().filter(|row| table.has(**row)) {
+            own.marks[row.slot as usize].held = own.look;
+        }
+        let parent = (schema.nested_in()).filter(|parent| !replica.schema.tables()[*parent].is_public);
+        match (&schema.rule, parent) {
+            _ if eye.sees_all => own.visible.extend(&table.order),
+            (Rule::Everyone, None) => own.visible.extend(&table.order),
+            (Rule::Everyone, Some(parent)) => {
+                let parents = above[parent]
+                    .visible
+                    .iter()
+                    .map(|slot| replica.tables[parent].row(*slot));
+                own.visible.extend(parents.flat_map(|parent| table.children(parent.id)));
+            }
+            (Rule::Owner(source), _) => {
+                own.index_labels(replica, index, *source);
+                own.add_labelled(&eye.seat);
+            }
+            (Rule::Group(source), _) => {
+                own.index_labels(replica, index, *source);
+                for label in eye
+                    .groups(replica)
+                    .filter_map(|group| label_of_group(replica, *source, group))
+                {
+                    own.add_labelled(&label);
+                }
+            }
+            (Rule::Near(near), _) => own.add_near(replica, index, near, eye, &mut self.near),
+        }
+        let (marks, look) = (&mut own.marks, own.look);
+        own.visible.retain(|slot| {
+            let has_parent = parent.is_none_or(|parent| above[parent].sees(table.row(*slot).parent.slot));
+            // A viewer may name a group twice.
+            has_parent && std::mem::replace(&mut marks[*slot as usize].visible, look) != look
+        });
+    }
+
+    /// Whether a row that the client has is visible. It then gets this position in the client's list.
+    #[inline]
+    pub(super) fn keep(&mut self, table: usize, slot: Slot, place: usize) -> bool {
+        self.tables[table].marks[slot as usize].place = place as u32;
+        self.tables[table].sees(slot)
+    }
+
+    /// Finds the visible rows that the client lacks, gives them the positions from `place` on, and returns their number.
+    pub(super) fn take_new(&mut self, replica: &Replica, index: usize, place: usize) -> usize {
+        let (schema, table, own) = (
+            &replica.schema.tables()[index],
+            &replica.tables[index],
+            &self.tables[index],
+        );
+        self.new_rows.clear();
+        let is_new = |slot: &&Slot| own.marks[**slot as usize].held != own.look;
+        self.new_rows.extend(own.visible.iter().filter(is_new));
+        // The order of a table that is not public tells when its rows were made, which the seat may not have seen.
+        if !schema.is_public {
+            let parent_place = |slot: Slot| match schema.nested_in() {
+                Some(parent) if replica.schema.tables()[parent].is_public => replica.tables[parent].row(slot).place,
+                Some(parent) => self.tables[parent].marks[slot as usize].place,
+                None => 0,
+            };
+            let order = |slot: &Slot| (parent_place(table.row(*slot).parent.slot), &table.row(*slot).key);
+            self.new_rows.sort_unstable_by_key(order);
+        }
+        for (place, slot) in (place as u32..).zip(&self.new_rows) {
+            self.tables[index].marks[*slot as usize].place = place;
+        }
+        self.new_rows.len()
+    }
+
+    /// The rows of the last [`Sight::take_new`], in the order in which they are sent.
+    pub(super) fn new_rows(&self) -> &[Slot] {
+        &self.new_rows
+    }
+
+    /// The position of a visible row in the list of the client that was last looked for.
+    pub(super) fn place(&self, table: usize, slot: Slot) -> u32 {
+        self.tables[table].marks[slot as usize].place
+    }
+}
+
+impl TableSight {
+    #[inline]
+    fn sees(&self, slot: Slot) -> bool {
+        self.marks[slot as usize].visible == self.look
+    }
+
+    /// Whether the index is older than a change of these tables. It counts as new afterwards.
+    fn is_stale(&mut self, replica: &Replica, tables: [usize; 2]) -> bool {
+        let indexed = std::mem::replace(&mut self.indexed, replica.step);
+        indexed == 0 || tables.iter().any(|table| replica.tables[*table].changed > indexed)
+    }
+
+    fn index_labels(&mut self, replica: &Replica, index: usize, source: Source) {
+        if self.is_stale(replica, [index, source.table]) {
+            let slots = replica.tables[index].order.iter();
+            self.labelled.clear();
+            (self.labelled)
+                .extend(slots.filter_map(|slot| Some((label_of_row(replica, index, *slot, source)?, *slot))));
+            self.labelled.sort_unstable();
+        }
+    }
+
+    fn add_labelled(&mut self, label: &Key) {
+        let rows = &self.labelled[self.labelled.partition_point(|(other, _)| other < label)..];
+        (self.visible).extend(rows.iter().map_while(|(other, slot)| (other == label).then_some(*slot)));
+    }
+
+    fn add_near(&mut self, replica: &Replica, index: usize, near: &Near, eye: &Eye, found: &mut Vec<(f64, Slot)>) {
+        let (schemas, table) = (replica.schema.tables(), &replica.tables[index]);
+        if self.is_stale(replica, [index; 2]) {
+            self.grid.build(&schemas[index], near, table);
+        }
+        let eye_row = (near.eye).and_then(|(of, x, y)| Some((of, (x, y), replica.tables[of].find(0, &eye.seat)?)));
+        let own_row = eye_row.filter(|(of, ..)| *of == index).map(|(.., slot)| slot);
+        found.clear();
+        found.extend(own_row.map(|slot| (-1.0, slot)));
+        let from_row =
+            || eye_row.and_then(|(of, fields, slot)| position(&schemas[of], fields, &replica.tables[of], slot));
+        if let Some((x, y)) = eye.position.or_else(from_row) {
+            let radius = eye.radius.unwrap_or(near.radius);
+            let reach = radius * LEAVES_AT;
+            self.grid.around((x, y), reach, |point: &Point| {
+                let square = (point.x - x) * (point.x - x) + (point.y - y) * (point.y - y);
+                let stays = || square <= reach * reach && self.marks[point.slot as usize].held == self.look;
+                if (square <= radius * radius || stays()) && Some(point.slot) != own_row {
+                    found.push((square, point.slot));
+                }
+            });
+        }
+        if let Some(max) = near.max.filter(|max| *max < found.len()) {
+            let key = |slot: Slot| &table.row(slot).key;
+            found.select_nth_unstable_by(max, |a, b| a.0.total_cmp(&b.0).then_with(|| key(a.1).cmp(key(b.1))));
+            found.truncate(max);
+        }
+        self.visible.extend(found.iter().map(|(_, slot)| *slot));
+    }
+}
+
+/// The owner or group of a row: a word for numbers and enums, or a text.
+fn label_of_row(replica: &Replica, mut index: usize, mut slot: Slot, source: Source) -> Option<Key> {
+    let schemas = replica.schema.tables();
+    while index != source.table {
+        let parent = schemas[index].parent?;
+        slot = match parent {
+            0 => replica.tables[0].order[0],
+            _ => replica.tables[index].row(slot).parent.slot,
+        };
+        index = parent;
+    }
+    let table = &replica.tables[index];
+    let Some(field) = source.field.map(|field| &schemas[index].fields[field]) else {
+        return Some(table.row(slot).key.clone());
+    };
+    field.is_present(table.words(slot)).then(|| match field.kind {
+        FieldKind::Text => Key::text(&table.blobs(slot)[field.at]),
+        _ => Key::Int(table.words(slot)[field.at] as i32),
+    })
+}
+
+/// The label of the rows that belong to a viewer's group; none if no row can.
+fn label_of_group(replica: &Replica, source: Source, group: &[u8]) -> Option<Key> {
+    let (schema, group) = (&replica.schema.tables()[source.table], str::from_utf8(group).ok()?);
+    match source.field.map(|field| &schema.fields[field].kind) {
+        Some(FieldKind::Enum { values }) => Some(Key::Int(values.iter().position(|value| value == group)? as i32)),
+        Some(FieldKind::Text) => Some(Key::Text(group.into())),
+        None if schema.key == KeyKind::Text => Some(Key::Text(group.into())),
+        _ => (group.parse::<i32>().ok())
+            .filter(|number| number.to_string() == group)
+            .map(Key::Int),
+    }
+}

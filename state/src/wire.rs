@@ -1,0 +1,143 @@
+//! The headers of the binary frames between a node and a client, in both directions. docs/protocol.md has the format.
+
+use crate::bits::{Damaged, Reader, Writer};
+
+/// The first byte of every frame. It begins no MessagePack value and no UTF-8 text.
+pub const MARK: u8 = 0xC1;
+
+/// A client confirms whenever it has received this many frames.
+pub const CONFIRM_FRAMES: usize = 16;
+
+/// A client confirms whenever it has received this many bytes.
+pub const CONFIRM_BYTES: usize = 64 << 10;
+
+/// The length of a match's id as text.
+const MATCH_ID_BYTES: usize = 26;
+
+const HAS_INPUT: u64 = 1;
+const HAS_SEEN: u64 = 2;
+
+/// The kinds of frames from a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Step = 0,
+    /// A step in which no row has a previous movement.
+    StepAfterRest = 1,
+    CatchUp = 2,
+    View = 3,
+    Schema = 4,
+}
+
+/// A frame from a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Frame<'a> {
+    pub channel: u64,
+    /// None for a kind of a later version, which a client ignores.
+    pub kind: Option<Kind>,
+    pub body: &'a [u8],
+}
+
+impl<'a> Frame<'a> {
+    /// Reads the header.
+    ///
+    /// # Errors
+    /// The bytes are no frame of synced state.
+    pub fn read(bytes: &'a [u8]) -> Result<Self, Damaged> {
+        let (channel, kind, bits) = read_header(bytes)?;
+        let kinds = [Kind::Step, Kind::StepAfterRest, Kind::CatchUp, Kind::View, Kind::Schema];
+        Ok(Frame {
+            channel,
+            kind: kinds.get(kind as usize).copied(),
+            body: bits.rest(),
+        })
+    }
+
+    /// The match's id and the schema's JSON, from a frame of the kind [`Kind::Schema`].
+    ///
+    /// # Errors
+    /// The body is too short, or no text.
+    pub fn schema(&self) -> Result<(&'a str, &'a str), Damaged> {
+        let text = str::from_utf8(self.body).ok();
+        text.and_then(|text| text.split_at_checked(MATCH_ID_BYTES))
+            .ok_or(Damaged("a schema is no text"))
+    }
+}
+
+/// Returns the frame that ties a channel to a match and its schema.
+pub fn schema_frame(channel: u64, match_id: &str, schema: &str) -> Vec<u8> {
+    let mut out = Writer::default();
+    write_header(&mut out, channel, Kind::Schema as u64);
+    [out.finish(), match_id.as_bytes(), schema.as_bytes()].concat()
+}
+
+/// A frame from a client: a confirmation, and maybe an input.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClientFrame<'a> {
+    pub channel: u64,
+    /// The frames that the client has received on this channel since its last schema.
+    pub received: u64,
+    pub input: Option<Input<'a>>,
+}
+
+/// An input in a client's frame.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Input<'a> {
+    /// 0 if it has no number.
+    pub n: u64,
+    /// The match time that the client was showing.
+    pub seen_ms: Option<u64>,
+    pub payload: &'a [u8],
+}
+
+impl<'a> ClientFrame<'a> {
+    /// Reads a whole frame.
+    ///
+    /// # Errors
+    /// The bytes are no such frame.
+    pub fn read(bytes: &'a [u8]) -> Result<Self, Damaged> {
+        let (channel, flags, mut bits) = read_header(bytes)?;
+        let received = bits.varint()?;
+        let input = match flags {
+            0 if bits.rest().is_empty() => None,
+            _ if flags & !HAS_SEEN == HAS_INPUT => Some(Input {
+                n: Some(bits.varint()?)
+                    .filter(|n| *n < 1 << 53)
+                    .ok_or(Damaged("the input's number is too large"))?,
+                seen_ms: (flags & HAS_SEEN != 0).then(|| bits.varint()).transpose()?,
+                payload: bits.rest(),
+            }),
+            _ => return Err(Damaged("its flags do not fit its length, or are unknown")),
+        };
+        Ok(ClientFrame {
+            channel,
+            received,
+            input,
+        })
+    }
+
+    pub fn encode(&self) -> Vec<u8> {
+        let mut out = Writer::default();
+        let flags = (self.input).map_or(0, |input| HAS_INPUT | input.seen_ms.map_or(0, |_| HAS_SEEN));
+        write_header(&mut out, self.channel, flags);
+        out.varint(self.received);
+        if let Some(input) = self.input {
+            out.varint(input.n);
+            input.seen_ms.into_iter().for_each(|seen_ms| out.varint(seen_ms));
+        }
+        [out.finish(), self.input.map_or(&[], |input| input.payload)].concat()
+    }
+}
+
+pub(crate) fn write_header(out: &mut Writer, channel: u64, low_bits: u64) {
+    out.byte(MARK);
+    out.varint(channel * 8 + low_bits);
+}
+
+fn read_header(bytes: &[u8]) -> Result<(u64, u64, Reader<'_>), Damaged> {
+    let mut bits = Reader::new(bytes);
+    if bits.byte()? != MARK {
+        return Err(Damaged("it does not begin with 0xC1"));
+    }
+    let number = bits.varint()?;
+    Ok((number / 8, number % 8, bits))
+}
