@@ -86,6 +86,20 @@ pub enum UpBody {
         #[serde(rename = "d")]
         data: Bytes,
     },
+    /// An input that came in a frame of synced state. The step that shows it acknowledges it. `seen_ms` is the match time that the client was
+    /// showing. It is resent as [`UpBody::Input`].
+    #[serde(rename = "f")]
+    FrameInput {
+        #[serde(rename = "s")]
+        seat: Seat,
+        #[serde(rename = "a")]
+        attachment: u64,
+        n: u64,
+        #[serde(rename = "t")]
+        seen_ms: Option<u64>,
+        #[serde(rename = "d")]
+        data: Bytes,
+    },
     /// The seat's socket closed. Answered by [`Item::Left`] with `req`; the match keeps the seat for the grace.
     Detach {
         req: u64,
@@ -134,6 +148,9 @@ pub struct JoinRequest {
     /// [`Joined::since`]: crate::output::Joined::since
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub returning: Option<Returning>,
+    /// The gateway understands [`Item::Step`] and [`Item::Snapshot`]. Others get no seat in a match with synced state.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub syncs: bool,
 }
 
 /// What a client that comes back has of the match.
@@ -251,6 +268,9 @@ pub struct MatchHead {
     pub module: String,
     pub codec: PayloadCodec,
     pub tick_hz: u32,
+    /// Whether the module has synced state.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub synced: bool,
 }
 
 /// An output, or the answer to something that the gateway sent.
@@ -313,6 +333,11 @@ pub enum Item {
     },
     /// The match is over.
     Over(Over),
+    /// The next change of the match's synced state, as the crate `rookery-state` encodes it.
+    #[serde(rename = "s")]
+    Step(Bytes),
+    /// The whole synced state, whenever the gateway may have missed a step. It leads its frame.
+    Snapshot(Bytes),
 }
 
 /// How a match ended.

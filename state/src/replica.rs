@@ -115,6 +115,16 @@ impl Replica {
         values::state(&self.schema, &self.tables, true)
     }
 
+    /// The number of rows in all tables.
+    pub fn rows(&self) -> usize {
+        self.tables.iter().map(|table| table.order.len()).sum()
+    }
+
+    /// The size of all rows as they are put.
+    pub fn bytes(&self) -> usize {
+        self.tables.iter().map(Table::bytes).sum()
+    }
+
     pub fn sizes(&self) -> Vec<TableSize> {
         let tables = self.schema.tables().iter().zip(&self.tables).enumerate();
         let size = |(index, (schema, table)): (usize, (&TableSchema, &Table))| TableSize {

@@ -22,6 +22,7 @@ use rookery_gossip::{JoinPeerError, MemberState};
 use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::{Publication, unavailable};
 use rookery_hosting::recordings;
+use rookery_hosting::replication::lacks_synced_state;
 use rookery_hosting::upgrading::Care;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::insight::MatchProfile;
@@ -519,7 +520,13 @@ impl Operations for Operator {
     }
 
     async fn publish(&self, publication: Publication) -> Result<Published, Refusal> {
-        let module = self.parts.matches.modules().publish(publication).await?;
+        let members = self.parts.context.cluster().members().borrow().clone();
+        let live = members
+            .iter()
+            .filter(|member| !matches!(member.state, MemberState::Leaving | MemberState::Dead));
+        let older = live.filter(|member| lacks_synced_state(member));
+        let older: Vec<String> = older.map(|member| member.peer.node.to_string()).collect();
+        let module = self.parts.matches.modules().publish_among(publication, &older).await?;
         let manifest = module.manifest();
         self.announce(&manifest.name);
         tracing::info!(module = manifest.name, digest = %module.digest(), "module published");

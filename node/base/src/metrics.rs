@@ -218,6 +218,9 @@ metrics! {
         DIRECTIONS,
     );
     pub client_slow_closed: IntCounter = counter("rookery_client_slow_closed_total", "Sockets closed because the client read too slowly.");
+    pub state_bytes: IntCounter = counter("rookery_state_bytes_total", "Bytes of synced state sent to clients in binary frames.");
+    pub state_views: IntCounter = counter("rookery_state_views_total", "Whole views of synced state sent to clients: after joins, resumes, upgrades and missed steps.");
+    pub state_catch_ups: IntCounter = counter("rookery_state_catch_ups_total", "Catch-ups of synced state sent to clients that had fallen behind.");
     pub client_gathered: IntCounter = counter("rookery_client_gathered_total", "Intervals for which inputs of clients were gathered.");
     rate_limited: IntCounterVec = counters_from(
         "rookery_rate_limited_total",

@@ -13,12 +13,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Sink, SinkExt, Stream};
-use rookery_protocol::client::{Encoding, SessionOpen};
+use rookery_protocol::client::SessionOpen;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::error::Error as SocketError;
-use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
+use tokio_tungstenite::tungstenite::protocol::frame::coding::OpCode;
 use tokio_tungstenite::tungstenite::protocol::frame::{CloseFrame, Frame};
 use tokio_tungstenite::tungstenite::protocol::{Message, Role, WebSocketConfig};
 
@@ -293,10 +293,7 @@ where
                 },
             };
             // As a raw frame: a text message would be checked for valid UTF-8 again for every receiver of a broadcast.
-            let kind = match self.info.encoding {
-                Encoding::Json => Data::Text,
-                Encoding::MsgPack => Data::Binary,
-            };
+            let kind = super::framing::kind_of(self.info.encoding, &frame);
             let message = Message::Frame(Frame::message(frame, OpCode::Data(kind), true));
             if Pin::new(&mut self.socket).start_send(message).is_err() {
                 break Some(Ending::Gone);

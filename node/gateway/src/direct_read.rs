@@ -96,12 +96,19 @@ fn take_requests<'a, H: SessionHost>(intake: &mut Intake<H>, now: Instant, mut b
     let (encoding, mut taken) = (intake.info.encoding, 0);
     while taken < FRAMES_PER_TURN
         && let Some((message, rest)) = whole_message(bytes, encoding, intake.settings.frame_bytes_max)
-        && let Ok(Envelope { id, request }) = client::decode(encoding, &message)
     {
         intake.received_at = intake.received_at.max(now);
+        let is_taken = match intake.is_state_frame(&message) {
+            true => intake.state_frame(&message).is_ok(),
+            // With an open session no request ends the turn.
+            false => client::decode(encoding, &message)
+                .map(|Envelope { id, request }| intake.request(id, request))
+                .is_ok(),
+        };
+        if !is_taken {
+            break;
+        }
         intake.settings.counters.messages_in.inc();
-        // With an open session no request ends the turn.
-        intake.request(id, request);
         (bytes, taken) = (rest, taken + 1);
     }
     bytes

@@ -16,18 +16,12 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::{Control, Data, OpC
 const HEADER_BYTES_MAX: usize = 14;
 
 /// The message at the beginning of these bytes, unmasked, and what follows it. None unless it is there whole, in one frame of the
-/// encoding's kind.
+/// right kind.
 pub(super) fn whole_message(bytes: &[u8], encoding: Encoding, len_max: usize) -> Option<(Bytes, &[u8])> {
     let mut cursor = Cursor::new(bytes);
     let (header, len) = FrameHeader::parse(&mut cursor).ok()??;
-    let kind = match encoding {
-        Encoding::Json => Data::Text,
-        Encoding::MsgPack => Data::Binary,
-    };
     let is_ordinary = header.is_final && !(header.rsv1 || header.rsv2 || header.rsv3);
-    let mask = header
-        .mask
-        .filter(|_| is_ordinary && header.opcode == OpCode::Data(kind))?;
+    let mask = header.mask.filter(|_| is_ordinary)?;
     let len = usize::try_from(len).ok().filter(|len| *len <= len_max)?;
     let (masked, rest) = bytes[cursor.position() as usize..].split_at_checked(len)?;
     let mut message = masked.to_vec();
@@ -36,7 +30,20 @@ pub(super) fn whole_message(bytes: &[u8], encoding: Encoding, len_max: usize) ->
         *word = (u32::from_ne_bytes(*word) ^ u32::from_ne_bytes(mask)).to_ne_bytes();
     }
     last.iter_mut().zip(mask).for_each(|(byte, mask)| *byte ^= mask);
-    Some((message.into(), rest))
+    (header.opcode == OpCode::Data(kind_of(encoding, &message))).then(|| (message.into(), rest))
+}
+
+/// The kind of frame for a message: that of its encoding, but binary for synced state.
+pub(super) fn kind_of(encoding: Encoding, message: &[u8]) -> Data {
+    match encoding {
+        Encoding::Json if !is_state(message) => Data::Text,
+        Encoding::Json | Encoding::MsgPack => Data::Binary,
+    }
+}
+
+/// Whether a message is a frame of synced state.
+pub(super) fn is_state(message: &[u8]) -> bool {
+    message.first() == Some(&rookery_state::wire::MARK)
 }
 
 /// Follows the frames in a stream of bytes.

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use rookery_protocol::client::{Encoding, Request, ServerMessage, SessionOpen};
 use rookery_protocol::error::Refusal;
 
@@ -36,6 +37,14 @@ pub trait SessionHandle: Send + Sync + 'static {
     /// that seat until then.
     fn input_refused(self: &Arc<Self>, match_id: String, n: Option<u64>, retry_ms: u64);
 
+    /// Whether the client has asked for synced state, and so may send its frames.
+    fn has_state(&self) -> bool {
+        false
+    }
+
+    /// Handles a frame of synced state. Its confirmation counts also if its input was refused for its rate.
+    fn state_frame(self: &Arc<Self>, _frame: StateFrame) {}
+
     /// The socket is gone, and nothing more is written from its outbox. Called once.
     fn socket_closed(&self);
 }
@@ -46,4 +55,25 @@ pub struct SocketInfo {
     pub peer: SocketAddr,
     pub encoding: Encoding,
     pub outbox: Arc<Outbox>,
+}
+
+/// A client's frame of synced state.
+#[derive(Debug, Clone)]
+pub struct StateFrame {
+    pub channel: u64,
+    /// How many frames the client has received on this channel.
+    pub received: u64,
+    pub input: Option<FrameInput>,
+    /// The frame had a numbered input that was refused for its rate, and may come again after so many milliseconds.
+    pub retry_ms: Option<u64>,
+}
+
+/// An input in a frame of synced state.
+#[derive(Debug, Clone)]
+pub struct FrameInput {
+    /// 0 if it has no number.
+    pub n: u64,
+    /// The match time that the client was showing.
+    pub seen_ms: Option<u64>,
+    pub data: Bytes,
 }

@@ -10,11 +10,14 @@ use rookery_protocol::client::{
     self, BadFrame, ChannelRequest, Encoding, Envelope, Request, ServerMessage, SessionOpen,
 };
 use rookery_protocol::error::Refusal;
+use rookery_state::Damaged;
+use rookery_state::wire::ClientFrame;
 use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::error::Error as SocketError;
 use tokio_tungstenite::tungstenite::protocol::Message;
 
-use super::host::{SessionHandle, SessionHost, SocketInfo};
+use super::framing::is_state;
+use super::host::{FrameInput, SessionHandle, SessionHost, SocketInfo, StateFrame};
 use super::limits::{Class, Limits, Refused};
 use super::outbox::Close;
 use super::settings::Settings;
@@ -80,6 +83,14 @@ impl<H: SessionHost> Intake<H> {
 
     pub(super) fn message(&mut self, message: Message) -> Turn {
         match (message, self.info.encoding) {
+            (Message::Binary(bytes), _) if self.is_state_frame(&bytes) => match self.state_frame(&bytes) {
+                Ok(()) => Turn::Idle,
+                Err(damaged) => self.reject_frame(BadFrame {
+                    id: None,
+                    code: ErrorCode::BadMessage,
+                    message: damaged.to_string(),
+                }),
+            },
             (Message::Text(text), Encoding::Json) => self.frame(&Bytes::from(text)),
             (Message::Binary(bytes), Encoding::MsgPack) => self.frame(&bytes),
             (Message::Text(_), Encoding::MsgPack) => self.wrong_frame_type("binary frames"),
@@ -92,6 +103,41 @@ impl<H: SessionHost> Intake<H> {
             }
             (Message::Ping(_) | Message::Pong(_) | Message::Frame(_), _) => Turn::Idle,
         }
+    }
+
+    /// Whether a message is a frame of synced state from a client that has asked for that.
+    pub(super) fn is_state_frame(&self, message: &[u8]) -> bool {
+        is_state(message) && self.session.as_ref().is_some_and(|session| session.has_state())
+    }
+
+    /// Gives a frame of synced state to the session. Confirmations have no rate limit: a client whose last one was refused would get no more state.
+    pub(super) fn state_frame(&mut self, bytes: &Bytes) -> Result<(), Damaged> {
+        let read = ClientFrame::read(bytes)?;
+        let mut frame = StateFrame {
+            channel: read.channel,
+            received: read.received,
+            input: None,
+            retry_ms: None,
+        };
+        if let Some(input) = read.input {
+            match self.limits.admit(Class::Inputs, self.received_at.into_std()) {
+                Ok(()) => {
+                    frame.input = Some(FrameInput {
+                        n: input.n,
+                        seen_ms: input.seen_ms,
+                        data: bytes.slice_ref(input.payload),
+                    });
+                }
+                Err(refused) => {
+                    self.refuse_for_rate(None, Class::Inputs, refused);
+                    frame.retry_ms = (input.n > 0).then_some(refused.retry_ms);
+                }
+            }
+        }
+        if let Some(session) = &self.session {
+            session.state_frame(frame);
+        }
+        Ok(())
     }
 
     fn wrong_frame_type(&mut self, wanted: &str) -> Turn {

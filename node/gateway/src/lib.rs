@@ -25,7 +25,7 @@ mod stream;
 pub mod tls;
 mod writers;
 
-pub use host::{SessionHandle, SessionHost, SocketInfo};
+pub use host::{FrameInput, SessionHandle, SessionHost, SocketInfo, StateFrame};
 pub use http::serve;
 pub use outbox::{Close, Outbox};
 pub use settings::Settings;

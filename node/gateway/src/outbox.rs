@@ -18,13 +18,19 @@ use parking_lot::{Mutex, MutexGuard};
 use prometheus::IntCounter;
 use rookery_protocol::MatchId;
 use rookery_protocol::client::{Encoding, ServerMessage};
+use tokio_tungstenite::tungstenite::protocol::frame::coding::OpCode;
 
+use super::framing::{is_state, kind_of};
 use super::plain_socket::{Room, SharedSocket};
 use super::writers::WriteQueue;
 use rookery_runtime::matches::ring;
 
 /// About how much is written with one system call. What the socket does not accept of it no longer counts as queued.
 const WRITE_BYTES: usize = 8 * 1024;
+
+/// With so many frames or bytes of synced state in the queue, matches send the client no more until they are written.
+const STATE_FRAMES_MAX: usize = 64;
+const STATE_BYTES_MAX: usize = 256 << 10;
 
 thread_local! {
     /// Where the frames of one write are put together.
@@ -127,6 +133,9 @@ struct State {
     bytes: usize,
     keyed_frames: usize,
     keyed_bytes: usize,
+    /// The frames of synced state in the queue, and their bytes, which do not count among `bytes`.
+    state_frames: usize,
+    state_bytes: usize,
     close: Option<Close>,
     /// The socket is gone: frames are dropped.
     is_disconnected: bool,
@@ -240,6 +249,30 @@ impl Outbox {
             key: Some((match_id, key)),
         });
         wake(state);
+    }
+
+    /// Queues a frame of synced state, which is reliable, but has the limit of published values. Returns [`Outbox::is_backed_up`].
+    pub fn push_state(&self, frame: Bytes) -> bool {
+        let mut state = self.lock();
+        if state.is_closed() {
+            return false;
+        }
+        let reliable = state.queue.len() - state.keyed_frames;
+        if reliable >= self.limits.frames || state.state_bytes + frame.len() > self.limits.keyed_bytes {
+            self.overflow(state);
+            return false;
+        }
+        state.state_frames += 1;
+        state.state_bytes += frame.len();
+        state.queue.push_back(Waiting { frame, key: None });
+        let is_backed_up = state.is_backed_up();
+        wake(state);
+        is_backed_up
+    }
+
+    /// Whether so much synced state waits that no more should be queued.
+    pub fn is_backed_up(&self) -> bool {
+        self.lock().is_backed_up()
     }
 
     /// Closes the socket after the queued frames are written. Only the first call counts.
@@ -412,6 +445,10 @@ impl State {
         self.is_disconnected || self.close.is_some()
     }
 
+    fn is_backed_up(&self) -> bool {
+        self.state_frames >= STATE_FRAMES_MAX || self.state_bytes >= STATE_BYTES_MAX
+    }
+
     fn is_congested(&self, limits: &OutboxLimits) -> bool {
         self.queue.len() - self.keyed_frames > limits.frames / 2 || self.bytes > limits.bytes / 2
     }
@@ -465,6 +502,9 @@ impl State {
         if keyed {
             self.keyed_frames -= 1;
             self.keyed_bytes -= frame.len();
+        } else if is_state(frame) {
+            self.state_frames -= 1;
+            self.state_bytes -= frame.len();
         } else {
             self.bytes -= frame.len();
         }
@@ -479,10 +519,7 @@ impl State {
 
 /// Appends a message as one WebSocket frame of a server: unmasked (RFC 6455, 5.2).
 fn write_message(out: &mut Vec<u8>, encoding: Encoding, message: &[u8]) {
-    out.push(match encoding {
-        Encoding::Json => 0x81,
-        Encoding::MsgPack => 0x82,
-    });
+    out.push(0x80 | u8::from(OpCode::Data(kind_of(encoding, message))));
     match message.len() {
         len @ 0..126 => out.push(len as u8),
         len @ 126..0x1_0000 => {

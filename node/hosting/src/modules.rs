@@ -302,7 +302,15 @@ impl Modules {
     /// `too_large`, `module.unsigned`, `module.invalid` with the reason, `module.too_many`, or `unavailable`. Nothing
     /// was stored, unless the store did not answer. Publishing the same bytes again is no error.
     pub async fn publish(&self, publication: Publication) -> Result<Module, Refusal> {
-        let published = self.take_in(publication).await;
+        self.publish_among(publication, &[]).await
+    }
+
+    /// Publishes a component in a cluster in which these nodes cannot run synced state.
+    ///
+    /// # Errors
+    /// As [`Modules::publish`]; `module.invalid` also for a module with synced state while there are such nodes.
+    pub async fn publish_among(&self, publication: Publication, older: &[String]) -> Result<Module, Refusal> {
+        let published = self.take_in(publication, older).await;
         let outcome = match &published {
             Ok(_) => Publishing::Taken,
             Err(refusal) => match refusal.code {
@@ -317,7 +325,7 @@ impl Modules {
         published
     }
 
-    async fn take_in(&self, publication: Publication) -> Result<Module, Refusal> {
+    async fn take_in(&self, publication: Publication, older: &[String]) -> Result<Module, Refusal> {
         let Publication { component, signature } = publication;
         let Rules {
             keys,
@@ -348,6 +356,13 @@ impl Modules {
             .module_compiled(ModuleWork::Publication, asked.elapsed());
         if let Some(reason) = module.lacks_images() {
             return Err(Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", reason.remedy()));
+        }
+        if module.schema().is_some() && !older.is_empty() {
+            let reason = format!(
+                "it has synced state, which these nodes cannot run: {}. Upgrade them, and publish it again",
+                older.join(", ")
+            );
+            return Err(Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", reason));
         }
         let manifest = module.manifest();
         let new = NewModule {

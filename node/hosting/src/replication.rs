@@ -26,7 +26,9 @@ use rookery_gossip::{Member, MemberState};
 use rookery_ownership::message::{Answer, Batch, Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;
 use rookery_protocol::peer::MoveCause;
-use rookery_protocol::peer::replication::{FORMAT, FORMAT_PACKED, Piece, RECORDS_2, Replication, ReplicationBody};
+use rookery_protocol::peer::replication::{
+    FORMAT, FORMAT_PACKED, Piece, RECORDS_2, Replication, ReplicationBody, SYNCED_STATE,
+};
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
 
 pub use self::copies::Promotion;
@@ -116,7 +118,7 @@ impl Replicator {
         context.spawn(Arc::clone(self).compare_copies());
         if let Err(error) = context
             .cluster()
-            .set_fact(FORMATS, &format!("{FORMAT},{FORMAT_PACKED},{RECORDS_2}"))
+            .set_fact(FORMATS, &format!("{FORMAT},{FORMAT_PACKED},{RECORDS_2},{SYNCED_STATE}"))
         {
             tracing::error!(%error, "this node cannot offer itself as a backup");
         }
@@ -423,6 +425,12 @@ impl PrimaryIo for Replicator {
     fn is_store_up(&self) -> bool {
         *self.parts.context.store().up().borrow()
     }
+}
+
+/// Whether a member is of a version that cannot run matches with synced state. One whose formats have not arrived yet is taken to be new.
+pub fn lacks_synced_state(member: &Member) -> bool {
+    let stated = member.facts.get(FORMATS);
+    stated.is_some_and(|stated| stated.split(',').all(|format| format != SYNCED_STATE))
 }
 
 fn takes_copies(member: &Member) -> bool {

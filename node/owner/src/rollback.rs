@@ -199,7 +199,11 @@ fn is_repeated(recorded: &Recorded, old: &Module) -> bool {
         _ if recorded.outcome == Outcome::Stale => false,
         Event::Save | Event::Amend(_) | Event::Start | Event::Load { .. } | Event::Upgrade { .. } => false,
         Event::Tick { .. } => !has_failed && old.manifest().tick_hz > 0,
-        Event::Message { .. } | Event::Join { .. } | Event::Arrive { .. } | Event::Timer { .. } => !has_failed,
+        Event::Message { .. }
+        | Event::LaggedMessage { .. }
+        | Event::Join { .. }
+        | Event::Arrive { .. }
+        | Event::Timer { .. } => !has_failed,
         Event::Leave { .. }
         | Event::Receive { .. }
         | Event::Return { .. }

@@ -161,7 +161,7 @@ impl Room {
             game.keep_history();
         }
         let start = game.part().start();
-        let (head, grace_ms, tick_ms) = (head_of(start), u64::from(start.grace_ms), tick_ms_of(start));
+        let (head, grace_ms, tick_ms) = (head_of(&game), u64::from(start.grace_ms), tick_ms_of(start));
         let now_ms = game.part().now_ms();
         let saving = config.save_every_ms.map(|every_ms| SaveSchedule::new(every_ms, 0));
         Self {
@@ -451,7 +451,11 @@ impl Room {
             return;
         }
         let (match_id, epoch) = (self.id(), self.config.epoch);
+        let mut snapshot = None;
         for stream in &mut self.streams {
+            if let Some(state) = self.game.part().state() {
+                stream.complete_state(state, &mut snapshot);
+            }
             if let Some(frame) = stream.take_frame(match_id, epoch, &self.head) {
                 let prev = frame.prev;
                 let gateway = stream.gateway().clone();
@@ -537,11 +541,13 @@ impl Room {
 }
 
 /// The facts about the match that every gateway gets.
-fn head_of(start: &StartRecord) -> Arc<MatchHead> {
+fn head_of(game: &Match) -> Arc<MatchHead> {
+    let start = game.part().start();
     Arc::new(MatchHead {
         module: start.module.clone(),
         codec: start.codec,
         tick_hz: start.tick_hz,
+        synced: game.module().schema().is_some(),
     })
 }
 

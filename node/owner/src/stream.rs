@@ -10,10 +10,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use rookery_protocol::client::Role;
 use rookery_protocol::output::Output;
 use rookery_protocol::peer::{DownFrame, HandedSeat, HandedStream, Item, MatchHead, Over};
 use rookery_protocol::{MatchId, NodeLife, Seat};
+use rookery_runtime::matches::machine::Step;
+use rookery_state::Replica;
+
+/// The most bytes of steps in one frame. A snapshot takes the place of more, so that the frame stays a message of the mesh.
+const STEP_BYTES_MAX: usize = 1 << 20;
 
 /// A seat in a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +64,10 @@ pub struct Stream {
     stalled: bool,
     /// The seats have changed since the backup was told of them.
     is_changed: bool,
+    /// The `seq` of the synced state that the gateway has after the waiting items; none if it may have missed a step.
+    state_seq: Option<u64>,
+    /// The size of the steps among `items`.
+    step_bytes: usize,
 }
 
 impl Stream {
@@ -77,6 +87,8 @@ impl Stream {
             check_due: false,
             stalled: false,
             is_changed: true,
+            state_seq: None,
+            step_bytes: 0,
         }
     }
 
@@ -288,6 +300,31 @@ impl Stream {
         }
     }
 
+    /// Adds a step of the synced state, if the gateway can follow it. Otherwise [`Stream::complete_state`] adds a snapshot.
+    pub fn collect_step(&mut self, step: &Step) {
+        let is_followed = self.state_seq == Some(step.after) && !self.stalled && !self.seats.is_empty();
+        self.state_seq = (is_followed && self.step_bytes <= STEP_BYTES_MAX).then_some(step.seq);
+        if self.state_seq.is_some() {
+            self.step_bytes += step.bytes.len();
+            self.items.push(Item::Step(step.bytes.clone()));
+        }
+    }
+
+    /// Puts a snapshot before all waiting items unless the gateway has this state after them. `snapshot` is shared by the match's streams.
+    pub fn complete_state(&mut self, state: &Replica, snapshot: &mut Option<Bytes>) {
+        if self.state_seq != Some(state.seq()) && !self.stalled && !self.seats.is_empty() {
+            self.state_seq = Some(state.seq());
+            self.items.retain(|item| !matches!(item, Item::Step(_)));
+            let snapshot = snapshot.get_or_insert_with(|| state.snapshot().into());
+            self.items.insert(0, Item::Snapshot(snapshot.clone()));
+        }
+    }
+
+    /// The match's head has changed, which the next frame says.
+    pub fn renew_head(&mut self) {
+        (self.head_due, self.check_due) = (true, true);
+    }
+
     /// Adds an item that is not an output.
     pub fn item(&mut self, item: Item) {
         if !self.stalled {
@@ -334,6 +371,7 @@ impl Stream {
 
     /// The connection broke: the gateway must compare what it has with what was sent.
     pub fn check(&mut self) {
+        self.state_seq = None;
         self.check_due = true;
     }
 
@@ -369,6 +407,7 @@ impl Stream {
     /// ring next.
     pub fn rewind(&mut self, last: u64) {
         self.items.clear();
+        self.state_seq = None;
         self.before_acks.clear();
         self.sent = last;
         self.collected = last;
@@ -417,6 +456,7 @@ impl Stream {
         };
         self.sent = self.collected;
         self.check_due = false;
+        self.step_bytes = 0;
         Some(frame)
     }
 
@@ -467,6 +507,7 @@ mod tests {
             module: "m".into(),
             codec: rookery_protocol::client::PayloadCodec::Json,
             tick_hz: 0,
+            synced: false,
         });
         stream.take_frame(MatchId::from_u128(1), 1, &head)
     }

@@ -206,7 +206,7 @@ impl SessionHost for Host {
             socket.outbox,
             Arc::clone(hub),
         );
-        let session = Arc::new(session.signed_in_until(admission.until_s));
+        let session = Arc::new(session.signed_in_until(admission.until_s).with_state(open.state));
         let resume = open.resume.unwrap_or_default();
         hub.session_opened(&session, resume.channels);
         // The player may have signed out after the token was checked, and before the session could be found.

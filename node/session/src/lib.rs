@@ -29,6 +29,7 @@ use rookery_protocol::client::{Encoding, JoinRole, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat, SessionId};
+use rookery_state::wire::{Frame, Kind};
 
 use self::hub::Hub;
 use self::link::{MatchLink, SeatRequest};
@@ -60,6 +61,8 @@ pub struct Session {
     /// The highest attachment number that an owner assigned to it, or its own first one.
     number: AtomicU64,
     encoding: Encoding,
+    /// The next channel for synced state; none if the client has not asked for it.
+    next_channel: Option<AtomicU64>,
     outbox: Arc<Outbox>,
     hub: Arc<Hub>,
     matches: Mutex<BTreeMap<MatchId, JoinedMatch>>,
@@ -81,6 +84,8 @@ pub struct Session {
 struct JoinedMatch {
     link: SharedLink,
     seat: Option<Seat>,
+    /// The channel of its synced state, from the first frame on. No two matches ever have the same, so a late input reaches no other match.
+    channel: Option<u64>,
 }
 
 impl std::fmt::Debug for Session {
@@ -121,6 +126,7 @@ impl Session {
             number: AtomicU64::new(identity.attachment.number),
             attachment: identity.attachment,
             encoding,
+            next_channel: None,
             outbox,
             hub,
             matches: Mutex::new(BTreeMap::new()),
@@ -136,6 +142,12 @@ impl Session {
     /// Sets when the session's sign-in expires, in Unix seconds.
     fn signed_in_until(mut self, until_s: u64) -> Self {
         self.signed_in_until_s = until_s;
+        self
+    }
+
+    /// Sets the version of synced state that the client has asked for, 0 for none.
+    fn with_state(mut self, version: u64) -> Self {
+        self.next_channel = (version > 0).then(AtomicU64::default);
         self
     }
 
@@ -193,6 +205,7 @@ impl Session {
                 *joined = JoinedMatch {
                     link: Arc::clone(link),
                     seat: None,
+                    channel: None,
                 };
             }
             Some(_) => {}
@@ -203,6 +216,7 @@ impl Session {
                     JoinedMatch {
                         link: Arc::clone(link),
                         seat: None,
+                        channel: None,
                     },
                 );
             }
@@ -351,6 +365,30 @@ impl Listener for Session {
 
     fn push_latest(&self, match_id: MatchId, key: Arc<str>, frame: Bytes) {
         self.outbox.push_latest(match_id, key, frame);
+    }
+
+    fn state_channel(&self, match_id: MatchId) -> Option<u64> {
+        let next = self.next_channel.as_ref()?;
+        let take = || next.fetch_add(1, Ordering::Relaxed);
+        Some(match self.matches().get_mut(&match_id) {
+            Some(joined) => *joined.channel.get_or_insert_with(take),
+            None => take(),
+        })
+    }
+
+    fn push_state(&self, frame: Bytes) -> bool {
+        let metrics = self.hub.context().metrics();
+        metrics.state_bytes.inc_by(frame.len() as u64);
+        match Frame::read(&frame).map(|frame| frame.kind) {
+            Ok(Some(Kind::View)) => metrics.state_views.inc(),
+            Ok(Some(Kind::CatchUp)) => metrics.state_catch_ups.inc(),
+            _ => {}
+        }
+        self.outbox.push_state(frame)
+    }
+
+    fn is_backed_up(&self) -> bool {
+        self.outbox.is_backed_up()
     }
 
     fn refuse_input(&self, id: Option<i64>, message: &str, retry_ms: u64) {

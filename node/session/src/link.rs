@@ -10,7 +10,7 @@
 //! By file: `requests` has joins, leaves and detaches, which wait for an answer; `inputs` and `input_queue` have the
 //! players' inputs and their acknowledgements; `frames` handles the owner's frames; `delivery` encodes outputs for the
 //! sessions; `seats` has what is known of each seat; `owner` resends when the owner or the connection to it changes;
-//! `ending` closes the link when the match is over.
+//! `state` has the match's synced state and each seat's frames; `ending` closes the link when the match is over.
 #![deny(clippy::disallowed_methods)]
 
 mod delivery;
@@ -22,6 +22,7 @@ mod owner;
 mod refusals;
 mod requests;
 mod seats;
+mod state;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,6 +37,7 @@ use self::refusals::unavailable;
 use self::requests::{Detaching, Pending};
 pub use self::requests::{JoinOptions, SeatRequest};
 use self::seats::LocalSeat;
+use self::state::LinkState;
 use super::listener::Listener;
 
 /// How long joins, leaves and inputs without a number wait for an answer while the owner cannot be reached: 10 s, in
@@ -45,6 +47,9 @@ pub const HOLD_MS: u64 = 15_000;
 /// An acknowledgement is held back so that it can be sent with the next output. Half of this is the longest that it is
 /// held.
 const ACK_WITHIN_MS: u64 = 80;
+
+/// A client with frames of synced state gets `match.ack` only if no frame has shown the input for this long.
+const ACK_WITHOUT_FRAME_MS: u64 = 500;
 
 /// Requests without an answer are resent after this time: the frame with the answer may have been dropped because a
 /// queue was full.
@@ -93,6 +98,7 @@ pub struct MatchLink<L> {
     /// Since when outputs after `last` are requested. Frames that do not follow `last` are dropped until these arrive.
     resuming_since_ms: Option<u64>,
     seats: BTreeMap<Seat, LocalSeat<L>>,
+    state: LinkState,
     pending: BTreeMap<u64, Pending<L>>,
     detaching: BTreeMap<u64, Detaching>,
     next_req: u64,
@@ -121,6 +127,7 @@ impl<L: Listener> MatchLink<L> {
             confirmed: 0,
             resuming_since_ms: None,
             seats: BTreeMap::new(),
+            state: LinkState::default(),
             pending: BTreeMap::new(),
             detaching: BTreeMap::new(),
             next_req: 1,
@@ -185,6 +192,7 @@ impl<L: Listener> MatchLink<L> {
             || self.seats.values().any(|local| {
                 local.ack.is_some()
                     || local.is_unserved
+                    || local.feed.as_ref().is_some_and(|feed| feed.awaits_room())
                     || local.resend_at_ms.is_some()
                     || !local.unnumbered.is_empty()
                     || local.inputs.unacked().next().is_some()
@@ -209,11 +217,13 @@ impl<L: Listener> MatchLink<L> {
         if let Some(owner) = &owner {
             self.remind_silent_owner(now_ms, owner, uplink);
         }
+        self.feed_waiting(now_ms);
         for (number, local) in &mut self.seats {
-            if local
-                .ack
-                .is_some_and(|(_, _, since_ms)| now_ms >= since_ms + ACK_WITHIN_MS / 2)
-            {
+            let held_ms = match local.has_frames() {
+                true => ACK_WITHOUT_FRAME_MS,
+                false => ACK_WITHIN_MS / 2,
+            };
+            if local.ack.is_some_and(|(_, _, since_ms)| now_ms >= since_ms + held_ms) {
                 local.flush_ack(match_id);
             }
             if local.resend_at_ms.is_some_and(|at_ms| now_ms >= at_ms) && local.inputs.has_room() {

@@ -39,6 +39,19 @@ pub trait Listener: Send + Sync + 'static {
     fn push(&self, frame: Bytes);
     /// Queues the newest value of a published key. It replaces an older value that is still in the queue.
     fn push_latest(&self, match_id: MatchId, key: Arc<str>, frame: Bytes);
+    /// The channel on which the client gets the synced state of a match; none if it has not asked for synced state.
+    fn state_channel(&self, _match_id: MatchId) -> Option<u64> {
+        None
+    }
+    /// Queues a frame of synced state. Returns [`Listener::is_backed_up`].
+    fn push_state(&self, frame: Bytes) -> bool {
+        self.push(frame);
+        false
+    }
+    /// Whether so much synced state waits for the socket that no more should be queued.
+    fn is_backed_up(&self) -> bool {
+        false
+    }
     /// Refuses an input as over the rate. With a request number it is answered each time; without one an error is
     /// pushed at most once a second.
     fn refuse_input(&self, id: Option<i64>, message: &str, retry_ms: u64);

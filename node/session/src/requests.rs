@@ -8,8 +8,8 @@ use std::sync::atomic::Ordering;
 
 use rookery_base::metrics::RateClass;
 use rookery_base::traces::TARGET;
-use rookery_gateway::SessionHandle;
 use rookery_gateway::outbox::Close;
+use rookery_gateway::{SessionHandle, StateFrame};
 use rookery_hosting::create::CreateRequest;
 use rookery_protocol::client::{Payload, Request, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -157,6 +157,26 @@ impl SessionHandle for Session {
         }
     }
 
+    fn has_state(&self) -> bool {
+        self.next_channel.is_some()
+    }
+
+    fn state_frame(self: &Arc<Self>, frame: StateFrame) {
+        let of_channel = |joined: &&JoinedMatch| joined.channel == Some(frame.channel);
+        let joined = self.matches().values().find(of_channel).cloned();
+        let Some((link, Some(seat))) = joined.map(|joined| (joined.link, joined.seat)) else {
+            return;
+        };
+        let (mut link, now_ms) = (link.lock(), self.hub.context().now_ms());
+        link.confirm_frames(now_ms, self, seat, frame.received);
+        if let Some(input) = frame.input {
+            link.send_from_frame(now_ms, self, seat, input, &*self.hub);
+        }
+        if let Some(retry_ms) = frame.retry_ms {
+            link.input_refused(now_ms, self, retry_ms);
+        }
+    }
+
     fn socket_closed(&self) {
         if self.closed.swap(true, Ordering::AcqRel) {
             return;
@@ -173,7 +193,12 @@ impl SessionHandle for Session {
 impl Session {
     fn match_send(self: &Arc<Self>, id: Option<i64>, match_id: &str, n: Option<u64>, data: Payload) {
         match self.joined_match(match_id) {
-            Some((_, JoinedMatch { link, seat: Some(seat) })) => {
+            Some((
+                _,
+                JoinedMatch {
+                    link, seat: Some(seat), ..
+                },
+            )) => {
                 let mut link = link.lock();
                 link.send(
                     self.hub.context().now_ms(),

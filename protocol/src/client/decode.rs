@@ -114,6 +114,7 @@ fields! {
     N = "n",
     Token = "token",
     Resume = "resume",
+    State = "state",
     T = "t",
     Module = "module",
     Params = "params",
@@ -294,6 +295,7 @@ impl<'a> Fields<'a> {
         Ok(SessionOpen {
             token: self.maybe_text(Field::Token)?,
             resume,
+            state: self.maybe_unsigned(Field::State)?.unwrap_or(0),
         })
     }
 }

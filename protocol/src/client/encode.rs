@@ -566,6 +566,9 @@ impl MapWriter<'_> {
         });
         self.codec(joined.codec);
         self.unsigned("tick_hz", joined.tick_hz.into());
+        if joined.synced {
+            self.boolean("synced", true);
+        }
     }
 
     fn resumed(&mut self, resumed: &ResumedMatch) {

@@ -105,6 +105,8 @@ pub struct MatchJoined {
     /// not used: leave first, or send an input, to change them. Absent for a new seat, and when the match runs on a node of an earlier
     /// version.
     pub rejoined: bool,
+    /// `true` if the module has [synced state](#synced-state); absent otherwise.
+    pub synced: bool,
 }
 
 /// One entry of `match.listed`.

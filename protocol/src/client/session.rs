@@ -10,6 +10,8 @@ pub struct SessionOpen {
     pub token: Option<String>,
     /// The previous session, when reconnecting. Default: none.
     pub resume: Option<Resume>,
+    /// 1 asks for [synced state](#synced-state) in binary frames. Default: 0, with which its rows come as published values.
+    pub state: u64,
 }
 
 /// The session to resume, and what the client has already received.

@@ -103,6 +103,7 @@ fn joined(target: MatchId, module: &str, seat: u32, players: Vec<PlayerInfo>) ->
         codec: PayloadCodec::Json,
         tick_hz: 0,
         rejoined: false,
+        synced: false,
     }
 }
 

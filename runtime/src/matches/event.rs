@@ -46,6 +46,13 @@ pub enum Event {
         n: u64,
         data: Bytes,
     },
+    /// A [`Event::Message`] whose sender was showing the match as it was `lag_ms` ago. Only matches with a history of their state have it.
+    LaggedMessage {
+        seat: Seat,
+        n: u64,
+        lag_ms: u32,
+        data: Bytes,
+    },
     Tick {
         elapsed_ms: u32,
     },
@@ -122,11 +129,19 @@ pub enum Event {
 }
 
 impl Event {
+    /// The seat and the number of an input.
+    pub fn input(&self) -> Option<(Seat, u64)> {
+        match self {
+            Event::Message { seat, n, .. } | Event::LaggedMessage { seat, n, .. } => Some((*seat, *n)),
+            _ => None,
+        }
+    }
+
     /// The bytes that the guest gets with it, where they may be many.
     pub(crate) fn input_bytes(&self) -> usize {
         match self {
             Event::Load { state, .. } | Event::Upgrade { state, .. } => state.len(),
-            Event::Message { data, .. } | Event::Receive { data, .. } => data.len(),
+            Event::Message { data, .. } | Event::LaggedMessage { data, .. } | Event::Receive { data, .. } => data.len(),
             Event::Join { ctx, .. } => ctx.len(),
             Event::Arrive { traveller, .. } | Event::Return { traveller } => traveller.ctx.len(),
             Event::Answer {

@@ -75,7 +75,9 @@ fn call_and_input(event: &Event) -> (&'static str, String) {
         Event::Arrive { traveller, .. } => ("join", format!("of a transfer {}", excerpt(&traveller.ctx))),
         Event::Return { traveller } => ("join", format!("of who comes back {}", excerpt(&traveller.ctx))),
         Event::Leave { seat, reason } => ("leave", format!("seat {seat} {}", reason.as_str())),
-        Event::Message { seat, n, data } => ("message", format!("seat {seat} n {n} {}", excerpt(data))),
+        Event::Message { seat, n, data } | Event::LaggedMessage { seat, n, data, .. } => {
+            ("message", format!("seat {seat} n {n} {}", excerpt(data)))
+        }
         Event::Tick { elapsed_ms } => ("tick", format!("{elapsed_ms} ms")),
         Event::Timer { id } => ("timer", format!("id {id}")),
         Event::Receive { sender, data, .. } => ("receive", format!("from {sender} {}", excerpt(data))),

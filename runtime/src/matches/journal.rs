@@ -46,6 +46,7 @@ mod tag {
     pub(super) const SETTLED: u8 = 7;
     pub(super) const ADDRESSED: u8 = 8;
     pub(super) const RESYNC: u8 = 9;
+    pub(super) const LAGGED_MESSAGE: u8 = 10;
 }
 
 const TAG_MASK: u8 = 0x1f;
@@ -267,6 +268,7 @@ fn tag_of(event: &Event) -> u8 {
         Event::Save => tag::SAVE,
         Event::Tick { .. } => tag::TICK,
         Event::Message { .. } => tag::MESSAGE,
+        Event::LaggedMessage { .. } => tag::LAGGED_MESSAGE,
         Event::Timer { .. } => tag::TIMER,
         Event::Leave { .. } => tag::LEAVE,
         Event::Settled { .. } => tag::SETTLED,
@@ -293,11 +295,14 @@ fn put_event(out: &mut Vec<u8>, event: &Event) {
     match event {
         Event::Start | Event::Save => {}
         Event::Tick { elapsed_ms } => put_number(out, u64::from(*elapsed_ms)),
-        Event::Message { seat, n, data } => {
+        Event::Message { seat, n, data } | Event::LaggedMessage { seat, n, data, .. } => {
             put_number(out, u64::from(*seat));
             put_number(out, *n);
             put_number(out, data.len() as u64);
             out.extend_from_slice(data);
+            if let Event::LaggedMessage { lag_ms, .. } = event {
+                put_number(out, u64::from(*lag_ms));
+            }
         }
         Event::Timer { id } => put_number(out, u64::from(*id)),
         Event::Leave { seat, reason } => {
@@ -348,6 +353,12 @@ fn read_event(reader: &mut Reader, tag: u8) -> Result<Event, &'static str> {
             let data = reader.counted()?;
             Event::Message { seat, n, data }
         }
+        tag::LAGGED_MESSAGE => Event::LaggedMessage {
+            seat: reader.seat()?,
+            n: reader.number_up_to(NUMBER_MAX)?,
+            data: reader.counted()?,
+            lag_ms: reader.small()?,
+        },
         tag::TIMER => Event::Timer { id: reader.small()? },
         tag::LEAVE => {
             let seat = reader.seat()?;

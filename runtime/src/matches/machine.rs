@@ -20,6 +20,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rookery_protocol::Digest;
 use rookery_protocol::peer::{Budget, MatchUsage};
+use rookery_state::{BYTES_MAX, ROWS_MAX};
 use wasmtime::Store;
 
 use self::undo::UndoTime;
@@ -44,10 +45,12 @@ mod ending;
 mod events;
 mod insight;
 mod seating;
+mod syncing;
 mod undo;
 mod upgrade;
 
 pub use self::applied::{Applied, Diverged, Divergence, Ending, GivenUp};
+pub use self::syncing::Step;
 pub use self::upgrade::{NotUpgraded, Saved};
 pub use crate::wasm::Failure;
 pub use crate::wasm::host::LogLevel;
@@ -174,7 +177,7 @@ impl Match {
     pub fn usage(&self) -> MatchUsage {
         let HostState { part, guard, peak, .. } = self.instance.state();
         let limits = &part.start.limits;
-        MatchUsage {
+        let mut usage = MatchUsage {
             events: part.event_no,
             budgets: vec![
                 Budget::new("memory_bytes", guard.memory_bytes(), limits.memory_bytes),
@@ -192,7 +195,16 @@ impl Match {
                 Budget::new("call_us", peak.call_us.into(), self.cpu.call.as_micros() as u64),
                 Budget::new("call_state_us", peak.state_us.into(), self.cpu.state.as_micros() as u64),
             ],
+        };
+        if let Some(state) = part.state() {
+            usage
+                .budgets
+                .push(Budget::new("state_rows", state.rows() as u64, ROWS_MAX as u64));
+            usage
+                .budgets
+                .push(Budget::new("state_bytes", state.bytes() as u64, BYTES_MAX as u64));
         }
+        usage
     }
 
     /// Whether the match still takes events.
@@ -306,7 +318,15 @@ impl Match {
             Event::Start | Event::Load { .. } | Event::Upgrade { .. } | Event::Save
         );
         let budget = if is_of_state { self.cpu.state } else { self.cpu.call };
+        if is_of_state && !matches!(event, Event::Save) {
+            self.begin_state();
+        }
         let call = &mut self.host().call;
+        call.has_called_guest = false;
+        call.lag_ms = match event {
+            Event::LaggedMessage { lag_ms, .. } => lag_ms,
+            _ => 0,
+        };
         (call.depth, call.was_empty) = (depth, was_empty);
         (call.cpu_budget, call.cpu_used) = (budget, Duration::ZERO);
         call.host_works_first = event.input_bytes() > MUCH_INPUT_BYTES;

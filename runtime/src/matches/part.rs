@@ -15,6 +15,7 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use rookery_protocol::client::{PlayerInfo, Role};
 use rookery_protocol::peer::{self, PeerDecodeError};
 use rookery_protocol::{MatchId, PlayerId, Seat};
+use rookery_state::Replica;
 use serde::{Deserialize, Serialize};
 
 use super::effect::{Effect, EffectId};
@@ -167,6 +168,12 @@ pub struct HostPart {
     #[serde(default, skip_serializing_if = "VecDeque::is_empty")]
     pub(crate) traps_at_ms: VecDeque<u64>,
     pub(crate) last_tick_ms: u64,
+    /// The synced state as of its last step, if the module has a schema.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) state: Option<Box<Replica>>,
+    /// The guest has run since it last put its tables.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_state_stale: bool,
 }
 
 impl HostPart {
@@ -197,6 +204,8 @@ impl HostPart {
             traps: BTreeMap::new(),
             traps_at_ms: VecDeque::new(),
             last_tick_ms: 0,
+            state: None,
+            is_state_stale: false,
             start,
         }
     }
@@ -396,6 +405,11 @@ impl HostPart {
         self.published.get(to, key)
     }
 
+    /// The synced state as of its last step, if the module has a schema.
+    pub fn state(&self) -> Option<&Replica> {
+        self.state.as_deref()
+    }
+
     /// What lists of matches show and filter by.
     pub fn label(&self) -> &[(String, String)] {
         &self.label
@@ -563,7 +577,9 @@ impl HostPart {
             &self.published,
             &self.outbox,
         );
-        rmp_serde::to_vec_named(&state).expect("plain data into memory")
+        let mut bytes = rmp_serde::to_vec_named(&state).expect("plain data into memory");
+        bytes.extend(self.state().map(Replica::snapshot).unwrap_or_default());
+        bytes
     }
 
     /// 64 random bits from the match's own generator.

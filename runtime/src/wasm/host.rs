@@ -26,6 +26,7 @@ mod call;
 mod guard;
 mod imports;
 mod json;
+pub(super) mod tables;
 
 pub use self::json::json_fault;
 
@@ -264,6 +265,7 @@ impl HostState {
         self.call.effects.clear();
         self.call.follow_ups.truncate(self.call.host_follow_ups);
         self.call.finished = None;
+        self.call.puts.clear();
     }
 
     /// Notifies a player that they are kicked; `leave` follows. False if the seat is empty or its player is leaving

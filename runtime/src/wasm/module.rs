@@ -7,6 +7,8 @@ use std::sync::Arc;
 use ring::digest::{SHA256, digest};
 use rookery_protocol::client::PayloadCodec;
 use rookery_protocol::{Digest, MatchId};
+use rookery_state::Schema;
+use rookery_state::schema::MANIFEST_KEY;
 use wasmparser::{ComponentTypeRef, Encoding, Parser, Payload, Validator};
 use wasmtime::component::{Component, HasSelf, Linker};
 
@@ -15,8 +17,8 @@ use super::bounds::{self, OutOfBounds};
 use super::cache::Cache;
 use super::engine::Engine;
 use super::give_way::GIVE_WAY_AFTER;
-use super::host::HostState;
 use super::host::bindings::{self, MatchLogic, MatchLogicIndices};
+use super::host::{HostState, tables};
 use super::image::Image;
 use super::image::capture::{Access, Capture, add_to_linker};
 use super::instance::{Instance, Template};
@@ -39,6 +41,7 @@ struct Inner {
     template: Template,
     digest: Digest,
     manifest: Manifest,
+    schema: Option<Arc<Schema>>,
     capture: Result<Arc<Capture>, NotCapturable>,
     /// Of an interpreter that says where its frames are.
     chain: Option<Chain>,
@@ -74,7 +77,7 @@ pub enum ModuleError {
     #[error("not a WebAssembly component: {0}")]
     NotAComponent(String),
     #[error(
-        "the component imports `{import}`; match logic may import the interfaces of rookery:game and nothing else \
+        "the component imports `{import}`; match logic may import the interfaces of rookery:game and rookery:state and nothing else \
          (no WASI: build for wasm32-unknown-unknown)"
     )]
     ForeignImport { import: String },
@@ -95,7 +98,7 @@ pub enum ModuleError {
 
 impl Module {
     pub(super) fn compile(engine: &Engine, bytes: &[u8]) -> Result<Module, ModuleError> {
-        check_imports(bytes)?;
+        let is_synced = imports_state(bytes)?;
         let digest = digest_of(bytes);
         // Cached code passed this check when it was compiled.
         if !engine.has_compiled(digest) {
@@ -130,7 +133,9 @@ impl Module {
             true => capture.and(Err(NotCapturable::Declined)),
             false => capture,
         };
-        let faults = manifest.faults();
+        let mut faults = manifest.faults();
+        // A module that does not import the tables may have anything under the schema's key.
+        let schema = is_synced.then(|| schema_of(&manifest).map_err(|fault| faults.push(fault)).ok());
         if !faults.is_empty() {
             return Err(ModuleError::Manifest(faults));
         }
@@ -140,6 +145,7 @@ impl Module {
                 template,
                 digest,
                 manifest,
+                schema: schema.flatten(),
                 capture,
                 chain: answer.and_then(|lines| Chain::parse(lines.first()?)),
             }),
@@ -148,6 +154,11 @@ impl Module {
 
     pub fn manifest(&self) -> &Manifest {
         &self.inner.manifest
+    }
+
+    /// The schema of its synced state, if it has one.
+    pub fn schema(&self) -> Option<&Arc<Schema>> {
+        self.inner.schema.as_ref()
     }
 
     pub fn digest(&self) -> Digest {
@@ -220,6 +231,13 @@ impl Module {
     }
 }
 
+fn schema_of(manifest: &Manifest) -> Result<Arc<Schema>, String> {
+    let declared = manifest.extra.iter().rfind(|(key, _)| key == MANIFEST_KEY);
+    let (_, text) =
+        declared.ok_or("the component imports rookery:state, so `extra` needs its schema under \"state\"")?;
+    Schema::parse(text).map(Arc::new).map_err(|error| error.to_string())
+}
+
 /// The lines with which an interpreter answers [`stack::TOPIC`].
 fn ask_stack(fresh: &mut Instance, places: &[u32]) -> Vec<String> {
     fresh.state_mut().call.log.clear();
@@ -237,7 +255,12 @@ pub fn digest_of(component: &[u8]) -> Digest {
 /// Refuses core modules and components with foreign imports, before anything is compiled. Of the imports, only those of
 /// the component itself count.
 pub fn check_imports(bytes: &[u8]) -> Result<(), ModuleError> {
-    let mut depth = 0_usize;
+    imports_state(bytes).map(drop)
+}
+
+/// Checks the imports, and returns whether the tables of synced state are among them.
+fn imports_state(bytes: &[u8]) -> Result<bool, ModuleError> {
+    let (mut depth, mut is_synced) = (0_usize, false);
     for payload in Parser::new(0).parse_all(bytes) {
         match payload.map_err(|error| ModuleError::NotAComponent(error.to_string()))? {
             Payload::Version {
@@ -259,7 +282,9 @@ pub fn check_imports(bytes: &[u8]) -> Result<(), ModuleError> {
                         continue;
                     }
                     let name = import.name.name;
-                    if !name.starts_with(PACKAGE) {
+                    if name.starts_with(tables::INTERFACE) {
+                        is_synced = true;
+                    } else if !name.starts_with(PACKAGE) {
                         return Err(ModuleError::ForeignImport {
                             import: name.to_owned(),
                         });
@@ -269,7 +294,7 @@ pub fn check_imports(bytes: &[u8]) -> Result<(), ModuleError> {
             _ => {}
         }
     }
-    Ok(())
+    Ok(is_synced)
 }
 
 /// For the fuzzer: whether appending the accessor makes a valid component invalid.
@@ -285,6 +310,7 @@ fn link(engine: &Engine, component: &Component, shared: Option<wasmtime::Module>
     }
     MatchLogic::add_to_linker::<HostState, HasSelf<HostState>>(&mut linker, |state| state)?;
     add_to_linker(&mut linker)?;
+    tables::add_to_linker(&mut linker)?;
     let pre = linker.instantiate_pre(component)?;
     let indices = MatchLogicIndices::new(&pre)?;
     Ok(Template {

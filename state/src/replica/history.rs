@@ -118,7 +118,7 @@ impl Replica {
     pub(super) fn record_history(&mut self) {
         let schemas = self.schema.tables();
         for ((schema, table), history) in schemas.iter().zip(&self.tables).zip(&mut self.histories) {
-            if schema.history_ms > 0 && table.changed == self.step {
+            if schema.history_ms > 0 && (table.changed == self.step || history.samples.is_empty()) {
                 let words_max = WORDS_MAX / schemas.iter().filter(|schema| schema.history_ms > 0).count();
                 history.record(schema, table, self.at_ms, words_max);
             }

@@ -34,6 +34,12 @@ impl Puts {
         self.tables.is_empty()
     }
 
+    /// The number of rows that the tables announce.
+    pub fn rows(&self) -> u64 {
+        let counts = self.iter().filter_map(|(_, rows)| rows.first_chunk().copied());
+        counts.map(|count| u64::from(u32::from_le_bytes(count))).sum()
+    }
+
     pub fn clear(&mut self) {
         self.tables.clear();
     }

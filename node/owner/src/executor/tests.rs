@@ -134,6 +134,7 @@ pub(super) fn join(number: u64) -> Up {
         is_following: false,
         asked: None,
         returning: None,
+        syncs: true,
     };
     Up {
         target: MatchId::from_u128(number.into()),

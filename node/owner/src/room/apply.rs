@@ -56,10 +56,13 @@ impl Room {
         self.counts.events += 1;
         self.counts.cpu += self.applied.cpu;
         self.watch_event(now_ms, out);
-        for output in &self.applied.outputs {
-            for stream in &mut self.streams {
-                missed::collect(stream, self.game.part(), output);
-            }
+        let (outputs, step) = (&self.applied.outputs, self.applied.step.as_ref());
+        let (before, after) = outputs.split_at(step.map_or(0, |step| step.place));
+        for stream in &mut self.streams {
+            let part = self.game.part();
+            before.iter().for_each(|output| missed::collect(stream, part, output));
+            step.into_iter().for_each(|step| stream.collect_step(step));
+            after.iter().for_each(|output| missed::collect(stream, part, output));
         }
         if let Some((seat, last_n)) = left {
             let seq = self.game.part().last_seq();
@@ -165,15 +168,13 @@ impl Room {
                     .map(|_| RoomEffect::Log { level, line }),
             );
         }
-        if let (Event::Message { seat, n, .. }, Some(failure)) = (&self.applied.record.event, &self.applied.failure)
-            && *n > 0
-        {
+        if let (Some((seat, n @ 1..)), Some(failure)) = (self.applied.record.event.input(), &self.applied.failure) {
             if self.failed_inputs.len() == FAILED_INPUTS_MAX {
                 self.failed_inputs.pop_front();
             }
             self.failed_inputs.push_back(FailedInput {
-                seat: *seat,
-                n: *n,
+                seat,
+                n,
                 kind: failure.kind,
             });
         }

@@ -13,7 +13,7 @@ use rookery_protocol::client::Role;
 use rookery_protocol::peer::Over;
 use rookery_protocol::peer::replication::{Changes, FORMAT_PACKED, RoomState, Snapshot};
 use rookery_protocol::{Digest, NodeLife};
-use rookery_runtime::matches::event::{Event, Outcome};
+use rookery_runtime::matches::event::Outcome;
 use rookery_runtime::matches::history::History;
 use rookery_runtime::matches::journal::{JournalError, Records};
 use rookery_runtime::matches::machine::{Applied, Diverged, Divergence, Failure, Match};
@@ -161,8 +161,7 @@ impl Rebuilt {
         for stream in &mut self.streams {
             applied.outputs.iter().for_each(|output| stream.pass(output));
         }
-        if let (&Event::Message { seat, n: n @ 1.., .. }, Outcome::Trapped(kind)) =
-            (&applied.record.event, applied.record.outcome)
+        if let (Some((seat, n @ 1..)), Outcome::Trapped(kind)) = (applied.record.event.input(), applied.record.outcome)
         {
             if self.failed_inputs.len() == FAILED_INPUTS_MAX {
                 self.failed_inputs.pop_front();

@@ -70,9 +70,27 @@ impl Room {
                         n,
                         id,
                         data,
+                        in_frame: None,
                     },
                     out,
                 );
+            }
+            UpBody::FrameInput {
+                seat,
+                attachment,
+                n,
+                seen_ms,
+                data,
+            } => {
+                let input = Input {
+                    seat,
+                    attachment,
+                    n,
+                    id: None,
+                    data,
+                    in_frame: Some(InFrame { seen_ms }),
+                };
+                self.input(now_ms, from, up.stream, input, out);
             }
             UpBody::Detach { req, seat, attachment } => {
                 self.detach(now_ms, seat, attachment, out);
@@ -129,6 +147,10 @@ impl Room {
                 refusal,
             });
         };
+        if self.head.synced && !request.syncs {
+            let message = "the match has synced state, which your node is too old to serve: connect to another one";
+            return refuse(self, Refusal::new(ErrorCode::Unavailable, message));
+        }
         if request.is_following {
             let req = request.req;
             if !self.follow(now_ms, from, number, request, out) {
@@ -325,7 +347,14 @@ impl Room {
         let Some(index) = self.stream_index(from, number) else {
             return;
         };
-        let Input { seat, n, id, data, .. } = input;
+        let Input {
+            seat,
+            n,
+            id,
+            data,
+            in_frame,
+            ..
+        } = input;
         if n > expected {
             self.streams[index].item(Item::Resend { seat, n: expected });
             return;
@@ -336,7 +365,11 @@ impl Room {
         // True for an input that was resent: it was applied before.
         let mut is_applied = true;
         if n == 0 || n == expected {
-            self.apply(now_ms, Event::Message { seat, n, data }, out);
+            let event = match self.lag_ms(now_ms, in_frame.and_then(|frame| frame.seen_ms)) {
+                0 => Event::Message { seat, n, data },
+                lag_ms => Event::LaggedMessage { seat, n, lag_ms, data },
+            };
+            self.apply(now_ms, event, out);
             is_applied = self.applied.record.outcome == Outcome::Applied;
             let failed = self
                 .applied
@@ -356,6 +389,10 @@ impl Room {
         } else {
             self.resend_failures(index, seat);
         }
+        if in_frame.is_some() && n == expected && self.head.synced {
+            // The step that shows it acknowledges it.
+            return;
+        }
         let seq = self.game.part().last_seq();
         // An input that ends the match is not acknowledged: the end is its answer.
         if n > 0 && is_applied {
@@ -364,6 +401,14 @@ impl Room {
         } else if let Some(id) = id.filter(|_| is_applied && n == 0) {
             self.streams[index].item_at(place, Item::Applied { seat, id });
         }
+    }
+
+    /// How far in the past a client was showing the match, as far as the state's history reaches. The time is the client's word.
+    fn lag_ms(&self, now_ms: u64, seen_ms: Option<u64>) -> u32 {
+        let part = self.game.part();
+        let lag_ms = seen_ms.map_or(0, |seen_ms| now_ms.max(part.now_ms()).saturating_sub(seen_ms));
+        let history_ms = part.state().map_or(0, |state| state.schema().history_ms());
+        lag_ms.min(history_ms.into()) as u32
     }
 
     /// A gateway reports its seats. That is news if the room had given the gateway up and closed its streams, or if the
@@ -706,4 +751,11 @@ struct Input {
     n: u64,
     id: Option<i64>,
     data: Bytes,
+    in_frame: Option<InFrame>,
+}
+
+/// What an input has that came in a frame of synced state.
+#[derive(Clone, Copy)]
+struct InFrame {
+    seen_ms: Option<u64>,
 }

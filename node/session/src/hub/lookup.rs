@@ -270,6 +270,7 @@ impl Hub {
                 module: manifest.name.clone(),
                 codec: manifest.codec,
                 tick_hz: manifest.tick_hz,
+                synced: module.schema().is_some(),
             };
             link.lock().describe(head);
         }

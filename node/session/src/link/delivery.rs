@@ -18,7 +18,10 @@ impl<L: Listener> MatchLink<L> {
         let match_id = self.match_id;
         let Some(head) = self.head.clone() else { return };
         match &output.body {
-            Body::Joined(joined) => self.complete_join(now_ms, output, joined, &head, uplink),
+            Body::Joined(joined) => {
+                self.complete_join(now_ms, output, joined, &head, uplink);
+                self.feed_seat(now_ms, joined.seat);
+            }
             Body::Data { data } => {
                 let out = PayloadOut {
                     codec: head.codec,
@@ -27,7 +30,7 @@ impl<L: Listener> MatchLink<L> {
                 let mut shared = EncodedOnce::default();
                 for (seat, local) in &mut self.seats {
                     if local.hears(*seat, output) {
-                        local.flush_ack(match_id);
+                        local.ack_before_output(match_id);
                         let frame = shared.frame(local.session.encoding(), |encoding| {
                             encode_match_data(encoding, match_id, output.seq, output.at_ms, None, Some(&out), false)
                         });
@@ -43,7 +46,7 @@ impl<L: Listener> MatchLink<L> {
                 let mut shared = EncodedOnce::default();
                 for (seat, local) in &mut self.seats {
                     if local.hears(*seat, output) {
-                        local.flush_ack(match_id);
+                        local.ack_before_output(match_id);
                         let frame = shared.frame(local.session.encoding(), |encoding| {
                             let removed = out.is_none();
                             let (seq, at_ms) = (output.seq, output.at_ms);

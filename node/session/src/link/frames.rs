@@ -68,6 +68,9 @@ impl<L: Listener> MatchLink<L> {
                     .iter_mut()
                     .for_each(|input| input.is_outcome_unknown = true);
             }
+            if !head.synced {
+                self.end_state(now_ms, frame.last, uplink);
+            }
             self.head = Some(head);
         }
         for (seat, local) in &mut self.seats {
@@ -210,8 +213,11 @@ impl<L: Listener> MatchLink<L> {
                 if let (Some(local), Some(head)) = (self.seats.get_mut(&seat), &self.head) {
                     local.reset(self.match_id, head, seq, n, players, &values);
                 }
+                self.feed_seat(now_ms, seat);
             }
             Item::Over(over) => self.end(&over),
+            Item::Step(step) => self.state_step(now_ms, &step, from, uplink),
+            Item::Snapshot(snapshot) => self.state_snapshot(now_ms, &snapshot, uplink),
         }
     }
 
@@ -220,6 +226,7 @@ impl<L: Listener> MatchLink<L> {
     pub(super) fn begin_incarnation(&mut self) {
         // The reset that follows tells the players that the match runs again.
         self.paused_for = None;
+        self.forget_state();
         for local in self.seats.values_mut() {
             for id in local.inputs.ids() {
                 local.session.refuse(Some(id), unavailable());

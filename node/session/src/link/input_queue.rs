@@ -155,6 +155,14 @@ impl InputQueue {
         })
     }
 
+    /// Drops the inputs up to `n` that come before the first one whose client waits for an answer: only the owner's acknowledgement says whether
+    /// that one failed. Returns whether there were any.
+    pub(super) fn acknowledge_unasked(&mut self, n: u64) -> bool {
+        let unasked = |input: &&UnackedInput| input.n <= n && input.ids().next().is_none();
+        let last = self.unacked.iter().take_while(unasked).last().map(|input| input.n);
+        last.is_some_and(|n| self.acknowledge(n).count() > 0)
+    }
+
     /// The match logic failed on input `n`, which will be acknowledged like the others. Returns the numbers of the
     /// requests that are answered by this.
     pub(super) fn failed(&mut self, n: u64) -> Vec<i64> {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use rookery_gateway::FrameInput;
 use rookery_protocol::client::{Payload, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::UpBody;
@@ -24,9 +25,45 @@ pub struct ClientInput {
     pub data: Payload,
 }
 
+/// How an input came from its client.
+#[derive(Debug, Clone, Copy)]
+enum Came {
+    InRequest,
+    InFrame { seen_ms: Option<u64> },
+}
+
 impl<L: Listener> MatchLink<L> {
     /// Takes an input from a client: keeps it and sends it to the owner, or answers it at once.
     pub fn send(&mut self, now_ms: u64, session: &Arc<L>, number: Seat, input: ClientInput, uplink: &impl Uplink) {
+        self.take_input(now_ms, session, number, (input, Came::InRequest), uplink);
+    }
+
+    /// Takes an input that came in a frame of synced state, as [`MatchLink::send`] does.
+    pub fn send_from_frame(
+        &mut self,
+        now_ms: u64,
+        session: &Arc<L>,
+        number: Seat,
+        input: FrameInput,
+        uplink: &impl Uplink,
+    ) {
+        let FrameInput { n, seen_ms, data } = input;
+        let input = ClientInput {
+            id: None,
+            n: Some(n),
+            data: Payload::Raw(data),
+        };
+        self.take_input(now_ms, session, number, (input, Came::InFrame { seen_ms }), uplink);
+    }
+
+    fn take_input(
+        &mut self,
+        now_ms: u64,
+        session: &Arc<L>,
+        number: Seat,
+        (input, came): (ClientInput, Came),
+        uplink: &impl Uplink,
+    ) {
         let (match_id, stream) = (self.match_id, self.stream);
         let ClientInput { id, n, data } = input;
         let Some(head) = &self.head else {
@@ -53,6 +90,22 @@ impl<L: Listener> MatchLink<L> {
             Route::Locating { .. } => None,
         };
         let attachment = seat.number;
+        let for_owner = |n, id, data| match came {
+            Came::InRequest => UpBody::Input {
+                seat: number,
+                attachment,
+                n,
+                id,
+                data,
+            },
+            Came::InFrame { seen_ms } => UpBody::FrameInput {
+                seat: number,
+                attachment,
+                n,
+                seen_ms,
+                data,
+            },
+        };
         let n = match n {
             None | Some(0) => {
                 if let Some(id) = id {
@@ -70,18 +123,7 @@ impl<L: Listener> MatchLink<L> {
                     if seat.inputs.holds_back() {
                         seat.resend_inputs(now_ms, Pace::All, number, (match_id, stream), owner, uplink);
                     }
-                    uplink.send(
-                        owner,
-                        match_id,
-                        stream,
-                        UpBody::Input {
-                            seat: number,
-                            attachment,
-                            n: 0,
-                            id,
-                            data,
-                        },
-                    );
+                    uplink.send(owner, match_id, stream, for_owner(0, id, data));
                 }
                 return;
             }
@@ -100,18 +142,7 @@ impl<L: Listener> MatchLink<L> {
                 seat.resend_at_ms = None;
                 seat.sent_at_ms = now_ms;
                 if let Some(owner) = owner {
-                    uplink.send(
-                        owner,
-                        match_id,
-                        stream,
-                        UpBody::Input {
-                            seat: number,
-                            attachment,
-                            n,
-                            id: None,
-                            data,
-                        },
-                    );
+                    uplink.send(owner, match_id, stream, for_owner(n, None, data));
                 }
             }
             Offer::Applied => {

@@ -341,6 +341,7 @@ impl<L: Listener> MatchLink<L> {
                     over: pending.contested,
                 }),
                 returning: options.returning,
+                syncs: true,
             })),
             PendingKind::Leave { seat, number } => UpBody::Leave {
                 req,

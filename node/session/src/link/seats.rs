@@ -12,6 +12,7 @@ use super::delivery::{send_missed, send_values};
 use super::input_queue::{InputQueue, Pace, UnackedInput};
 use super::refusals::{input_failed, unavailable};
 use super::requests::{Pending, PendingKind};
+use super::state::Feed;
 use super::{MatchLink, Uplink};
 use crate::listener::Listener;
 
@@ -39,6 +40,8 @@ pub(super) struct LocalSeat<L> {
     pub(super) is_unserved: bool,
     /// The session has asked to leave.
     pub(super) is_leaving: bool,
+    /// What the client has of the synced state; none before its first view, and after a reset.
+    pub(super) feed: Option<Box<Feed>>,
 }
 
 /// An input without a number whose client wants an answer.
@@ -73,7 +76,7 @@ impl<L: Listener> LocalSeat<L> {
             self.session.refuse(Some(id), unavailable());
         }
         self.inputs.restart(n);
-        self.ack = None;
+        (self.ack, self.feed) = (None, None);
         (self.awaits_reset, self.is_unserved) = (false, false);
         self.session.send(
             None,
@@ -117,6 +120,18 @@ impl<L: Listener> LocalSeat<L> {
         if let Some((n, seq, _)) = self.ack.take() {
             let encoding = self.session.encoding();
             self.session.push(encode_match_ack(encoding, match_id, n, seq));
+        }
+    }
+
+    /// Whether the client gets frames of synced state, which acknowledge its inputs.
+    pub(super) fn has_frames(&self) -> bool {
+        self.feed.as_ref().is_some_and(|feed| feed.has_frames())
+    }
+
+    /// Sends the acknowledgement that is held for the next output, unless a frame of synced state is to bring it.
+    pub(super) fn ack_before_output(&mut self, match_id: MatchId) {
+        if self.ack.is_some() && !self.has_frames() {
+            self.flush_ack(match_id);
         }
     }
 
@@ -222,6 +237,7 @@ impl<L: Listener> MatchLink<L> {
                 codec: head.codec,
                 tick_hz: head.tick_hz,
                 rejoined: joined.rejoined,
+                synced: head.synced,
             };
             let message = match moved_from {
                 Some(from) => ServerMessage::MatchMoved { from, joined: message },
@@ -273,6 +289,7 @@ impl<L: Listener> MatchLink<L> {
             awaits_reset: false,
             is_unserved: false,
             is_leaving: false,
+            feed: None,
         };
         self.seats.insert(joined.seat, local);
     }

@@ -38,11 +38,16 @@ fn requests() -> Vec<(&'static str, Envelope)> {
             with(None, Request::SessionOpen(SessionOpen::default())),
         ),
         (
+            r#"{"type":"session.open","state":1}"#,
+            with(None, Request::SessionOpen(SessionOpen { state: 1, ..SessionOpen::default() })),
+        ),
+        (
             r#"{"type":"session.open","id":1,"token":"t","resume":{"token":"r","matches":{"a":5,"b":1099511627776},"channels":{"room:x":3},"more":[]}}"#,
             with(
                 Some(1),
                 Request::SessionOpen(SessionOpen {
                     token: Some("t".into()),
+                    state: 0,
                     resume: Some(Resume {
                         token: "r".into(),
                         matches: vec![("a".into(), 5), ("b".into(), 1 << 40)],

@@ -183,6 +183,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                 codec: PayloadCodec::Json,
                 tick_hz: 20,
                 rejoined: false,
+                synced: false,
             }),
         ),
         (
@@ -199,6 +200,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                 codec: PayloadCodec::Json,
                 tick_hz: 0,
                 rejoined: true,
+                synced: true,
             }),
         ),
         ("match_left", Some(9), ServerMessage::MatchLeft { target }),
@@ -391,6 +393,7 @@ fn service_messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                     codec: PayloadCodec::Json,
                     tick_hz: 2,
                     rejoined: true,
+                    synced: true,
                 },
             },
         ),

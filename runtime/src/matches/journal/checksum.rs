@@ -8,7 +8,7 @@ use crate::matches::output::{Audience, Body, Output};
 /// A checksum of what came out of an event: runs with the same outputs and effects have the same checksum. What it
 /// covers is listed here explicitly, because the encodings of outputs and effects get new fields. The connection of a
 /// seat is not covered.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Checksum(u64);
 
 impl Checksum {
@@ -20,7 +20,7 @@ impl Checksum {
         self.0
     }
 
-    fn number(&mut self, number: u64) {
+    pub(crate) fn number(&mut self, number: u64) {
         // The multiplier is 2^64 divided by the golden ratio. The rotation keeps the high bits from being lost.
         self.0 = (self.0.rotate_left(23) ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
     }

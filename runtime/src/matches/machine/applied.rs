@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::syncing::Step;
 use crate::matches::effect::{Effect, EffectId};
 use crate::matches::event::{EndReason, Event, Outcome, Record};
 use crate::matches::journal::{Checksum, JournalError};
@@ -19,6 +20,10 @@ pub struct Applied {
     pub record: Record,
     /// Numbered, and already in the ring.
     pub outputs: Vec<Arc<Output>>,
+    /// The change of the synced state.
+    pub step: Option<Step>,
+    /// The checksum of the tables that were put. The step's encoding is not covered, so that it can change.
+    pub(super) put: Checksum,
     /// New entries of the outbox.
     pub effects: Vec<(EffectId, Effect)>,
     /// Events to apply next, in this order and before other events of this match. Only answers ("busy") may wait for
@@ -45,6 +50,7 @@ pub struct Applied {
 impl Applied {
     pub(super) fn clear(&mut self) {
         self.outputs.clear();
+        (self.step, self.put) = (None, Checksum::EMPTY);
         self.effects.clear();
         self.follow_ups.clear();
         self.refused = None;
@@ -59,7 +65,7 @@ impl Applied {
 
     /// The checksum of all that came out of the event, as the journal stores it.
     pub fn checksum(&self) -> Checksum {
-        let mut sum = Checksum::EMPTY;
+        let mut sum = self.put;
         self.outputs.iter().for_each(|output| sum.output(output));
         self.effects.iter().for_each(|(_, effect)| sum.effect(effect));
         if let Some(reason) = &self.refused {

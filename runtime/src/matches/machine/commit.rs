@@ -47,7 +47,8 @@ impl Match {
             }
         };
         host.call.undo.clear();
-        host.number_outputs(&mut applied.outputs);
+        host.sync_state(&event, outcome, applied);
+        host.number_outputs(&mut applied.outputs, applied.step.as_ref().map(|step| step.seq));
         host.post_effects(&mut applied.effects);
         let depth = host.call.depth + 1;
         host.part.pending.extend(
@@ -84,12 +85,13 @@ impl Match {
 }
 
 impl HostState {
-    fn number_outputs(&mut self, outputs: &mut Vec<Arc<Output>>) {
+    /// Numbers the outputs, around the number that a step has taken.
+    fn number_outputs(&mut self, outputs: &mut Vec<Arc<Output>>, step_seq: Option<u64>) {
         let part = &mut self.part;
         let at_ms = part.now_ms;
         let is_for_nobody = self.call.was_empty && part.seats.humans() == 0;
         let number = |(audience, body): (Audience, Body)| {
-            part.outputs += 1;
+            part.outputs += 1 + u64::from(step_seq == Some(part.next_seq()));
             let seq = part.last_seq();
             match &body {
                 Body::Published { key, data } => {
@@ -123,6 +125,7 @@ impl HostState {
             output
         };
         outputs.extend(self.call.outputs.drain(..).map(number));
+        self.part.outputs += u64::from(step_seq == Some(self.part.next_seq()));
         if !outputs.is_empty() {
             self.part.expire_outputs();
         }

@@ -4,6 +4,7 @@
 //! Invariant: a copy that has followed all records has the state of the original, and a history of its own.
 
 use bytes::Bytes;
+use rookery_state::Replica;
 
 use super::{Applied, Diverged, Divergence, Failure, Match};
 use crate::matches::event::Event;
@@ -72,6 +73,7 @@ impl Match {
     /// The approximate size of a base that would be made now, by the last one.
     pub fn base_bytes(&self) -> usize {
         let image = self.history().and_then(|history| history.image());
-        image.map_or(0, Image::bytes) + self.part().ring.bytes() + self.part().published.bytes()
+        let state = self.part().state().map_or(0, Replica::bytes);
+        image.map_or(0, Image::bytes) + self.part().ring.bytes() + self.part().published.bytes() + state
     }
 }

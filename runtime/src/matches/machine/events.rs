@@ -54,6 +54,7 @@ impl Match {
             match event {
                 Event::Join { .. }
                 | Event::Message { .. }
+                | Event::LaggedMessage { .. }
                 | Event::Tick { .. }
                 | Event::Timer { .. }
                 | Event::Receive { .. } => return CallResult::Stale,
@@ -73,7 +74,7 @@ impl Match {
             Event::Upgrade { saved_by, state, .. } => self.load_upgraded(saved_by, state),
             Event::Join { seat, occupant, ctx } => self.join(*seat, occupant, ctx),
             Event::Leave { seat, reason } => self.leave(*seat, *reason),
-            Event::Message { seat, n, data } => {
+            Event::Message { seat, n, data } | Event::LaggedMessage { seat, n, data, .. } => {
                 if !self.host().part.seats.note_input(*seat, *n) {
                     return CallResult::Stale;
                 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rookery_protocol::Seat;
+use rookery_state::Puts;
 
 use super::LogLevel;
 use crate::matches::effect::Effect;
@@ -21,6 +22,11 @@ pub(crate) struct Call {
     pub(crate) follow_ups: Vec<Event>,
     pub(crate) finished: Option<Bytes>,
     pub(crate) log: Vec<(LogLevel, String)>,
+    pub(crate) puts: Puts,
+    /// Whether the event has reached the guest.
+    pub(crate) has_called_guest: bool,
+    /// How far in the past the sender of this input was showing the match.
+    pub(crate) lag_ms: u32,
     /// In the order of the changes; rolled back from the end.
     pub(crate) undo: Vec<Undo>,
     pub(crate) random_was: Xoshiro256PlusPlus,
@@ -68,6 +74,9 @@ impl Call {
             follow_ups: Vec::new(),
             finished: None,
             log: Vec::new(),
+            puts: Puts::default(),
+            has_called_guest: false,
+            lag_ms: 0,
             undo: Vec::new(),
             random_was: random,
             abort_reason: None,
@@ -94,6 +103,7 @@ impl Call {
     /// Resets the budgets for a call. What the event has collected stays.
     pub(crate) fn begin(&mut self, now: Instant) {
         self.abort_reason = None;
+        self.has_called_guest = true;
         self.cpu_from = (!self.host_works_first).then(|| thread_cpu_time_at_most(now));
         self.logged_at = 0;
         self.outbox_bytes = None;

@@ -106,6 +106,7 @@ mod tests {
             is_following: false,
             asked,
             returning: None,
+            syncs: true,
         }
     }
 

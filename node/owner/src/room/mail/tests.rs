@@ -135,6 +135,7 @@ impl World {
                 is_following: false,
                 asked: None,
                 returning: None,
+                syncs: true,
             };
             world.up(place, UpBody::Join(Box::new(request)));
         }
@@ -347,6 +348,7 @@ impl World {
             is_following: true,
             asked: None,
             returning: None,
+            syncs: true,
         };
         self.up(place, UpBody::Join(Box::new(request)));
     }

@@ -1,0 +1,84 @@
+//! The step of synced state that an event leads to.
+//!
+//! A step says which inputs the state shows. So none is made while the guest has run without putting its tables: the copy lacks what it did then.
+//!
+//! A step takes a number among the outputs, but is not kept in the ring: a gateway that has missed one gets a snapshot.
+
+use bytes::Bytes;
+use rookery_protocol::client::Role;
+use rookery_state::Replica;
+
+use super::{Applied, LogLevel, Match};
+use crate::matches::event::{Event, Outcome};
+use crate::matches::output::Body;
+use crate::wasm::give_way::give_way;
+use crate::wasm::host::HostState;
+
+/// To add this many rows takes about as long as a call may keep other matches waiting.
+const QUICK_ROWS_MAX: u64 = 20_000;
+
+/// A change of the synced state, for gateways.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Step {
+    /// The `seq` of the state that it applies to, and of the state that it leads to.
+    pub after: u64,
+    pub seq: u64,
+    /// How many outputs of its event come before it.
+    pub place: usize,
+    pub bytes: Bytes,
+}
+
+impl Match {
+    /// Gives a fresh instance an empty state, by its module's schema.
+    pub(super) fn begin_state(&mut self) {
+        let state = self
+            .module
+            .schema()
+            .map(|schema| Box::new(Replica::new(schema.clone())));
+        let part = &mut self.host().part;
+        (part.state, part.is_state_stale) = (state, false);
+    }
+}
+
+impl HostState {
+    /// Makes the step of an event whose outputs have no numbers yet. It comes before the guest's messages, which may refer to it.
+    pub(super) fn sync_state(&mut self, event: &Event, outcome: Outcome, applied: &mut Applied) {
+        let (part, call) = (&mut self.part, &mut self.call);
+        let next_seq = part.next_seq();
+        let Some(state) = part.state.as_mut().filter(|_| !matches!(event, Event::Save)) else {
+            return call.puts.clear();
+        };
+        if !call.puts.is_empty() || state.seq() == 0 {
+            part.is_state_stale = false;
+        } else if call.has_called_guest && matches!(outcome, Outcome::Applied | Outcome::Refused) {
+            part.is_state_stale = true;
+        }
+        if part.is_state_stale {
+            return;
+        }
+        if call.puts.rows() > QUICK_ROWS_MAX {
+            give_way();
+        }
+        for (table, rows) in call.puts.iter() {
+            applied.put.number(table as u64);
+            applied.put.bytes(rows);
+        }
+        let is_of_guest =
+            |body: &Body| matches!(body, Body::Data { .. } | Body::Published { .. } | Body::Kicked { .. });
+        let place = call.outputs.iter().take_while(|(_, body)| !is_of_guest(body)).count();
+        let (after, seq) = (state.seq(), next_seq + place as u64);
+        let humans = part.seats.iter().filter(|(_, seated)| seated.role != Role::Bot);
+        let inputs = humans.map(|(seat, seated)| (seat, seated.last_n));
+        let mut faults = Vec::new();
+        let bytes = state.commit(&call.puts, inputs, (seq, part.now_ms), &mut faults);
+        applied.step = bytes.map(|bytes| Step {
+            after,
+            seq,
+            place,
+            bytes: bytes.into(),
+        });
+        call.log
+            .extend(faults.iter().map(|fault| (LogLevel::Warn, fault.to_string())));
+        call.puts.clear();
+    }
+}

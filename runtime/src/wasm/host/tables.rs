@@ -1,0 +1,36 @@
+//! The imports of state.wit. `put` only collects; `matches::machine` makes the step when it commits the event.
+
+use wasmtime::StoreContextMut;
+use wasmtime::component::Linker;
+
+use super::HostState;
+
+/// The interface's name, without its version.
+pub(crate) const INTERFACE: &str = "rookery:state/tables@";
+
+type Host<'a> = StoreContextMut<'a, HostState>;
+
+pub(crate) fn add_to_linker(linker: &mut Linker<HostState>) -> wasmtime::Result<()> {
+    let mut tables = linker.instance(&format!("{INTERFACE}1.0.0"))?;
+    // The state has a limit of its own, past which rows are left out. The budget of bytes would fail every tick instead.
+    tables.func_wrap("put", |mut store: Host<'_>, (table, rows): (u32, Vec<u8>)| {
+        store.data_mut().charge(0)?;
+        store.data_mut().call.puts.put(table, rows);
+        Ok(())
+    })?;
+    tables.func_wrap("seen-at", |mut store: Host<'_>, (): ()| {
+        let host = store.data_mut();
+        host.charge(0)?;
+        Ok((host.part.now_ms.saturating_sub(host.call.lag_ms.into()) as f64,))
+    })?;
+    tables.func_wrap(
+        "past",
+        |mut store: Host<'_>, (table, key, at_ms): (u32, Vec<u8>, f64)| {
+            let host = store.data_mut();
+            host.charge(key.len())?;
+            let (state, tick_hz) = (host.part.state(), host.part.start.tick_hz);
+            let past = state.map(|state| state.past(table as usize, &key, at_ms, tick_hz));
+            Ok((past.unwrap_or_default(),))
+        },
+    )
+}
