@@ -8,6 +8,9 @@ import { delayOf, FIRST_TIMEOUT } from "./timeouts.ts";
 export function contextOf(host: Host, codec: Codec): Context {
   const { encode } = codec;
   return {
+    sync: needSchema,
+    touch: needSchema,
+    asSeen: needSchema,
     send(to, data) {
       if (typeof to === "number") host.send(TO.one, to, encode(data));
       else if (to === "everyone" || to === "players" || to === "spectators") host.send(TO[to], 0, encode(data));
@@ -46,6 +49,11 @@ export function contextOf(host: Host, codec: Codec): Context {
     openBackfill: (seats) => host.openBackfill(seats),
     closeBackfill: () => host.closeBackfill(),
   };
+}
+
+/** Stands for the methods that a match with a schema gets from synced.ts. */
+function needSchema(): never {
+  throw new TypeError("sync, touch and asSeen need `static schema = t.struct({ … })` in the class of the match");
 }
 
 function isSeat(seat: number): boolean {

@@ -1,4 +1,4 @@
-// All that the module `rookery` has at run time; rookery.d.ts has its types.
+// The error with which match logic says no.
 
 export class Refusal extends Error {
   override name = "Refusal";

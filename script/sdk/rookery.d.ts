@@ -11,6 +11,8 @@ export interface MatchTypes {
   data?: unknown;
   /** What `ctx.publish` publishes, by key. */
   state?: object;
+  /** The synced state, for the type of `ctx.asSeen`: `Infer<typeof State>`. */
+  synced?: object;
   /** What `ctx.finish` ends the match with. */
   result?: unknown;
 }
@@ -88,6 +90,8 @@ export interface Match<T extends MatchTypes = MatchTypes> {
 export interface MatchClass<M = Match> {
   new (): M;
   manifest: Manifest;
+  /** Describes the field `state`, of which each client then has a live copy: a `t.struct`. */
+  schema?: Schema;
   /** Your own classes whose objects are in the fields, by names that stay the same in later versions: `{ Car, Track }`. */
   classes?: Record<string, { prototype: object }>;
   /** Fields that are not saved. In a new version they have their initial values, and `load` may make them anew. */
@@ -173,6 +177,15 @@ export interface Context<T extends MatchTypes = MatchTypes> {
   /** Publishes a state value that only one seat sees. */
   publishTo<K extends string & keyof StateOf<T>>(seat: Seat, key: K, value: StateOf<T>[K]): void;
   unpublish(key: string & keyof StateOf<T>, seat?: Seat): void;
+  /** Syncs the state after this call, and not only after the next tick. A match without ticks syncs after every call. */
+  sync(): void;
+  /** Has the next sync read a `manual()` part of the state, such as `"walls"` or `"level.walls"`. */
+  touch(name: string): void;
+  /**
+   * A copy of a row of a map with `history()`, with its smooth fields as the sender of the current input saw them. It is `undefined` if the
+   * row did not exist then, or is gone now.
+   */
+  asSeen<K extends string & keyof MapsOf<T>>(table: K, key: KeyOf<MapsOf<T>[K]>): RowOf<MapsOf<T>[K]> | undefined;
   /** Removes a player from the match. `leave` follows this call. */
   kick(seat: Seat, reason: string): void;
   /** Adds a seat that the match logic controls. Returns `undefined` when the match is full. */
@@ -244,3 +257,122 @@ export interface Storage {
   /** Reads up to `limit` values whose keys begin with `prefix`, in key order, and 1,000 at most. The outcome has a `cursor` if more remain. */
   scan(request: number, prefix: string, limit: number, cursor?: string): void;
 }
+
+/** Describes synced state (docs/state.md). A page can import the file with the schema too. */
+export const t: Types;
+
+/** The value that a schema describes, as match logic has it: `Infer<typeof Car>`. */
+export type Infer<S extends Schema> = NonNullable<S["types"]>["value"];
+
+/** The value that a schema describes, as a client has it: read-only, and without what is hidden. */
+export type Seen<S extends Schema> = NonNullable<S["types"]>["seen"];
+
+export interface Types {
+  /** An object. Properties that it does not name stay on the server. */
+  struct<F extends Record<string, Schema>>(fields: F): StructSchema<StructOf<F>, SeenStructOf<F>>;
+  bool(): ValueSchema<boolean>;
+  /** A whole number of 32 bits with a sign. */
+  int(): NumberSchema;
+  /** One of these texts. The first is the default. */
+  enum<const V extends string>(...values: [V, ...V[]] | [readonly V[]]): ValueSchema<V>;
+  /** A number that is sent as a multiple of `step`, such as 1 / 16 or 0.01, up to 2^31 steps from zero. */
+  fixed(step: number): NumberSchema;
+  /** Radians, sent as one of 2^`bits` directions from 0 to below 2π. `bits` is from 2 to 16. */
+  angle(bits: number): NumberSchema;
+  /** A number that is sent with 32 bits. `fixed` takes fewer bytes. */
+  float(): NumberSchema;
+  /** A number that is sent exactly. */
+  double(): ValueSchema<number>;
+  text(): ValueSchema<string>;
+  bytes(): ValueSchema<Uint8Array>;
+  /** A value or a struct that may be `undefined`, which is the default. */
+  optional<S extends Schema>(type: S): ValueSchema<Infer<S> | undefined, Seen<S> | undefined>;
+  /** An array. Taking an item from its front changes all others, so things that come and go are better in a map. */
+  list<S extends Schema>(item: S): ListSchema<Infer<S>, Seen<S>>;
+  /** A `Map` whose keys are texts. */
+  map<S extends Schema>(row: S): MapSchema<string, Infer<S>, Seen<S>>;
+  /** A `Map` whose keys are `t.int()` or `t.text()`. */
+  map<K extends number | string, S extends Schema>(key: Schema<K, K>, row: S): MapSchema<K, Infer<S>, Seen<S>>;
+  /** A `Map` whose keys are seats. */
+  bySeat<S extends Schema>(row: S): MapSchema<Seat, Infer<S>, Seen<S>>;
+  /** Says for each seat what it sees. Clients never get this map. */
+  viewers(): Schema<Map<Seat, Viewer>, never>;
+  /** A field that stays on the server, with its default or a function that makes one: `t.local(0)`, `t.local(() => new Set<Seat>())`. */
+  local<V>(initial: V | (() => V)): Schema<V, never>;
+}
+
+export interface Viewer {
+  /** The groups whose rows the seat sees, up to 64. `undefined` is skipped. */
+  groups?: (string | number | undefined)[];
+  /** Where the seat looks from. Default: its own row. */
+  x?: number;
+  y?: number;
+  /** Replaces the radius of each `near`. */
+  radius?: number;
+  /** The seat sees what this other seat sees. */
+  follows?: Seat;
+  /** The seat sees everything, also what is hidden. */
+  all?: boolean;
+}
+
+export interface Schema<V = unknown, S = unknown> {
+  /** Carries types for `Infer` and `Seen`, and has no value. */
+  readonly types?: { value: V; seen: S };
+  /** Carries the type of a client's copy, and has no value. */
+  readonly seen?: S;
+  /** Makes the default value. */
+  create(): V;
+}
+
+/** `Hidden` is the schema with a rule. `field` is in the rows or in a struct around them; one in a nested struct is written `"look.team"`. */
+export interface Rules<Hidden> {
+  /** Only one seat sees it: the key of the `t.bySeat` that it is or is in, or the seat in this `t.int` field. */
+  owner(field?: string): Hidden;
+  /** Only seats see it that have the value of this field among their `groups` in `t.viewers()`. Without a field, the map's key counts. */
+  group(field?: string): Hidden;
+  /** Changes are looked for only after `ctx.touch(name)`. For large parts that seldom change. */
+  manual(): this;
+}
+
+export interface ValueSchema<V, S = V> extends Schema<V, S>, Rules<ValueSchema<V, S | undefined>> {}
+
+export interface NumberSchema<S = number> extends Schema<number, S>, Rules<NumberSchema<number | undefined>> {
+  /** Clients interpolate it, except over a change of more than `jump`. Steady movement takes fewer bytes. */
+  smooth(options?: { jump?: number }): this;
+}
+
+export interface StructSchema<V, S> extends Schema<V, S>, Rules<StructSchema<V, S | undefined>> {
+  /** Makes an object with these values, and defaults for the rest. */
+  create(given?: Given<V>): V;
+  /** Calls `change(row, input)`, and then rounds the row as it is sent. A client that predicts the row gets the same result. */
+  step<Row extends V, I, R>(row: Row, input: I, change: (row: Row, input: I) => R): R;
+}
+
+export interface ListSchema<V, S> extends Schema<V[], readonly S[]>, Rules<ListSchema<V, S>> {}
+
+export interface MapSchema<K, V, S> extends Schema<Map<K, V>, ReadonlyMap<K, S>>, Rules<MapSchema<K, V, S>> {
+  /** A seat sees the rows within `radius` of its own row, until they are 1.1 times as far. `max` keeps the nearest. */
+  near(x: string, y: string, options: { radius: number; max?: number }): this;
+  /** Keeps the smooth fields of the last `ms`, up to 2,000, for `ctx.asSeen`. */
+  history(ms: number): this;
+}
+
+/** Some of the fields of a struct, and of its nested structs. */
+export type Given<V> = { [K in keyof V]?: V[K] extends Record<string, unknown> ? Given<V[K]> : V[K] };
+
+type Flat<O> = { [K in keyof O]: O[K] } & {};
+type StructOf<F extends Record<string, Schema>> = Flat<
+  { [K in keyof F as undefined extends Infer<F[K]> ? never : K]: Infer<F[K]> } & {
+    [K in keyof F as undefined extends Infer<F[K]> ? K : never]?: Infer<F[K]>;
+  }
+>;
+type SeenStructOf<F extends Record<string, Schema>> = Flat<
+  { readonly [K in keyof F as [Seen<F[K]>] extends [never] ? never : undefined extends Seen<F[K]> ? never : K]: Seen<F[K]> } & {
+    readonly [K in keyof F as undefined extends Seen<F[K]> ? K : never]?: Seen<F[K]>;
+  }
+>;
+
+// biome-ignore lint/suspicious/noExplicitAny: without `synced` in the match's types nothing is known of a row.
+type MapsOf<T extends MatchTypes> = T["synced"] extends object ? T["synced"] : Record<string, Map<string | number, any>>;
+type KeyOf<M> = M extends Map<infer K, unknown> ? K : never;
+type RowOf<M> = M extends Map<unknown, infer R> ? R : never;

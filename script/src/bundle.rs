@@ -9,7 +9,7 @@ use crate::graph::{BUILT_IN, PRODUCTION, Project, Target};
 use crate::link::{Linked, link};
 use crate::{SDK, ScriptError};
 
-const PACKAGES: [(&str, &str); 2] = [("rookery", "refusal.ts"), ("rookery/testing", "testing.ts")];
+const PACKAGES: [(&str, &str); 2] = [("rookery", "index.ts"), ("rookery/testing", "testing.ts")];
 
 /// All files of one script together. The engine keeps them in a match's memory.
 const SOURCE_BYTES_MAX: u64 = 4 << 20;

@@ -1,0 +1,282 @@
+// `t`, which describes synced state. Pages import this file too, so it needs nothing of the engine. rookery.d.ts has the author's types,
+// and tables.ts turns a description into the tables of docs/state-tables.md.
+
+import type { Types } from "./rookery.d.ts";
+import { type Table, Tables } from "./tables.ts";
+
+export type Scalar = "bool" | "int" | "enum" | "fixed" | "angle" | "float" | "double" | "text" | "bytes";
+export type Rule =
+  { see: "owner" | "group"; field: string | undefined } | { see: "near"; x: string; y: string; radius: number; max?: number };
+export type Row = Record<string, unknown>;
+
+/** What a type is made of. Each kind has only some of these. */
+export interface Parts {
+  kind: Scalar | "struct" | "list" | "map" | "local";
+  isOptional?: boolean;
+  scale?: number;
+  bits?: number;
+  values?: readonly string[];
+  smooth?: { jump?: number };
+  fields?: [name: string, type: Type][];
+  key?: "int" | "seat" | "text";
+  item?: Type;
+  initial?: unknown;
+  rule?: Rule;
+  historyMs?: number;
+  isManual?: boolean;
+  isViewers?: boolean;
+}
+
+/** Rounds a number, or the numbers in an object in place. */
+type Round = (value: never) => unknown;
+
+const WORD_MAX = 2 ** 31 - 1;
+const FLOAT_MAX = 3.4028234663852886e38;
+const HISTORY_MS_MAX = 2_000;
+const { floor, fround } = Math;
+
+export class Type {
+  readonly parts: Parts;
+  /** None for a type whose values travel as they are. */
+  readonly round: Round | undefined;
+  /** A struct's fields in their order, with the defaults that all rows can share. */
+  private readonly blank: Row = {};
+  /** The other fields of a struct. */
+  private readonly made: [string, Type][] = [];
+
+  constructor(parts: Parts) {
+    this.parts = parts;
+    this.round = roundOf(parts);
+    for (const [name, type] of parts.fields ?? []) {
+      const { kind, initial } = type.parts;
+      const isShared = !["struct", "list", "map", "bytes"].includes(kind) && typeof initial !== "function";
+      this.blank[name] = isShared ? type.initial() : undefined;
+      if (!isShared) this.made.push([name, type]);
+    }
+  }
+
+  create(given?: unknown): unknown {
+    if (this.parts.kind !== "struct") return given ?? this.initial();
+    const row = { ...this.blank };
+    if (given !== undefined) {
+      for (const name in given as Row) {
+        const value = (given as Row)[name];
+        if (value !== undefined && name !== "__proto__") row[name] = value;
+      }
+    }
+    const { made } = this;
+    for (let at = 0; at < made.length; at++) {
+      const field = made[at] as [string, Type];
+      const value = row[field[0]];
+      if (value === undefined) row[field[0]] = field[1].initial();
+      else if (field[1].parts.kind === "struct" && value?.constructor === Object) row[field[0]] = field[1].create(value);
+    }
+    return row;
+  }
+
+  /** The value of a field that nobody has set. */
+  initial(): unknown {
+    const { kind, isOptional, values, initial } = this.parts;
+    if (isOptional) return undefined;
+    if (kind === "struct") return this.create();
+    if (kind === "list") return [];
+    if (kind === "map") return new Map();
+    if (kind === "local") return typeof initial === "function" ? initial() : initial;
+    if (kind === "bytes") return new Uint8Array();
+    return kind === "bool" ? false : kind === "text" ? "" : kind === "enum" ? values?.[0] : 0;
+  }
+
+  step(row: never, input: unknown, change: (row: unknown, input: unknown) => unknown): unknown {
+    const result = change(row, input);
+    this.round?.(row);
+    return result;
+  }
+
+  /** The schema as nodes and clients get it. */
+  toJSON(): { tables: Table[] } {
+    return { tables: new Tables(this).tables };
+  }
+
+  smooth({ jump }: { jump?: number } = {}): Type {
+    const { kind, isOptional } = this.parts;
+    need(["int", "fixed", "angle", "float"].includes(kind), `smooth() is for t.int, t.fixed, t.angle and t.float, not for t.${kind}`);
+    need(!isOptional, "an optional value cannot be smooth()");
+    need(jump === undefined || isPositive(jump), `the jump of smooth() is a number above 0, not ${jump}`);
+    return this.with({ smooth: { jump } });
+  }
+
+  owner(field?: string): Type {
+    need(field === undefined || typeof field === "string", "owner() takes the name of a field, or nothing");
+    return this.ruled({ see: "owner", field });
+  }
+
+  group(field?: string): Type {
+    need(field === undefined || typeof field === "string", "group() takes the name of a field, or nothing");
+    return this.ruled({ see: "group", field });
+  }
+
+  near(x: string, y: string, { radius, max }: { radius?: number; max?: number } = {}): Type {
+    need(this.parts.kind === "map", `near() is for t.map and t.bySeat, not for t.${this.parts.kind}`);
+    need(typeof x === "string" && typeof y === "string", 'near() takes the names of two fields: near("x", "y", { radius: 500 })');
+    need(isPositive(radius), `the radius of near() is a number above 0, not ${radius}`);
+    need(max === undefined || isWhole(max, 1, WORD_MAX), `the max of near() is a whole number above 0, not ${max}`);
+    return this.ruled({ see: "near", x, y, radius, max });
+  }
+
+  history(ms: number): Type {
+    need(this.parts.kind === "map", `history() is for t.map and t.bySeat, not for t.${this.parts.kind}`);
+    need(isWhole(ms, 1, HISTORY_MS_MAX), `history() takes whole milliseconds from 1 to ${HISTORY_MS_MAX}, not ${ms}`);
+    return this.with({ historyMs: ms });
+  }
+
+  manual(): Type {
+    return this.with({ isManual: true });
+  }
+
+  private ruled(rule: Rule): Type {
+    need(!this.parts.rule, `a value has one rule of who sees it, not ${this.parts.rule?.see}() and ${rule.see}()`);
+    return this.with({ rule });
+  }
+
+  private with(more: Partial<Parts>): Type {
+    need(this.parts.kind !== "local" && !this.parts.isViewers, "t.local and t.viewers are never sent, so they take no options");
+    return new Type({ ...this.parts, ...more });
+  }
+}
+
+const plain = (kind: Scalar) => (): Type => new Type({ kind });
+
+const makers = {
+  bool: plain("bool"),
+  int: plain("int"),
+  float: plain("float"),
+  double: plain("double"),
+  text: plain("text"),
+  bytes: plain("bytes"),
+
+  enum(...given: unknown[]): Type {
+    const values = given.flat();
+    need(values.length > 0 && values.every((value) => typeof value === "string"), 't.enum takes texts: t.enum("lobby", "race")');
+    need(new Set(values).size === values.length, `t.enum has a value twice: ${values.join(", ")}`);
+    return new Type({ kind: "enum", values });
+  },
+
+  fixed(step: number): Type {
+    need(isPositive(step) && isPositive(1 / step), `t.fixed takes the step between two values, such as 1 / 16 or 0.01, not ${step}`);
+    // 1 / 0.00001 is 99999.99999999999.
+    const whole = Math.round(1 / step);
+    return new Type({ kind: "fixed", scale: 1 / whole === step ? whole : 1 / step });
+  },
+
+  angle(bits: number): Type {
+    need(isWhole(bits, 2, 16), `t.angle takes a number of bits from 2 to 16, not ${bits}`);
+    return new Type({ kind: "angle", bits });
+  },
+
+  struct(given: Record<string, Type>): Type {
+    need(given instanceof Object && !(given instanceof Type), "t.struct takes an object of types: t.struct({ hp: t.int() })");
+    const fields = Object.entries(given);
+    for (const [name, type] of fields) {
+      need(name !== "" && name !== "__proto__" && !name.includes("."), `a field cannot be named ${JSON.stringify(name)}`);
+      needType(type, `the field ${name}`);
+    }
+    return new Type({ kind: "struct", fields });
+  },
+
+  optional(type: Type): Type {
+    const { kind, smooth } = itemOf(type, "t.optional").parts;
+    need(kind !== "list" && kind !== "map", `a ${kind} cannot be optional: leave it empty`);
+    need(!smooth, "an optional value cannot be smooth()");
+    return new Type({ ...type.parts, isOptional: true });
+  },
+
+  list: (item: Type): Type => new Type({ kind: "list", item: itemOf(item, "t.list") }),
+  bySeat: (item: Type): Type => new Type({ kind: "map", key: "seat", item: itemOf(item, "t.bySeat") }),
+
+  map(...given: [Type] | [Type, Type]): Type {
+    if (given.length < 2) return new Type({ kind: "map", key: "text", item: itemOf(given[0], "t.map") });
+    const key = given[0]?.parts?.kind;
+    need(key === "int" || key === "text", "the keys of a map are t.int() or t.text(): t.map(t.int(), Bullet)");
+    return new Type({ kind: "map", key, item: itemOf(given[1] as Type, "t.map") });
+  },
+
+  viewers(): Type {
+    const { optional, float, int, bool, list, text, struct } = makers;
+    const place = { x: optional(float()), y: optional(float()), radius: optional(float()) };
+    const item = struct({ ...place, follows: optional(int()), all: optional(bool()), groups: list(text()) });
+    return new Type({ kind: "map", key: "seat", item, isViewers: true });
+  },
+
+  local(initial: unknown): Type {
+    need(typeof initial !== "object" || initial === null, "rows would share this object: write t.local(() => …)");
+    return new Type({ kind: "local", initial });
+  },
+};
+
+export const t: Types = makers as unknown as Types;
+
+/** NaN, infinities and wrong types stay as they are, so that the next sync tells the author where they are. */
+function roundOf({ kind, scale = 1, bits = 0, fields = [], item, isViewers }: Parts): Round | undefined {
+  if (kind === "int" || kind === "fixed") {
+    return (value: number) => {
+      if (typeof value !== "number" || value - value !== 0) return value;
+      const word = floor(value * scale + 0.5);
+      return ((word | 0) === word ? word : word > 0 ? WORD_MAX : ~WORD_MAX) / scale;
+    };
+  }
+  if (kind === "angle") {
+    const [toWord, toValue, mask] = [2 ** bits / (2 * Math.PI), (2 * Math.PI) / 2 ** bits, 2 ** bits - 1];
+    return (value: number) => (typeof value !== "number" || value - value !== 0 ? value : (floor(value * toWord + 0.5) & mask) * toValue);
+  }
+  if (kind === "float") {
+    return (value: number) => {
+      if (typeof value !== "number" || value - value !== 0) return value;
+      return fround(Math.max(Math.min(value, FLOAT_MAX), -FLOAT_MAX));
+    };
+  }
+  if (kind === "struct") return roundOfStruct(fields.filter(([, type]) => type.round));
+  const round = item?.round;
+  if (!round || isViewers) return undefined;
+  return (all: unknown) => {
+    if (Array.isArray(all)) for (let at = 0; at < all.length; at++) all[at] = round(all[at] as never);
+    else if (all instanceof Map) for (const [key, value] of all) all.set(key, round(value as never));
+    return all;
+  };
+}
+
+function roundOfStruct(fields: [string, Type][]): Round | undefined {
+  if (fields.length === 0) return undefined;
+  const [names, rounds] = [fields.map(([name]) => name), fields.map(([, type]) => type.round as Round)];
+  return (row: Row) => {
+    if (typeof row !== "object" || row === null) return row;
+    for (let at = 0; at < names.length; at++) {
+      const value = row[names[at] as string];
+      const rounded = (rounds[at] as Round)(value as never);
+      if (rounded !== value) row[names[at] as string] = rounded;
+    }
+    return row;
+  };
+}
+
+function itemOf(type: Type, where: string): Type {
+  needType(type, `the value of ${where}`);
+  need(type.parts.kind !== "local" && !type.parts.isViewers, `t.local and t.viewers are fields of a struct, and cannot be in ${where}`);
+  return type;
+}
+
+function needType(type: unknown, what: string): void {
+  const hint = typeof type === "function" ? ", with its parentheses" : type instanceof Object ? ", or t.struct({ … }) around this" : "";
+  need(type instanceof Type, `${what} needs a type such as t.int()${hint}`);
+}
+
+function isPositive(value: unknown): value is number {
+  return Number.isFinite(value) && (value as number) > 0;
+}
+
+function isWhole(value: number, least: number, most: number): boolean {
+  return Number.isInteger(value) && value >= least && value <= most;
+}
+
+function need(holds: unknown, fault: string): asserts holds {
+  if (!holds) throw new TypeError(fault);
+}

@@ -1,0 +1,143 @@
+// A schema as the tables of docs/state-tables.md. Throws for a schema that cannot be one, and names the place.
+
+import type { Parts, Rule, Scalar, Type } from "./schema.ts";
+
+export interface Field {
+  path: string[];
+  type: Scalar;
+  scale?: number;
+  bits?: number;
+  values?: readonly string[];
+  optional?: boolean;
+  smooth?: boolean;
+  jump?: number;
+}
+
+/** A field of a table, or without `field` its key. */
+export interface Reference {
+  table: number;
+  field?: number;
+}
+
+export interface Table {
+  parent?: number;
+  path?: string[];
+  key: "int" | "seat" | "text" | "index" | "none";
+  fields: Field[];
+  see?: { owner?: Reference; group?: Reference; near?: { x: number; y: number; radius: number; max?: number } };
+  history?: number;
+  viewers?: boolean;
+}
+
+/** A struct in whose fields a rule may find the one that it names. */
+interface Scope {
+  table: number;
+  path: string[];
+}
+
+const TABLES_MAX = 64;
+const FIELDS_MAX = 256;
+
+export class Tables {
+  readonly tables: Table[] = [];
+  /** For each table its name, such as `cars.hand`. */
+  readonly names: string[] = [];
+  /** For each table the type of its map, list or single value. */
+  readonly types: Type[] = [];
+  /** Run when all fields are known, since a rule may name a later one. */
+  readonly #rules: (() => void)[] = [];
+
+  constructor(readonly root: Type) {
+    if (root?.parts?.kind !== "struct" || needsTable(root.parts)) {
+      throw new TypeError("`static schema` must be a t.struct({ … }), without a rule of its own");
+    }
+    this.#add(root, undefined, [], []);
+    for (const resolve of this.#rules.splice(0)) resolve();
+  }
+
+  #add(type: Type, parent: number | undefined, path: string[], scopes: Scope[]): void {
+    const { kind, key = kind === "list" ? "index" : "none", item, rule, historyMs, isViewers } = type.parts;
+    const index = this.tables.length;
+    const table: Table = { parent, path: parent === undefined ? undefined : path, key, fields: [], history: historyMs, viewers: isViewers };
+    this.names.push([this.names[parent ?? 0], ...path].filter(Boolean).join("."));
+    if (isViewers && this.tables.some(({ viewers }) => viewers)) this.#fail(index, "is a second t.viewers()");
+    this.tables.push(table);
+    this.types.push(type);
+    if (index >= TABLES_MAX) this.#fail(index, `is one table too many: maps, lists and values with a rule are ${TABLES_MAX - 1} at most`);
+    const special = isViewers ? "t.viewers()" : historyMs ? "history()" : rule?.see === "near" ? "near()" : undefined;
+    if (special && parent !== 0)
+      this.#fail(index, `is inside of ${this.names[parent ?? 0]}, but ${special} is only for the top of the state`);
+
+    if (item) this.#place(item, index, [], scopes);
+    else this.#flatten({ ...type.parts, isOptional: kind !== "struct" && type.parts.isOptional }, index, [], scopes);
+    if (table.fields.length > FIELDS_MAX) this.#fail(index, `has ${table.fields.length} fields, and ${FIELDS_MAX} is the most`);
+    if (historyMs && !table.fields.some(({ smooth }) => smooth)) this.#fail(index, "has a history(), but no smooth() field to keep in it");
+    if (rule) this.#rules.push(() => Object.assign(table, { see: this.#see(index, rule, [{ table: index, path: [] }, ...scopes]) }));
+  }
+
+  #place(type: Type, table: number, path: string[], scopes: Scope[]): void {
+    if (needsTable(type.parts)) this.#add(type, table, path, scopes);
+    else this.#flatten(type.parts, table, path, scopes);
+  }
+
+  #flatten({ kind, fields, scale, bits, values, isOptional, smooth }: Parts, table: number, path: string[], scopes: Scope[]): void {
+    if (kind === "local") return;
+    if (fields) {
+      for (const [name, type] of fields) this.#place(type, table, [...path, name], [{ table, path }, ...scopes]);
+      return;
+    }
+    const options = { optional: isOptional || undefined, smooth: smooth && true, jump: smooth?.jump };
+    this.#at(table).fields.push({ path, type: kind as Scalar, scale, bits, values, ...options });
+  }
+
+  #see(index: number, rule: Rule, scopes: Scope[]): Table["see"] {
+    if (rule.see === "near") {
+      const [x, y] = [rule.x, rule.y].map((name) => {
+        const field = this.#find(index, "near", name, scopes.slice(0, 1), ["int", "fixed", "float", "double"]).field as number;
+        if (this.#at(index).fields[field]?.optional) this.#fail(index, `has near(), but its field ${name} is optional`);
+        return field;
+      }) as [number, number];
+      return { near: { x, y, radius: rule.radius, max: rule.max } };
+    }
+    const { see, field } = rule;
+    if (field === undefined) return { [see]: { table: this.#keyed(index, see) } };
+    const found = this.#find(index, see, field, scopes, see === "owner" ? ["int"] : ["int", "enum", "text"]);
+    if (found.table === index && this.#at(index).key === "index") {
+      this.#fail(index, `is a list, which is seen whole or not at all. For ${see}("${field}") of each row make it a t.map`);
+    }
+    return { [see]: found };
+  }
+
+  /** The innermost table whose key a rule without a field can mean. */
+  #keyed(index: number, see: "owner" | "group"): number {
+    const keys = see === "owner" ? ["seat"] : ["seat", "int", "text"];
+    for (let at: number | undefined = index; at !== undefined; at = this.#at(at).parent) if (keys.includes(this.#at(at).key)) return at;
+    const around = see === "owner" ? "t.bySeat" : "t.map";
+    return this.#fail(index, `has ${see}(), but is no ${around} and is in none. Name the field that says whose it is: ${see}("…")`);
+  }
+
+  #find(index: number, see: string, name: string, scopes: Scope[], types: Scalar[]): Reference {
+    for (const { table, path } of scopes) {
+      const { fields } = this.#at(table);
+      const field = fields.findIndex((one) => one.path.join(".") === [...path, name].join("."));
+      const type = fields[field]?.type;
+      if (!type) continue;
+      if (types.includes(type)) return { table, field };
+      this.#fail(index, `has ${see}() by the field ${name}, which must be ${types.map((one) => `t.${one}`).join(" or ")}, not t.${type}`);
+    }
+    const where = see === "near" ? "in its rows" : "in it or around it";
+    return this.#fail(index, `has ${see}() by the field ${name}, but there is no such field without a rule of its own ${where}`);
+  }
+
+  #at(index: number): Table {
+    return this.tables[index] as Table;
+  }
+
+  #fail(index: number, fault: string): never {
+    throw new TypeError(`in the schema, ${this.names[index] || "the state"} ${fault}`);
+  }
+}
+
+function needsTable({ kind, item, rule, isManual, isOptional }: Parts): boolean {
+  return Boolean(item || rule || isManual || (kind === "struct" && isOptional));
+}
