@@ -15,6 +15,9 @@ const char *sources_open(const uint32_t *bundle);
 const char *frames_chain(JSContext *ctx);
 const char *frames_place(JSContext *ctx, uint32_t place);
 
+/* state.c and tree.c: functions of the `Engine` of sdk/host.ts. */
+JSCFunction state_walk, state_atom, tree_pack, tree_unpack;
+
 /* imports.c: the `Host` of sdk/host.ts. */
 JSValue imports_object(void);
 

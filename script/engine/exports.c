@@ -22,6 +22,10 @@ static JSValue engine;
 static JSValue runner, methods[METHODS_LEN];
 static bool is_json;
 
+/* The `Synced` of sdk/synced.ts and its method `settled`, if the script has a schema. */
+static JSValue synced, settled;
+static bool is_synced;
+
 /* Promises that were rejected in this call and have no handler. */
 static JSValue *rejected;
 static uint32_t rejected_len;
@@ -116,6 +120,7 @@ static JSValue call(method which, int len, JSValue *arguments) {
     JSValue result = checked(JS_Call(js, methods[which], runner, len, arguments));
     for (int i = 0; i < len; i++) JS_FreeValue(js, arguments[i]);
     checked(settle(js, JS_UNDEFINED, 0, NULL));
+    if (is_synced && which != method_describe && which != method_save) checked(JS_Call(js, settled, synced, 0, NULL));
     return result;
 }
 
@@ -210,6 +215,8 @@ static JSValue set_clock(JSContext *ctx, JSValueConst self, int argc, JSValueCon
 
 ROOKERY_EXPORT("preinit_input") void *preinit_input(uint32_t len) { return rookery_malloc(len); }
 
+ROOKERY_EXPORT("preinit_is_synced") uint32_t preinit_is_synced(void) { return is_synced; }
+
 /* A match copies each page that it writes to. Its first objects shall lie side by side, and not in the gaps that the parser has left all over
  * the heap. The allocator takes the smallest gap that fits, so large ones stay. */
 static void fill_gaps(void) {
@@ -232,6 +239,10 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     JS_SetPropertyStr(js, engine, "encode", JS_NewCFunction(js, encode, "encode", 1));
     JS_SetPropertyStr(js, engine, "decode", JS_NewCFunction(js, decode, "decode", 1));
     JS_SetPropertyStr(js, engine, "setClock", JS_NewCFunction(js, set_clock, "setClock", 1));
+    JS_SetPropertyStr(js, engine, "walk", JS_NewCFunction(js, state_walk, "walk", 3));
+    JS_SetPropertyStr(js, engine, "atom", JS_NewCFunction(js, state_atom, "atom", 1));
+    JS_SetPropertyStr(js, engine, "packTree", JS_NewCFunction(js, tree_pack, "packTree", 4));
+    JS_SetPropertyStr(js, engine, "unpackTree", JS_NewCFunction(js, tree_unpack, "unpackTree", 3));
     JS_SetPropertyStr(js, JS_GetGlobalObject(js), "rookeryEngine", JS_DupValue(js, engine));
     JS_SetHostPromiseRejectionTracker(runtime, track, NULL);
 
@@ -244,6 +255,8 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
 
     static const char *const names[] = {METHODS(AS_NAME)};
     for (int i = 0; i < METHODS_LEN; i++) methods[i] = JS_GetPropertyStr(js, runner, names[i]);
+    synced = JS_GetPropertyStr(js, runner, "synced");
+    if ((is_synced = JS_IsObject(synced))) settled = JS_GetPropertyStr(js, synced, "settled");
     is_json = match_describe().codec == ROOKERY_JSON;
     rookery_call_is_over();
     is_in_match = true;

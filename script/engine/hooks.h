@@ -30,4 +30,10 @@ void rookery_original_place(const char *module, int *line, int *column);
 /* The JavaScript of a module, or null. */
 const char *rookery_code(const char *module);
 
+/* The imports of state.wit. A script without a schema never calls them, and its component has traps in their place. */
+#define ROOKERY_STATE(name) __attribute__((import_module("rookery:state/tables@1.0.0"), import_name(name)))
+ROOKERY_STATE("put") void rookery_state_put(unsigned table, const void *rows, unsigned len);
+ROOKERY_STATE("seen-at") double rookery_state_seen_at(void);
+ROOKERY_STATE("past") void rookery_state_past(unsigned table, const void *key, unsigned len, double at_ms, void *list);
+
 #endif

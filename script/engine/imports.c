@@ -1,4 +1,4 @@
-/* The imports of match.wit as functions of JavaScript. A wrong argument throws, so that the author sees the line. */
+/* The imports of match.wit and state.wit as functions of JavaScript. A wrong argument throws, so that the author sees the line. */
 #include <string.h>
 
 #include "engine.h"
@@ -109,6 +109,24 @@ static JSValue set_label(JSContext *ctx, JSValueConst self, int argc, JSValueCon
     return is_whole ? JS_UNDEFINED : JS_EXCEPTION;
 }
 
+static JSValue seen_at(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) { return JS_NewNumber(ctx, rookery_state_seen_at()); }
+
+/* A table, a number or a text as its key, and a time. */
+static JSValue past(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) {
+    uint32_t table, word;
+    double at_ms;
+    size_t len = sizeof(word);
+    const char *text = NULL;
+    if (JS_ToUint32(ctx, &table, argv[0]) || JS_ToFloat64(ctx, &at_ms, argv[2])) return JS_EXCEPTION;
+    if (JS_IsString(argv[1]) ? !(text = JS_ToCStringLen(ctx, &len, argv[1])) : JS_ToUint32(ctx, &word, argv[1])) return JS_EXCEPTION;
+    struct { double *at; uint32_t len; } list;
+    rookery_state_past(table, text ? text : (const char *)&word, len, at_ms, &list);
+    if (text) JS_FreeCString(ctx, text);
+    JSValue values = JS_NewArray(ctx);
+    for (uint32_t i = 0; i < list.len && !JS_IsException(values); i++) JS_SetPropertyUint32(ctx, values, i, JS_NewNumber(ctx, list.at[i]));
+    return values;
+}
+
 JSValue imports_object(void) {
     JSValue host = JS_NewObject(js);
     for (unsigned i = 0; i < sizeof(imports) / sizeof(imports[0]); i++) {
@@ -116,5 +134,7 @@ JSValue imports_object(void) {
         JS_SetPropertyStr(js, host, imports[i].name, function);
     }
     JS_SetPropertyStr(js, host, "setLabel", JS_NewCFunction(js, set_label, "setLabel", 0));
+    JS_SetPropertyStr(js, host, "seenAt", JS_NewCFunction(js, seen_at, "seenAt", 0));
+    JS_SetPropertyStr(js, host, "past", JS_NewCFunction(js, past, "past", 3));
     return host;
 }

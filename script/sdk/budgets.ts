@@ -22,7 +22,7 @@ export class Budgets {
       const [used, beganMs] = [this.#used, cpuMs()];
       used.calls += 1;
       used.lines += name === "log" ? 1 : 0;
-      for (const value of values) used.bytes += bytesOf(value);
+      if (name !== "put") for (const value of values) used.bytes += bytesOf(value);
       const result = call();
       // The mock takes longer than a node.
       used.hostMs += cpuMs() - beganMs;
@@ -37,6 +37,7 @@ export class Budgets {
       const beganMs = cpuMs();
       const result = call();
       engine.settle();
+      if (name !== "save") runner.synced?.settled();
       this.#judge(name, cpuMs() - beganMs - this.#used.hostMs, runner.manifest);
       return result;
     });

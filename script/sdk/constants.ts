@@ -111,6 +111,8 @@ function heldAtFirst(number: number): unknown[] {
   return contents.slice(ends[number - 1] ?? 0, ends[number]);
 }
 
+/** All that the top level holds, as keys. */
+export const topLevel: ReadonlyMap<unknown, number> = numbers;
 export const isTopLevel = numbers.has.bind(numbers);
 
 /** Whether a file of the author has a variable of this name at its top level. */

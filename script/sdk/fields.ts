@@ -6,8 +6,10 @@
 import { type Captured, capturedBy, isMadeAnew } from "./closures.ts";
 import { type Counter, isTopLevel, type Name, NameWriter, setCounters } from "./constants.ts";
 import { parseDeep } from "./deep-json.ts";
+import { addDefaults } from "./defaults.ts";
 import { type Host, LEVELS } from "./host.ts";
 import type { Context, Match, MatchClass } from "./rookery.d.ts";
+import type { Type } from "./schema.ts";
 import { pack } from "./state.ts";
 import { DRAWS_MAX, setTape, type Tape } from "./tape.ts";
 import type { Timeouts } from "./timeouts.ts";
@@ -111,6 +113,7 @@ export class GameObject {
     owner.timeouts.count = timeouts;
     const missing: string[] = [];
     const state = unpack(fields, logic.classes, [game, ctx], { names, constants, made: object.#made, missing });
+    if (logic.schema) addDefaults(logic.schema as unknown as Type, (state as Fields).state, (game as Fields).state);
     Object.assign(game, state);
     setCounters(names, counters);
     for (const key of deleted) Reflect.deleteProperty(game, key);
@@ -132,7 +135,7 @@ export class GameObject {
     const [names, constants] = [new NameWriter(), [] as Constant[]];
     const saved: SavedFields = {
       timeouts: this.owner.timeouts.count,
-      fields: pack(fields, logic.classes ?? {}, [game, ctx], { names, constants, made }),
+      fields: pack(fields, logic.classes ?? {}, [game, ctx], { names, constants, made, asTree: logic.schema !== undefined }),
     };
     const deleted = this.#keys.filter((key) => !Object.hasOwn(game, key));
     const counters = names.changedCounters();

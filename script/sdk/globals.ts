@@ -79,7 +79,20 @@ globalThis.Date = Date.prototype.constructor = new Proxy(Date, {
 
 // The node takes only Unicode, and a string that was cut within an emoji is none. Payloads are the codec's business, and calls that a match
 // makes many times a tick are left as fast as they are.
-const WITHOUT_TEXT = new Set(["send", "sendToSome", "publish", "now", "unix", "bits", "below", "unit", "setTimer", "cancelTimer"]);
+const WITHOUT_TEXT = new Set([
+  "send",
+  "sendToSome",
+  "publish",
+  "now",
+  "unix",
+  "bits",
+  "below",
+  "unit",
+  "setTimer",
+  "cancelTimer",
+  "seenAt",
+  "past",
+]);
 const whole = <V>(value: V): V => (typeof value === "string" ? (value.toWellFormed() as V) : value);
 for (const [name, call] of Object.entries(engine.host)) {
   if (!WITHOUT_TEXT.has(name)) Reflect.set(engine.host, name, (...values: unknown[]) => call(...values.map(whole)));

@@ -1,4 +1,4 @@
-// What the SDK is built on: the imports of match.wit, and a few functions of the engine. Enums of match.wit are their numbers.
+// What the SDK is built on: the imports of match.wit and state.wit, and a few functions of the engine. Enums of match.wit are their numbers.
 
 /** JSON text, or bytes. */
 export type Payload = string | Uint8Array;
@@ -41,6 +41,10 @@ export interface Host {
   readContent(request: number, collection: string, key: string): void;
   openBackfill(seats: number): void;
   closeBackfill(): void;
+  /** Only the mock has it: the engine's walk calls the node itself. */
+  put?: (table: number, rows: Uint8Array) => void;
+  seenAt(): number;
+  past(table: number, key: string | number, atMs: number): number[];
 }
 
 /** See engine/exports.c. */
@@ -52,6 +56,12 @@ interface Engine {
   decode(bytes: Uint8Array): string;
   /** What `Date` says in tests. */
   setClock(unixMs: number): void;
+  /** See engine/state.c. */
+  walk(plan: Uint32Array, state: unknown, put: Host["put"]): unknown[] | undefined;
+  atom(text: string): number;
+  /** See engine/tree.c. */
+  packTree(root: object, numbers: Map<object, number>, topLevel: ReadonlyMap<unknown, number>, rest: unknown[]): Uint8Array;
+  unpackTree(bytes: Uint8Array, objects: object[], holes: [holder: object, key: unknown][]): unknown;
   /** Set by the SDK: the log line for what a call has thrown. */
   explain(thrown: unknown): string;
 }

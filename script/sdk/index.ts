@@ -1,4 +1,5 @@
-// All that the module `rookery` has at run time, in a match and in a page; rookery.d.ts has its types.
+// The module `rookery`, in a match, in a page and in Node.js. It needs nothing of the engine.
 
 export { Refusal } from "./refusal.ts";
+export type * from "./rookery.d.ts";
 export { t } from "./schema.ts";

@@ -7,8 +7,10 @@ import { engine, LEAVE_REASONS, type Pairs, type Payload, ROLES, SCAN } from "./
 import { manifestOf } from "./manifest.ts";
 import { Recorder, type Request } from "./recorder.ts";
 import { Refusal } from "./refusal.ts";
+import { Replica } from "./replica.ts";
 import type { EndReason, Entry, Invitee, LeaveReason, MatchClass, Seat, Signal, StateOf, TypesOf } from "./rookery.d.ts";
 import { Runner, type SetupRow } from "./runner.ts";
+import { Sight } from "./sight.ts";
 
 export interface MockOptions {
   params?: unknown;
@@ -27,19 +29,25 @@ export interface JoinOptions {
   transferredFrom?: string;
 }
 
+export interface MessageOptions {
+  /** The match time that the sender was showing, for `ctx.asSeen`: `host.node.nowMs - 150`. Default: now. */
+  seenAtMs?: number;
+}
+
 /** A match that has started. What it throws or refuses is thrown to the test, and not undone. What a node would cut is a warning. */
-export class MockHost<M extends object> {
+export class MockHost<M extends object, V = unknown> {
   readonly #codec: Codec;
   readonly #node: Recorder;
   readonly #budgets: Budgets;
   readonly #setup: SetupRow;
   readonly #inputs = new Map<Seat, number>();
+  readonly #sights = new Map<Seat, Sight>();
   #runner: Runner;
   #tickedMs = 0;
   #isOver = false;
 
   constructor(
-    private readonly logic: MatchClass<M>,
+    private readonly logic: MatchClass<M> & { schema?: { readonly seen?: V } },
     { params, name, invited = [], seed = 1, unixMs = Date.UTC(2030, 0) }: MockOptions = {},
   ) {
     const manifest = manifestOf(logic);
@@ -48,7 +56,7 @@ export class MockHost<M extends object> {
     const rows: SetupRow[3] = invited.map((one) => [one.playerId, one.team, one.party, JSON.stringify(one.properties)]);
     this.#setup = ["mock", name, this.#payload(params), rows, []];
     this.#budgets = new Budgets(this.#node);
-    this.#runner = new Runner(logic, this.#budgets.host);
+    this.#runner = this.#runnerOf(logic);
     refuse(this.#call((runner) => runner.start(this.#setup)));
   }
 
@@ -83,11 +91,11 @@ export class MockHost<M extends object> {
     if (this.#node.seats.delete(seat)) this.#call((runner) => runner.leave(seat, LEAVE_REASONS.indexOf(reason)));
   }
 
-  message(from: Seat, input: TypesOf<M>["input"]): void {
+  message(from: Seat, input: TypesOf<M>["input"], { seenAtMs }: MessageOptions = {}): void {
     if (!this.#node.seats.has(from)) throw new Error(`nobody has seat ${from}`);
     const n = (this.#inputs.get(from) ?? 0) + 1;
     this.#inputs.set(from, n);
-    this.#call((runner) => runner.message(from, n, this.#payload(input)));
+    this.#call((runner) => runner.message(from, n, this.#payload(input)), seenAtMs);
   }
 
   /** Lets time pass, with each timer and tick at its moment. */
@@ -118,6 +126,12 @@ export class MockHost<M extends object> {
   /** The value of a key for everybody, or the one for this seat alone. */
   published<K extends string & keyof StateOf<TypesOf<M>>>(key: K, seat: Seat = 0): StateOf<TypesOf<M>>[K] | undefined {
     return this.#node.published.get(`${seat} ${key}`) as StateOf<TypesOf<M>>[K] | undefined;
+  }
+
+  /** What a seat's client has of the synced state, as of the last sync: in a match with ticks, `advance` to the next one first. */
+  view(seat: Seat): V {
+    if (!this.#node.seats.has(seat)) throw new Error(`nobody has seat ${seat}`);
+    return this.#sightOf(seat).view() as V;
   }
 
   /** What the match has asked for since the last time. */
@@ -169,20 +183,39 @@ export class MockHost<M extends object> {
   upgrade(next: MatchClass<object> = this.logic): void {
     const { version } = this.#runner.manifest;
     const saved = this.#call((runner) => runner.save());
-    this.#runner = new Runner(next, this.#budgets.host);
+    this.#runner = this.#runnerOf(next);
     refuse(this.#call((runner) => runner.load(this.#setup, version, saved)));
     this.signal({ topic: "match.resumed", reason: "upgrade" });
+  }
+
+  #runnerOf(logic: MatchClass<object>): Runner {
+    const runner = new Runner(logic, this.#budgets.host);
+    this.#node.replica = runner.synced && new Replica(runner.synced.tables.tables, 1_000 / (runner.manifest.tickHz || 20));
+    this.#sights.clear();
+    return runner;
+  }
+
+  #sightOf(seat: Seat): Sight {
+    const [{ replica }, { synced }] = [this.#node, this.#runner];
+    if (!replica || !synced) throw new Error("view needs `static schema` in the class of the match");
+    const sight = this.#sights.get(seat) ?? new Sight(synced.tables, replica, seat);
+    this.#sights.set(seat, sight);
+    return sight;
   }
 
   #payload(value: unknown): Payload {
     return value === undefined ? "" : this.#codec.encode(value).slice();
   }
 
-  #call<R>(call: (runner: Runner) => R): R {
+  #call<R>(call: (runner: Runner) => R, seenAtMs?: number): R {
     if (this.#isOver) throw new Error("the match is over");
     enter(this.#runner);
     engine.setClock(this.#node.unix());
+    this.#node.seenAtMs = seenAtMs;
     const result = call(this.#budgets.around(this.#runner));
+    if (this.#node.replica?.commit(this.#node.nowMs)) {
+      for (const [seat, role] of this.#node.seats) if (role !== "bot" || this.#sights.has(seat)) this.#sightOf(seat).look();
+    }
     for (const [seat, reason] of this.#node.leaving.splice(0)) if (!this.#node.finished && !this.#isOver) this.leave(seat, reason);
     if (this.#node.finished && !this.#isOver) this.end("finished");
     return result;

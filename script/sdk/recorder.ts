@@ -2,6 +2,7 @@
 
 import type { Codec } from "./codec.ts";
 import { engine, type Host, type Payload, SCAN, TO } from "./host.ts";
+import type { Replica } from "./replica.ts";
 import type { LeaveReason, Player, Seat } from "./rookery.d.ts";
 
 /** Something that a match has asked of the world outside. `kind` is the name of the method, and the other fields are its arguments. */
@@ -28,6 +29,10 @@ export class Recorder implements Host {
   isJoinable = true;
   backfill = 0;
   nowMs = 0;
+  /** None without a schema. */
+  replica: Replica | undefined;
+  /** What the sender of the current input was showing. */
+  seenAtMs: number | undefined;
   private lastSeat = 0;
 
   constructor(
@@ -167,6 +172,18 @@ export class Recorder implements Host {
 
   closeBackfill(): void {
     this.backfill = 0;
+  }
+
+  put(table: number, rows: Uint8Array): void {
+    this.replica?.put(table, rows);
+  }
+
+  seenAt(): number {
+    return Math.min(Math.max(this.seenAtMs ?? this.nowMs, this.nowMs - (this.replica?.historyMs ?? 0)), this.nowMs);
+  }
+
+  past(table: number, key: string | number, atMs: number): number[] {
+    return this.replica?.past(table, key, atMs) ?? [];
   }
 
   /** A copy, as its receiver has it. */

@@ -4,12 +4,16 @@ import { CODECS, type Codec } from "./codec.ts";
 import { declare, listTopLevel } from "./constants.ts";
 import { contextOf } from "./context.ts";
 import { parseDeep } from "./deep-json.ts";
+import { addDefaults } from "./defaults.ts";
 import { type Constructed, construct, FIELDS, GameObject } from "./fields.ts";
 import { enter } from "./globals.ts";
 import { engine, type Host, LEAVE_REASONS, type Pairs, type Payload, ROLES, SCAN } from "./host.ts";
 import { manifestOf, manifestRow } from "./manifest.ts";
 import { Refusal } from "./refusal.ts";
 import type { Context, Manifest, Match, MatchClass, Setup } from "./rookery.d.ts";
+import type { Type } from "./schema.ts";
+import { Synced } from "./synced.ts";
+import { Tables } from "./tables.ts";
 import { FIRST_TIMEOUT, Timeouts } from "./timeouts.ts";
 
 type InviteeRow = [playerId: string, team: number, party: string | undefined, properties: string];
@@ -20,6 +24,8 @@ type EntryRow = [key: string, data: Payload, version: string];
 export class Runner {
   readonly manifest: Required<Manifest>;
   readonly timeouts: Timeouts;
+  /** None without a schema. The engine and the mock host tell it when a call has settled. */
+  readonly synced: Synced | undefined;
   private readonly codec: Codec;
   private readonly ctx: Context;
   /** Made when the match begins, so that initial values of fields may draw random numbers. */
@@ -35,6 +41,8 @@ export class Runner {
     this.manifest = manifestOf(logic);
     this.codec = CODECS[this.manifest.codec];
     this.ctx = contextOf(host, this.codec);
+    if (logic.schema !== undefined) this.synced = new Synced(new Tables(logic.schema as unknown as Type), host, this.manifest.tickHz > 0);
+    this.synced?.equip(this.ctx);
     this.timeouts = new Timeouts(host);
     // The class itself may have no variable.
     declare("", () => ({ default: logic }));
@@ -43,13 +51,14 @@ export class Runner {
   }
 
   describe(): unknown[] {
-    return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, scan: "cursor" } });
+    const schema = this.synced && { state: JSON.stringify({ tables: this.synced.tables.tables }) };
+    return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, scan: "cursor", ...schema } });
   }
 
   start(setup: SetupRow): string | undefined {
     this.constructed = construct(this.logic);
     this.game = this.constructed.game;
-    return refusalOf(() => this.game.start?.(this.ctx, this.setupOf(setup)));
+    return this.begin(() => this.game.start?.(this.ctx, this.setupOf(setup)));
   }
 
   join([seat, id, name, role, team, pairs]: PlayerRow, data: Payload): string | undefined {
@@ -74,6 +83,7 @@ export class Runner {
   }
 
   tick(elapsedMs: number): void {
+    if (this.synced) this.synced.isDue = true;
     this.game.tick?.(this.ctx, elapsedMs);
   }
 
@@ -96,6 +106,7 @@ export class Runner {
   }
 
   signal(topic: string, data: string): void {
+    if (this.synced && topic === "match.ending") this.synced.isDue = true;
     this.game.signal?.(this.ctx, { ...JSON.parse(data), topic });
   }
 
@@ -126,7 +137,16 @@ export class Runner {
         this.manifest.codec === "json" ? (json) => (json ? parseDeep(json as string) : undefined) : undefined,
       );
     }
-    return refusalOf(() => this.game.load?.(this.ctx, this.setupOf(setup), { by, state }));
+    const refusal = this.begin(() => this.game.load?.(this.ctx, this.setupOf(setup), { by, state }));
+    // The author's own `load` has made the state of what the earlier version saved.
+    if (this.synced && !this.object) addDefaults(this.synced.tables.types[0], Reflect.get(this.game, "state"));
+    return refusal;
+  }
+
+  /** Makes the first call of the match's object. */
+  private begin(call: () => void): string | undefined {
+    this.synced?.begin(this.game);
+    return refusalOf(call);
   }
 
   private setupOf([matchId, name, params, rows, extra]: SetupRow): Setup {

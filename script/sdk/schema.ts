@@ -213,6 +213,7 @@ const makers = {
   },
 };
 
+/** Describes synced state (docs/state.md). A page can import the file with the schema too. */
 export const t: Types = makers as unknown as Types;
 
 /** NaN, infinities and wrong types stay as they are, so that the next sync tells the author where they are. */

@@ -17,9 +17,11 @@
 //   ["named", place]                        a function or symbol of the top level
 //   ["made", field]                         the function that the match's constructor puts into this field
 //   ["pieces", [root, ...]], ["piece", place]   what lies too deep is cut off, and follows as a piece of its own
+//   ["tree", base64, rest]                  the root of a match with a schema, in an array: engine/tree.c has packed what is plain in it
 
-import { hasChanged, isTopLevel, type NameWriter } from "./constants.ts";
+import { hasChanged, isTopLevel, type NameWriter, topLevel } from "./constants.ts";
 import { isProxy, pathTo, propertiesOf } from "./contents.ts";
+import { engine } from "./host.ts";
 import { ACCESSOR, type Classes, CONFIGURABLE, type Constant, ENUMERABLE, type Fields, VIEWS, WRITABLE } from "./unpack.ts";
 
 export { unpack } from "./unpack.ts";
@@ -31,6 +33,8 @@ export interface Surroundings {
   constants: Constant[];
   /** The fields into which the constructor has put these functions. */
   made: Map<unknown, string>;
+  /** Whether the root is packed as a tree. Only versions that know schemas can read that. */
+  asTree?: boolean;
 }
 
 /** The levels of one piece. So neither this file nor the engine's JSON comes near the end of the stack, whatever the graph. */
@@ -195,9 +199,15 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
     return ["with", packed, properties, isExtensible(value)];
   }
 
+  function tree(): unknown {
+    const rest: unknown[] = [];
+    const bytes = engine.packTree([root], numbers, topLevel, rest);
+    return ["tree", bytes.toBase64(), rest.map((value) => any(value, 0))];
+  }
+
   try {
-    const packed: unknown[] = [];
-    for (let place = 0; place < pieces.length; place++) packed.push(any(pieces[place], 0));
+    const packed: unknown[] = surroundings?.asTree ? [tree()] : [];
+    for (let place = packed.length; place < pieces.length; place++) packed.push(any(pieces[place], 0));
     return packed.length > 1 ? ["pieces", packed] : packed[0];
   } catch (error) {
     if (!(error instanceof Unfit)) throw error;

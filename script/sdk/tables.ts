@@ -35,6 +35,7 @@ interface Scope {
   path: string[];
 }
 
+const POSITIONS: Scalar[] = ["int", "fixed", "float", "double"];
 const TABLES_MAX = 64;
 const FIELDS_MAX = 256;
 
@@ -44,10 +45,12 @@ export class Tables {
   readonly names: string[] = [];
   /** For each table the type of its map, list or single value. */
   readonly types: Type[] = [];
+  /** For a table with `near`: the table by seat in which a seat has its position, and the fields with it. */
+  readonly eyes = new Map<number, { table: number; fields: number[] }>();
   /** Run when all fields are known, since a rule may name a later one. */
   readonly #rules: (() => void)[] = [];
 
-  constructor(readonly root: Type) {
+  constructor(root: Type) {
     if (root?.parts?.kind !== "struct" || needsTable(root.parts)) {
       throw new TypeError("`static schema` must be a t.struct({ … }), without a rule of its own");
     }
@@ -91,21 +94,38 @@ export class Tables {
   }
 
   #see(index: number, rule: Rule, scopes: Scope[]): Table["see"] {
+    const hasViewers = this.tables.some(({ viewers }) => viewers);
     if (rule.see === "near") {
       const [x, y] = [rule.x, rule.y].map((name) => {
-        const field = this.#find(index, "near", name, scopes.slice(0, 1), ["int", "fixed", "float", "double"]).field as number;
+        const field = this.#find(index, "near", name, scopes.slice(0, 1), POSITIONS).field as number;
         if (this.#at(index).fields[field]?.optional) this.#fail(index, `has near(), but its field ${name} is optional`);
         return field;
       }) as [number, number];
+      this.#findEye(index, [rule.x, rule.y]);
+      if (!this.eyes.has(index) && !hasViewers) {
+        this.#fail(index, `has near(), but seats have no position: add a t.bySeat with the fields ${rule.x} and ${rule.y}, or t.viewers()`);
+      }
       return { near: { x, y, radius: rule.radius, max: rule.max } };
     }
     const { see, field } = rule;
+    if (see === "group" && !hasViewers)
+      this.#fail(index, "has group(), so the state needs `viewers: t.viewers()`, which gives seats their groups");
     if (field === undefined) return { [see]: { table: this.#keyed(index, see) } };
     const found = this.#find(index, see, field, scopes, see === "owner" ? ["int"] : ["int", "enum", "text"]);
     if (found.table === index && this.#at(index).key === "index") {
       this.#fail(index, `is a list, which is seen whole or not at all. For ${see}("${field}") of each row make it a t.map`);
     }
     return { [see]: found };
+  }
+
+  #findEye(index: number, names: string[]): void {
+    for (const table of [index, ...this.tables.keys()]) {
+      const { parent, key, viewers, fields: all } = this.#at(table);
+      const fields = names.map((name) => all.findIndex(({ path, type }) => path.join(".") === name && POSITIONS.includes(type)));
+      if (parent !== 0 || key !== "seat" || viewers || fields.includes(-1)) continue;
+      this.eyes.set(index, { table, fields });
+      return;
+    }
   }
 
   /** The innermost table whose key a rule without a field can mean. */

@@ -3,7 +3,7 @@
 import { engine, LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
 
-export { type JoinOptions, MockHost, type MockOptions } from "./mock.ts";
+export { type JoinOptions, type MessageOptions, MockHost, type MockOptions } from "./mock.ts";
 export type { Request } from "./recorder.ts";
 
 const tests: [name: string, body: () => unknown][] = [];

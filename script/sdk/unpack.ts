@@ -2,6 +2,7 @@
 
 import { lookUp, type Name, nameAt } from "./constants.ts";
 import { propertiesOf } from "./contents.ts";
+import { engine } from "./host.ts";
 
 export type Classes = Record<string, { prototype: object }>;
 export type Fields = Record<string, unknown>;
@@ -129,6 +130,8 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
         return met(new VIEWS[packed[2]](open(body, frame) as ArrayBuffer, packed[3], packed[4]));
       case "with":
         return described(body, packed[2], packed[3], frame);
+      case "tree":
+        return tree(body, packed[2]);
       case "symbol":
         return Symbol.for(body);
       case "well-known":
@@ -139,6 +142,20 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
         return made?.get(body) ?? lacking(`the function of this.${body}, which this version lacks`, frame);
     }
     throw new TypeError(`the saved state has a ${packed[2] ?? kind}, which is not in \`static classes\``);
+  }
+
+  function tree(base64: string, rest: unknown[]): unknown {
+    const holes: [holder: object, key: unknown][] = [];
+    const around = engine.unpackTree(Uint8Array.fromBase64(base64), objects, holes) as unknown[];
+    enter(rest);
+    fills.push(() => {
+      holes.forEach(([holder, key], at) => {
+        if (holder instanceof Map) holder.set(key, rest[at]);
+        else (holder as Fields)[key as string] = rest[at];
+      });
+      pieces[0] = around[0];
+    });
+    return around;
   }
 
   function collection(object: Set<unknown> | Map<unknown, unknown>, items: unknown[]): object {

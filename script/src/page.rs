@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::ScriptError;
 use crate::files::quoted;
 use crate::graph::{Project, Target};
 use crate::link::{Linked, link};
+use crate::{SDK, ScriptError};
 
 /// All files of a page together. The largest engines for games have a fifth of it.
 const SOURCE_BYTES_MAX: u64 = 64 << 20;
@@ -22,7 +22,7 @@ impl Project {
     }
 
     /// Files by their names. Each of `entries` is the name of one of them, and the author's file that it runs and exports. `packages` has
-    /// what may be imported, and its JavaScript.
+    /// what may be imported besides `rookery`, and its JavaScript.
     pub fn page(
         &mut self,
         entries: &[(String, String)],
@@ -36,10 +36,11 @@ impl Project {
             .iter()
             .zip(&texts)
             .map(|((name, _), text)| (name.as_str(), text.as_str()));
+        let imported = packages.iter().map(|(name, _)| (*name, *name));
         let graph = self.graph(&Target {
-            built_in: built_in.chain(packages.iter().copied()).collect(),
+            built_in: built_in.chain(packages.iter().chain(SDK).copied()).collect(),
             entries: entries.len(),
-            packages: &packages.iter().map(|(name, _)| (*name, *name)).collect::<Vec<_>>(),
+            packages: &imported.chain([("rookery", "index.ts")]).collect::<Vec<_>>(),
             runner: "a page",
             conditions: &["browser", "module"],
             environment: self.page_environment,

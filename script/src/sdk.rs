@@ -16,6 +16,7 @@ pub static SDK: &[(&str, &str)] = files!(
     "contents.ts",
     "context.ts",
     "deep-json.ts",
+    "defaults.ts",
     "encoding.ts",
     "facts.ts",
     "fields.ts",
@@ -29,14 +30,18 @@ pub static SDK: &[(&str, &str)] = files!(
     "origins.ts",
     "recorder.ts",
     "refusal.ts",
+    "replica.ts",
     "rookery.d.ts",
     "runner.ts",
     "schema.ts",
+    "sight.ts",
     "state.ts",
+    "synced.ts",
     "tables.ts",
     "tape.ts",
     "testing.ts",
     "timeouts.ts",
     "top-level.ts",
-    "unpack.ts"
+    "unpack.ts",
+    "walk.ts"
 );

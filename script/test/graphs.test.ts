@@ -1,6 +1,7 @@
 // Random graphs of objects in a field: each is loaded as it was saved, with the same sharing, or saving refuses with a path that leads to
 // something that cannot be saved. A failure names its seed; raise SEEDS for a longer run of `rookery test script/test`.
 
+import { t } from "rookery";
 import { assert, MockHost, test } from "rookery/testing";
 
 const SEEDS = 400;
@@ -26,6 +27,12 @@ class Game {
   static manifest = { name: "graphs" };
   static classes = { Car, Truck };
   value: unknown;
+}
+
+/** With a schema the engine packs what is plain. */
+class SyncedGame extends Game {
+  static schema = t.struct({});
+  state = {};
 }
 
 const NUMBERS = [0, -0, 1, -1, 0.1 + 0.2, 1e21, 5e-324, Number.MAX_VALUE, 2 ** 53, NaN, Infinity, -Infinity];
@@ -160,10 +167,13 @@ function follow(game: object, path: string): { value: unknown } | undefined {
   return { value: new Function(`return ${code}`).call(game) };
 }
 
-test("a random graph is loaded as it was saved, or refused with a path", () => {
+test("a random graph is loaded as it was saved, or refused with a path", () => check(Game));
+test("a random graph in a match with a schema is loaded or refused likewise", () => check(SyncedGame));
+
+function check(logic: typeof Game): void {
   const counts = { loaded: 0, refused: 0, followed: 0 };
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const [graph, host] = [new Graph(Math.imul(seed, 0x2545f491)), new MockHost(Game)];
+    const [graph, host] = [new Graph(Math.imul(seed, 0x2545f491)), new MockHost(logic)];
     const { game } = host;
     game.value = graph.build();
     try {
@@ -185,4 +195,4 @@ test("a random graph is loaded as it was saved, or refused with a path", () => {
     }
   }
   assert(counts.loaded > SEEDS / 2 && counts.followed > SEEDS / 10, JSON.stringify(counts));
-});
+}

@@ -33,11 +33,20 @@ const CONTRACT_SECTION: &str = "component-type";
 /// Without such a section, an export with this name (as the canonical ABI spells it) identifies match logic.
 const FIRST_EXPORT: &str = "describe";
 const CONTRACT: &str = include_str!("../../../wasm-sdk/wit/match.wit");
-const WORLD: &str = "match-logic";
+const STATE: &str = include_str!("../../../wasm-sdk/wit/state.wit");
+/// All that a module may import. Its component imports only what it uses.
+const WORLD: &str = "package rookery:module;
+    world module { include rookery:game/match-logic@1.0.0; include rookery:state/synced@1.0.0; }";
 
 /// Wraps a core module into a component. A module that was built with the SDK has the contract embedded. A module in C
 /// or AssemblyScript has only the names of the canonical ABI, so the contract is embedded here.
 pub fn componentize(core_module: &[u8]) -> Result<Vec<u8>, ComponentError> {
+    componentize_with(core_module, &[])
+}
+
+/// Wraps a core module as [`componentize`] does, but takes some of its imports from other core modules, each with the name of the interface
+/// that it stands in for. The component does not import these interfaces.
+pub fn componentize_with(core_module: &[u8], stand_ins: &[(&str, &[u8])]) -> Result<Vec<u8>, ComponentError> {
     if !core_module.starts_with(b"\0asm") {
         return Err(ComponentError::NotWasm);
     }
@@ -55,12 +64,14 @@ pub fn componentize(core_module: &[u8]) -> Result<Vec<u8>, ComponentError> {
         }
         Contract::Missing => return Err(ComponentError::NoContract),
     }
-    ComponentEncoder::default()
+    let mut encoder = ComponentEncoder::default()
         .validate(true)
         .module(&core_module)
-        .map_err(|error| refused(&error))?
-        .encode()
-        .map_err(|error| refused(&error))
+        .map_err(|error| refused(&error))?;
+    for (interface, module) in stand_ins {
+        encoder = encoder.adapter(interface, module).map_err(|error| refused(&error))?;
+    }
+    encoder.encode().map_err(|error| refused(&error))
 }
 
 /// Where the contract of a core module is to be found.
@@ -94,9 +105,11 @@ fn embed_contract(core_module: &mut Vec<u8>) -> Result<(), String> {
     let mut resolve = Resolve::default();
     let package = resolve
         .push_str("match.wit", CONTRACT)
+        .and_then(|_| resolve.push_str("state.wit", STATE))
+        .and_then(|_| resolve.push_str("module.wit", WORLD))
         .map_err(|error| format!("{error:#}"))?;
     let world = resolve
-        .select_world(&[package], Some(WORLD))
+        .select_world(&[package], None)
         .map_err(|error| format!("{error:#}"))?;
     wit_component::embed_component_metadata(core_module, &resolve, world, StringEncoding::UTF8)
         .map_err(|error| format!("{error:#}"))

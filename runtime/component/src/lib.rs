@@ -4,4 +4,4 @@
 pub mod build;
 mod componentize;
 
-pub use self::componentize::{ComponentError, componentize};
+pub use self::componentize::{ComponentError, componentize, componentize_with};

@@ -2,8 +2,8 @@
 //! component's initial memory. Matches share these pages until they write to them. (The technique is that of Wizer.)
 //!
 //! The interpreter is a core module of `match.wit`, with its stack first in memory and no mutable global but the stack pointer. It also
-//! exports `preinit_input(len) -> address` and `preinit(address)`. These may log and call nothing else, but tests may read their CPU time. It fails by logging an error and
-//! then trapping.
+//! exports `preinit_input(len) -> address` and `preinit(address)`. These may log and call nothing else, but tests may read their CPU time. It
+//! fails by logging an error and then trapping. Afterwards `preinit_is_synced() -> bool` says whether the input needs `state.wit`.
 //!
 //! Invariant: the same interpreter and input give the same component.
 
@@ -111,11 +111,11 @@ impl Engine {
     fn evaluate(
         &self,
         store: &mut Store<Evaluation>,
-        interpreter: &[u8],
+        module: &[u8],
         input: &[u8],
         cpu: Duration,
     ) -> wasmtime::Result<Vec<u8>> {
-        let interpreter = Interpreter::read(interpreter)?;
+        let mut interpreter = Interpreter::read(module)?;
         // The code as nodes have it, so that it is compiled once for both.
         let fresh = accessor::append(&interpreter.component(&interpreter.memory)?)?.component;
         let split = self.shared_code().split(self.wasmtime(), &fresh);
@@ -164,6 +164,10 @@ impl Engine {
         instance
             .get_typed_func::<u32, ()>(&mut *store, "preinit")?
             .call(&mut *store, at)?;
+        let is_synced = instance.get_typed_func::<(), u32>(&mut *store, "preinit_is_synced")?;
+        if is_synced.call(&mut *store, ())? != 0 {
+            interpreter.import_state(module)?;
+        }
         interpreter.component(memory.data(&*store))
     }
 }

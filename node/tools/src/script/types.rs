@@ -1,5 +1,5 @@
 //! What an editor needs to know a project's imports, without anything installed: the sources of both SDKs in `.rookery`, and a
-//! `tsconfig.json` that names them. Builds use the sources in this binary, never these.
+//! `tsconfig.json` that names them. A bundler of the author's uses them too; the builds of `rookery` use those in this binary.
 
 use serde_json::json;
 
@@ -79,7 +79,7 @@ pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()
             "target": "es2023", "module": "preserve", "moduleResolution": "bundler", "lib": ["esnext", "dom", "dom.iterable"], "types": [],
             "strict": true, "noEmit": true, "allowJs": true, "allowImportingTsExtensions": true, "isolatedModules": true,
             "paths": {
-                "rookery": ["./sdk/rookery.d.ts"], "rookery/testing": ["./sdk/testing.ts"], "rookery/game": ["./game.ts"],
+                "rookery": ["./sdk/index.ts"], "rookery/testing": ["./sdk/testing.ts"], "rookery/game": ["./game.ts"],
                 "@rookery/client": ["./client/index.ts"], "@rookery/client/react": ["./client/react.ts"],
             },
         },

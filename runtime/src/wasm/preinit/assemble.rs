@@ -1,23 +1,28 @@
 //! An interpreter as a component of two core modules: one has the memory, and the other the code, which is the same for every input.
+//!
+//! The code imports `state.wit`. For an input without synced state the component has traps in its place, so nodes that lack it can run that.
 
 use std::convert::Infallible;
 
 use wasm_encoder::reencode::{Error, Reencode, ReencodeComponent};
 use wasm_encoder::{
-    Component, ComponentSectionId, ConstExpr, DataSection, Encode, EntityType, ExportKind, ExportSection,
-    InstanceSection, MemorySection, Module, ModuleArg, ModuleSection, RawSection, SectionId,
+    CodeSection, Component, ComponentSectionId, ConstExpr, DataSection, Encode, EntityType, ExportKind, ExportSection,
+    Function, FunctionSection, InstanceSection, MemorySection, Module, ModuleArg, ModuleSection, RawSection, SectionId,
+    TypeSection, ValType,
 };
 use wasmparser::{BinaryReader, DataKind, DataSectionReader, Instance, MemorySectionReader, Operator, Parser};
 
-use crate::component::componentize;
+use crate::component::{componentize, componentize_with};
 use crate::wasm::sections::{HEADER_BYTES, append_section, sections};
 use crate::wasm::shared_code::{MARK, plain_memory};
 
 /// How the code imports the memory.
 pub(super) const MEMORY: (&str, &str) = ("preinit", "memory");
 
+const STATE: &str = "rookery:state/tables@1.0.0";
+
 pub(super) struct Interpreter {
-    /// The component that the module makes as it is.
+    /// The component that the module makes as it is, by default without `state.wit`.
     whole: Vec<u8>,
     /// The module without its memory.
     code: Vec<u8>,
@@ -30,7 +35,7 @@ pub(super) struct Interpreter {
 impl Interpreter {
     pub(super) fn read(module: &[u8]) -> wasmtime::Result<Self> {
         let mut read = Self {
-            whole: componentize(module)?,
+            whole: componentize_with(module, &[(STATE, &state_as_traps())])?,
             code: module[..HEADER_BYTES].to_vec(),
             memory: Vec::new(),
             data_at: usize::MAX,
@@ -59,6 +64,12 @@ impl Interpreter {
         }
         read.code.extend_from_slice(MARK);
         Ok(read)
+    }
+
+    /// Has the component import `state.wit`. `module` is the one that was read.
+    pub(super) fn import_state(&mut self, module: &[u8]) -> wasmtime::Result<()> {
+        self.whole = componentize(module)?;
+        Ok(())
     }
 
     fn place(&mut self, segment: &wasmparser::Data<'_>) -> wasmtime::Result<()> {
@@ -92,6 +103,33 @@ impl Interpreter {
         BehindMemory { code: Some(&self.code) }.parse_component(&mut component, Parser::new(0), &self.whole)?;
         Ok(component.finish())
     }
+}
+
+/// A core module with the functions of `state.wit`, each of which traps.
+fn state_as_traps() -> Vec<u8> {
+    use ValType::{F64, I32};
+    let all: [(&str, &[ValType], &[ValType]); 3] = [
+        ("put", &[I32, I32, I32], &[]),
+        ("seen-at", &[], &[F64]),
+        ("past", &[I32, I32, I32, F64, I32], &[]),
+    ];
+    let (mut types, mut functions) = (TypeSection::new(), FunctionSection::new());
+    let (mut exports, mut code) = (ExportSection::new(), CodeSection::new());
+    let mut trap = Function::new([]);
+    trap.instructions().unreachable().end();
+    for (index, (name, params, results)) in (0..).zip(all) {
+        types.ty().function(params.iter().copied(), results.iter().copied());
+        functions.function(index);
+        exports.export(name, ExportKind::Func, index);
+        code.function(&trap);
+    }
+    let mut module = Module::new();
+    module
+        .section(&types)
+        .section(&functions)
+        .section(&exports)
+        .section(&code);
+    module.finish()
 }
 
 /// Copies a component behind one core module and its instance. The first core module that it has is replaced by `code`.

@@ -1,0 +1,137 @@
+// The node's copy of a match's synced state, in tests: it reads the rows that the match puts, and keeps their past. sight.ts says who sees them.
+
+import { engine } from "./host.ts";
+import type { Field, Table } from "./tables.ts";
+
+export interface Copied {
+  /** Its key and those of its ancestors. */
+  id: string;
+  parent: string;
+  key: string | number;
+  /** By field, as a client has them. */
+  values: unknown[];
+}
+
+/** A table after a sync that changed it. */
+interface Change {
+  atMs: number;
+  bytes?: Uint8Array;
+  /** By their ids. They are read when they are first needed, since most syncs are never looked at. */
+  rows: () => Map<string, Copied>;
+}
+
+/** The id of the root's row. */
+export const ROOT = "/0";
+
+const TURN = 2 * Math.PI;
+
+export class Replica {
+  /** By table, as far back as its history. */
+  readonly #changes: Change[][];
+  readonly #staged = new Map<number, Uint8Array>();
+  readonly historyMs: number;
+
+  constructor(
+    readonly tables: Table[],
+    private readonly tickMs: number,
+  ) {
+    this.#changes = tables.map(() => []);
+    this.historyMs = Math.max(...tables.map(({ history = 0 }) => history));
+  }
+
+  put(table: number, bytes: Uint8Array): void {
+    this.#staged.set(table, bytes);
+  }
+
+  /** Ends a call. False if it has not synced. */
+  commit(atMs: number): boolean {
+    if (this.#staged.size === 0) return false;
+    this.tables.forEach((table, index) => {
+      const { parent, history = 0 } = table;
+      const [bytes, changes] = [this.#staged.get(index), this.#changes[index]];
+      const parents = parent ? this.#changes[parent].at(-1)?.rows : undefined;
+      if (bytes && (parents || bytes.toBase64() !== changes.at(-1)?.bytes?.toBase64())) {
+        changes.push({ atMs, bytes, rows: once(() => read(table, bytes, parents ? [...parents().keys()] : [index ? ROOT : ""])) });
+      } else if (parents) {
+        const kept = new Map([...this.rows(index)].filter(([, row]) => parents().has(row.parent)));
+        changes.push({ atMs, rows: () => kept });
+      }
+      while (changes.length > 1 && changes[1].atMs + history <= atMs) changes.shift();
+    });
+    this.#staged.clear();
+    return true;
+  }
+
+  rows(table: number): Map<string, Copied> {
+    return this.#changes[table].at(-1)?.rows() ?? new Map();
+  }
+
+  /** The smooth fields of a row, as docs/protocol.md interpolates them. */
+  past(table: number, key: string | number, atMs: number): number[] {
+    const changes = this.#changes[table];
+    const shownMs = Math.max(atMs, (changes.at(-1)?.atMs ?? 0) - (this.tables[table].history ?? 0));
+    const shown = Math.max(
+      changes.findLastIndex((change) => change.atMs <= shownMs),
+      0,
+    );
+    const [from, to] = [shown, shown + 1].map((at) => changes[at]?.rows().get(idOf(ROOT, key))?.values as number[] | undefined);
+    if (!from) return [];
+    const endMs = changes[shown + 1]?.atMs;
+    const gapMs = endMs - changes[shown].atMs;
+    const share = to ? Math.max(1 - (endMs - shownMs) / (gapMs > 1.5 * this.tickMs ? this.tickMs : gapMs), 0) : 0;
+    return this.tables[table].fields.flatMap((field, at) => (field.smooth ? [blend(field, from[at], (to ?? from)[at], share)] : []));
+  }
+}
+
+export function idOf(parent: string, key: string | number): string {
+  return `${parent}/${typeof key === "string" ? JSON.stringify(key) : key}`;
+}
+
+function blend({ type, jump = Infinity }: Field, from: number, to: number, share: number): number {
+  const change = type === "angle" ? ((to - from + 1.5 * TURN) % TURN) - TURN / 2 : to - from;
+  const value = Math.abs(change) > jump ? from : from + change * share;
+  return type === "angle" ? (value + TURN) % TURN : value;
+}
+
+function read({ parent: parentTable, key: keyType, fields }: Table, bytes: Uint8Array, parents: string[]): Map<string, Copied> {
+  const view = new DataView(bytes.buffer);
+  let at = 0;
+  const skip = (length: number): number => {
+    at += length;
+    return at - length;
+  };
+  const word = (): number => view.getInt32(skip(4), true);
+  const blob = (): Uint8Array => bytes.slice(skip(word()), at);
+  const column = ({ type, scale = 1, bits = 0, values = [] }: Field): unknown => {
+    if (type === "int" || type === "fixed") return word() / scale;
+    if (type === "angle") return word() * (TURN / 2 ** bits);
+    if (type === "bool") return word() === 1;
+    if (type === "enum") return values[word()];
+    if (type === "float") return view.getFloat32(skip(4), true);
+    if (type === "double") return view.getFloat64(skip(8), true);
+    return type === "text" ? engine.decode(blob()) : blob();
+  };
+  const rows = new Map<string, Copied>();
+  for (let count = word(); count > 0; count--) {
+    const parent = parents[parentTable ? word() : 0];
+    const key = keyType === "none" ? 0 : keyType === "text" ? engine.decode(blob()) : word();
+    const values = fields.map((field) => {
+      const isThere = !field.optional || word() === 1;
+      const value = column(field);
+      return isThere ? value : undefined;
+    });
+    // A row that repeats a key keeps its position, under an id that nobody sees.
+    const id = idOf(parent, key);
+    if (rows.has(id)) rows.set(`${count}`, { id: `${count}`, parent: "none", key, values });
+    else rows.set(id, { id, parent, key, values });
+  }
+  return rows;
+}
+
+function once<V>(make: () => V): () => V {
+  let [maker, value]: [(() => V) | undefined, V | undefined] = [make, undefined];
+  return () => {
+    if (maker) [value, maker] = [maker(), undefined];
+    return value as V;
+  };
+}

@@ -1,0 +1,138 @@
+// What a seat sees of a match's synced state, in tests. The rules are those of docs/state-tables.md.
+
+import { type Copied, idOf, type Replica, ROOT } from "./replica.ts";
+import type { Seat } from "./rookery.d.ts";
+import type { Row, Type } from "./schema.ts";
+import type { Reference, Table, Tables } from "./tables.ts";
+
+/** A row of the viewers' table. */
+type Viewer = [x?: number, y?: number, radius?: number, follows?: Seat, all?: boolean];
+
+/** How much further than the radius a row stays in sight. */
+const STAYS = 1.1;
+
+export class Sight {
+  /** By table, the ids of the rows that were near after the last sync. */
+  readonly #near = new Map<number, Set<string>>();
+  readonly #tables: Table[];
+  /** The table of viewers, or -1. */
+  readonly #viewers: number;
+
+  constructor(
+    private readonly schema: Tables,
+    private readonly replica: Replica,
+    private readonly ownSeat: Seat,
+  ) {
+    this.#tables = schema.tables;
+    this.#viewers = this.#tables.findIndex(({ viewers }) => viewers);
+    this.look();
+  }
+
+  /** Called after each sync, since a row that is near stays so for longer. */
+  look(): void {
+    this.#tables.forEach(({ key, see }, table) => {
+      if (!see?.near) return;
+      const { x, y, max = Infinity } = see.near;
+      const seat = this.#seat();
+      const radius = Math.max(this.#viewer(seat)[2] ?? see.near.radius, 0);
+      const [eye, before] = [this.#eye(seat, table), this.#near.get(table)];
+      const found: [row: Copied, distance: number][] = [];
+      for (const row of this.replica.rows(table).values()) {
+        const distance = eye ? ((row.values[x] as number) - eye[0]) ** 2 + ((row.values[y] as number) - eye[1]) ** 2 : Infinity;
+        if (key === "seat" && row.key === seat) found.push([row, -1]);
+        else if (distance <= (before?.has(row.id) ? radius * STAYS : radius) ** 2) found.push([row, distance]);
+      }
+      if (found.length > max) found.sort((one, other) => one[1] - other[1] || (one[0].key < other[0].key ? -1 : 1)).length = max;
+      this.#near.set(table, new Set(found.map(([row]) => row.id)));
+    });
+  }
+
+  /** The state as the seat's client has it. */
+  view(): unknown {
+    const seat = this.#seat();
+    const own = idOf(ROOT, seat);
+    const groupRows = this.#viewers < 0 ? [] : [...this.replica.rows(this.#viewers + 1).values()];
+    const groups = new Set(groupRows.filter(({ parent }) => parent === own).map(({ values }) => values[0]));
+    const seesAll = this.#viewer(this.ownSeat)[4] || this.#viewer(seat)[4];
+    const top: Row = {};
+    /** By table and id: where the visible rows are. */
+    const places: Map<string, Place>[] = [];
+    this.#tables.forEach(({ parent, path = [], key, fields, see, viewers }, table) => {
+      places.push(new Map());
+      const [type, parents] = [this.schema.types[table], parent === undefined ? undefined : places[parent]];
+      for (const row of viewers ? [] : this.replica.rows(table).values()) {
+        const above = parents ? parents.get(row.parent) : { holder: top, key: "state" };
+        const isSeen =
+          seesAll ||
+          !see ||
+          (see.near && this.#near.get(table)?.has(row.id)) ||
+          (above && see.owner && this.#named(see.owner, table, row) === seat) ||
+          (above && see.group && groups.has(this.#named(see.group, table, row)?.toString()));
+        if (!above || !isSeen) continue;
+        const collection = along(above, path);
+        const place = key === "none" ? collection : { holder: get(collection) as Place["holder"], key: row.key };
+        set(place, type.parts.item ? blankOf(type.parts.item) : filledOf(type));
+        fields.forEach((field, at) => {
+          const value = row.values[at];
+          set(along(place, field.path), value instanceof Uint8Array ? value.slice() : value);
+        });
+        places[table].set(row.id, place);
+      }
+    });
+    return top.state;
+  }
+
+  /** The seat whose view counts. */
+  #seat(): Seat {
+    return this.#viewer(this.ownSeat)[3] ?? this.ownSeat;
+  }
+
+  #viewer(seat: Seat): Viewer {
+    return (this.#viewers < 0 ? [] : (this.replica.rows(this.#viewers).get(idOf(ROOT, seat))?.values ?? [])) as Viewer;
+  }
+
+  #eye(seat: Seat, table: number): number[] | undefined {
+    const [atX, atY] = this.#viewer(seat);
+    if (atX !== undefined && atY !== undefined) return [atX, atY];
+    const eye = this.schema.eyes.get(table);
+    const row = eye && this.replica.rows(eye.table).get(idOf(ROOT, seat));
+    return row && eye?.fields.map((field) => row.values[field] as number);
+  }
+
+  /** The key or the field that a rule refers to, in this row or an ancestor. */
+  #named(reference: Reference, table: number, row: Copied): unknown {
+    if (table === reference.table) return reference.field === undefined ? row.key : row.values[reference.field];
+    const parent = this.#tables[table].parent as number;
+    return this.#named(reference, parent, this.replica.rows(parent).get(row.parent) as Copied);
+  }
+}
+
+/** Where a value is, or will be. */
+interface Place {
+  holder: Row | Map<unknown, unknown>;
+  key: string | number;
+}
+
+function get({ holder, key }: Place): unknown {
+  return holder instanceof Map ? holder.get(key) : holder[key];
+}
+
+function set({ holder, key }: Place, value: unknown): void {
+  if (holder instanceof Map) holder.set(key, value);
+  else holder[key] = value;
+}
+
+function along(place: Place, path: string[]): Place {
+  return path.reduce((outer, key) => ({ holder: get(outer) as Row, key }), place);
+}
+
+/** A value as a client has it before the rows of other tables come. */
+function blankOf(type: Type): unknown {
+  const { item, rule, isManual, isOptional } = type.parts;
+  return item ? type.initial() : rule || isManual || isOptional ? undefined : filledOf(type);
+}
+
+function filledOf({ parts }: Type): unknown {
+  const sent = parts.fields?.filter(([, { parts }]) => parts.kind !== "local" && !parts.isViewers);
+  return sent && Object.fromEntries(sent.map(([name, type]) => [name, blankOf(type)]));
+}

@@ -1,0 +1,118 @@
+// The synced state of one match: when its field `state` is handed to the node, and the methods of the context that need a schema.
+
+import { engine, type Host, LEVELS } from "./host.ts";
+import type { Context } from "./rookery.d.ts";
+import type { Row } from "./schema.ts";
+import type { Tables } from "./tables.ts";
+import { explain, type Fault, planOf, touch } from "./walk.ts";
+
+/** A top-level map with a history. */
+interface Remembered {
+  table: number;
+  path: string[];
+  hasTextKeys: boolean;
+  /** The paths of its smooth fields. */
+  smooth: string[][];
+}
+
+export class Synced {
+  /** Whether the current call syncs. */
+  isDue = false;
+  /** None until the match has started or loaded. */
+  private game: { state?: unknown } | undefined;
+  /** What the last sync found in the field. */
+  private state: unknown;
+  /** Asked of the node once a call. */
+  private seenAtMs: number | undefined;
+  private readonly plan: Uint32Array;
+  private readonly remembered = new Map<string, Remembered>();
+
+  constructor(
+    readonly tables: Tables,
+    private readonly host: Host,
+    private readonly isTicking: boolean,
+  ) {
+    this.plan = planOf(tables);
+    tables.tables.forEach(({ history, path = [], key, fields }, table) => {
+      const smooth = fields.filter((field) => field.smooth).map((field) => field.path);
+      if (history) this.remembered.set(tables.names[table], { table, path, hasTextKeys: key === "text", smooth });
+    });
+  }
+
+  /** Gives a context its methods for synced state. */
+  equip(ctx: Context): void {
+    const { finish } = ctx;
+    ctx.finish = (result) => {
+      finish(result);
+      this.isDue = true;
+    };
+    ctx.sync = () => {
+      this.isDue = true;
+    };
+    ctx.touch = (name) => this.touch(name);
+    ctx.asSeen = (name, key) => this.asSeen(name, key);
+  }
+
+  /** Called when the match has started or loaded. */
+  begin(game: object): void {
+    this.game = game;
+    this.isDue = true;
+  }
+
+  /** Called at the end of each call but `save`, after the jobs of its promises. */
+  settled(): void {
+    this.seenAtMs = undefined;
+    if (!this.isDue) return;
+    this.isDue = !this.isTicking;
+    const state = this.game?.state;
+    if (state !== this.state) for (let table = 0; table < this.tables.tables.length; table++) touch(this.plan, table);
+    this.state = state;
+    const faults = engine.walk(this.plan, state, this.host.put);
+    if (faults) this.tell(faults as Fault[]);
+  }
+
+  private tell(faults: Fault[]): void {
+    // All fields of a struct that is missing have the same fault.
+    const lines = new Set(faults.map((fault) => explain(this.tables, fault)));
+    if (this.state === undefined) lines.add("a match with `static schema = State` needs the field `state = State.create()`");
+    for (const line of lines) this.host.log(LEVELS.warn, line);
+  }
+
+  private touch(name: string): void {
+    const { tables, names } = this.tables;
+    let isKnown = false;
+    for (let table = 1; table < tables.length; table++) {
+      if (names[table] !== name && !names[table].startsWith(`${name}.`)) continue;
+      isKnown = true;
+      for (let at: number | undefined = table; at; at = tables[at].parent) touch(this.plan, at);
+    }
+    if (isKnown) return;
+    const manual = names.filter((_, table) => this.tables.types[table].parts.isManual);
+    throw new TypeError(`touch takes the name of a manual() part of the state (${manual.join(", ") || "there is none"}), not ${name}`);
+  }
+
+  private asSeen(name: string, key: string | number): unknown {
+    const map = this.remembered.get(name);
+    if (!map) {
+      const known = [...this.remembered.keys()].join(", ") || "there is none";
+      throw new TypeError(`asSeen takes the name of a map with history() (${known}), not ${name}`);
+    }
+    const { table, path, hasTextKeys, smooth } = map;
+    let rows = this.game?.state;
+    for (let at = 0; at < path.length; at++) rows = (rows as Row | undefined)?.[path[at]];
+    const row = rows instanceof Map ? rows.get(key) : undefined;
+    if (row === undefined) return undefined;
+    this.seenAtMs ??= this.host.seenAt();
+    const values = this.host.past(table, hasTextKeys ? String(key).toWellFormed() : Number(key), this.seenAtMs);
+    if (values.length === 0) return undefined;
+    if (smooth[0].length === 0) return values[0];
+    const copy = { ...row };
+    for (let at = 0; at < smooth.length; at++) {
+      const steps = smooth[at];
+      let holder = copy;
+      for (let depth = 0; depth < steps.length - 1; depth++) holder = holder[steps[depth]] = { ...holder[steps[depth]] };
+      holder[steps[steps.length - 1]] = values[at];
+    }
+    return copy;
+  }
+}
