@@ -155,6 +155,17 @@ fn a_page_has_each_file_once_however_it_is_named_and_none_of_which_it_needs_only
 }
 
 #[test]
+fn a_page_gets_schemas_from_rookery_and_nothing_of_the_engine() {
+    let (_dir, mut project) = project(&[("main.ts", "export { t, Refusal } from 'rookery';")]);
+    let page = project.page(&[("main.js".into(), "main.ts".into())], &[]).unwrap();
+    let of_sdk = page.keys().filter_map(|name| name.strip_prefix("m~rookery_3a"));
+    assert_eq!(
+        of_sdk.collect::<Vec<_>>(),
+        ["index.ts.js", "refusal.ts.js", "schema.ts.js", "tables.ts.js"]
+    );
+}
+
+#[test]
 fn a_change_is_noticed_in_what_was_imported_or_missed() {
     for (file, counts) in [("match.ts", true), ("rules.ts", true), ("other.ts", false)] {
         let (dir, mut project) = project(&[("match.ts", "import './rules';")]);

@@ -169,6 +169,10 @@ async function commands({ stage: { check }, author }) {
     author.edit("boxes/client/main.ts", "{ line: cell }", "{ lime: cell }");
     expect((await author.run(`cd boxes && ! ${TSC}`)).includes("'lime'"), "the client does not have the match's types");
   });
+  await check("Node.js can import a schema", async () => {
+    author.write("gems/schema.mjs", 'import { t } from "rookery"; console.log(t.struct({ phase: t.enum("lobby") }).create().phase);');
+    expect((await author.run("cd gems && node schema.mjs")).includes("lobby"), "it has no default");
+  });
   await check("the scripts of the docs pass the check, and make the same module as Windows saves them", async () => {
     for (const page of ["docs/modding.md", "docs/assistants.md"]) {
       const blocks = [...readFileSync(page, "utf8").matchAll(/^```ts\n(\/\/ (\S+)\n.*?)^```/gms)];
