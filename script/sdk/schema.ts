@@ -41,6 +41,7 @@ export class Type {
   readonly round: Round | undefined;
   /** A struct's fields in their order, with the defaults that all rows can share. */
   private readonly blank: Row = {};
+  private readonly names: string[] = [];
   /** The other fields of a struct. */
   private readonly made: [string, Type][] = [];
 
@@ -51,20 +52,16 @@ export class Type {
       const { kind, initial } = type.parts;
       const isShared = !["struct", "list", "map", "bytes"].includes(kind) && typeof initial !== "function";
       this.blank[name] = isShared ? type.initial() : undefined;
-      if (!isShared) this.made.push([name, type]);
+      if (isShared) this.names.push(name);
+      else this.made.push([name, type]);
     }
   }
 
   create(given?: unknown): unknown {
     if (this.parts.kind !== "struct") return given ?? this.initial();
-    const row = { ...this.blank };
-    if (given !== undefined) {
-      for (const name in given as Row) {
-        const value = (given as Row)[name];
-        if (value !== undefined && name !== "__proto__") row[name] = value;
-      }
-    }
-    const { made } = this;
+    const { blank, names, made } = this;
+    const row = { ...blank, ...(given as Row | undefined) };
+    for (let at = 0; at < names.length; at++) if (row[names[at]] === undefined) row[names[at]] = blank[names[at]];
     for (let at = 0; at < made.length; at++) {
       const field = made[at] as [string, Type];
       const value = row[field[0]];

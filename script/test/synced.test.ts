@@ -268,3 +268,27 @@ test("the state that a match's own load makes gets defaults too", () => {
   host.upgrade();
   assertEqual(host.game.state, { n: 4, more: [] });
 });
+
+test("a tree that an earlier version saved is loaded, and a part of one is refused", () => {
+  const saved = Uint8Array.fromBase64(
+    "CwENAAEHBXN0YXRlDQECBwRyb3dzBwNhbGwMAgQODQIFBwF4BwF5BwJocAcEbmFtZQcDdGFnBpqZmZmZmbk/BQAAwD8EBQcDUvZr" +
+      "CAI92ADeBwFiDQIGmpmZmZmZuT8FAADAPwQFBwNS9msIAj3YAN4LBgkGAAEDAgo=",
+  );
+  const loaded = (bytes: Uint8Array): unknown => {
+    class Earlier {
+      static manifest = { name: "game", codec: "binary" as const };
+      save = () => `{"rookery.fields":1,"timeouts":0,"fields":["tree","${bytes.toBase64()}",[["set",[1]]]]}`;
+    }
+    class Later {
+      static manifest = Earlier.manifest;
+      state: unknown;
+    }
+    const host = new MockHost(Earlier);
+    host.upgrade(Later);
+    return Reflect.get(host.game, "state");
+  };
+  const row = { x: 0.1, y: 1.5, hp: -3, name: "Rök", tag: "😀" };
+  const rows = new Map<unknown, unknown>().set(7, row).set("b", row);
+  assertEqual(loaded(saved), { rows, all: [row, undefined, null, true, false, new Set([1])] });
+  for (let length = 0; length < saved.length; length++) assertThrows(() => loaded(saved.slice(0, length)), "the saved state is damaged");
+});
