@@ -1,0 +1,5 @@
+// The module `rookery`, in a match, in a page and in Node.js. It needs nothing of the engine.
+
+export { Refusal } from "./refusal.ts";
+export type * from "./rookery.d.ts";
+export { t } from "./schema.ts";
