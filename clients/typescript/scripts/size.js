@@ -3,8 +3,13 @@
 import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 
-const MAX = 15_000;
-const bundle = readFileSync("dist/rookery.min.js");
-const size = gzipSync(bundle, { level: 9 }).length;
-console.log(`@rookery/client: ${bundle.length} bytes minified, ${size} bytes gzipped (at most ${MAX})`);
-if (size > MAX) process.exit(1);
+const BUNDLES = [
+  ["@rookery/client", "dist/rookery.min.js", 15_000],
+  ["@rookery/client/state", "dist/rookery-state.min.js", 11_000],
+];
+for (const [name, file, max] of BUNDLES) {
+  const bundle = readFileSync(file);
+  const size = gzipSync(bundle, { level: 9 }).length;
+  console.log(`${name}: ${bundle.length} bytes minified, ${size} bytes gzipped (at most ${max})`);
+  if (size > max) process.exitCode = 1;
+}

@@ -3,6 +3,7 @@
 import { errorOf } from "./errors.js";
 import { type Encoding, type Message, readFrame, writeFrame } from "./frames.js";
 import { encode } from "./msgpack.js";
+import type { FrameReceiver, MakeReceiver, WithReceiver } from "./port.js";
 import type { Effect, Input, Session } from "./session.js";
 import { IGNORE, onAbort } from "./signals.js";
 
@@ -44,6 +45,8 @@ interface Waiting {
 
 // The longest time that timers take.
 const TIMER_MAX = 2 ** 31 - 1;
+// The first byte of a frame of synced state.
+const STATE_FRAME = 0xc1;
 
 export class Driver {
   #calls = new Map<number, Waiting>();
@@ -55,11 +58,15 @@ export class Driver {
   // What a handler asks for while effects are carried out waits for its turn: inputs leave in the order of their numbers.
   #inputs: Input[] = [];
   #isBusy = false;
+  #receiver: FrameReceiver | undefined;
 
   constructor(
     readonly session: Session,
     private readonly hooks: DriverHooks,
-  ) {}
+  ) {
+    const make = (globalThis as WithReceiver).rookeryReceiver;
+    if (make) this.receiver(make);
+  }
 
   feed(input: Input): void {
     this.#inputs.push(input);
@@ -109,12 +116,23 @@ export class Driver {
     });
   }
 
+  /** Returns what receives the session's synced state. A session that did not ask for state so far asks on a new connection. */
+  receiver(make: MakeReceiver): FrameReceiver {
+    if (!this.#receiver) {
+      this.#receiver = make(errorOf, (why) => this.hooks.hear({ do: "push", message: { type: "error", ...why } }));
+      this.feed({ type: "state" });
+    }
+    return this.#receiver;
+  }
+
   #perform(effect: Effect): void {
     switch (effect.do) {
       case "connect":
         return this.#connect(effect.socket, effect.url);
       case "say":
         return this.#say(effect.message);
+      case "write":
+        return this.#write(effect.frame);
       case "close":
         return this.#close();
       case "renew":
@@ -150,8 +168,10 @@ export class Driver {
     // A character of a string takes three bytes at most.
     const { length } = typeof frame === "string" && frame.length * 3 > max ? encode(frame) : frame;
     if (length > max && message.type !== "session.open") this.feed({ type: "too_large", id: message.id as number });
-    else this.#socket?.send(frame as string);
+    else this.#write(frame);
   }
+
+  readonly #write = (frame: string | Uint8Array): void => this.#socket?.send(frame as string);
 
   #connect(number: number, url: string): void {
     this.#close();
@@ -172,10 +192,12 @@ export class Driver {
     this.#socket = socket;
     socket.onopen = connected;
     socket.onclose = (event: { code: number; reason: string }) => closed(event.code, event.reason);
+    const hear = (message: unknown) => this.feed({ type: "heard", socket: number, message: message as Message });
+    const take = this.#receiver?.connection(this.#write, hear) ?? hear;
     socket.onmessage = (event: { data: string | ArrayBuffer }) => {
       try {
-        const message = readFrame(typeof event.data === "string" ? event.data : new Uint8Array(event.data));
-        this.feed({ type: "heard", socket: number, message });
+        const frame = typeof event.data === "string" ? event.data : new Uint8Array(event.data);
+        take(frame[0] === STATE_FRAME ? (frame as Uint8Array) : readFrame(frame));
       } catch (error) {
         this.feed({ type: "fault", error });
       }

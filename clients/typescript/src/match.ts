@@ -4,6 +4,7 @@
 import type { Driver } from "./driver.js";
 import { Events } from "./events.js";
 import { type Codec, copyPayload } from "./frames.js";
+import type { FrameReceiver, MakeReceiver, SeatInput } from "./port.js";
 import type { PlayerInfo, Pushes } from "./protocol.js";
 import type { Joined, MatchEvent, Over } from "./seat.js";
 import { IGNORE } from "./signals.js";
@@ -29,6 +30,8 @@ export interface MatchEvents<T extends MatchTypes> {
   moved: () => void;
   /** The match is over for this client. `result` is its outcome when it has ended. */
   over: (why: Over, result: T["result"]) => void;
+  /** This object's own `leave` has succeeded. */
+  left: () => void;
 }
 
 export type StateOf<T extends MatchTypes> = T["state"] extends object ? T["state"] : Record<string, unknown>;
@@ -41,6 +44,8 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   tickHz = 0;
   /** The codec of payloads: JSON values, or bytes for `binary`. */
   codec: Codec = "json";
+  /** Whether the module has synced state, which `sync` of `@rookery/client/state` reads. */
+  isSynced = false;
   isOver = false;
   /** The players in the match, by seat. Every change creates a new map. */
   players: ReadonlyMap<number, PlayerInfo> = new Map();
@@ -74,9 +79,18 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
 
   /** Sends an input, and resolves when the match has applied it. Inputs are applied once and in order, across reconnects. */
   async send(data: T["input"]): Promise<void> {
-    const copy = copyPayload(data);
+    return this.submit({ data: copyPayload(data) });
+  }
+
+  /** @internal Sends an input whose data is a copy already. */
+  submit(input: SeatInput): Promise<void> {
     // No seat has the key 0, so the session refuses the input.
-    return this.#driver.ask((call) => ({ type: "send", seat: this.isOver ? 0 : this.#key, call, data: copy }), IGNORE);
+    return this.#driver.ask((call) => Object.assign(input, { type: "send" as const, seat: this.isOver ? 0 : this.#key, call }), IGNORE);
+  }
+
+  /** @internal */
+  frames(make: MakeReceiver): FrameReceiver {
+    return this.#driver.receiver(make);
   }
 
   /**
@@ -93,7 +107,10 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     this.#leaving ??= this.#driver
       .ask(
         (call) => ({ type: "leave", seat: this.#key, call }),
-        () => void this.#listeners.delete(this),
+        () => {
+          this.#listeners.delete(this);
+          this.emit("left");
+        },
       )
       .catch((error) => {
         this.isOver = false;
@@ -153,6 +170,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     this.seat = joined.seat;
     this.tickHz = joined.tick_hz;
     this.codec = joined.codec;
+    this.isSynced = !!(joined as { synced?: boolean }).synced;
     this.#seatAll(joined.players);
   }
 

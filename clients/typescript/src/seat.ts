@@ -2,6 +2,7 @@
 // An output without a key is told once and in order, or a reset is; an input is applied once.
 
 import { type Codec, type Message, readPayload } from "./frames.js";
+import type { SeatInput } from "./port.js";
 import type { Answers, GoneMatch, PlayerInfo, Pushes, ResumedMatch } from "./protocol.js";
 import { isTemporary, type Reason, reason } from "./refusal.js";
 
@@ -24,6 +25,8 @@ export interface SeatHost {
   readonly now: number;
   /** Sends a request on the open connection. `then` hears the answer, unless the connection ends first. */
   ask(message: Message, then: (answer: Message) => void): void;
+  /** Sends a compact input on the open connection. Nothing answers it. */
+  write(frame: Uint8Array): void;
   /** What the application asked by this call is done, or refused. */
   settle(call: number, refusal?: Reason): void;
   tell(seat: Seat, event: MatchEvent): void;
@@ -35,9 +38,8 @@ export interface SeatHost {
   openAgain(): void;
 }
 
-interface Input {
+interface Input extends SeatInput {
   n: number;
-  data: unknown;
   call: number;
   wasSent: boolean;
 }
@@ -116,12 +118,12 @@ export class Seat {
   }
 
   /** Sends an input, as soon as there is a connection. */
-  send(data: unknown, call: number): void {
+  send(input: SeatInput, call: number): void {
     if (this.#status === "over") return this.host.settle(call, reason("match.closed", "the match is over"));
     if (this.#inputs.length >= OPEN_MAX) return this.host.settle(call, reason("backlog_full", "too many inputs wait for the match"));
     this.#last += 1;
-    this.#inputs.push({ n: this.#last, data, call, wasSent: false });
-    this.#flush();
+    this.#inputs.push(Object.assign(input, { n: this.#last, call, wasSent: false }));
+    this.#flush(input);
   }
 
   /** Sends a value that replaces the one before of the same name. */
@@ -406,7 +408,8 @@ export class Seat {
     this.#flush();
   }
 
-  #flush(): void {
+  /** Only `fresh` may leave as a compact frame: an input that has waited or is repeated needs the answer that says why it is refused. */
+  #flush(fresh?: SeatInput): void {
     if (this.#status !== "seated" || this.#leaving !== null || this.host.now < this.#heldUntil) return;
     const upTo = (this.#inputs[0]?.n ?? 0) + WINDOW;
     for (const input of this.#inputs) {
@@ -414,7 +417,9 @@ export class Seat {
       if (input.n >= upTo) break;
       this.#sent = input.n;
       input.wasSent = true;
-      this.host.ask({ type: "match.send", match: this.match, n: input.n, data: input.data }, (answer) => this.#answered(input, answer));
+      if (input === fresh && input.compact) this.host.write(input.compact(input.n));
+      else
+        this.host.ask({ type: "match.send", match: this.match, n: input.n, data: input.data }, (answer) => this.#answered(input, answer));
     }
     this.#resendAt = this.#inputs.length ? this.host.now + RESEND_MS : NEVER;
     for (const [name, value] of this.#latest) {

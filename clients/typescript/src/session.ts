@@ -4,6 +4,7 @@
 import { type Message, payloadBytes } from "./frames.js";
 import { Link } from "./link.js";
 import type { Places } from "./places.js";
+import type { SeatInput } from "./port.js";
 import type { Answers, GoneMatch, PlayerPresence } from "./protocol.js";
 import { type Reason, reason } from "./refusal.js";
 import { type Joined, type MatchEvent, Seat, type SeatHost } from "./seat.js";
@@ -13,6 +14,8 @@ export type LinkState = "online" | "retrying" | "offline";
 
 export type Input =
   | { type: "start" | "stop" | "hint" | "wake" }
+  /** The application reads synced state from now on. */
+  | { type: "state" }
   /** A new access token, or none when no node could be asked for it. */
   | { type: "token"; token: string | null }
   /** The account is not valid any more. */
@@ -28,13 +31,14 @@ export type Input =
   | { type: "closed"; socket: number; code: number; reason: string }
   | { type: "request"; call: number; message: Message }
   | { type: "cancel"; call: number }
-  | { type: "send"; seat: number; call: number; data: unknown }
+  | ({ type: "send"; seat: number; call: number } & SeatInput)
   | { type: "latest"; seat: number; name: string; data: unknown }
   | { type: "leave"; seat: number; call: number };
 
 export type Effect =
   | { do: "connect"; socket: number; url: string }
   | { do: "say"; socket: number; message: Message }
+  | { do: "write"; frame: Uint8Array }
   | { do: "close"; socket: number }
   | { do: "renew" }
   | { do: "answer"; call: number; answer: Message | null; seat?: number }
@@ -86,6 +90,8 @@ export class Session implements SeatHost {
   #status: string | undefined;
   #tickets = new Set<string>();
   #openAgainAt = NEVER;
+  /** What the session says it can read. */
+  #abilities: { state?: 1 } = {};
 
   constructor(places: Places, seed: number) {
     this.#link = new Link(places, seed);
@@ -125,6 +131,11 @@ export class Session implements SeatHost {
     this.#effects.push({ do: "say", socket: this.#link.socket, message: { ...message, id: this.#lastId } });
   }
 
+  write(frame: Uint8Array): void {
+    this.#link.asked(this.now);
+    this.#effects.push({ do: "write", frame });
+  }
+
   settle(call: number, refusal?: Reason): void {
     this.#effects.push(refusal ? { do: "refuse", call, refusal } : { do: "answer", call, answer: null });
   }
@@ -160,6 +171,10 @@ export class Session implements SeatHost {
         return this.#wake();
       case "wake":
         return this.#wake();
+      case "state":
+        this.#abilities = { state: 1 };
+        if (this.#link.phase === "open" || this.#link.phase === "connecting") this.#move();
+        return;
       case "token":
         return this.#renewed(input.token);
       case "signed_out":
@@ -183,7 +198,7 @@ export class Session implements SeatHost {
       case "send":
         if (this.#refusesCalls(input.call)) return;
         if (!this.#seats.has(input.seat)) return this.settle(input.call, reason("match.closed", "the match is over"));
-        return this.#seats.get(input.seat)?.send(input.data, input.call);
+        return this.#seats.get(input.seat)?.send(input, input.call);
       case "latest":
         return this.#seats.get(input.seat)?.latest(input.name, input.data);
       case "leave": {
@@ -201,11 +216,8 @@ export class Session implements SeatHost {
     const duty = this.#link.wake(this.now, this.#seats.size > 0);
     if (duty === "connect") this.#effects.push({ do: "connect", socket: this.#link.connecting(this.now), url: this.#link.places.current });
     else if (duty === "ping") this.#say({ type: "session.ping" });
-    else if (duty === "move") {
-      this.#lose();
-      this.#link.retry(this.now);
-      return this.#wake();
-    } else if (duty === "dead") {
+    else if (duty === "move") return this.#move();
+    else if (duty === "dead") {
       // Nobody answers there: another node is more likely to.
       if (this.#link.phase === "open") this.#link.places.next();
       this.#lose();
@@ -221,10 +233,18 @@ export class Session implements SeatHost {
     }
   }
 
+  /** Goes on with a new connection at once. */
+  #move(): void {
+    this.#lose();
+    this.#link.retry(this.now);
+    this.#wake();
+  }
+
   #open(): void {
     const matches = Object.fromEntries([...this.#seats.values()].map((seat) => [seat.match, seat.seq]));
     const resume = this.opened && { token: this.opened.resume_token, matches, channels: Object.fromEntries(this.#channels) };
-    this.ask({ type: "session.open", ...(this.#token ? { token: this.#token } : {}), ...(resume ? { resume } : {}) }, (answer) => {
+    const fields = { ...this.#abilities, ...(this.#token ? { token: this.#token } : {}), ...(resume ? { resume } : {}) };
+    this.ask({ type: "session.open", ...fields }, (answer) => {
       if (answer.type === "error") this.#notOpened(answer as Message & Reason);
       else this.#begin(answer as Message & Answers["session.opened"]);
     });

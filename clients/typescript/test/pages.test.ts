@@ -4,8 +4,11 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
 test("the client in the server's own pages is what these sources make", () => {
-  const made = spawnSync("npm", ["run", "--silent", "pages", "--", "--outfile=build/client.js"], { encoding: "utf8" });
+  const files = ["--outfile=build/client.js", "--state=build/state.js"];
+  const made = spawnSync("npm", ["run", "--silent", "pages", "--", ...files], { encoding: "utf8" });
   assert.equal(made.stderr, "");
-  const isSame = readFileSync("build/client.js", "utf8") === readFileSync("../../node/assets/client.js", "utf8");
-  assert.ok(isSame, "run `npm run pages`, and commit node/assets/client.js");
+  for (const file of ["client.js", "state.js"]) {
+    const isSame = readFileSync(`build/${file}`, "utf8") === readFileSync(`../../node/assets/${file}`, "utf8");
+    assert.ok(isSame, `run \`npm run pages\`, and commit node/assets/${file}`);
+  }
 });

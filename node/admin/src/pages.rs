@@ -51,6 +51,7 @@ const PLAYGROUND: &[File] = files! {
     "/dev/player.js", "text/javascript; charset=utf-8", "dev/player.js";
     "/dev/payload.js", "text/javascript; charset=utf-8", "dev/payload.js";
     "/dev/client.js", "text/javascript; charset=utf-8", "client.js";
+    "/dev/state.js", "text/javascript; charset=utf-8", "state.js";
     "/dev/elements.js", "text/javascript; charset=utf-8", "app/elements.js";
 };
 
@@ -61,6 +62,7 @@ const FILES: &[File] = files! {
     "/style.css", "text/css; charset=utf-8", "style.css";
     "/favicon.svg", "image/svg+xml", "favicon.svg";
     "/client.js", "text/javascript; charset=utf-8", "client.js";
+    "/state.js", "text/javascript; charset=utf-8", "state.js";
     "/app.js", "text/javascript; charset=utf-8", "app.js";
     "/app/cluster.js", "text/javascript; charset=utf-8", "app/cluster.js";
     "/app/controls.js", "text/javascript; charset=utf-8", "app/controls.js";

@@ -20,7 +20,7 @@ use super::nodes::Nodes;
 use super::outside::OutsidePage;
 use super::release::matches_of;
 use crate::local::process;
-use crate::script::site::{CLIENT_JS, INDEX};
+use crate::script::site::{CLIENT_JS, INDEX, STATE_JS};
 
 macro_rules! files {
     ($($name:literal),*) => { [$(($name, include_str!(concat!("../../../../script/view/", $name)))),*] };
@@ -39,8 +39,9 @@ const FILES: [(&str, &str); 9] = files!(
 );
 
 /// What the view shares with the demo and the client.
-const SHARED: [(&str, &str); 4] = [
+const SHARED: [(&str, &str); 5] = [
     ("client.js", CLIENT_JS),
+    ("state.js", STATE_JS),
     (
         "msgpack.ts",
         include_str!("../../../../clients/typescript/src/msgpack.ts"),

@@ -15,6 +15,7 @@ use super::{Script, files_below};
 use dist::Sources;
 
 pub const CLIENT_JS: &str = include_str!("../../../assets/client.js");
+pub const STATE_JS: &str = include_str!("../../../assets/state.js");
 pub const INDEX: &str = "index.html";
 
 /// The scripts that a page begins with, by their names without an extension.
@@ -59,6 +60,7 @@ impl Site {
             &entries,
             &[
                 ("@rookery/client", CLIENT_JS),
+                ("@rookery/client/state", STATE_JS),
                 ("rookery/game", &game_values(module, server)),
             ],
         )?;

@@ -1,0 +1,52 @@
+// Synced state: a live copy of what the seat sees, interpolation and prediction. Loading this file makes sessions ask for state, so `sync`
+// is defined here: a bundler that keeps it keeps that line too.
+
+import type { Match, MatchTypes } from "./match.js";
+import type { MakeReceiver, WithReceiver } from "./port.js";
+import { reason } from "./refusal.js";
+import { Receiver } from "./state/receiver.js";
+import type { AnyState, Schema } from "./state/types.js";
+import { World } from "./state/world.js";
+
+export type { Prediction } from "./state/predictor.js";
+export type { FieldJson, SchemaJson, TableJson } from "./state/schema.js";
+export type { Key, Schema, TableHandlers, Traffic } from "./state/types.js";
+export type { World };
+
+const makeReceiver: MakeReceiver = (errorOf, warn) => new Receiver(errorOf, warn);
+(globalThis as WithReceiver).rookeryReceiver = makeReceiver;
+
+/**
+ * Resolves to a live copy of the match's synced state, once the first view has arrived. `schema` gives the types, and defaults for what the
+ * server's version lacks. Rejects with `not_synced` if the module has no synced state, and with `match.closed` if the match is over.
+ */
+export function sync<V = AnyState, T extends MatchTypes = AnyState>(
+  match: Match<T>,
+  schema?: Schema<V>,
+  { signal }: { signal?: AbortSignal } = {},
+): Promise<World<V, T["input"]>> {
+  return new Promise((resolve, reject) => {
+    if (typeof match?.frames !== "function") throw new TypeError("sync takes a match of this version of the client: await the join first");
+    const receiver = match.frames(makeReceiver) as Receiver;
+    const world = new World<V, T["input"]>(match, receiver, schema);
+    const ends: (() => void)[] = [];
+    const settle = (error?: unknown) => {
+      for (const end of ends) end();
+      if (error === undefined) return resolve(world);
+      world.close();
+      reject(error);
+    };
+    const refuse = (...why: Parameters<typeof reason>) => settle(receiver.errorOf(reason(...why)));
+    const aborted = () => (signal?.reason === undefined ? refuse("aborted", "the call was aborted") : settle(signal.reason));
+    const check = () => {
+      if (match.isOver) refuse("match.closed", "the match is over");
+      else if (world.version > 0) settle();
+      else if (!match.isSynced && !receiver.has(match.id)) refuse("not_synced", `the module ${match.module} has no synced state`);
+    };
+    if (signal?.aborted) return aborted();
+    signal?.addEventListener("abort", aborted);
+    ends.push(() => signal?.removeEventListener("abort", aborted), world.subscribe(check));
+    for (const name of ["over", "left", "moved"] as const) ends.push(match.on(name, check));
+    check();
+  });
+}

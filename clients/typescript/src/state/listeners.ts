@@ -1,0 +1,114 @@
+// The handlers of `world.on`. It applies a frame's changes to the live tree and notes which calls they cause; the calls are made afterwards,
+// so every handler sees the whole frame.
+
+import type { Change, Entity } from "./mirror.js";
+import type { Path, Table } from "./schema.js";
+import type { Slot, Tree } from "./tree.js";
+import type { Key, TableHandlers } from "./types.js";
+import { assignStructs, isSame, isStruct, readPath } from "./values.js";
+
+interface Listener {
+  readonly name: string;
+  readonly path: Path;
+  readonly handlers: TableHandlers<unknown>;
+}
+
+/** Calls a function of the application. A fault in it shows like any other that nobody caught, and keeps nothing else from happening. */
+export function guarded(call: () => void): void {
+  try {
+    call();
+  } catch (error) {
+    queueMicrotask(() => {
+      throw error;
+    });
+  }
+}
+
+export class Listeners {
+  readonly #all = new Set<Listener>();
+
+  constructor(private readonly tree: Tree) {}
+
+  /** Adds handlers, and runs `add` for what is there. */
+  add(name: string, handlers: TableHandlers<unknown>): () => void {
+    const listener = { name, path: name ? name.split(".") : [], handlers };
+    this.#all.add(listener);
+    const slots = [...this.tree.slots.values()];
+    for (const slot of slots) if (isOf(slot.table, listener)) this.#call(listener, "add", slot);
+    if (slots[0]) this.#callForField(listener, slots[0].table, undefined, "add");
+    return () => void this.#all.delete(listener);
+  }
+
+  clear(): void {
+    this.#all.clear();
+  }
+
+  /** Applies the changes, and returns a function that calls the handlers. */
+  apply(changes: readonly Change[]): () => void {
+    const listeners = [...this.#all];
+    const befores = listeners.length ? this.#befores(changes, listeners) : new Map<Slot, unknown>();
+    const comings: [is: "add" | "remove", slot: Slot][] = [];
+    for (const change of changes) {
+      const slot = this.tree.apply(change);
+      if (slot && change.is !== "change") comings.push([change.is === "add" ? "add" : "remove", slot]);
+    }
+    return () => {
+      for (const [is, slot] of comings) for (const listener of listeners) if (isOf(slot.table, listener)) this.#call(listener, is, slot);
+      for (const [slot, before] of befores) {
+        if (isSame(slot.value, before)) continue;
+        for (const listener of listeners) {
+          if (!slot.parent) this.#callForField(listener, slot.table, before, "change");
+          else if (isOf(slot.table, listener)) this.#call(listener, "change", slot, before);
+        }
+      }
+    };
+  }
+
+  /** Copies the rows that are about to change and that somebody listens to. A field with a rule of its own counts as one of its row. */
+  #befores(changes: readonly Change[], listeners: readonly Listener[]): Map<Slot, unknown> {
+    const befores = new Map<Slot, unknown>();
+    const names = new Set(listeners.filter(({ handlers }) => handlers.change).map(({ name }) => name));
+    for (const { entity } of changes) {
+      for (let row: Entity | undefined = entity; row; row = row.table.key === "none" ? row.parent : undefined) {
+        const slot = row.isThere && (!row.parent || names.has(row.table.name)) && this.tree.slots.get(row);
+        if (slot && !befores.has(slot)) befores.set(slot, isStruct(slot.value) ? assignStructs({}, slot.value) : slot.value);
+      }
+    }
+    return befores;
+  }
+
+  #call(listener: Listener, is: "add" | "change" | "remove", slot: Slot, before?: unknown): void {
+    const { handlers } = listener;
+    if (!handlers[is] || !this.#all.has(listener)) return;
+    const parents: Key[] = [];
+    for (let above = slot.parent; above; above = above.parent) if (above.table.key !== "none") parents.unshift(above.key);
+    guarded(() =>
+      is === "change" ? handlers.change?.(slot.value, slot.key, before, parents) : handlers[is]?.(slot.value, slot.key, parents),
+    );
+  }
+
+  /** Calls a listener of the root or of one of its fields. Such a field is added and removed when it gets and loses its value. */
+  #callForField(listener: Listener, root: Table, rootBefore: unknown, cause: "add" | "change"): void {
+    if (hasCollection(root, listener.name)) return;
+    const [value, before] = [readPath(this.tree.root, listener.path), readPath(rootBefore, listener.path)];
+    if (isSame(value, before) || value instanceof Map || Array.isArray(value)) return;
+    const slot = { parent: undefined, key: undefined, table: root, values: [], value };
+    if (before === undefined) this.#call(listener, "add", slot);
+    if (cause === "change") this.#call(listener, "change", slot, before);
+    if (value === undefined) this.#call(listener, "remove", { ...slot, value: before });
+  }
+}
+
+/** Returns whether the listener is for the table's rows. A list of lists has one name, which means the outer one. */
+function isOf(table: Table, { name }: Listener): boolean {
+  return table.name === name && table.path.length > 0 && !isOfRoot(table);
+}
+
+/** Returns whether the table holds only fields of the root. */
+function isOfRoot({ key, parent }: Table): boolean {
+  return key === "none" && (!parent || isOfRoot(parent));
+}
+
+function hasCollection(table: Table, name: string): boolean {
+  return (table.name === name && !isOfRoot(table)) || table.children.some((child) => hasCollection(child, name));
+}

@@ -1,0 +1,147 @@
+// Finds what has really changed in a copy, and gives each row an identity that outlasts the copy: a row is the same one as long as its
+// table's path, its parent and its key are. Pure. It makes no objects for the application; `Tree` does that from its changes.
+
+import type { Copy, Row, Rows } from "./copy.js";
+import { type Layout, readField, type Table } from "./schema.js";
+import type { Key } from "./types.js";
+import { isSame } from "./values.js";
+
+export interface Entity {
+  readonly parent: Entity | undefined;
+  readonly key: Key;
+  table: Table;
+  /** The fields' values. A change replaces the list, so that the past can keep it. */
+  values: readonly unknown[];
+  /** The match time of the last change. */
+  changedAt: number;
+  /** Whether the entity is in the newest state. */
+  isThere: boolean;
+  /** The entities below this one, by their tables' ids and their keys. */
+  children: Map<string, Map<Key, Entity>> | undefined;
+}
+
+export interface Change {
+  /** `drop`: the row is removed together with its parent. */
+  readonly is: "add" | "change" | "remove" | "drop";
+  readonly entity: Entity;
+  readonly table: Table;
+  readonly values: readonly unknown[];
+  /** The match time of the entity's change before this one. */
+  readonly since: number;
+}
+
+export class Mirror {
+  /** The root is there from the first view on. */
+  root: Entity | undefined;
+  layout: Layout | undefined;
+  #copy: Copy | undefined;
+  #frames = 0;
+  #schemaText = "";
+  #entities = new Map<Row, Entity>();
+
+  /** Returns whether the copy has a frame that was not read. */
+  isBehind(copy: Copy): boolean {
+    return copy !== this.#copy || copy.frames !== this.#frames;
+  }
+
+  /**
+   * Returns the changes since the last call: removals first with children before their parents, then the others with parents first. The rows
+   * of `another` match are other rows whatever their keys.
+   */
+  read(copy: Copy, match: "same" | "another"): Change[] {
+    const isStep = copy === this.#copy && copy.frames === this.#frames + 1 && !copy.wasView;
+    if (copy !== this.#copy) this.#adopt(copy.layout);
+    this.#copy = copy;
+    this.#frames = copy.frames;
+    // A row that is removed and added by one frame is still the same row, so removals are decided last.
+    const missing = isStep ? this.#forget(copy) : this.#forgetAll();
+    if (match === "another" && this.root) this.root.children = undefined;
+    const changes: Change[] = [];
+    for (const table of (this.layout as Layout).tables) {
+      const { all, changed, added } = copy.tables[table.index] as Rows;
+      if (isStep) for (const row of changed) this.#update(this.#entities.get(row), table, row, copy.time, changes);
+      for (const row of isStep ? added : all) this.#add(table, row, copy.time, changes);
+    }
+    const gone = missing.filter(({ isThere }) => !isThere).sort((one, other) => other.table.index - one.table.index);
+    return gone.length ? gone.map(remove).concat(changes) : changes;
+  }
+
+  /** Returns the entities of the newest state, parents first. */
+  all(): Entity[] {
+    const all = this.root ? [this.root] : [];
+    for (const { children } of all) for (const siblings of children?.values() ?? []) for (const child of siblings.values()) all.push(child);
+    return all;
+  }
+
+  /** A resume brings the same schema again, whose tables then stay the same objects. */
+  #adopt(layout: Layout): void {
+    const text = JSON.stringify(layout.json);
+    if (text !== this.#schemaText) this.layout = layout;
+    this.#schemaText = text;
+  }
+
+  #forget(copy: Copy): Entity[] {
+    const missing: Entity[] = [];
+    for (const { removed } of copy.tables) {
+      for (const row of removed) {
+        const entity = this.#entities.get(row);
+        this.#entities.delete(row);
+        if (!entity?.parent) continue;
+        entity.isThere = false;
+        missing.push(entity);
+      }
+    }
+    return missing;
+  }
+
+  #forgetAll(): Entity[] {
+    const missing = this.all().slice(1);
+    for (const entity of missing) entity.isThere = false;
+    this.#entities.clear();
+    return missing;
+  }
+
+  #add(table: Table, row: Row, time: number, changes: Change[]): void {
+    const parent = row.parent && this.#entities.get(row.parent);
+    if (row.parent && !parent) return;
+    const siblings = parent && childrenOf(parent, table);
+    let entity = siblings ? siblings.get(row.key) : this.root;
+    // Only damaged bytes repeat a key.
+    if (parent && entity?.isThere) return;
+    if (entity) {
+      entity.isThere = true;
+      this.#update(entity, table, row, time, changes);
+    } else {
+      const values = table.fields.map((field) => readField(field, row.words, row.blobs));
+      entity = { parent, key: row.key, table, values, changedAt: time, isThere: true, children: undefined };
+      if (siblings) siblings.set(row.key, entity);
+      else this.root = entity;
+      changes.push({ is: "add", entity, table, values, since: time });
+    }
+    this.#entities.set(row, entity);
+  }
+
+  #update(entity: Entity | undefined, table: Table, { words, blobs }: Row, time: number, changes: Change[]): void {
+    if (!entity) return;
+    const values = table.fields.map((field) => readField(field, words, blobs));
+    if (table === entity.table && values.every((value, index) => isSame(value, entity.values[index]))) return;
+    changes.push({ is: "change", entity, table, values, since: entity.changedAt });
+    entity.table = table;
+    entity.values = values;
+    entity.changedAt = time;
+  }
+}
+
+function childrenOf(parent: Entity, { id }: Table): Map<Key, Entity> {
+  parent.children ??= new Map();
+  const children = parent.children.get(id) ?? new Map();
+  parent.children.set(id, children);
+  return children;
+}
+
+function remove(entity: Entity): Change {
+  const { parent, table, key, values, changedAt } = entity;
+  const siblings = parent?.children?.get(table.id);
+  if (siblings?.get(key) === entity) siblings.delete(key);
+  return { is: parent?.isThere ? "remove" : "drop", entity, table, values, since: changedAt };
+}

@@ -1,0 +1,79 @@
+// Hooks for React over synced state. They return immutable snapshots in which what has not changed stays the same object, so `memo` and
+// dependency lists work.
+
+import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
+import type { Match, MatchTypes } from "../match.js";
+import { sync } from "../state.js";
+import type { AnyState, Key, KeyOf, NameOf, RowOf, Schema } from "./types.js";
+import { readPath, snapshot } from "./values.js";
+import type { World } from "./world.js";
+
+/** What `useWorld` returns. Both fields are undefined until the first view. */
+export interface WorldResult<V, Input> {
+  world: World<V, Input> | undefined;
+  error: Error | undefined;
+}
+
+const WAITING = { world: undefined, error: undefined };
+const whole = (state: unknown): unknown => state;
+
+/** Follows a match's synced state while the component is mounted. Without a match it waits for one. */
+export function useWorld<V = AnyState, T extends MatchTypes = AnyState>(
+  match: Match<T> | null | undefined,
+  schema?: Schema<V>,
+): WorldResult<V, T["input"]> {
+  const [found, setFound] = useState<{ match: Match<T>; result: WorldResult<V, T["input"]> }>();
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a schema that is made anew for each render must not start over.
+  useEffect(() => {
+    if (!match) return;
+    const abort = new AbortController();
+    const synced = sync(match, schema, { signal: abort.signal });
+    synced.then(
+      (world) => abort.signal.aborted || setFound({ match, result: { world, error: undefined } }),
+      (error) => abort.signal.aborted || setFound({ match, result: { world: undefined, error } }),
+    );
+    return () => {
+      abort.abort();
+      synced.then((world) => world.close()).catch(() => {});
+    };
+  }, [match]);
+  return found && found.match === match ? found.result : WAITING;
+}
+
+/** The state, or what `select` picks or computes from it. The component renders again only when that has changed. */
+export function useSynced<V>(world: World<V, never>): V;
+export function useSynced<V, S>(world: World<V, never>, select: (state: V) => S): S;
+export function useSynced<V>(world: World<V, never> | undefined): V | undefined;
+export function useSynced<V, S>(world: World<V, never> | undefined, select: (state: V) => S): S | undefined;
+export function useSynced<V>(world: World<V, never> | undefined, select: (state: V) => unknown = whole): unknown {
+  const last = useRef<unknown>(undefined);
+  const subscribe = useCallback((changed: () => void) => world?.subscribe(changed) ?? (() => {}), [world]);
+  const now = useMemo(() => {
+    let version: number | undefined;
+    let selection: unknown;
+    return () => {
+      if (world && version !== world.version) {
+        selection = last.current = snapshot(select(world.state), last.current);
+        version = world.version;
+      }
+      return selection;
+    };
+  }, [world, select]);
+  return useSyncExternalStore(subscribe, now, now);
+}
+
+/** One row of a top-level map or list, or undefined while there is none. */
+export function useRow<V, Name extends NameOf<V>>(
+  world: World<V, never> | undefined,
+  table: Name,
+  key: KeyOf<V, Name>,
+): RowOf<V, Name> | undefined {
+  const select = useCallback(
+    (state: V) => {
+      const rows = readPath(state, table.split("."));
+      return rows instanceof Map ? rows.get(key as Key) : Array.isArray(rows) ? rows[key as number] : undefined;
+    },
+    [table, key],
+  );
+  return useSynced(world, select);
+}

@@ -1,0 +1,129 @@
+// A session's frames of synced state: it keeps a copy for each match whether or not anybody reads it yet, confirms frames, lets them settle
+// inputs, and writes compact inputs. It has no clock and no socket of its own.
+
+import type { RookeryError } from "../errors.js";
+import type { Message } from "../frames.js";
+import { encode } from "../msgpack.js";
+import type { FrameReceiver, SeatInput } from "../port.js";
+import type { Reason } from "../refusal.js";
+import { Reader, writeVarint } from "./bits.js";
+import { Copy, SCHEMA, textOf, VIEW } from "./copy.js";
+import { layOut } from "./schema.js";
+
+const MARK = 0xc1;
+const INPUT = 1;
+const WITH_TIME = 2;
+const MATCH_ID_LENGTH = 26;
+const CONFIRM_FRAMES = 16;
+const CONFIRM_BYTES = 64 * 1024;
+// No node refuses a frame of 1,024 bytes (`limits.frame`), and a compact input's head is shorter than the rest. A larger input travels as a
+// request, whose size the session checks.
+const COMPACT_MAX = 990;
+const ENDS = /^match\.(left|ended|failed|lost|kicked|moved)$/;
+
+export interface Channel {
+  readonly number: number;
+  readonly match: string;
+  readonly copy: Copy;
+  /** Whether the seat has joined anew since the schema, so that another schema and view are on their way. */
+  isStale: boolean;
+  /** The bytes of all frames since the schema. */
+  bytes: number;
+  /** The frames and bytes that the node knows to have arrived. */
+  confirmed: { frames: number; bytes: number };
+}
+
+export class Receiver implements FrameReceiver {
+  /** Each is called after a frame, with the id of its match. */
+  readonly watchers = new Set<(match: string) => void>();
+  /** The channels of the current connection, by their numbers. */
+  readonly #channels = new Map<number, Channel>();
+
+  constructor(
+    readonly errorOf: (why: Reason) => RookeryError,
+    readonly warn: (why: Reason) => void,
+  ) {}
+
+  connection(write: (frame: Uint8Array) => void, hear: (message: Message) => void): (heard: Message | Uint8Array) => void {
+    this.#channels.clear();
+    return (heard) => {
+      if (heard instanceof Uint8Array) return this.#hearFrame(heard, write, hear);
+      const channel = this.#find(heard.match);
+      if (channel && ENDS.test(heard.type)) this.#channels.delete(channel.number);
+      if (channel && heard.type === "match.joined") channel.isStale = true;
+      hear(heard);
+    };
+  }
+
+  /** Returns whether a schema has arrived for the match. */
+  has(match: string): boolean {
+    return !!this.#find(match);
+  }
+
+  /** Returns the match's channel, once it has a view. */
+  channelOf(match: string): Channel | undefined {
+    const channel = this.#find(match);
+    return channel?.copy.frames && !channel.isStale ? channel : undefined;
+  }
+
+  /** Returns an input for the seat. `data` is bytes or a JSON value, and `shown` the match time on the player's screen. */
+  input(match: string, data: unknown, shown: number | undefined): SeatInput {
+    const channel = this.channelOf(match);
+    const payload = data instanceof Uint8Array ? data : encode(JSON.stringify(data));
+    if (!channel || payload.length > COMPACT_MAX) return { data };
+    const compact = (n: number) =>
+      shown === undefined ? confirm(channel, INPUT, [n], payload) : confirm(channel, INPUT | WITH_TIME, [n, Math.round(shown)], payload);
+    return { data, compact };
+  }
+
+  #find(match: string): Channel | undefined {
+    for (const channel of this.#channels.values()) if (channel.match === match) return channel;
+    return undefined;
+  }
+
+  /** Throws for a damaged frame. The session then resumes on a new connection, which brings a new view. */
+  #hearFrame(frame: Uint8Array, write: (frame: Uint8Array) => void, hear: (message: Message) => void): void {
+    const reader = new Reader(frame);
+    reader.bits(8);
+    const head = reader.varint();
+    const [number, kind] = [Math.floor(head / 8), head % 8];
+    if (kind === SCHEMA) return this.#open(number, frame.subarray(reader.at / 8));
+    const channel = this.#channels.get(number);
+    if (!channel || kind > SCHEMA) return;
+    const { copy, match, confirmed } = channel;
+    const { n } = copy;
+    try {
+      copy.apply(kind, reader);
+    } catch (error) {
+      this.#channels.delete(number);
+      throw error;
+    }
+    channel.bytes += frame.length;
+    if (kind === VIEW) channel.isStale = false;
+    // Confirming the first view tells the node that this client confirms.
+    const isDue = copy.frames === 1 || copy.frames - confirmed.frames >= CONFIRM_FRAMES || channel.bytes - confirmed.bytes >= CONFIRM_BYTES;
+    if (isDue) write(confirm(channel));
+    // An acknowledgement puts off the resending of open inputs, so only news counts as one.
+    hear(copy.n > n ? { type: "match.ack", match, n: copy.n } : { type: "match.frame", match });
+    for (const watcher of [...this.watchers]) watcher(match);
+  }
+
+  #open(number: number, body: Uint8Array): void {
+    const match = textOf(body.subarray(0, MATCH_ID_LENGTH));
+    this.#channels.delete(this.#find(match)?.number ?? number);
+    this.#channels.delete(number);
+    const copy = new Copy(layOut(JSON.parse(textOf(body.subarray(MATCH_ID_LENGTH)))));
+    this.#channels.set(number, { number, match, copy, isStale: false, bytes: 0, confirmed: { frames: 0, bytes: 0 } });
+  }
+}
+
+/** Returns a frame that confirms all that has arrived on the channel, and notes that it does. */
+function confirm(channel: Channel, flags = 0, numbers: number[] = [], payload: Uint8Array = new Uint8Array()): Uint8Array {
+  channel.confirmed = { frames: channel.copy.frames, bytes: channel.bytes };
+  const head = [MARK];
+  for (const number of [channel.number * 8 + flags, channel.copy.frames, ...numbers]) writeVarint(number, head);
+  const frame = new Uint8Array(head.length + payload.length);
+  frame.set(head);
+  frame.set(payload, head.length);
+  return frame;
+}

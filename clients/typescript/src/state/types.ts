@@ -1,0 +1,72 @@
+// The types by which `/state` follows an application's state: the names of its tables, their keys and their rows.
+
+/** The root of a schema that was made with `t` of the match logic's SDK. `seen` is only a type: the state as a client sees it. */
+export interface Schema<V> {
+  readonly seen?: V;
+  create(): unknown;
+  /** The tables, as a node sends them. */
+  toJSON?(): unknown;
+}
+
+// biome-ignore lint/suspicious/noExplicitAny: without a schema or a generated type, nothing is known of the state.
+export type AnyState = any;
+
+/** A map's key or a list's index. A table with at most one row under its parent has none. */
+export type Key = number | string | undefined;
+
+/** `parents` are the keys of the rows above a row of a nested table, the outermost first. */
+export interface TableHandlers<Row, K = Key> {
+  /** A row has appeared. It also runs at once for the rows that exist. */
+  add?(row: Row, key: K, parents: Key[]): void;
+  /** A row's own fields have changed. `before` has their earlier values; its maps and lists are the current ones. */
+  change?(row: Row, key: K, before: Row, parents: Key[]): void;
+  /** A row is gone, or out of sight. It has its last values. */
+  remove?(row: Row, key: K, parents: Key[]): void;
+}
+
+/** What a match's frames have cost since their last schema. */
+export interface Traffic {
+  frames: number;
+  bytes: number;
+  /** The bytes of each table, by its name. The root's is the empty text. */
+  tables: Map<string, number>;
+}
+
+type Leaf = string | number | boolean | Uint8Array;
+type ItemOf<C> = C extends ReadonlyMap<unknown, infer Row> ? Row : C extends readonly (infer Row)[] ? Row : C;
+type Innermost<C> = C extends ReadonlyMap<unknown, infer Row> ? Innermost<Row> : C extends readonly (infer Row)[] ? Innermost<Row> : C;
+type IsAny<V> = 0 extends 1 & V ? true : false;
+type Collection = ReadonlyMap<unknown, unknown> | readonly unknown[];
+
+/** The names below a row. Below the root's own fields, only those of collections and structs. */
+type Names<Row, IsRoot> = Row extends Leaf | undefined | null
+  ? never
+  : {
+      [N in keyof Row & string]-?: NonNullable<Row[N]> extends Leaf
+        ? IsRoot extends true
+          ? N
+          : never
+        : N | `${N}.${Names<Innermost<Row[N]>, NonNullable<Row[N]> extends Collection ? false : IsRoot>}`;
+    }[keyof Row & string];
+
+type At<Row, Name> = Name extends keyof Row
+  ? Row[Name]
+  : Name extends `${infer Head extends keyof Row & string}.${infer Rest}`
+    ? At<NonNullable<Innermost<Row[Head]>>, Rest>
+    : never;
+
+/** The names that `world.on` takes: `cars`, `cars.hand`, a field of the root, or the empty text for the root itself. */
+export type NameOf<V> = IsAny<V> extends true ? string : "" | Names<V, true>;
+
+export type RowOf<V, Name> = IsAny<V> extends true ? AnyState : Name extends "" ? V : ItemOf<At<V, Name>>;
+
+export type KeyOf<V, Name> =
+  IsAny<V> extends true
+    ? AnyState
+    : Name extends ""
+      ? undefined
+      : At<V, Name> extends ReadonlyMap<infer K, unknown>
+        ? K
+        : At<V, Name> extends readonly unknown[]
+          ? number
+          : undefined;
