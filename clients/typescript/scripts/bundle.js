@@ -6,10 +6,11 @@ import { buildSync } from "esbuild";
 // Properties that the bundle shortens. None of them may be the name of anything in the public API, on the wire, in stored accounts, in
 // src/port.ts or in the platform. The tests that use test/window.ts run the bundle.
 const INTERNAL = `
-  account after answer ask asked away call callers connecting current done driver dueAt event feed first forget frameMax hear heard heartbeatMs
-  hint hooks host isBusy isHeard isLeaving isOpen isRemoved isSent isWanted kept learn learns lookout lost mayReplace named next nextWake
-  openAgain opened phase pinged places prefer probes promote reached read refusal release renew renewing replaced report rest revoke scheme
-  sendLeave server session settle socket start step stop swap take tell unasked upcoming users wait wake wasSent what`;
+  account after answer ask asked away call callers cancel connecting current done driver dueAt end event feed first forget frame frameMax
+  hear heard heartbeatMs hint hooks host how isBusy isHeard isLeaving isOpen isRemoved isSent isWanted kept learn learns lookout lost
+  mayReplace named next nextWake openAgain opened phase pinged places prefer probes promote reached read receiver refusal release renew
+  renewing replaced report rest revoke run scheme sendLeave server session settle socket start step stop swap take tell unasked upcoming
+  users wait wake wasSent what write`;
 
 const { values } = parseArgs({ options: { outfile: { type: "string" }, state: { type: "string" }, banner: { type: "string" } } });
 const { outfile = "dist/rookery.min.js", state = "dist/rookery-state.min.js", banner } = values;

@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 
 const BUNDLES = [
-  ["@rookery/client", "dist/rookery.min.js", 15_000],
-  ["@rookery/client/state", "dist/rookery-state.min.js", 11_000],
+  ["@rookery/client", "dist/rookery.min.js", 15_250],
+  ["@rookery/client/state", "dist/rookery-state.min.js", 10_500],
 ];
 for (const [name, file, max] of BUNDLES) {
   const bundle = readFileSync(file);

@@ -25,7 +25,7 @@ export interface SocketLike {
 export type SocketClass = new (url: string, protocol: string) => SocketLike;
 
 export interface Answer {
-  message: Message | null;
+  answer: Message | null;
   seat?: number;
 }
 
@@ -141,7 +141,7 @@ export class Driver {
         const waiting = this.#calls.get(effect.call);
         this.#calls.delete(effect.call);
         try {
-          if (waiting) return waiting.resolve(waiting.read({ message: effect.answer, ...(effect.seat ? { seat: effect.seat } : {}) }));
+          if (waiting) return waiting.resolve(waiting.read(effect));
         } catch (error) {
           waiting?.reject(error);
         }

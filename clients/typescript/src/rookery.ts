@@ -280,7 +280,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
     const ask = ({ driver }: SignedIn) =>
       driver.ask(
         (call) => ({ type: "request", call, message: copy }),
-        (answer) => read(answer.message as Message, answer.seat as number, driver),
+        ({ answer, seat }) => read(answer as Message, seat as number, driver),
         signal,
       );
     return this.#whenSignedIn(ask, signal);

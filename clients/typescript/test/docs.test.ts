@@ -14,7 +14,7 @@ test("the examples of the documentation have the types that they should have", (
     types: ["node"],
     noUnusedLocals: false,
     noEmit: true,
-    paths: { "@rookery/client": ["../../src/index.ts"], "@rookery/client/react": ["../../src/react.ts"] },
+    paths: { "@rookery/client": ["../../src/index.ts"], "@rookery/client/*": ["../../src/*.ts"] },
   };
   writeFileSync(
     "build/examples/tsconfig.json",

@@ -4,19 +4,30 @@
 import { readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
 import type * as Client from "../src/index.js";
+import type * as State from "../src/state.js";
 import { Clock, Cluster, socketsTo } from "./cluster.js";
 
 // pages.test.ts sees to it that this file is what the sources make.
 const BUNDLE = readFileSync(process.env.ROOKERY_CLIENT ?? "../../node/assets/client.js", "utf8");
 const SCRIPT = transformSync(BUNDLE, { format: "cjs" }).code;
+const STATE_SCRIPT = transformSync(readFileSync("../../node/assets/state.js", "utf8"), { format: "cjs" }).code;
 
 export const PLACE = "http://play.test";
 
 /** Runs the bundle with these globals in the place of the process's own. */
 export function load(globals: Record<string, unknown>): typeof Client {
+  return run(SCRIPT, globals) as typeof Client;
+}
+
+/** Runs the bundle of `/state`. It shares a window with a client that was given the same object. */
+export function loadState(globals: Record<string, unknown>): typeof State {
+  return run(STATE_SCRIPT, globals) as typeof State;
+}
+
+function run(script: string, globals: Record<string, unknown>): unknown {
   const module = { exports: {} };
-  new Function("module", "globalThis", ...Object.keys(globals), `"use strict";${SCRIPT}`)(module, globals, ...Object.values(globals));
-  return module.exports as typeof Client;
+  new Function("module", "globalThis", ...Object.keys(globals), `"use strict";${script}`)(module, globals, ...Object.values(globals));
+  return module.exports;
 }
 
 export class FakeStorage extends Map<string, string> {

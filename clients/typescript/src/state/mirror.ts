@@ -62,8 +62,13 @@ export class Mirror {
       if (isStep) for (const row of changed) this.#update(this.#entities.get(row), table, row, copy.time, changes);
       for (const row of isStep ? added : all) this.#add(table, row, copy.time, changes);
     }
-    const gone = missing.filter(({ isThere }) => !isThere).sort((one, other) => other.table.index - one.table.index);
-    return gone.length ? gone.map(remove).concat(changes) : changes;
+    return missing.length ? removals(missing).concat(changes) : changes;
+  }
+
+  /** Removes all rows but the root's. */
+  clear(): Change[] {
+    this.#copy = undefined;
+    return removals(this.#forgetAll());
   }
 
   /** Returns the entities of the newest state, parents first. */
@@ -137,6 +142,11 @@ function childrenOf(parent: Entity, { id }: Table): Map<Key, Entity> {
   const children = parent.children.get(id) ?? new Map();
   parent.children.set(id, children);
   return children;
+}
+
+function removals(missing: Entity[]): Change[] {
+  const gone = missing.filter(({ isThere }) => !isThere);
+  return gone.sort((one, other) => other.table.index - one.table.index).map(remove);
 }
 
 function remove(entity: Entity): Change {

@@ -77,6 +77,11 @@ export class Predictor<Row, Input> implements Prediction<Row, Input> {
     this.#aheadMax = Math.min(Math.max(AHEAD_MS / this.#stepMs, 4), AHEAD_MAX);
   }
 
+  /** As for a world, Vue's `reactive` makes no proxy of it. */
+  get [Symbol.toStringTag](): string {
+    return "Prediction";
+  }
+
   get row(): Row | undefined {
     return this.#row as Row | undefined;
   }

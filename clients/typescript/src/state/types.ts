@@ -70,3 +70,6 @@ export type KeyOf<V, Name> =
         : At<V, Name> extends readonly unknown[]
           ? number
           : undefined;
+
+/** A row that a step function may change. */
+export type Writable<Row> = { -readonly [N in keyof Row]: Row[N] };

@@ -7,13 +7,13 @@ import type { SeatInput } from "../port.js";
 import type { Reason } from "../refusal.js";
 import { Clock } from "./clock.js";
 import { guarded, Listeners } from "./listeners.js";
-import { type Entity, Mirror } from "./mirror.js";
+import { type Change, type Entity, Mirror } from "./mirror.js";
 import { Past } from "./past.js";
 import { type Prediction, Predictor, type PredictorHost } from "./predictor.js";
 import type { Channel, Receiver } from "./receiver.js";
 import type { SchemaJson } from "./schema.js";
 import { type Blanks, blanksOf, isStructRow, show, Tree } from "./tree.js";
-import type { AnyState, Key, KeyOf, NameOf, RowOf, Schema, TableHandlers, Traffic } from "./types.js";
+import type { AnyState, Key, KeyOf, NameOf, RowOf, Schema, TableHandlers, Traffic, Writable } from "./types.js";
 import { has, type Struct } from "./values.js";
 
 // A match without ticks is interpolated as if it had these.
@@ -51,12 +51,7 @@ export class World<V, Input = unknown> {
   #past: Past | undefined;
 
   /** Use `sync`. */
-  constructor(
-    match: Match<AnyState>,
-    receiver: Receiver,
-    schema: Schema<V> | undefined,
-    private readonly now: () => number = () => performance.now(),
-  ) {
+  constructor(match: Match<AnyState>, receiver: Receiver, schema: Schema<V> | undefined) {
     this.#match = match;
     this.#receiver = receiver;
     this.#blanks = blanksOf(schema, () => this.#mirror.layout);
@@ -131,7 +126,7 @@ export class World<V, Input = unknown> {
    * Returns the state to draw at `now`, a time of `performance.now()` or of an animation frame: a moment in the past, with smooth fields
    * blended and predicted rows as predicted. Its objects are not those of `state`, and the next call changes them in place.
    */
-  at(now: number = this.now()): V {
+  at(now: number = performance.now()): V {
     if (!Number.isFinite(now)) throw new TypeError("at takes a time, such as performance.now()");
     this.#past ??= new Past(this.#blanks, this.#mirror.all());
     const { tree } = this.#past;
@@ -148,12 +143,12 @@ export class World<V, Input = unknown> {
    * Predicts a row of a top-level table. `step` is the function by which the match logic applies an input to the row, and `hz` is how many
    * inputs a second are made: by default as many as the match has ticks. A key that is the player's seat follows it through transfers.
    */
-  predict<Name extends NameOf<V>, I extends Input = Input>(
+  predict<Name extends NameOf<V>, I extends Input = Input, Row extends RowOf<V, Name> = Writable<RowOf<V, Name>> & RowOf<V, Name>>(
     name: Name,
     key: KeyOf<V, Name>,
-    step: (row: RowOf<V, Name>, input: I) => unknown,
+    step: (row: Row, input: I) => unknown,
     { hz = 1000 / this.#tickMs }: { hz?: number } = {},
-  ): Prediction<RowOf<V, Name>, I> {
+  ): Prediction<Row, I> {
     const find = () => this.#mirror.root?.table.children.find((table) => table.name === name && isStructRow(table));
     const table = find();
     if (!table) throw new TypeError(`predict takes a top-level table of structs, and "${name}" is none`);
@@ -200,7 +195,11 @@ export class World<V, Input = unknown> {
   #moved(): void {
     this.shownTime = undefined;
     for (const { predictor } of this.#predicted) predictor.clear();
-    this.#read();
+    if (this.#match.isSynced) return this.#read();
+    // No view will come that removes the rows of the match before.
+    const changes = this.#mirror.clear();
+    this.#past?.add(this.time, changes, this.#tickMs);
+    this.#tell(changes, this.#listeners.apply(changes));
   }
 
   /** Takes what is new in the match's copy. */
@@ -218,11 +217,15 @@ export class World<V, Input = unknown> {
       this.#clock = new Clock();
       this.shownTime = undefined;
     }
-    this.#clock.hear(this.now(), time, this.#tickMs);
+    this.#clock.hear(performance.now(), time, this.#tickMs);
     this.#channel = channel;
     this.time = time;
     this.#n = n;
     for (const { predictor } of this.#predicted) guarded(() => predictor.reconcile());
+    this.#tell(changes, callHandlers);
+  }
+
+  #tell(changes: readonly Change[], callHandlers: () => void): void {
     if (!changes.length) return;
     this.version += 1;
     callHandlers();
