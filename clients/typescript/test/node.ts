@@ -40,8 +40,8 @@ export class RealNode {
     throw new Error("the node ended before it was ready");
   }
 
-  publish(binary: string): void {
-    execFileSync(binary, ["module", "publish", "../../examples/echo/echo.wasm", "--ops", this.ops]);
+  publish(binary: string, file = "../../examples/echo/echo.wasm"): void {
+    execFileSync(binary, ["module", "publish", file, "--ops", this.ops]);
   }
 
   /** The name of the node that runs a match. */
