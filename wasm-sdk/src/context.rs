@@ -4,6 +4,7 @@
 use serde::Serialize;
 
 use crate::payload::{to_json, to_msgpack};
+use crate::synced::{Key, RowKey, Seen};
 use crate::types::{Entry, Failure, Seat, To};
 
 #[cfg(target_arch = "wasm32")]
@@ -11,7 +12,7 @@ use crate::guest::Node as Host;
 #[cfg(not(target_arch = "wasm32"))]
 use crate::mock::Recorder as Host;
 
-/// The imports of `match.wit`, one method each. Implemented by the node's side (`guest`) and by the mock (`mock`).
+/// The imports of `match.wit` and `state.wit`. Implemented by the node's side (`guest`) and by the mock (`mock`).
 pub(crate) trait Imports {
     fn send(&mut self, to: To, data: &[u8]);
     fn publish(&mut self, to: Option<Seat>, key: &str, data: Option<&[u8]>);
@@ -39,6 +40,9 @@ pub(crate) trait Imports {
     fn content_read(&mut self, request: u32, collection: &str, key: &str);
     fn backfill_open(&mut self, seats: u32);
     fn backfill_close(&mut self);
+    fn touch(&mut self, table: &str);
+    fn seen_at(&self) -> f64;
+    fn as_seen(&self, table: &str, key: RowKey<'_>) -> Option<Seen>;
 }
 
 /// The severity of a line in the match's log.
@@ -67,6 +71,8 @@ pub struct Context {
     pub(crate) host: Host,
     pub(crate) input_number: u32,
     pub(crate) scan_cursor: Option<String>,
+    /// Whether this call syncs even a ticking match.
+    pub(crate) is_sync_due: bool,
 }
 
 /// The cursor of a scan, as `match.wit` has it: what precedes it in a prefix, and the key of the entry that brings it.
@@ -174,6 +180,7 @@ impl Context {
     /// Ends the match after this call. The outcome is sent to the players, and stored after the match's last writes.
     pub fn finish(&mut self, outcome: &[u8]) {
         self.host.finish(outcome);
+        self.sync();
     }
 
     /// Ends the match after this call, with an outcome as JSON.
@@ -202,6 +209,37 @@ impl Context {
     /// values out. Returns `None` when the scan is complete, and in all other calls.
     pub fn scan_cursor(&self) -> Option<String> {
         self.scan_cursor.clone()
+    }
+}
+
+/// [Synced state](crate::synced).
+impl Context {
+    /// Syncs the state after this call. Without it, a ticking match syncs after its next tick.
+    pub fn sync(&mut self) {
+        self.is_sync_due = true;
+    }
+
+    /// Has the next sync include a table with `#[sync(manual)]`. Its name is the path of its field: `"walls"`, or `"level.walls"`.
+    ///
+    /// # Panics
+    /// When the state has no such table.
+    pub fn touch(&mut self, table: &str) {
+        self.host.touch(table);
+    }
+
+    /// Returns the smooth fields of a row as the sender of the current input was showing them, so that a shot hits what the player
+    /// saw. Returns `None` if the row did not exist then.
+    ///
+    /// # Panics
+    /// When the state has no such table with `#[sync(history = ..)]`.
+    pub fn as_seen<K: Key + ?Sized>(&self, table: &str, key: &K) -> Option<Seen> {
+        self.host.as_seen(table, key.key())
+    }
+
+    /// Returns the match time that the sender of the current input was showing, within the longest history. In other calls it is
+    /// the current time. Only a match with synced state may call it.
+    pub fn seen_at_ms(&self) -> f64 {
+        self.host.seen_at()
     }
 }
 

@@ -1,12 +1,16 @@
 //! The node's side of the SDK, compiled for wasm32 only: the generated bindings, the conversions between them and our types, and
 //! the place where a component keeps its one match. It holds no rules of a game.
 
+mod tables;
+
 use std::cell::RefCell;
 
 use crate::context::{Context, Imports, Level, Place, take_cursor};
 use crate::manifest::{Codec, Durability, Manifest};
 use crate::matches::Match;
 use crate::payload::Payload;
+use crate::synced::layout::Layout;
+use crate::synced::{Root, RowKey, Seen};
 use crate::types::{Entry, Failure, Invitee, LeaveReason, Player, Refusal, Role, Saved, Seat, Setup, Signal, To};
 
 use bindings::rookery::game as wit;
@@ -16,7 +20,7 @@ use bindings::rookery::game as wit;
 #[allow(unsafe_code, unreachable_pub, missing_docs, clippy::all)]
 pub mod bindings {
     wit_bindgen::generate!({
-        path: "wit",
+        path: "wit/match.wit",
         world: "match-logic",
         pub_export_macro: true,
         export_macro_name: "export_guest",
@@ -31,6 +35,34 @@ pub trait Slot {
 
     /// Calls `f` with the place.
     fn with<R>(f: impl FnOnce(&RefCell<Option<Self::Game>>) -> R) -> R;
+
+    /// Returns the manifest.
+    fn manifest() -> Manifest {
+        Self::Game::manifest()
+    }
+
+    /// Called before `start` and `load`.
+    fn prepare() {}
+
+    /// Called after each call but `save`. `is_due` says that even a ticking match syncs now.
+    fn end_call(_game: &Self::Game, _is_due: bool) {}
+}
+
+/// The methods of the [`Slot`] of a synced match.
+impl<M: Match> Root<M> {
+    pub fn manifest(&self) -> Manifest {
+        M::manifest().extra("state", &Layout::of(self.shape).schema())
+    }
+
+    pub fn prepare(&self) {
+        tables::begin(self.shape, M::manifest().tick_hz);
+    }
+
+    pub fn end_call(&self, game: &M, is_due: bool) {
+        tables::end_call(is_due, &|out| (self.pack)(game, out), |line| {
+            Node.log(Level::Warn, line)
+        });
+    }
 }
 
 /// The imports as the node provides them.
@@ -41,11 +73,20 @@ fn context() -> Context {
         host: Node,
         input_number: 0,
         scan_cursor: None,
+        is_sync_due: false,
     }
 }
 
-/// Calls a method of the running match.
-fn play<S: Slot, R>(f: impl FnOnce(&mut S::Game) -> R) -> R {
+/// Calls a method of the running match, and syncs it.
+fn play<S: Slot, R>(mut context: Context, f: impl FnOnce(&mut S::Game, &mut Context) -> R) -> R {
+    running::<S, _>(|game| {
+        let result = f(game, &mut context);
+        S::end_call(game, context.is_sync_due);
+        result
+    })
+}
+
+fn running<S: Slot, R>(f: impl FnOnce(&mut S::Game) -> R) -> R {
     S::with(|slot| {
         let mut slot = slot.borrow_mut();
         f(slot.as_mut().expect("the node calls start or load first"))
@@ -56,6 +97,7 @@ fn play<S: Slot, R>(f: impl FnOnce(&mut S::Game) -> R) -> R {
 fn begin<S: Slot>(made: Result<S::Game, Refusal>) -> Result<(), String> {
     match made {
         Ok(game) => {
+            S::end_call(&game, true);
             S::with(|slot| *slot.borrow_mut() = Some(game));
             Ok(())
         }
@@ -71,17 +113,20 @@ fn tell_panics() {
 impl<S: Slot> bindings::Guest for S {
     fn describe() -> bindings::Manifest {
         tell_panics();
-        manifest(S::Game::manifest().extra("scan", "cursor"))
+        manifest(S::manifest().extra("scan", "cursor"))
     }
 
     fn start(made: bindings::Setup) -> Result<(), String> {
         tell_panics();
+        S::prepare();
         begin::<S>(S::Game::start(&mut context(), &setup(made)))
     }
 
     fn join(joined: bindings::Player, ctx: Vec<u8>) -> Result<(), String> {
-        play::<S, _>(|game| game.join(&mut context(), &player(joined), Payload::from(ctx)))
-            .map_err(|refusal| refusal.to_string())
+        play::<S, _>(context(), |game, context| {
+            game.join(context, &player(joined), Payload::from(ctx))
+        })
+        .map_err(|refusal| refusal.to_string())
     }
 
     fn leave(seat: u32, reason: bindings::LeaveReason) {
@@ -92,27 +137,34 @@ impl<S: Slot> bindings::Guest for S {
             bindings::LeaveReason::Transferred => LeaveReason::Transferred,
             bindings::LeaveReason::Ended => LeaveReason::Ended,
         };
-        play::<S, _>(|game| game.leave(&mut context(), Seat(seat), reason));
+        play::<S, _>(context(), |game, context| game.leave(context, Seat(seat), reason));
     }
 
     fn message(seat: u32, n: u32, data: Vec<u8>) {
-        let mut context = Context {
+        let context = Context {
             input_number: n,
             ..context()
         };
-        play::<S, _>(|game| game.message(&mut context, Seat(seat), Payload::from(data)));
+        play::<S, _>(context, |game, context| {
+            game.message(context, Seat(seat), Payload::from(data))
+        });
     }
 
     fn tick(elapsed_ms: u32) {
-        play::<S, _>(|game| game.tick(&mut context(), elapsed_ms));
+        play::<S, _>(context(), |game, context| {
+            context.sync();
+            game.tick(context, elapsed_ms);
+        });
     }
 
     fn timer(id: u32) {
-        play::<S, _>(|game| game.timer(&mut context(), id));
+        play::<S, _>(context(), |game, context| game.timer(context, id));
     }
 
     fn receive(sender: String, data: Vec<u8>) {
-        play::<S, _>(|game| game.receive(&mut context(), &sender, Payload::from(data)));
+        play::<S, _>(context(), |game, context| {
+            game.receive(context, &sender, Payload::from(data))
+        });
     }
 
     fn answer(request: u32, outcome: Result<Vec<bindings::Entry>, String>) {
@@ -120,27 +172,32 @@ impl<S: Slot> bindings::Guest for S {
             Ok(entries) => Ok(entries.into_iter().map(entry).collect()),
             Err(reason) => Err(Failure::from(reason.as_str())),
         };
-        let mut context = Context {
+        let context = Context {
             scan_cursor: take_cursor(&mut outcome),
             ..context()
         };
-        play::<S, _>(|game| game.answer(&mut context, request, outcome));
+        play::<S, _>(context, |game, context| game.answer(context, request, outcome));
     }
 
     fn signal(topic: String, data: String) {
-        play::<S, _>(|game| game.signal(&mut context(), Signal { topic, data }));
+        let context = Context {
+            is_sync_due: topic == "match.ending",
+            ..context()
+        };
+        play::<S, _>(context, |game, context| game.signal(context, Signal { topic, data }));
     }
 
     fn resync(seat: u32) {
-        play::<S, _>(|game| game.resync(&mut context(), Seat(seat)));
+        play::<S, _>(context(), |game, context| game.resync(context, Seat(seat)));
     }
 
     fn save() -> Vec<u8> {
-        play::<S, _>(|game| game.save())
+        running::<S, _>(|game| game.save())
     }
 
     fn load(made: bindings::Setup, saved_by: String, state: Vec<u8>) -> Result<(), String> {
         tell_panics();
+        S::prepare();
         begin::<S>(S::Game::load(
             &mut context(),
             &setup(made),
@@ -262,6 +319,18 @@ impl Imports for Node {
 
     fn backfill_close(&mut self) {
         wit::backfill::close();
+    }
+
+    fn touch(&mut self, table: &str) {
+        tables::touch(table);
+    }
+
+    fn seen_at(&self) -> f64 {
+        tables::seen_at()
+    }
+
+    fn as_seen(&self, table: &str, key: RowKey<'_>) -> Option<Seen> {
+        tables::as_seen(table, key)
     }
 }
 

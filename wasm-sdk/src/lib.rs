@@ -70,6 +70,7 @@ mod matches;
 pub mod mock;
 pub mod payload;
 pub mod state;
+pub mod synced;
 pub mod types;
 
 pub use context::Context;
@@ -77,6 +78,7 @@ pub use manifest::{Codec, Durability, Manifest};
 pub use matches::Match;
 pub use payload::{BadPayload, Payload};
 pub use serde_json::{Value, json};
+pub use synced::Synced;
 pub use types::{Entry, Failure, Invitee, LeaveReason, Notice, Player, Refusal, Role, Saved, Seat, Setup, Signal, To};
 
 /// What almost every match needs.
@@ -87,6 +89,7 @@ pub mod prelude {
     #[cfg(not(target_arch = "wasm32"))]
     pub use crate::mock;
     pub use crate::payload::Payload;
+    pub use crate::synced::{Synced, Viewer, Viewers};
     pub use crate::types::{
         Entry, Failure, LeaveReason, Notice, Player, Refusal, Role, Saved, Seat, Setup, Signal, To,
     };
@@ -97,6 +100,12 @@ pub mod prelude {
 ///
 /// ```text
 /// rookery_sdk::export!(Duel);
+/// ```
+///
+/// A match with [synced state](synced) names the field that holds it, or `self` if the match itself derives [`Synced`](trait@Synced):
+///
+/// ```text
+/// rookery_sdk::export!(Race, state = state);
 /// ```
 ///
 /// A type that does not implement [`Match`] is a compile error, also in native builds:
@@ -116,7 +125,41 @@ pub mod prelude {
 /// ```
 #[macro_export]
 macro_rules! export {
-    ($game:ty) => {
+    ($game:ty $(,)?) => {
+        $crate::export!(@ $game {});
+    };
+    ($game:ty, state = self $(,)?) => {
+        $crate::export!(@ $game, |game| game);
+    };
+    ($game:ty, state = $($field:tt).+ $(,)?) => {
+        $crate::export!(@ $game, |game| &game.$($field).+);
+    };
+    (@ $game:ty, |$name:ident| $state:expr) => {
+        const _: () = {
+            const ROOT: $crate::synced::Root<$game> = $crate::synced::Root {
+                shape: $crate::synced::shape_of(|$name: &$game| $state),
+                pack: |$name, out| $crate::synced::pack_root($state, out),
+            };
+
+            $crate::export!(@ $game {
+                fn manifest() -> $crate::Manifest {
+                    ROOT.manifest()
+                }
+
+                fn prepare() {
+                    ROOT.prepare();
+                }
+
+                fn end_call(game: &$game, is_due: bool) {
+                    ROOT.end_call(game, is_due);
+                }
+            });
+
+            #[cfg(not(target_arch = "wasm32"))]
+            $crate::mock::submit!($crate::mock::SyncedMatch(&ROOT));
+        };
+    };
+    (@ $game:ty { $($synced:tt)* }) => {
         #[cfg(target_arch = "wasm32")]
         const _: () = {
             struct Exported;
@@ -132,6 +175,8 @@ macro_rules! export {
                 fn with<R>(f: impl FnOnce(&::std::cell::RefCell<::std::option::Option<$game>>) -> R) -> R {
                     GAME.with(f)
                 }
+
+                $($synced)*
             }
 
     $crate::guest::bindings::export_guest!(Exported with_types_in $crate::guest::bindings);

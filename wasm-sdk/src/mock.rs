@@ -4,7 +4,7 @@
 //! It gives the same guarantees as a node: the order of calls, seats that are never reused, `leave` after a kick,
 //! payloads that fit the codec. A call that exceeds a budget (host calls, bytes, log lines, published state, timers;
 //! see docs/modding.md) panics with the node's message, so the test fails where the match would. It does not model CPU
-//! time, memory, or the delivery of outputs to clients.
+//! time, memory, or the delivery of outputs to clients. [`Host::view`] shows the synced state that a seat has.
 //!
 //! A test that expects a call to fail (a panic, a budget) wraps it in [`Host::undone`]. The match is then rolled back
 //! to just before that call, and the test can continue.
@@ -44,6 +44,7 @@
 
 mod budget;
 mod recorder;
+mod tables;
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -55,11 +56,16 @@ use serde_json::Value;
 use crate::context::{Context, Level, SCAN_MORE, take_cursor};
 use crate::matches::Match;
 use crate::payload::Payload;
+use crate::synced::syncer::NOT_SYNCED;
 use crate::types::{Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, Saved, Seat, Setup, Signal, To};
 
 use recorder::{FollowUp, Occupant};
+use tables::{Tables, root_of};
 
 pub(crate) use recorder::Recorder;
+// For `export!`.
+#[doc(hidden)]
+pub use {inventory::submit, tables::SyncedMatch};
 
 /// Unix time at which a mock match starts unless the test says otherwise: the first second of 2024.
 const EPOCH_MS: u64 = 1_704_067_200_000;
@@ -181,7 +187,7 @@ enum Step {
         from: Option<String>,
     },
     Leave(Seat, LeaveReason),
-    Message(Seat, u32, Payload),
+    Message(Seat, u32, Option<u64>, Payload),
     Advance(u64),
     Receive(String, Payload),
     Answer(u32, Result<Vec<Entry>, Failure>),
@@ -294,10 +300,12 @@ impl<M: Match> Host<M> {
         let mut recorder = Recorder::new(M::manifest(), beginning.seed);
         recorder.scripted.extend(&beginning.scripted);
         recorder.unix_start_ms = beginning.unix_ms;
+        recorder.tables = Self::empty_tables();
         let mut ctx = Context {
             host: recorder,
             input_number: 0,
             scan_cursor: None,
+            is_sync_due: true,
         };
         let game = M::start(&mut ctx, &beginning.setup)?;
         let mut host = Host {
@@ -310,6 +318,10 @@ impl<M: Match> Host<M> {
         };
         host.settle();
         Ok(host)
+    }
+
+    fn empty_tables() -> Option<Tables> {
+        root_of::<M>().map(|root| Tables::new(root.shape, M::manifest().tick_hz))
     }
 }
 
@@ -419,15 +431,30 @@ impl<M: Match> Host<M> {
     /// # Panics
     /// As [`message`](Host::message).
     pub fn message_numbered(&mut self, from: Seat, n: u32, data: impl Into<Payload>) {
-        let data = data.into();
-        self.steps.push(Step::Message(from, n, data.clone()));
+        self.input(from, n, None, data.into());
+    }
+
+    /// Sends an input of a player who was showing the match time `seen_at_ms`, for [`Context::as_seen`]. As on a node, that time is
+    /// kept within the longest history.
+    ///
+    /// # Panics
+    /// As [`message`](Host::message), and when the match has no synced state.
+    pub fn message_seen(&mut self, from: Seat, seen_at_ms: u64, data: impl Into<Payload>) {
+        let oldest_ms = self.now_ms().saturating_sub(self.tables().history_ms());
+        self.input(from, 0, Some(seen_at_ms.clamp(oldest_ms, self.now_ms())), data.into());
+    }
+
+    fn input(&mut self, from: Seat, n: u32, seen_at_ms: Option<u64>, data: Payload) {
+        self.steps.push(Step::Message(from, n, seen_at_ms, data.clone()));
         assert!(self.ctx.host.seats.contains_key(&from), "nobody sits on seat {from}");
         assert!(!self.ctx.host.is_over, "the match has ended");
         self.ctx.host.check("the input", &data);
         self.ctx.input_number = n;
+        self.ctx.host.seen_at_ms = seen_at_ms;
         self.ctx.host.begin(0);
         self.game.message(&mut self.ctx, from, data);
         self.ctx.input_number = 0;
+        self.ctx.host.seen_at_ms = None;
         self.settle();
     }
 
@@ -452,6 +479,7 @@ impl<M: Match> Host<M> {
                     self.ticks += 1;
                     let elapsed_ms = u32::try_from(tick_ms - self.last_tick_ms).unwrap_or(u32::MAX);
                     self.last_tick_ms = tick_ms;
+                    self.ctx.sync();
                     self.game.tick(&mut self.ctx, elapsed_ms);
                 }
                 _ => break,
@@ -534,7 +562,9 @@ impl<M: Match> Host<M> {
             topic: "match.ending".to_owned(),
             data: serde_json::json!({ "reason": reason }).to_string(),
         };
+        self.ctx.sync();
         self.game.signal(&mut self.ctx, signal);
+        self.end_call();
         let Recorder {
             requests, follow_ups, ..
         } = &mut self.ctx.host;
@@ -596,7 +626,11 @@ impl<M: Match> Host<M> {
         };
         self.steps.push(Step::Load(saved.clone()));
         self.ctx.host.begin(0);
-        self.game = M::load(&mut self.ctx, &self.beginning.setup, saved)?;
+        let tables = std::mem::replace(&mut self.ctx.host.tables, Self::empty_tables());
+        self.game =
+            M::load(&mut self.ctx, &self.beginning.setup, saved).inspect_err(|_| self.ctx.host.tables = tables)?;
+        self.ctx.sync();
+        self.end_call();
         self.hear(Signal {
             topic: "match.resumed".to_owned(),
             data: r#"{"reason":"upgrade"}"#.to_owned(),
@@ -658,7 +692,7 @@ impl<M: Match> Host<M> {
                 let _ = self.admit(&name, role, data, from.as_deref());
             }
             Step::Leave(seat, reason) => self.leave(seat, reason),
-            Step::Message(from, n, data) => self.message_numbered(from, n, data),
+            Step::Message(from, n, seen_at_ms, data) => self.input(from, n, seen_at_ms, data),
             Step::Advance(ms) => self.advance(ms),
             Step::Receive(sender, data) => self.receive(&sender, data),
             Step::Answer(request, outcome) => self.answer(request, outcome),
@@ -687,6 +721,19 @@ impl<M: Match> Host<M> {
     /// Returns the match itself.
     pub fn game(&self) -> &M {
         &self.game
+    }
+
+    /// Returns the [synced state](crate::synced) as this seat's client has it after the last sync; in a ticking match, call
+    /// [`tick`](Host::tick) first. Maps are objects and lists are arrays. A hidden map or list is empty, and a hidden field is absent.
+    ///
+    /// # Panics
+    /// When the match has no synced state.
+    pub fn view(&self, seat: Seat) -> Value {
+        self.tables().view(seat)
+    }
+
+    fn tables(&self) -> &Tables {
+        self.ctx.host.tables.as_ref().expect(NOT_SYNCED)
     }
 
     /// Returns the milliseconds since the match started.
@@ -827,11 +874,30 @@ impl<M: Match> Host<M> {
 
     /// Plays what the last call brought about.
     fn settle(&mut self) {
+        self.end_call();
         while let Some((depth, follow_up)) = self.ctx.host.follow_ups.pop_front() {
             self.follow(depth, follow_up);
+            self.end_call();
         }
         if self.ctx.host.outcome.is_some() && !self.ctx.host.is_over {
             self.call_last("finished");
+        }
+    }
+
+    /// Syncs the match if it has a synced state, and the call is one that does.
+    fn end_call(&mut self) {
+        let is_due = std::mem::take(&mut self.ctx.is_sync_due);
+        let Recorder {
+            tables,
+            now_ms,
+            log,
+            seats,
+            ..
+        } = &mut self.ctx.host;
+        if let (Some(tables), Some(root)) = (tables, root_of::<M>()) {
+            let clients = seats.iter().filter(|(_, occupant)| occupant.role != Role::Bot);
+            let clients: Vec<Seat> = clients.map(|(seat, _)| *seat).collect();
+            tables.end_call(is_due, *now_ms, &clients, &|out| (root.pack)(&self.game, out), log);
         }
     }
 

@@ -4,10 +4,13 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::budget::{self, Meter, fail};
+use super::tables::Tables;
 use super::{EPOCH_MS, Output, Request};
 use crate::context::{Imports, Level, Place, SCAN_AFTER};
 use crate::manifest::{Codec, Manifest};
 use crate::payload::Payload;
+use crate::synced::syncer::NOT_SYNCED;
+use crate::synced::{RowKey, Seen};
 use crate::types::{Failure, LeaveReason, Role, Seat, To};
 
 /// Who sits where, as the node would know it.
@@ -52,6 +55,10 @@ pub(crate) struct Recorder {
     pub(super) is_over: bool,
     pub(super) log: Vec<(Level, String)>,
     pub(super) meter: Meter,
+    /// The synced state, if the match has one.
+    pub(super) tables: Option<Tables>,
+    /// The match time that the sender of the running input was showing.
+    pub(super) seen_at_ms: Option<u64>,
     /// Requests of the running call and what they carry.
     requested: (usize, usize),
 }
@@ -86,6 +93,8 @@ impl Recorder {
             is_over: false,
             log: Vec::new(),
             meter: Meter::default(),
+            tables: None,
+            seen_at_ms: None,
             requested: (0, 0),
         }
     }
@@ -475,6 +484,23 @@ impl Imports for Recorder {
     fn backfill_close(&mut self) {
         self.meter.charge(0);
         self.requests.push(Request::EndBackfill);
+    }
+
+    fn touch(&mut self, table: &str) {
+        self.tables.as_mut().expect(NOT_SYNCED).syncer.touch(table);
+    }
+
+    fn seen_at(&self) -> f64 {
+        self.meter.charge(0);
+        self.seen_at_ms.unwrap_or(self.now_ms) as f64
+    }
+
+    fn as_seen(&self, table: &str, key: RowKey<'_>) -> Option<Seen> {
+        self.meter.charge(0);
+        self.tables
+            .as_ref()
+            .expect(NOT_SYNCED)
+            .as_seen(table, key, self.seen_at())
     }
 }
 

@@ -8,15 +8,19 @@ use super::BadArgument;
 pub(super) const DIR: &str = ".rookery/sdk";
 
 macro_rules! sources {
-    ($($path:literal),*) => {
-        &[$(($path, include_str!(concat!("../../../../wasm-sdk/", $path)))),*]
+    ($from:literal to $to:literal: $($path:literal),*) => {
+        &[$((concat!($to, $path), include_str!(concat!("../../../../", $from, $path)))),*]
     };
 }
 
 const SOURCES: &[(&str, &str)] = sources!(
+    "wasm-sdk/" to "":
     "README.md",
+    "derive/src/attributes.rs",
+    "derive/src/lib.rs",
     "src/context.rs",
     "src/guest.rs",
+    "src/guest/tables.rs",
     "src/guide.rs",
     "src/heap.rs",
     "src/lib.rs",
@@ -26,16 +30,51 @@ const SOURCES: &[(&str, &str)] = sources!(
     "src/mock.rs",
     "src/mock/budget.rs",
     "src/mock/recorder.rs",
+    "src/mock/tables.rs",
     "src/mock/tests.rs",
     "src/payload.rs",
     "src/state.rs",
     "src/state/check.rs",
     "src/state/tests.rs",
+    "src/synced.rs",
+    "src/synced/layout.rs",
+    "src/synced/packer.rs",
+    "src/synced/parts.rs",
+    "src/synced/shape.rs",
+    "src/synced/syncer.rs",
+    "src/synced/viewer.rs",
     "src/types.rs",
-    "wit/match.wit"
+    "wit/match.wit",
+    "wit/state.wit"
+);
+
+/// The crate with the node's rules of synced state, for the mock host. The workspace has it in `state`, and so does [`DIR`].
+const STATE_SOURCES: &[(&str, &str)] = sources!(
+    "state/" to "state/":
+    "src/bits.rs",
+    "src/lib.rs",
+    "src/mirror.rs",
+    "src/pace.rs",
+    "src/replica.rs",
+    "src/replica/diff.rs",
+    "src/replica/history.rs",
+    "src/replica/put.rs",
+    "src/replica/snapshot.rs",
+    "src/rows.rs",
+    "src/schema.rs",
+    "src/schema/check.rs",
+    "src/schema/declared.rs",
+    "src/table.rs",
+    "src/values.rs",
+    "src/viewer.rs",
+    "src/viewer/grid.rs",
+    "src/viewer/sight.rs",
+    "src/wire.rs"
 );
 
 const MANIFEST: &str = include_str!("../../../../wasm-sdk/Cargo.toml");
+const DERIVE_MANIFEST: &str = include_str!("../../../../wasm-sdk/derive/Cargo.toml");
+const STATE_MANIFEST: &str = include_str!("../../../../state/Cargo.toml");
 /// Versions and editions are defined in the workspace's manifest.
 const WORKSPACE: &str = include_str!("../../../../Cargo.toml");
 
@@ -99,14 +138,17 @@ fn seen_from(dir: &Path, path: &Path) -> PathBuf {
 
 /// The SDK's files, by their paths in [`DIR`].
 pub(super) fn files() -> Vec<(&'static str, String)> {
-    let mut files: Vec<_> = SOURCES.iter().map(|(path, text)| (*path, (*text).to_owned())).collect();
-    files.push(("Cargo.toml", manifest()));
+    let sources = SOURCES.iter().chain(STATE_SOURCES);
+    let mut files: Vec<_> = sources.map(|(path, text)| (*path, (*text).to_owned())).collect();
+    files.push(("Cargo.toml", manifest(MANIFEST)));
+    files.push(("derive/Cargo.toml", manifest(DERIVE_MANIFEST)));
+    files.push(("state/Cargo.toml", manifest(STATE_MANIFEST)));
     files
 }
 
-/// The manifest. What it inherits from the workspace is written out.
-fn manifest() -> String {
-    let mut sdk: toml::Table = MANIFEST.parse().expect("the SDK's manifest is TOML");
+/// A crate's manifest. What it inherits from the workspace is written out.
+fn manifest(text: &str) -> String {
+    let mut sdk: toml::Table = text.parse().expect("the SDK's manifest is TOML");
     let workspace: toml::Table = WORKSPACE.parse().expect("the workspace's manifest is TOML");
     let inherited = |section: &str| workspace["workspace"][section].as_table().expect("a table");
     inherit(&mut sdk["package"], inherited("package"));
@@ -116,8 +158,9 @@ fn manifest() -> String {
             inherit(&mut target["dependencies"], inherited("dependencies"));
         }
     }
-    // Lints are only for work on the SDK itself.
+    // Lints and tests are only for work on the SDK itself.
     sdk.remove("lints");
+    sdk.remove("dev-dependencies");
     let head = "# The sources of rookery-sdk, written by `rookery new`. `rookery sdk` replaces all of them.\n\n";
     head.to_owned() + &toml::to_string(&sdk).expect("a manifest is TOML again")
 }
@@ -126,12 +169,31 @@ fn inherit(section: &mut toml::Value, workspace: &toml::Table) {
     let Some(section) = section.as_table_mut() else { return };
     for (key, value) in section.iter_mut() {
         if value.get("workspace").and_then(toml::Value::as_bool) == Some(true) {
+            let features = value.get("features").and_then(toml::Value::as_array).cloned();
             *value = workspace
                 .get(key)
                 .expect("the workspace has what its members inherit")
                 .clone();
+            add_features(value, features.unwrap_or_default());
         }
     }
+}
+
+/// Adds a member's own features to a dependency of the workspace.
+fn add_features(dependency: &mut toml::Value, features: Vec<toml::Value>) {
+    if features.is_empty() {
+        return;
+    }
+    let mut table = match dependency.clone() {
+        toml::Value::Table(table) => table,
+        version => toml::Table::from_iter([("version".to_owned(), version)]),
+    };
+    let inherited = table.get("features").and_then(toml::Value::as_array).cloned();
+    table.insert(
+        "features".to_owned(),
+        [inherited.unwrap_or_default(), features].concat().into(),
+    );
+    *dependency = table.into();
 }
 
 #[cfg(test)]
@@ -141,17 +203,20 @@ mod tests {
     #[test]
     fn every_source_of_the_sdk_is_written() {
         let sdk = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../wasm-sdk");
-        let mut written: Vec<_> = SOURCES.iter().map(|(path, _)| (*path).to_owned()).collect();
-        written.push("Cargo.toml".into());
+        let mut written: Vec<_> = files().iter().map(|(path, _)| (*path).to_owned()).collect();
         written.sort();
         let mut there = crate::new::tests::files_below(&sdk);
         there.retain(|path| !path.starts_with("tests/"));
+        let state = crate::new::tests::files_below(&sdk.join("../state"));
+        let state = state.iter().filter(|path| !path.contains("tests"));
+        there.extend(state.map(|path| format!("state/{path}")));
+        there.sort();
         assert_eq!(written, there);
     }
 
     #[test]
     fn the_written_manifest_inherits_nothing() {
-        let manifest = manifest();
+        let manifest = manifest(MANIFEST);
         assert!(!manifest.contains("workspace"), "{manifest}");
         let manifest: toml::Table = manifest.parse().unwrap();
         assert_eq!(manifest["package"]["name"].as_str(), Some("rookery-sdk"));
@@ -159,6 +224,8 @@ mod tests {
         assert!(manifest["dependencies"]["serde"].get("version").is_some());
         let guest = &manifest["target"]["cfg(target_arch = \"wasm32\")"]["dependencies"];
         assert!(guest["wit-bindgen"].get("version").is_some());
+        let features = guest["serde_json"]["features"].as_array().unwrap();
+        assert!(features.contains(&"float_roundtrip".into()), "{features:?}");
     }
 
     #[test]

@@ -86,7 +86,8 @@ fn lock(source: &Source) -> String {
     let is_named = |package: &str, name: &str| package.starts_with(&format!("name = \"{name}\"\n"));
     packages
         .filter(|package| {
-            package.contains("\nsource = ") || is_named(package, "rookery-sdk") || is_named(package, source.name)
+            let carried = ["rookery-sdk", "rookery-sdk-derive", "rookery-state", source.name];
+            package.contains("\nsource = ") || carried.iter().any(|name| is_named(package, name))
         })
         .fold(head, |lock, package| lock + "\n[[package]]\n" + package)
 }

@@ -57,7 +57,7 @@ fn a_new_crate_has_its_name_and_its_sdk_and_nothing_of_the_template_s() {
         let local = locked.iter().filter(|package| package.get("source").is_none());
         let local: Vec<_> = local.filter_map(|package| package["name"].as_str()).collect();
         assert!(
-            local.len() == 2 && local.contains(&"rookery-sdk") && local.contains(&"my-game"),
+            local == ["rookery-sdk", "rookery-sdk-derive", "rookery-state", "my-game"],
             "{local:?}"
         );
         assert!(

@@ -1,0 +1,221 @@
+//! Collects the rows of all tables in the format of docs/state-tables.md. It knows no types, and never fails: a value that does not
+//! fit is replaced, and noted as a fault.
+
+use std::mem;
+
+use super::shape::{Form, Size};
+
+/// The node's limits for all tables. One table stops just beyond them, so that the node notices and logs it.
+const ROWS_MAX: u32 = 65_536;
+const BYTES_MAX: usize = 1 << 20;
+
+/// The place of a value in the schema, and its form.
+#[derive(Debug, Clone, Copy)]
+pub struct At {
+    pub(super) table: usize,
+    pub(super) field: usize,
+    /// The number of the first table inside of the value.
+    pub(super) next: usize,
+    pub(super) form: Form,
+}
+
+impl At {
+    pub(super) const ROOT: At = At {
+        table: 0,
+        field: 0,
+        next: 1,
+        form: Form::Plain,
+    };
+
+    #[inline(always)]
+    pub(super) fn after(self, size: Size) -> At {
+        At {
+            field: self.field + size.fields,
+            next: self.next + size.tables,
+            ..self
+        }
+    }
+}
+
+/// The key of a row.
+#[derive(Debug, Clone, Copy)]
+pub enum RowKey<'a> {
+    None,
+    Word(u32),
+    Text(&'a str),
+    /// An integer of more than 32 bits.
+    Unfit,
+}
+
+/// A value that was replaced or left out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Fault {
+    pub(super) table: usize,
+    /// None for the key.
+    pub(super) field: Option<usize>,
+    pub(super) why: &'static str,
+}
+
+/// The rows of one table. The buffer is kept from one sync to the next.
+#[derive(Debug, Default)]
+struct Rows {
+    buffer: Vec<u8>,
+    len: usize,
+    count: u32,
+}
+
+/// The rows of all tables.
+#[derive(Debug, Default)]
+pub struct Packer {
+    /// The table that is being written. Its place in `tables` is empty meanwhile.
+    open: Rows,
+    tables: Vec<Rows>,
+    /// A bit for each table that is packed.
+    wanted: u64,
+    /// Each fault once, in the order of their discovery.
+    pub(super) faults: Vec<Fault>,
+}
+
+impl Packer {
+    /// Packs the wanted tables anew. `root` writes the root's row.
+    pub(super) fn fill(&mut self, tables: usize, wanted: u64, root: impl FnOnce(&mut Packer)) {
+        self.tables.resize_with(tables, Rows::default);
+        for rows in &mut self.tables {
+            (rows.len, rows.count) = (0, 0);
+            rows.put([0; 4]);
+        }
+        self.wanted = wanted;
+        mem::swap(&mut self.open, &mut self.tables[0]);
+        self.open.count = 1;
+        root(self);
+        mem::swap(&mut self.open, &mut self.tables[0]);
+    }
+
+    pub(super) fn rows(&mut self, table: usize) -> &[u8] {
+        let rows = &mut self.tables[table];
+        rows.buffer[..4].copy_from_slice(&rows.count.to_le_bytes());
+        &rows.buffer[..rows.len]
+    }
+
+    /// Writes rows of the table `at.next`, as children of the row that is being written.
+    #[inline]
+    pub(super) fn table<'a, T>(
+        &mut self,
+        at: At,
+        rows: impl Iterator<Item = (RowKey<'a>, T)>,
+        pack: impl Fn(T, &mut Packer, At),
+    ) {
+        let table = at.next;
+        if self.wanted >> table & 1 == 0 {
+            return;
+        }
+        let parent = self.open.count - 1;
+        let inside = At {
+            table,
+            field: 0,
+            next: table + 1,
+            form: at.form,
+        };
+        // The parent's rows wait in the place of this table, which nothing inside of it refers to.
+        mem::swap(&mut self.open, &mut self.tables[table]);
+        for (key, row) in rows {
+            if self.open.count > ROWS_MAX || self.open.len > BYTES_MAX {
+                break;
+            }
+            if let RowKey::Unfit = key {
+                self.note(
+                    table,
+                    None,
+                    "has a key outside of -2,147,483,648 to 2,147,483,647; that row is left out",
+                );
+                continue;
+            }
+            self.open.count += 1;
+            if at.table != 0 {
+                self.word(parent);
+            }
+            match key {
+                RowKey::Word(word) => self.word(word),
+                // The node leaves out a key that is too long, and says so.
+                RowKey::Text(text) => self.blob(&text.as_bytes()[..text.floor_char_boundary(1_024)]),
+                RowKey::None | RowKey::Unfit => {}
+            }
+            pack(row, self, inside);
+        }
+        mem::swap(&mut self.open, &mut self.tables[table]);
+    }
+
+    #[inline(always)]
+    pub fn word(&mut self, word: u32) {
+        self.open.put(word.to_le_bytes());
+    }
+
+    #[inline(always)]
+    pub(super) fn double(&mut self, value: f64) {
+        self.open.put(value.to_le_bytes());
+    }
+
+    pub(super) fn text(&mut self, at: At, text: &str) {
+        self.room(at, text.len())
+            .iter_mut()
+            .zip(text.as_bytes())
+            .for_each(|(to, from)| *to = *from);
+    }
+
+    /// Writes the length of a blob, and returns the room for its bytes.
+    pub(super) fn room(&mut self, at: At, mut len: usize) -> &mut [u8] {
+        if len > BYTES_MAX {
+            self.fault(at, "is longer than 1 MiB; clients get it empty");
+            len = 0;
+        }
+        self.word(len as u32);
+        self.open.extend(len)
+    }
+
+    fn blob(&mut self, bytes: &[u8]) {
+        self.word(bytes.len() as u32);
+        self.open.extend(bytes.len()).copy_from_slice(bytes);
+    }
+
+    #[cold]
+    pub(super) fn fault(&mut self, at: At, why: &'static str) {
+        self.note(at.table, Some(at.field), why);
+    }
+
+    #[cold]
+    fn note(&mut self, table: usize, field: Option<usize>, why: &'static str) {
+        if !self
+            .faults
+            .iter()
+            .any(|known| (known.table, known.field) == (table, field))
+        {
+            self.faults.push(Fault { table, field, why });
+        }
+    }
+}
+
+impl Rows {
+    /// Stores the bytes directly. `extend_from_slice` would call `memcpy` for each word in a module that is optimised for size.
+    #[inline(always)]
+    fn put<const N: usize>(&mut self, bytes: [u8; N]) {
+        if let Some(room) = self.extend(N).first_chunk_mut() {
+            *room = bytes;
+        }
+    }
+
+    #[inline(always)]
+    fn extend(&mut self, by: usize) -> &mut [u8] {
+        let start = self.len;
+        self.len += by;
+        if self.len > self.buffer.len() {
+            self.grow();
+        }
+        &mut self.buffer[start..self.len]
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn grow(&mut self) {
+        self.buffer.resize(self.len.next_power_of_two().max(64), 0);
+    }
+}

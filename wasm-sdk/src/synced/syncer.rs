@@ -1,0 +1,151 @@
+//! Decides when a match syncs and which tables it puts. The component and the mock host share it; each passes the rows on to its node.
+
+use std::ops::Index;
+
+use super::Synced;
+use super::layout::{Layout, joined};
+use super::packer::{At, Packer, RowKey};
+use super::shape::{Form, Shape};
+
+/// The most lines that one sync logs, because a call with too many fails. The rest follow later.
+const WARNINGS_MAX: usize = 4;
+
+/// The panic of a call that needs a synced state in a match without one.
+pub(crate) const NOT_SYNCED: &str = "the match has no synced state: name it in `export!(.., state = ..)`";
+
+/// The place of the synced state in a match of the type `M`. `export!` makes it.
+pub struct Root<M> {
+    pub shape: &'static Shape,
+    pub pack: fn(&M, &mut Packer),
+}
+
+/// Returns the shape of the state that `state` finds.
+pub const fn shape_of<M, S: Synced>(_state: fn(&M) -> &S) -> &'static Shape {
+    assert!(
+        matches!(S::SHAPE, Shape::Struct(_)),
+        "the synced state must be a struct with named fields"
+    );
+    assert!(
+        S::SHAPE.size(Form::Plain).tables < 64,
+        "the synced state has more than 64 tables: each map, list, optional struct and field with a rule is one"
+    );
+    const { &S::SHAPE }
+}
+
+/// Packs the root's row, and with it all tables.
+pub fn pack_root<S: Synced>(state: &S, out: &mut Packer) {
+    state.pack(out, At::ROOT);
+}
+
+/// The result of a sync, piece by piece.
+pub(crate) enum Packed<'a> {
+    Rows(u32, &'a [u8]),
+    Warning(&'a str),
+}
+
+/// The syncing of one match, from `start` or `load` on.
+#[derive(Debug)]
+pub(crate) struct Syncer {
+    layout: Layout,
+    packer: Packer,
+    is_ticking: bool,
+    /// A bit for each table that the next sync puts even if it is manual.
+    touched: u64,
+    /// The number of the packer's faults that are logged.
+    told: usize,
+}
+
+impl Syncer {
+    pub(crate) fn new(shape: &'static Shape, tick_hz: u32) -> Syncer {
+        Syncer {
+            layout: Layout::of(shape),
+            packer: Packer::default(),
+            is_ticking: tick_hz > 0,
+            touched: u64::MAX,
+            told: 0,
+        }
+    }
+
+    /// Ends a call. `is_due` says that it syncs even in a ticking match.
+    pub(crate) fn end_call(&mut self, is_due: bool, pack: &dyn Fn(&mut Packer), out: &mut dyn FnMut(Packed<'_>)) {
+        if self.is_ticking && !is_due {
+            return;
+        }
+        let tables = &self.layout.tables;
+        let touched = std::mem::take(&mut self.touched);
+        let mut wanted = 0u64;
+        for (number, table) in tables.iter().enumerate() {
+            let has_parent = table.parent.is_none_or(|parent| wanted >> parent & 1 == 1);
+            wanted |= u64::from(has_parent && (!table.how.is_manual || touched >> number & 1 == 1)) << number;
+        }
+        self.packer.fill(tables.len(), wanted, pack);
+        for number in (0..tables.len()).filter(|number| wanted >> number & 1 == 1) {
+            out(Packed::Rows(number as u32, self.packer.rows(number)));
+        }
+        for fault in self.packer.faults[self.told..].iter().take(WARNINGS_MAX) {
+            let table = &tables[fault.table];
+            let path = joined(
+                &joined("state", &[&table.name]),
+                fault.field.map_or(&[][..], |field| &table.columns[field].path),
+            );
+            out(Packed::Warning(&format!("{path} {}", fault.why)));
+            self.told += 1;
+        }
+    }
+
+    /// Has the next sync put a table, with the tables above it.
+    ///
+    /// # Panics
+    /// When there is no such table.
+    pub(crate) fn touch(&mut self, name: &str) {
+        let mut at = Some(self.find(name));
+        while let Some(number) = at {
+            self.touched |= 1 << number;
+            at = self.layout.tables[number].parent;
+        }
+    }
+
+    /// Looks a row up in the past. `past` gets the table's number and the key's bytes.
+    ///
+    /// # Panics
+    /// When there is no such table, or it has no history.
+    pub(crate) fn past(&self, name: &str, key: RowKey<'_>, past: impl FnOnce(u32, &[u8]) -> Vec<f64>) -> Option<Seen> {
+        let number = self.find(name);
+        let table = &self.layout.tables[number];
+        assert!(
+            table.how.history_ms.is_some(),
+            "`{name}` keeps no past: give it `#[sync(history = 500)]`"
+        );
+        let values = match key {
+            RowKey::Word(word) => past(number as u32, &word.to_le_bytes()),
+            RowKey::Text(text) => past(number as u32, text.as_bytes()),
+            RowKey::None | RowKey::Unfit => Vec::new(),
+        };
+        let smooth = table.columns.iter().filter(|column| column.how.is_smooth);
+        let fields: Vec<_> = smooth.map(|column| joined("", &column.path)).zip(values).collect();
+        (!fields.is_empty()).then_some(Seen { fields })
+    }
+
+    fn find(&self, name: &str) -> usize {
+        let found = self.layout.tables.iter().position(|table| table.name == name);
+        found.unwrap_or_else(|| panic!("the synced state has no table `{name}`"))
+    }
+}
+
+/// The smooth fields of a row as a player saw them: `seen["x"]`, or `seen["place.x"]` in a nested struct. Indexing panics for
+/// a field that is not smooth.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Seen {
+    fields: Vec<(String, f64)>,
+}
+
+impl Index<&str> for Seen {
+    type Output = f64;
+
+    fn index(&self, name: &str) -> &f64 {
+        let found = self.fields.iter().find(|(field, _)| field == name);
+        &found
+            .unwrap_or_else(|| panic!("the row has no smooth field `{name}`"))
+            .1
+    }
+}
