@@ -1,7 +1,6 @@
 //! Tag, 20 times a second: whoever is it runs after the others. Realtime, in MessagePack.
 //!
-//! A client sends an [`Input`]. It hears a [`Field`] as the published key `field` after each tick that changed it, and a [`Tagged`] for
-//! each tag. All of them are maps with these field names.
+//! A client sends an [`Input`]. It has a live copy of the [`Game`], without the fields that are skipped, and hears a [`Tagged`] for each tag.
 
 use std::collections::BTreeMap;
 
@@ -17,19 +16,24 @@ const REACH: f32 = 3.0;
 const REST_MS: u64 = 1_000;
 
 /// The whole match. A `BTreeMap` and not a `HashMap`: the order in which movers are looked at is part of the rules, and a match that
-/// is played again must come out the same.
-#[derive(Debug, Default, Serialize, Deserialize)]
+/// is played again must come out the same. Clients get what has changed after each tick.
+#[derive(Debug, Default, Synced, Serialize, Deserialize)]
 struct Game {
     movers: BTreeMap<Seat, Mover>,
     it: Option<Seat>,
+    #[sync(skip)]
     rest_until_ms: u64,
 }
 
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Synced, Serialize, Deserialize)]
 struct Mover {
+    /// Sent in sixteenths of a step, and interpolated by clients.
+    #[sync(fixed = 16, smooth)]
     x: f32,
+    #[sync(fixed = 16, smooth)]
     y: f32,
     /// Where to, at most 1 long.
+    #[sync(skip)]
     heading: (f32, f32),
     tags: u32,
 }
@@ -39,13 +43,6 @@ struct Mover {
 enum Input {
     /// A direction at most 1 long; 0 0 stops.
     Steer { x: f32, y: f32 },
-}
-
-/// What everybody sees.
-#[derive(Debug, Serialize, Deserialize)]
-struct Field {
-    it: Option<Seat>,
-    movers: Vec<(Seat, f32, f32)>,
 }
 
 /// What everybody hears of once.
@@ -84,7 +81,6 @@ impl Match for Game {
         };
         self.movers.insert(player.seat, mover);
         self.it.get_or_insert(player.seat);
-        self.publish(ctx);
         Ok(())
     }
 
@@ -96,7 +92,6 @@ impl Match for Game {
             let left: Vec<Seat> = self.movers.keys().copied().collect();
             self.it = ctx.random().pick(&left).copied();
         }
-        self.publish(ctx);
     }
 
     fn message(&mut self, _ctx: &mut Context, from: Seat, input: Payload) {
@@ -108,17 +103,11 @@ impl Match for Game {
 
     fn tick(&mut self, ctx: &mut Context, elapsed_ms: u32) {
         let seconds = elapsed_ms as f32 / 1_000.0;
-        let mut moved = false;
         for mover in self.movers.values_mut() {
-            moved |= mover.step(seconds);
+            mover.run(seconds);
         }
         if let Some(tagged) = self.tag(ctx.now_ms()) {
             ctx.send_msgpack(To::Everyone, &tagged);
-            moved = true;
-        }
-        // Nothing is said of a tick in which nothing happened.
-        if moved {
-            self.publish(ctx);
         }
     }
 }
@@ -133,12 +122,9 @@ impl Mover {
         }
     }
 
-    /// Goes on, and says whether it moved.
-    fn step(&mut self, seconds: f32) -> bool {
-        let was = (self.x, self.y);
+    fn run(&mut self, seconds: f32) {
         self.x = (self.x + self.heading.0 * STEPS_A_SECOND * seconds).clamp(0.0, SIDE);
         self.y = (self.y + self.heading.1 * STEPS_A_SECOND * seconds).clamp(0.0, SIDE);
-        was != (self.x, self.y)
     }
 
     fn is_near(&self, other: &Self) -> bool {
@@ -163,19 +149,9 @@ impl Game {
         }
         Some(Tagged { by, seat })
     }
-
-    /// A slow client skips to the newest field, and who joins or comes back gets the current one.
-    fn publish(&self, ctx: &mut Context) {
-        let movers = self.movers.iter().map(|(seat, mover)| (*seat, mover.x, mover.y));
-        let field = Field {
-            it: self.it,
-            movers: movers.collect(),
-        };
-        ctx.publish_msgpack("field", &field);
-    }
 }
 
-rookery_sdk::export!(Game);
+rookery_sdk::export!(Game, state = self);
 rookery_sdk::compact_heap!();
 
 #[cfg(test)]

@@ -17,10 +17,10 @@ fn steer(host: &mut mock::Host<Game>, seat: Seat, x: f32, y: f32) {
     host.message(seat, Payload::of_msgpack(&Input::Steer { x, y }));
 }
 
-fn place_of(host: &mock::Host<Game>, seat: Seat) -> (f32, f32) {
-    let field = host.published_msgpack::<Field>("field").unwrap();
-    let (_, x, y) = *field.movers.iter().find(|(mover, _, _)| *mover == seat).unwrap();
-    (x, y)
+/// Where a player's own client has it.
+fn place_of(host: &mock::Host<Game>, seat: Seat) -> (f64, f64) {
+    let mover = &host.view(seat)["movers"][seat.to_string()];
+    (mover["x"].as_f64().unwrap(), mover["y"].as_f64().unwrap())
 }
 
 #[test]
@@ -56,11 +56,11 @@ fn whoever_is_it_tags_by_touching_and_then_there_is_a_rest() {
 }
 
 #[test]
-fn a_tick_in_which_nothing_happens_says_nothing() {
-    let (mut host, _) = standing(&[(10.0, 10.0), (90.0, 90.0)]);
-    let before = host.publishes();
-    host.advance(1_000);
-    assert_eq!(host.publishes(), before);
+fn a_client_sees_places_and_tags_but_no_headings() {
+    let (mut host, seats) = standing(&[(12.5, 62.5)]);
+    host.tick();
+    let movers = json!({ seats[0].to_string(): { "x": 12.5, "y": 62.5, "tags": 0 } });
+    assert_eq!(host.view(seats[0]), json!({ "movers": movers, "it": seats[0] }));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Three in a row, for two players. Turn-based, in JSON.
 //!
-//! A client sends `{"cell": 0}` to `{"cell": 8}`. It hears the published key `board`, `{"cells": [seat or null; 9], "turn": seat or
-//! null}`, and, when the rules forbid what it sent, `{"error": why}` for itself alone. The outcome is `{"winner": seat or null, "why"}`.
+//! A client sends `{"cell": 0}` to `{"cell": 8}`. It has a live copy of the [`Game`]: its `cells` and whose `turn` it is.
+//! It hears, when the rules forbid what it sent, `{"error": why}` for itself alone. The outcome is `{"winner": seat or null, "why"}`.
 
 use rookery_sdk::prelude::*;
 use serde::{Deserialize, Serialize};
@@ -21,11 +21,12 @@ const ROWS: [[usize; 3]; 8] = [
     [2, 4, 6],
 ];
 
-/// The whole match. What serde can write, `serde_state!` saves and loads.
-#[derive(Debug, Default, Serialize, Deserialize)]
+/// The whole match. What serde can write, `serde_state!` saves and loads. Clients get what has changed after each call.
+#[derive(Debug, Default, Synced, Serialize, Deserialize)]
 struct Game {
     cells: [Option<Seat>; 9],
     /// The first one begins.
+    #[sync(skip)]
     players: Vec<Seat>,
     turn: Option<Seat>,
 }
@@ -34,13 +35,6 @@ struct Game {
 #[derive(Debug, Serialize, Deserialize)]
 struct Move {
     cell: usize,
-}
-
-/// What everybody sees.
-#[derive(Debug, Serialize)]
-struct Board<'a> {
-    cells: &'a [Option<Seat>; 9],
-    turn: Option<Seat>,
 }
 
 /// How it ended.
@@ -144,29 +138,16 @@ impl Game {
     fn give_turn(&mut self, ctx: &mut Context, seat: Seat) {
         self.turn = Some(seat);
         ctx.set_timer(TURN, TURN_MS);
-        self.publish(ctx);
     }
 
     fn finish(&mut self, ctx: &mut Context, winner: Option<Seat>, why: &'static str) {
         self.turn = None;
         ctx.cancel_timer(TURN);
-        self.publish(ctx);
         ctx.finish_json(&Outcome { winner, why });
-    }
-
-    /// A published value is state: who joins, watches or comes back gets the newest one without being asked for it.
-    fn publish(&self, ctx: &mut Context) {
-        ctx.publish_json(
-            "board",
-            &Board {
-                cells: &self.cells,
-                turn: self.turn,
-            },
-        );
     }
 }
 
-rookery_sdk::export!(Game);
+rookery_sdk::export!(Game, state = self);
 rookery_sdk::compact_heap!();
 
 #[cfg(test)]

@@ -34,17 +34,19 @@ fn a_full_board_is_a_draw() {
 #[test]
 fn what_the_rules_forbid_changes_nothing_and_only_its_sender_hears_of_it() {
     let (mut host, ana, ben) = two_players();
-    let before = host.published_json("board");
+    let before = host.view(ben);
     host.message(ben, json!({ "cell": 0 }));
     host.message(ana, json!({ "cell": 9 }));
     host.message(ana, json!("nonsense"));
-    assert_eq!(host.published_json("board"), before);
+    assert_eq!(host.view(ben), before);
     assert_eq!(host.heard_json(ben), [json!({ "error": "not_your_turn" })]);
     assert_eq!(
         host.heard_json(ana),
         [json!({ "error": "not_a_move" }), json!({ "error": "not_a_move" })]
     );
     host.message(ana, json!({ "cell": 0 }));
+    assert_eq!(host.view(ben)["cells"][0], json!(ana));
+    assert_eq!(host.view(ben)["turn"], json!(ben));
     host.message(ben, json!({ "cell": 0 }));
     assert_eq!(host.heard_json(ben).last(), Some(&json!({ "error": "taken" })));
 }

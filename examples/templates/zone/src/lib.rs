@@ -1,7 +1,7 @@
 //! A place of a world: people come, talk, and walk on to the next place, which may be on another machine. Zones, in JSON.
 //!
-//! A client sends `{"say": text}` or `{"go": zone}`. It hears the published key `place`, `{"zone", "exits", "people": [name]}`, and
-//! `{"said": text, "by": name}`, `{"steps": count}` (its own: how far it has walked in its life), `{"error": why}`.
+//! A client sends `{"say": text}` or `{"go": zone}`. It has a live copy of the [`Game`]: the `zone`, its `exits` and its `people`,
+//! each with a `name`, and the client's own with its `steps`. It hears `{"said": text, "by": name}` and `{"error": why}`.
 //!
 //! Every zone of the world is a match of this module. Its name says which one it is (`world/mill` is the mill), its parameters say
 //! where its exits lead: `{"exits": ["square"]}`. README.md has the node's configuration for a world of two.
@@ -28,22 +28,27 @@ struct Params {
 }
 
 /// The whole zone. It is `Stored`: what serde writes of it survives a restart of all nodes.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Synced, Serialize, Deserialize)]
 struct Game {
+    #[sync(skip)]
     world: String,
     zone: String,
     exits: Vec<String>,
     people: BTreeMap<Seat, Person>,
     /// What the requests that are still to be answered were for.
+    #[sync(skip)]
     requests: BTreeMap<u32, Purpose>,
+    #[sync(skip)]
     next_request: u32,
 }
 
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Synced, Serialize, Deserialize)]
 struct Person {
+    #[sync(skip)]
     player_id: String,
     name: String,
-    /// None until the store has answered.
+    /// How far they have walked in their life, which only they see. None until the store has answered.
+    #[sync(owner)]
     steps: Option<u32>,
 }
 
@@ -109,8 +114,6 @@ impl Match for Game {
             let request = self.request(Purpose::Recall(player.seat));
             ctx.storage_of(&player.id, COLLECTION).read(request, KEY);
         }
-        self.tell_steps(ctx, player.seat);
-        self.publish(ctx);
         Ok(())
     }
 
@@ -124,7 +127,6 @@ impl Match for Game {
             ctx.storage_of(&person.player_id, COLLECTION)
                 .write_json(request, KEY, &steps, If::Any);
         }
-        self.publish(ctx);
     }
 
     fn message(&mut self, ctx: &mut Context, from: Seat, input: Payload) {
@@ -142,7 +144,6 @@ impl Match for Game {
                 let steps = entries.first().and_then(|entry| entry.data.json().ok());
                 if let Some(person) = self.people.get_mut(&seat) {
                     person.steps = Some(steps.unwrap_or(0));
-                    self.tell_steps(ctx, seat);
                 }
             }
             // Nothing is written over what could not be read: the steps stay unknown, and are not stored.
@@ -151,11 +152,6 @@ impl Match for Game {
             }
             (Some(Purpose::Remember) | None, Ok(_)) => {}
         }
-    }
-
-    /// Said lines are gone for who missed them; what is now can be shown again. The published place follows by itself.
-    fn resync(&mut self, ctx: &mut Context, seat: Seat) {
-        self.tell_steps(ctx, seat);
     }
 }
 
@@ -185,21 +181,9 @@ impl Game {
         self.requests.insert(self.next_request, purpose);
         self.next_request
     }
-
-    fn tell_steps(&self, ctx: &mut Context, seat: Seat) {
-        if let Some(steps) = self.people.get(&seat).and_then(|person| person.steps) {
-            ctx.send_json(seat, &json!({ "steps": steps }));
-        }
-    }
-
-    fn publish(&self, ctx: &mut Context) {
-        let people: Vec<&str> = self.people.values().map(|person| person.name.as_str()).collect();
-        let place = json!({ "zone": self.zone, "exits": self.exits, "people": people });
-        ctx.publish_json("place", &place);
-    }
 }
 
-rookery_sdk::export!(Game);
+rookery_sdk::export!(Game, state = self);
 rookery_sdk::compact_heap!();
 
 #[cfg(test)]

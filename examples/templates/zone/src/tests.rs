@@ -26,12 +26,14 @@ fn visitor(host: &mut mock::Host<Game>, name: &str, steps: u32) -> Seat {
 }
 
 #[test]
-fn a_zone_knows_its_name_and_shows_who_is_there() {
+fn a_client_sees_the_zone_who_is_there_and_only_its_own_steps() {
     let mut host = square();
-    host.join("ana").unwrap();
-    host.join("ben").unwrap();
-    let place = json!({ "zone": "square", "exits": ["mill"], "people": ["ana", "ben"] });
-    assert_eq!(host.published_json("place"), Some(place));
+    let (ana, ben) = (visitor(&mut host, "ana", 3), visitor(&mut host, "ben", 8));
+    let people = json!({ ana.to_string(): { "name": "ana", "steps": 3 }, ben.to_string(): { "name": "ben" } });
+    assert_eq!(
+        host.view(ana),
+        json!({ "zone": "square", "exits": ["mill"], "people": people })
+    );
 }
 
 #[test]
@@ -70,7 +72,7 @@ fn who_could_not_be_taken_in_comes_back_with_everything() {
     let ana = visitor(&mut host, "ana", 41);
     host.message(ana, json!({ "go": "mill" }));
     let back = host.turn_back("ana", "01MOCKMATCH", json!({ "steps": 42 }));
-    assert_eq!(host.heard_json(back), [json!({ "steps": 42 })]);
+    assert_eq!(host.view(back)["people"][back.to_string()]["steps"], 42);
 }
 
 #[test]
