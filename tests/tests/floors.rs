@@ -97,10 +97,10 @@ fn an_edit_of_the_server_does_not_rebuild_the_cluster_tests() {
 #[test]
 fn every_crate_is_tested_with_the_same_features() {
     let unified = dependencies("tests/features", "dependencies");
-    // The SDK's manifest is copied into users' crates, so it cannot name a crate of this workspace.
+    // The SDK's manifests are copied into users' crates, so they cannot name a crate of this workspace.
     for member in members()
         .iter()
-        .filter(|member| !["wasm-sdk", "tests/features"].contains(&member.as_str()))
+        .filter(|member| !["wasm-sdk", "wasm-sdk/derive", "tests/features"].contains(&member.as_str()))
     {
         let for_tests = dependencies(member, "dev-dependencies");
         assert!(

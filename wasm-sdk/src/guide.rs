@@ -3,8 +3,8 @@
 //!
 //! # Turn-based, in JSON
 //!
-//! Two players take one to three stones in turn, and the player who takes the last one wins. The state is published, so
-//! spectators and reconnecting players get it automatically. A timer limits each turn.
+//! Two players take one to three stones in turn, and the player who takes the last one wins. The state is [synced](crate::synced), so
+//! every client has a live copy of it, also after it reconnects. A timer limits each turn.
 //!
 //! ```
 //! use rookery_sdk::prelude::*;
@@ -12,7 +12,7 @@
 //!
 //! const TURN: u32 = 1;
 //!
-//! #[derive(Serialize, Deserialize)]
+//! #[derive(Synced, Serialize, Deserialize)]
 //! struct Stones {
 //!     left: u32,
 //!     players: Vec<Seat>,
@@ -77,11 +77,10 @@
 //! impl Stones {
 //!     fn begin_turn(&self, ctx: &mut Context) {
 //!         ctx.set_timer(TURN, 20_000);
-//!         ctx.publish_json("stones", &json!({ "left": self.left, "turn": self.players[self.turn] }));
 //!     }
 //! }
 //!
-//! rookery_sdk::export!(Stones);
+//! rookery_sdk::export!(Stones, state = self);
 //!
 //! // The test fixes the random result: 10 + 0 stones.
 //! let mut host = mock::Host::<Stones>::builder().random([0]).start().unwrap();
@@ -89,7 +88,7 @@
 //! host.message(ben, json!({ "take": 1 }));
 //! assert!(host.heard_json(ben)[0]["error"].is_string());
 //! host.message(ana, json!({ "take": 3 }));
-//! assert_eq!(host.published_json("stones"), Some(json!({ "left": 7, "turn": ben })));
+//! assert_eq!(host.view(ben), json!({ "left": 7, "players": [ana, ben], "turn": 1 }));
 //! host.save_and_load().unwrap();
 //! host.advance(20_000);
 //! assert_eq!(host.outcome_json(), Some(json!({ "winner": ana })), "ben was too slow");
@@ -97,7 +96,7 @@
 //!
 //! # Realtime, in MessagePack
 //!
-//! Balls on a line, ten times a second. Typed messages travel as MessagePack, and the state too: this module has no JSON in it. All
+//! Balls on a line, ten times a second. Typed messages travel as MessagePack, and the saved state too: this module has no JSON in it. All
 //! time comes from the context, and everything that is iterated over is in a `BTreeMap`, so that a replay is deterministic.
 //!
 //! ```
@@ -111,13 +110,16 @@
 //!     Push { speed: f32 },
 //! }
 //!
-//! #[derive(Debug, PartialEq, Serialize, Deserialize)]
+//! #[derive(Synced, Serialize, Deserialize)]
 //! struct Ball {
+//!     // Sent in hundredths, and interpolated by clients.
+//!     #[sync(fixed = 100, smooth)]
 //!     at: f32,
+//!     #[sync(skip)]
 //!     speed: f32,
 //! }
 //!
-//! #[derive(Serialize, Deserialize)]
+//! #[derive(Synced, Serialize, Deserialize)]
 //! struct Line {
 //!     balls: BTreeMap<Seat, Ball>,
 //! }
@@ -149,24 +151,21 @@
 //!         }
 //!     }
 //!
-//!     fn tick(&mut self, ctx: &mut Context, elapsed_ms: u32) {
+//!     fn tick(&mut self, _ctx: &mut Context, elapsed_ms: u32) {
 //!         for ball in self.balls.values_mut() {
 //!             ball.at += ball.speed * elapsed_ms as f32 / 1_000.0;
 //!         }
-//!         // Published as state: a slow client skips to the newest value.
-//!         ctx.publish_msgpack("balls", &self.balls);
 //!     }
 //! }
 //!
-//! rookery_sdk::export!(Line);
+//! rookery_sdk::export!(Line, state = self);
 //!
 //! let mut host = mock::Host::<Line>::start(json!(null)).unwrap();
 //! let ana = host.join("ana").unwrap();
 //! host.message(ana, Payload::of_msgpack(&Input::Push { speed: 5.0 }));
 //! host.message(ana, *b"nonsense");
 //! host.advance(500);
-//! let balls: BTreeMap<Seat, Ball> = host.published_msgpack("balls").unwrap();
-//! assert_eq!(balls[&ana], Ball { at: 2.5, speed: 5.0 });
+//! assert_eq!(host.view(ana)["balls"][ana.to_string()], json!({ "at": 2.5 }));
 //! ```
 //!
 //! # Zones of a world

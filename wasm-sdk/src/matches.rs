@@ -68,8 +68,8 @@ pub trait Match: Sized + 'static {
         let _ = (ctx, signal);
     }
 
-    /// Called when a seat has missed outputs that are no longer kept: send it the full view. The node resends published
-    /// values itself.
+    /// Called when a seat has missed outputs that are no longer kept: send it the full view. The node resends synced state
+    /// and published values itself.
     fn resync(&mut self, ctx: &mut Context, seat: Seat) {
         let _ = (ctx, seat);
     }
@@ -96,8 +96,7 @@ pub trait Match: Sized + 'static {
 /// otherwise use `serde_state!(msgpack)` or write the two methods yourself. That form also makes a MessagePack module
 /// smaller. A state that would not load as it is makes `save` panic with the path.
 ///
-/// This is not a derive macro, because both methods belong in the one `impl Match` block, and a derive would need a
-/// crate of its own that compiles before everything else.
+/// This is not a derive macro, because both methods belong in the one `impl Match` block.
 ///
 /// Give a new field a default, so that old states still load:
 ///

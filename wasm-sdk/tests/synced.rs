@@ -68,8 +68,11 @@ mod types {
         RedHearts,
     }
 
-    #[derive(Synced, Serialize, Deserialize, Default)]
+    #[derive(Synced, Serialize, Deserialize, Default, PartialEq, Eq, PartialOrd, Ord)]
     struct Id(u16);
+
+    #[derive(Synced, Serialize, Deserialize, Default)]
+    struct Metres(f32);
 
     #[derive(Synced, Serialize, Deserialize, Default)]
     struct Pair<T> {
@@ -102,6 +105,8 @@ mod types {
         others: (VecDeque<i8>, BTreeSet<String>),
         by_int: BTreeMap<i64, BTreeMap<String, Vec<Id>>>,
         by_suit: BTreeMap<Suit, u8>,
+        #[sync(fixed = 2)]
+        by_id: BTreeMap<Id, Metres>,
         r#type: u8,
     }
 
@@ -115,7 +120,7 @@ mod types {
             "bytes": [[1, 2, 3], [4, 5], [[6], []]], "none": [null, null, null, null], "some": [9, 2], "id": 4,
             "nested": { "left": { "left": 1, "rest": [2] }, "rest": [{ "left": 3, "rest": [4, 5] }, { "left": 6, "rest": [7] }] },
             "maybe": { "left": true, "rest": [false] }, "grid": [[null, 1], [2, null]], "others": [[-1], ["a", "b"]],
-            "byInt": { "-5": { "a": [1], "b": [2, 3] }, "6": { "a": [4] } }, "bySuit": { "clubs": 1, "red_hearts": 2 }, "type": 3,
+            "byInt": { "-5": { "a": [1], "b": [2, 3] }, "6": { "a": [4] } }, "bySuit": { "clubs": 1, "red_hearts": 2 }, "byId": { "8": 1.5 }, "type": 3,
         });
         let host = with::<Game>(state.clone());
         (state["wide"], state["some"][0]) = (json!([-(2f64.powi(52)), 2f64.powi(40)]), json!(9.0));

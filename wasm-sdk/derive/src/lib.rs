@@ -89,6 +89,18 @@ fn of_struct(input: &DeriveInput, data: &DataStruct, names: &Names) -> Result<To
     };
     let name = &input.ident;
     let (parameters, arguments, bounds) = input.generics.split_for_impl();
+    // The bound has a lifetime only so that the compiler accepts it when it does not hold.
+    let key = transparent.filter(|_| input.generics.params.is_empty()).map(|ty| {
+        quote! {
+            #[automatically_derived]
+            impl ::rookery_sdk::synced::Key for #name where for<'any> #ty: ::rookery_sdk::synced::Key {
+                const KIND: ::rookery_sdk::synced::KeyKind = <#ty as ::rookery_sdk::synced::Key>::KIND;
+                fn key(&self) -> ::rookery_sdk::synced::RowKey<'_> {
+                    <#ty as ::rookery_sdk::synced::Key>::key(&self.0)
+                }
+            }
+        }
+    });
     // An associated constant is evaluated only where it is used.
     let check = input
         .generics
@@ -97,6 +109,7 @@ fn of_struct(input: &DeriveInput, data: &DataStruct, names: &Names) -> Result<To
         .then(|| quote!(const _: ::rookery_sdk::synced::Shape = <#name as ::rookery_sdk::synced::Part>::SHAPE;));
     Ok(quote! {
         #check
+        #key
         #[automatically_derived]
         impl #parameters ::rookery_sdk::synced::Part for #name #arguments #bounds {
             #body

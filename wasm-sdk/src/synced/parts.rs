@@ -34,7 +34,8 @@ pub trait Part {
     }
 }
 
-/// A key of a synced map: a [`Seat`], an integer, text, or an enum with `#[derive(Synced)]`, which clients get as text.
+/// A key of a synced map: a [`Seat`], an integer or text. `#[derive(Synced)]` makes a key of a struct around one of them, and of an
+/// enum, which clients get as text.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be the key of a synced map",
     note = "a key is a `Seat`, an integer, a `String`, or an enum with `#[derive(Synced)]`"
