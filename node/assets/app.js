@@ -11,7 +11,8 @@ import { Painter } from "./app/painter.js";
 import { Scores } from "./app/scores.js";
 import { measured, stand } from "./app/stand.js";
 import { Visit } from "./app/visit.js";
-import { dash, plumage, readEvent, readWorld, steer, Timeline } from "./app/world.js";
+import { dash, plumage, readEvent, steer } from "./app/world.js";
+import { sync } from "/state.js";
 
 const MODULE = "arena";
 const REPORT_EVERY_MS = 200;
@@ -32,7 +33,6 @@ const visit = new Visit({
   onRefused: refused,
   playing,
 });
-const timeline = new Timeline();
 const painter = new Painter(find("arena"));
 const lobby = new Lobby(find("lobby"), visit.game);
 const duel = new Duel(find("duel"), visit.game);
@@ -44,9 +44,11 @@ const cluster = new Cluster(
 
 // Who ran the match as far as the cluster said: when it is lost nobody does any more, and people want to know who did.
 let owner = null;
+// The synced state of the match, or of the last one.
+let world = null;
 let hue = null;
 let steered = false;
-let reportedAt = 0;
+let reporting = null;
 let heardAt = 0;
 let isProbing = false;
 
@@ -87,10 +89,11 @@ function refused(error) {
 }
 
 function seated(match) {
-  timeline.clear();
+  world = null;
   painter.clear();
   match.on("data", (bytes) => happened(readEvent(bytes)));
-  match.state.on("change", (key, bytes, at) => key === "w" && bytes && see(readWorld(bytes), at));
+  // A match that is over before its first view says so by "over".
+  sync(match).then(watch, (error) => match.isOver || console.warn(error));
   match.on("waiting", (why) => (why === null ? heard() : waiting(why)));
   match.on("reset", sit);
   match.on("over", over);
@@ -132,20 +135,26 @@ function happened(event) {
   if (event?.kind === "bumped") for (const one of [event.a, event.b]) painter.ring(one, heardAt, true);
 }
 
-function see(world, at) {
+function watch(synced) {
+  world = synced;
+  world.subscribe(see);
+  see();
+}
+
+function see() {
   heard();
-  if (!world) return;
-  timeline.push(at, heardAt, world);
   cluster.pulse("in", heardAt);
-  if (heardAt - reportedAt < REPORT_EVERY_MS) return;
-  reportedAt = heardAt;
-  report(world);
+  // The last change before a rest must be reported too.
+  reporting ??= setTimeout(() => {
+    reporting = null;
+    if (visit.match && world) report(world.state.movers);
+  }, REPORT_EVERY_MS);
 }
 
 /** The slow view of the world: scores, and the attributes that tests read. */
-function report(world) {
+function report(movers) {
   const { players: names, seat } = visit.match;
-  const players = [...world.movers].map(([id, mover]) => ({
+  const players = [...movers].map(([id, mover]) => ({
     seat: id,
     name: names.get(id)?.name ?? `Seat ${id}`,
     bot: mover.bot,
@@ -155,9 +164,9 @@ function report(world) {
   }));
   scores.show(players);
   body.dataset.players = players.length;
-  body.dataset.positions = JSON.stringify(Object.fromEntries([...world.movers].map(([id, { x, y }]) => [id, [x, y]])));
-  body.dataset.hues = JSON.stringify(Object.fromEntries([...world.movers].map(([id, { hue: one }]) => [id, one])));
-  const mine = world.movers.get(seat);
+  body.dataset.positions = JSON.stringify(Object.fromEntries([...movers].map(([id, { x, y }]) => [id, [x, y]])));
+  body.dataset.hues = JSON.stringify(Object.fromEntries([...movers].map(([id, { hue: one }]) => [id, one])));
+  const mine = movers.get(seat);
   if (mine && hue === null) choose(mine.hue);
 }
 
@@ -254,7 +263,7 @@ function palette() {
 }
 
 function frame(now) {
-  painter.draw(timeline.sample(now), now, { seat: visit.match?.seat, names: labels(), stick: controls.stick });
+  painter.draw(world?.at(now), now, { seat: visit.match?.seat, names: labels(), stick: controls.stick });
   cluster.frame(now);
   requestAnimationFrame(frame);
 }

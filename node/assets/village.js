@@ -8,6 +8,7 @@ import { Lobby } from "./app/lobby.js";
 import { stand } from "./app/stand.js";
 import { pause, Visit } from "./app/visit.js";
 import { Zones } from "./app/zones.js";
+import { sync } from "/state.js";
 
 const WORLD = "village";
 const LINES_MAX = 200;
@@ -29,14 +30,14 @@ const zones = new Zones(find("map"));
 const cluster = new Cluster(
   { card: document.querySelector(".cluster"), picture: find("picture"), route: find("route"), age: find("cluster-age"), second: find("second") },
   (view) => {
-    zones.show(view, WORLD, sight.zone);
+    zones.show(view, WORLD, shownZone);
     body.dataset.owner = cluster.owner ?? "";
   },
   "zone",
 );
 
-// What the zone last showed of itself.
-let sight = {};
+// The zone that the page showed last.
+let shownZone;
 
 /** Hears what is said to the whole world. */
 async function listen() {
@@ -61,10 +62,8 @@ function seated(match) {
     heard();
     write(event, line);
   });
-  match.state.on("change", (key, view) => {
-    heard();
-    if (key === "view") show(view);
-  });
+  // A zone that is gone before its first view says so by "over".
+  sync(match).then(watch, (error) => match.isOver || console.warn(error));
   match.on("moved", sit);
   match.on("reset", () => {
     sit();
@@ -80,6 +79,15 @@ function seated(match) {
     visit.seek();
   });
   sit();
+}
+
+/** Follows the state, also into other zones. */
+function watch(world) {
+  world.subscribe(() => {
+    heard();
+    show(world.state);
+  });
+  show(world.state);
 }
 
 /** The player is in this zone now. */
@@ -98,22 +106,27 @@ function heard() {
   if (body.dataset.state === "waiting") playing();
 }
 
-function show(view) {
-  if (!view) return;
-  const moved = view.zone !== sight.zone;
-  sight = view;
-  find("title").textContent = view.title;
-  find("where").textContent = `zone ${view.zone}`;
-  find("text").textContent = view.text;
-  find("present").textContent = [...view.actors, ...view.people].length ? `Here: ${[...view.actors, ...view.people].join(", ")}.` : "Nobody else is here.";
-  find("exits").replaceChildren(...view.exits.map((exit) => button(exit.go, `go ${exit.go}`, exit.zone ? `to ${exit.to}, in the zone ${exit.zone}` : `to ${exit.to}`, exit.zone ? "road" : "")));
+/** Shows the player's room. The state has no other, and nobody else's hands. */
+function show({ zone, rooms, floors, people, actors, cast, catalogue, in_village: inVillage }) {
+  const me = people.get(visit.match?.seat);
+  const room = rooms.get(me?.room);
+  if (!room) return;
+  const others = [...people.values()].filter((one) => one !== me).map((one) => one.name);
+  const present = [...[...actors.keys()].map((id) => cast.get(id)), ...others];
+  const nameOf = (item) => catalogue.get(item)?.name ?? `a plain ${item}`;
+  find("title").textContent = room.title;
+  find("where").textContent = `zone ${zone}`;
+  find("text").textContent = room.text;
+  find("present").textContent = present.length ? `Here: ${present.join(", ")}.` : "Nobody else is here.";
+  find("exits").replaceChildren(...room.exits.map((exit) => button(exit.go, `go ${exit.go}`, exit.zone ? `to ${exit.to}, in the zone ${exit.zone}` : `to ${exit.to}`, exit.zone ? "road" : "")));
   find("things").replaceChildren(
-    ...view.items.map((item) => button(`take ${item.name}`, `get ${item.id}`, `Take ${item.name}`, "thing")),
-    ...view.carried.map((item) => button(`drop ${item.name}`, `drop ${item.id}`, `Put down ${item.name}`, "thing mine")),
+    ...(floors.get(me.room) ?? []).map((item) => button(`take ${nameOf(item)}`, `get ${item}`, `Take ${nameOf(item)}`, "thing")),
+    ...me.carried.map((item) => button(`drop ${nameOf(item)}`, `drop ${item}`, `Put down ${nameOf(item)}`, "thing mine")),
   );
-  find("in-village").textContent = `${view.in_village} ${view.in_village === 1 ? "player" : "players"}`;
-  Object.assign(body.dataset, { zone: view.zone, room: view.room, people: JSON.stringify(view.people), carried: JSON.stringify(view.carried.map((item) => item.id)), inVillage: view.in_village });
-  if (moved) zones.move(view.zone);
+  find("in-village").textContent = `${inVillage} ${inVillage === 1 ? "player" : "players"}`;
+  Object.assign(body.dataset, { zone, room: me.room, people: JSON.stringify(others), carried: JSON.stringify(me.carried), inVillage });
+  if (zone !== shownZone) zones.move(zone);
+  shownZone = zone;
 }
 
 function button(label, line, title, kind) {

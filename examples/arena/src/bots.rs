@@ -14,7 +14,7 @@ const BOT_PACE: f32 = 0.78;
 /// Lets every bot whose last decision is over decide again.
 pub(crate) fn think(world: &mut World, now_ms: u64, random: &mut Random<'_>) {
     let leader = leader(world);
-    let pellets = world.pellets().to_vec();
+    let pellets = world.pellets();
     let mut dashing: Vec<Seat> = Vec::new();
     for bot in world
         .movers_mut()

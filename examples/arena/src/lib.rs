@@ -1,5 +1,5 @@
-//! An endless arena, 20 times a second: movers chase pellets, and bots keep a lonely player company. Realtime, in bytes of its
-//! own; all numbers little-endian (README.md beside this crate says the same for authors of clients).
+//! An endless arena, 20 times a second: movers chase pellets, and bots keep a lonely player company. Inputs and events are bytes of its
+//! own, with numbers little-endian (README.md beside this crate says the same for authors of clients).
 //!
 //! Client to match, byte 0 says what:
 //! - `1` steer: `i8 dx, i8 dy`, a direction of length 127 (shorter is slower, 0 0 stops),
@@ -7,11 +7,10 @@
 //! - `3` colour: `u8 hue`.
 //!
 //! Match to client:
-//! - published key `w`, the whole world: `u8 version = 1, u16 width, u16 height, u8 count`, then for each mover
-//!   `u32 seat, u16 x, u16 y, u8 hue, u8 flags (1 bot, 2 dashing), u16 score`, then `u8 pellets` and for each `u16 x, u16 y`;
+//! - the [`World`] as synced state;
 //! - sent: `1, u32 seat, u16 score` (a mover has taken a pellet), `2, u32 a, u32 b` (two movers have bumped into each other).
 //!
-//! The rules are in `world.rs`, the bots in `bots.rs`; here is the server's side: seats, bytes, and when to publish.
+//! The rules are in `world.rs`, the bots in `bots.rs`; here is the server's side: seats and bytes.
 
 mod bots;
 mod world;
@@ -23,8 +22,6 @@ use world::{Happening, World};
 /// Below this many movers the match plays some itself.
 const MOVERS_MIN: usize = 4;
 const BOT_NAMES: [&str; MOVERS_MIN] = ["Rook", "Jackdaw", "Magpie", "Crow"];
-/// The version of the published world.
-const WORLD_VERSION: u8 = 1;
 
 struct Arena {
     world: World,
@@ -53,7 +50,6 @@ impl Match for Arena {
         let mut arena = Self { world: World::new() };
         arena.world.scatter(&mut ctx.random());
         arena.keep_company(ctx);
-        arena.publish(ctx);
         Ok(arena)
     }
 
@@ -61,7 +57,6 @@ impl Match for Arena {
         if player.role == Role::Player {
             self.world.enter(player.seat, false, &mut ctx.random());
             self.keep_company(ctx);
-            self.publish(ctx);
         }
         Ok(())
     }
@@ -69,7 +64,6 @@ impl Match for Arena {
     fn leave(&mut self, ctx: &mut Context, seat: Seat, _reason: LeaveReason) {
         if self.world.exit(seat) {
             self.keep_company(ctx);
-            self.publish(ctx);
         }
     }
 
@@ -87,18 +81,10 @@ impl Match for Arena {
         let now_ms = ctx.now_ms();
         bots::think(&mut self.world, now_ms, &mut ctx.random());
         let mut happenings = Vec::new();
-        let moved = self.world.step(now_ms, elapsed_ms, &mut ctx.random(), &mut happenings);
+        self.world.step(now_ms, elapsed_ms, &mut ctx.random(), &mut happenings);
         for happening in happenings {
             ctx.send(To::Everyone, &encode_happening(happening));
         }
-        if moved {
-            self.publish(ctx);
-        }
-    }
-
-    /// The whole view is one published value; said again, it overtakes whatever was missed.
-    fn resync(&mut self, ctx: &mut Context, _seat: Seat) {
-        self.publish(ctx);
     }
 }
 
@@ -126,10 +112,6 @@ impl Arena {
             ctx.kick(bot, "a player has come");
         }
     }
-
-    fn publish(&self, ctx: &mut Context) {
-        ctx.publish("w", &encode_world(&self.world));
-    }
 }
 
 impl Input {
@@ -144,32 +126,6 @@ impl Input {
             _ => None,
         }
     }
-}
-
-/// Counts fit a byte: at most 32 seats, and as many pellets as `world` has places for.
-fn encode_world(world: &World) -> Vec<u8> {
-    let (movers, pellets) = (world.movers(), world.pellets());
-    let mut bytes = Vec::with_capacity(7 + 14 * movers.len() + 4 * pellets.len());
-    bytes.push(WORLD_VERSION);
-    bytes.extend_from_slice(&world::WIDTH.to_le_bytes());
-    bytes.extend_from_slice(&world::HEIGHT.to_le_bytes());
-    bytes.push(u8::try_from(movers.len()).unwrap_or(u8::MAX));
-    for mover in movers.take(usize::from(u8::MAX)) {
-        let (x, y) = mover.place.rounded();
-        bytes.extend_from_slice(&mover.seat.0.to_le_bytes());
-        bytes.extend_from_slice(&x.to_le_bytes());
-        bytes.extend_from_slice(&y.to_le_bytes());
-        bytes.push(mover.hue);
-        bytes.push(u8::from(mover.is_bot) | u8::from(mover.is_dashing()) << 1);
-        bytes.extend_from_slice(&mover.score.to_le_bytes());
-    }
-    bytes.push(u8::try_from(pellets.len()).unwrap_or(u8::MAX));
-    for pellet in pellets.iter().take(usize::from(u8::MAX)) {
-        let (x, y) = pellet.rounded();
-        bytes.extend_from_slice(&x.to_le_bytes());
-        bytes.extend_from_slice(&y.to_le_bytes());
-    }
-    bytes
 }
 
 fn encode_happening(happening: Happening) -> Vec<u8> {
@@ -189,7 +145,7 @@ fn encode_happening(happening: Happening) -> Vec<u8> {
     bytes
 }
 
-rookery_sdk::export!(Arena);
+rookery_sdk::export!(Arena, state = world);
 rookery_sdk::compact_heap!();
 
 #[cfg(test)]

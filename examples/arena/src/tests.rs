@@ -1,5 +1,6 @@
-//! The arena played on the mock host, read back through the bytes that clients get.
+//! The arena played on the mock host, read back through the state and the bytes that clients get.
 
+use rookery_sdk::Value;
 use rookery_sdk::mock::Host;
 use rookery_sdk::prelude::*;
 
@@ -17,50 +18,23 @@ struct Seen {
     score: u16,
 }
 
-struct Reader<'a>(&'a [u8]);
-
-impl Reader<'_> {
-    fn take<const N: usize>(&mut self) -> [u8; N] {
-        let (head, tail) = self.0.split_first_chunk::<N>().expect("the world is cut short");
-        self.0 = tail;
-        *head
-    }
-
-    fn u8(&mut self) -> u8 {
-        self.take::<1>()[0]
-    }
-
-    fn u16(&mut self) -> u16 {
-        u16::from_le_bytes(self.take())
-    }
-
-    fn u32(&mut self) -> u32 {
-        u32::from_le_bytes(self.take())
-    }
-}
-
-/// Reads the published world as README.md describes it: movers and pellets.
+/// Reads the synced state as README.md describes it: movers and pellets. Everyone sees the same.
 fn world(host: &Host<Arena>) -> (Vec<Seen>, Vec<(u16, u16)>) {
-    let mut bytes = Reader(host.published("w").expect("the world is published"));
-    assert_eq!((bytes.u8(), bytes.u16(), bytes.u16()), (1, 1_000, 600));
-    let movers = (0..bytes.u8())
-        .map(|_| {
-            let (seat, x, y, hue, flags) = (Seat(bytes.u32()), bytes.u16(), bytes.u16(), bytes.u8(), bytes.u8());
-            let score = bytes.u16();
-            Seen {
-                seat,
-                x,
-                y,
-                hue,
-                is_bot: flags & 1 != 0,
-                is_dashing: flags & 2 != 0,
-                score,
-            }
-        })
-        .collect();
-    let pellets = (0..bytes.u8()).map(|_| (bytes.u16(), bytes.u16())).collect();
-    assert!(bytes.0.is_empty(), "{} bytes too many", bytes.0.len());
-    (movers, pellets)
+    let state = host.view(Seat(0));
+    assert_eq!((&state["width"], &state["height"]), (&json!(1_000), &json!(600)));
+    let number = |value: &Value| value.as_f64().unwrap().round() as u16;
+    let movers = state["movers"].as_object().unwrap().iter().map(|(seat, mover)| Seen {
+        seat: Seat(seat.parse().unwrap()),
+        x: number(&mover["x"]),
+        y: number(&mover["y"]),
+        hue: number(&mover["hue"]) as u8,
+        is_bot: mover["bot"].as_bool().unwrap(),
+        is_dashing: mover["dashing"].as_bool().unwrap(),
+        score: number(&mover["score"]),
+    });
+    let pellets = state["pellets"].as_array().unwrap().iter();
+    let pellets = pellets.map(|pellet| (number(&pellet["x"]), number(&pellet["y"])));
+    (movers.collect(), pellets.collect())
 }
 
 fn mover(host: &Host<Arena>, seat: Seat) -> Seen {
@@ -79,6 +53,7 @@ fn arena() -> Host<Arena> {
 fn steering_moves_the_own_mover_and_nobody_leaves_the_arena() {
     let mut host = arena();
     let ana = host.join("ana").unwrap();
+    host.tick();
     let before = mover(&host, ana);
     host.message(ana, [1, 127, 0]);
     host.tick();
@@ -98,6 +73,7 @@ fn a_longer_direction_is_not_faster() {
     let (mut straight, mut diagonal) = (arena(), arena());
     let way = |host: &mut Host<Arena>, input: [u8; 3]| {
         let ana = host.join("ana").unwrap();
+        host.tick();
         let from = mover(host, ana);
         host.message(ana, input);
         host.tick();
@@ -133,11 +109,13 @@ fn bots_keep_a_lonely_player_company_and_make_room() {
     let players: Vec<Seat> = (0..6)
         .map(|index| host.join(&format!("player {index}")).unwrap())
         .collect();
+    host.tick();
     assert_eq!((bots(&host), world(&host).0.len()), (0, 6));
     assert_eq!(host.seats().len(), 6, "bots that make room give their seats back");
     for seat in players {
         host.leave(seat, LeaveReason::Left);
     }
+    host.tick();
     assert_eq!(bots(&host), MOVERS_MIN);
     assert_eq!(host.seats().len(), MOVERS_MIN);
 }
@@ -146,8 +124,10 @@ fn bots_keep_a_lonely_player_company_and_make_room() {
 fn a_spectator_is_not_in_the_world() {
     let mut host = arena();
     let ana = host.watch("ana").unwrap();
+    host.tick();
     assert!(world(&host).0.iter().all(|mover| mover.seat != ana));
     host.leave(ana, LeaveReason::Left);
+    host.tick();
     assert_eq!(world(&host).0.len(), MOVERS_MIN);
 }
 
@@ -185,18 +165,17 @@ fn two_that_stay_close_bump_at_most_twice_a_second() {
 }
 
 #[test]
-fn nothing_is_published_when_nothing_changed() {
+fn the_state_rests_while_nothing_happens() {
     let mut host = arena();
     let seats: Vec<Seat> = (0..MOVERS_MIN)
         .map(|index| host.join(&format!("player {index}")).unwrap())
         .collect();
     host.advance(1_000);
-    let before = host.publishes();
+    let before = host.view(seats[0]);
     host.advance(5_000);
-    assert_eq!(host.publishes(), before, "all stand still");
+    assert_eq!(host.view(seats[0]), before, "all stand still");
     host.message(seats[0], [3, 200]);
     host.tick();
-    assert_eq!(host.publishes(), before + 1);
     assert_eq!(mover(&host, seats[0]).hue, 200);
 }
 
@@ -209,7 +188,7 @@ fn the_same_seed_and_inputs_give_the_same_world() {
             host.message(ana, [1, turn, turn.wrapping_mul(7)]);
             host.tick();
         }
-        host.published("w").cloned()
+        host.view(ana)
     };
     assert_eq!(play(7), play(7));
     assert_ne!(play(7), play(8));
@@ -230,8 +209,8 @@ fn bytes_that_mean_nothing_change_nothing() {
         vec![9; 60_000],
     ] {
         assert_eq!(Input::decode(&bytes), None);
-        let before = mover(&host, ana);
+        let before = format!("{:?}", host.game().world);
         host.message(ana, bytes);
-        assert_eq!(mover(&host, ana), before);
+        assert_eq!(format!("{:?}", host.game().world), before);
     }
 }

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use rookery_sdk::Seat;
 use rookery_sdk::context::Random;
+use rookery_sdk::{Seat, Synced};
 
-pub(crate) const WIDTH: u16 = 1_000;
-pub(crate) const HEIGHT: u16 = 600;
+const WIDTH: u16 = 1_000;
+const HEIGHT: u16 = 600;
 
 const PELLETS: usize = 12;
 const MOVER_RADIUS: f32 = 16.0;
@@ -25,17 +25,15 @@ const BUMP_PUSH: f32 = 10.0;
 const STEP_MS_MAX: u32 = 200;
 
 /// A point in the arena.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, PartialEq, Synced)]
 pub(crate) struct Place {
+    #[sync(fixed = 4, smooth)]
     pub(crate) x: f32,
+    #[sync(fixed = 4, smooth)]
     pub(crate) y: f32,
 }
 
 impl Place {
-    pub(crate) fn rounded(self) -> (u16, u16) {
-        (self.x.round() as u16, self.y.round() as u16)
-    }
-
     pub(crate) fn distance(self, other: Self) -> f32 {
         let (x, y) = (self.x - other.x, self.y - other.y);
         (x * x + y * y).sqrt()
@@ -58,28 +56,57 @@ impl Place {
     }
 }
 
+/// A pellet. It is no [`Place`], which clients would move smoothly to where the next one is laid.
+#[derive(Debug, Clone, Copy, Synced)]
+struct Pellet {
+    x: u16,
+    y: u16,
+}
+
+impl Pellet {
+    fn random(random: &mut Random<'_>) -> Self {
+        let Place { x, y } = Place::random(random);
+        Self {
+            x: x as u16,
+            y: y as u16,
+        }
+    }
+
+    fn place(&self) -> Place {
+        Place {
+            x: self.x.into(),
+            y: self.y.into(),
+        }
+    }
+}
+
 /// Who moves.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Synced)]
 pub(crate) struct Mover {
+    #[sync(skip)]
     pub(crate) seat: Seat,
+    #[sync(rename = "bot")]
     pub(crate) is_bot: bool,
+    #[sync(rename = "dashing")]
+    is_dashing: bool,
+    #[sync(flatten)]
     pub(crate) place: Place,
     pub(crate) hue: u8,
     pub(crate) score: u16,
     /// Where to and how fast: at most length 1.
+    #[sync(skip)]
     heading: (f32, f32),
     /// What is left of the dash, and of the wait for the next one.
+    #[sync(skip)]
     dash_ms: u32,
+    #[sync(skip)]
     dash_again_ms: u32,
     /// A bot goes on until then before it thinks again.
+    #[sync(skip)]
     pub(crate) decided_until_ms: u64,
 }
 
 impl Mover {
-    pub(crate) fn is_dashing(&self) -> bool {
-        self.dash_ms > 0
-    }
-
     /// Steers to a direction of any length; longer than 1 counts as 1.
     pub(crate) fn head(&mut self, x: f32, y: f32) {
         let length = (x * x + y * y).sqrt();
@@ -95,29 +122,32 @@ pub(crate) enum Happening {
     Bumped { a: Seat, b: Seat },
 }
 
-#[derive(Debug)]
+/// The synced state, which everyone sees whole.
+#[derive(Debug, Synced)]
 pub(crate) struct World {
+    width: u16,
+    height: u16,
     movers: BTreeMap<Seat, Mover>,
-    pellets: Vec<Place>,
+    pellets: Vec<Pellet>,
     /// When two movers may bump again.
+    #[sync(skip)]
     bump_again_ms: BTreeMap<(Seat, Seat), u64>,
-    /// Something changed since the last step, though nobody moved.
-    touched: bool,
 }
 
 impl World {
     pub(crate) fn new() -> Self {
         Self {
+            width: WIDTH,
+            height: HEIGHT,
             movers: BTreeMap::new(),
             pellets: Vec::new(),
             bump_again_ms: BTreeMap::new(),
-            touched: false,
         }
     }
 
     /// Lays the pellets out.
     pub(crate) fn scatter(&mut self, random: &mut Random<'_>) {
-        self.pellets = (0..PELLETS).map(|_| Place::random(random)).collect();
+        self.pellets = (0..PELLETS).map(|_| Pellet::random(random)).collect();
     }
 
     pub(crate) fn movers(&self) -> impl ExactSizeIterator<Item = &Mover> + DoubleEndedIterator {
@@ -128,14 +158,15 @@ impl World {
         self.movers.values_mut()
     }
 
-    pub(crate) fn pellets(&self) -> &[Place] {
-        &self.pellets
+    pub(crate) fn pellets(&self) -> Vec<Place> {
+        self.pellets.iter().map(Pellet::place).collect()
     }
 
     pub(crate) fn enter(&mut self, seat: Seat, is_bot: bool, random: &mut Random<'_>) {
         let mover = Mover {
             seat,
             is_bot,
+            is_dashing: false,
             place: Place::random(random),
             // Neighbouring seats differ clearly: a step of about 100 of 256 around the circle of hues.
             hue: (seat.0.wrapping_mul(97) % 256) as u8,
@@ -146,7 +177,6 @@ impl World {
             decided_until_ms: 0,
         };
         self.movers.insert(seat, mover);
-        self.touched = true;
     }
 
     /// Removes a mover; false when there was none.
@@ -165,38 +195,33 @@ impl World {
         if let Some(mover) = self.movers.get_mut(&seat).filter(|mover| mover.dash_again_ms == 0) {
             mover.dash_ms = DASH_MS;
             mover.dash_again_ms = DASH_AGAIN_MS;
-            self.touched = true;
         }
     }
 
     pub(crate) fn paint(&mut self, seat: Seat, hue: u8) {
         if let Some(mover) = self.movers.get_mut(&seat) {
             mover.hue = hue;
-            self.touched = true;
         }
     }
 
-    /// Lets time pass; true when anything looks different afterwards.
+    /// Lets time pass.
     pub(crate) fn step(
         &mut self,
         now_ms: u64,
         elapsed_ms: u32,
         random: &mut Random<'_>,
         happenings: &mut Vec<Happening>,
-    ) -> bool {
+    ) {
         let elapsed_ms = elapsed_ms.min(STEP_MS_MAX);
-        let mut changed = std::mem::take(&mut self.touched);
         for mover in self.movers.values_mut() {
-            changed |= mover.advance(elapsed_ms);
+            mover.advance(elapsed_ms);
         }
-        changed |= self.bump(now_ms, happenings);
-        changed |= self.take_pellets(random, happenings);
-        changed
+        self.bump(now_ms, happenings);
+        self.take_pellets(random, happenings);
     }
 
     /// Pushes movers that touch apart.
-    fn bump(&mut self, now_ms: u64, happenings: &mut Vec<Happening>) -> bool {
-        let mut moved = false;
+    fn bump(&mut self, now_ms: u64, happenings: &mut Vec<Happening>) {
         let seats: Vec<Seat> = self.movers.keys().copied().collect();
         for (index, a) in seats.iter().enumerate() {
             for b in &seats[index + 1..] {
@@ -221,7 +246,6 @@ impl World {
                         .inside();
                     }
                 }
-                moved = true;
                 let again_ms = self.bump_again_ms.entry((*a, *b)).or_insert(0);
                 if now_ms >= *again_ms {
                     *again_ms = now_ms + BUMP_AGAIN_MS;
@@ -229,18 +253,16 @@ impl World {
                 }
             }
         }
-        moved
     }
 
     /// Gives each pellet that somebody touches to the nearest mover, and lays another one.
-    fn take_pellets(&mut self, random: &mut Random<'_>, happenings: &mut Vec<Happening>) -> bool {
-        let mut taken = false;
+    fn take_pellets(&mut self, random: &mut Random<'_>, happenings: &mut Vec<Happening>) {
         for pellet in &mut self.pellets {
             let reach = MOVER_RADIUS + PELLET_RADIUS;
             let nearest = self
                 .movers
                 .values_mut()
-                .map(|mover| (mover.place.distance(*pellet), mover))
+                .map(|mover| (mover.place.distance(pellet.place()), mover))
                 .filter(|(distance, _)| *distance < reach)
                 .min_by(|(left, _), (right, _)| left.total_cmp(right));
             if let Some((_, mover)) = nearest {
@@ -249,19 +271,16 @@ impl World {
                     seat: mover.seat,
                     score: mover.score,
                 });
-                *pellet = Place::random(random);
-                taken = true;
+                *pellet = Pellet::random(random);
             }
         }
-        taken
     }
 }
 
 impl Mover {
-    /// Moves for this long; true when anything looks different afterwards.
-    fn advance(&mut self, elapsed_ms: u32) -> bool {
-        let (was_at, was_dashing) = (self.place, self.is_dashing());
-        let speed = SPEED_PER_S * if was_dashing { DASH_FACTOR } else { 1.0 };
+    /// Moves for this long.
+    fn advance(&mut self, elapsed_ms: u32) {
+        let speed = SPEED_PER_S * if self.dash_ms > 0 { DASH_FACTOR } else { 1.0 };
         let way = speed * elapsed_ms as f32 / 1_000.0;
         let place = Place {
             x: self.place.x + self.heading.0 * way,
@@ -270,6 +289,6 @@ impl Mover {
         self.place = place.inside();
         self.dash_ms = self.dash_ms.saturating_sub(elapsed_ms);
         self.dash_again_ms = self.dash_again_ms.saturating_sub(elapsed_ms);
-        was_at.rounded() != self.place.rounded() || was_dashing != self.is_dashing()
+        self.is_dashing = self.dash_ms > 0;
     }
 }

@@ -25,11 +25,13 @@ const REFUSALS_MAX: u32 = 3;
 const KEPT_FOR_MAX: u32 = 4;
 
 /// An actor in this zone.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Synced, Serialize, Deserialize)]
 pub(crate) struct Presence {
     room: String,
     /// Whether the name is this zone's.
+    #[sync(skip)]
     named: bool,
+    #[sync(skip)]
     refusals: u32,
 }
 
@@ -99,8 +101,6 @@ impl Village {
             presence.room = next.to_owned();
         }
         self.narrate(ctx, next, None, &format!("{} comes in.", actor.name));
-        self.refresh(ctx, room);
-        self.refresh(ctx, next);
     }
 
     /// Only an actor whose name this zone has may leave it: they are the one.
@@ -119,7 +119,6 @@ impl Village {
         self.actors.remove(actor.id);
         self.on_the_road.insert(actor.id.to_owned(), 0);
         self.narrate(ctx, &presence.room, None, &format!("{} goes {direction}.", actor.name));
-        self.refresh(ctx, &presence.room);
         let letter = Letter::Actor {
             id: actor.id.to_owned(),
             room: next.to_owned(),
@@ -190,7 +189,6 @@ impl Village {
         self.actors.insert(actor.id.to_owned(), presence);
         self.on_the_road.remove(actor.id);
         self.narrate(ctx, room, None, &format!("{} comes in.", actor.name));
-        self.refresh(ctx, room);
     }
 
     fn claim(&mut self, ctx: &mut Context, id: &str) {
@@ -220,7 +218,6 @@ impl Village {
                     let room = presence.room.clone();
                     self.actors.remove(id);
                     self.narrate(ctx, &room, None, &format!("{} hurries off.", actor.name));
-                    self.refresh(ctx, &room);
                 }
             }
             // They are elsewhere, or the store is away: the next thought or upkeep asks again.

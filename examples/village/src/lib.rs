@@ -1,9 +1,9 @@
 //! A village: a small text adventure for many, of nine zones that may run on nine machines. Each zone is a match of this module;
 //! players walk from one to the next, and do not notice. In JSON.
 //!
-//! A client sends one line of text as a JSON string (`"look"`, `"go north"`, `"tell ben hello"`; `"help"` lists them). It hears
-//! - the published key `view`, its own: where it is, the exits, who and what is here, what it carries;
-//! - sent: `{"event", "line"}`, where `line` is for reading, and more fields by event: `said` and `told` have `from` and `text`.
+//! A client sends one line of text as a JSON string (`"look"`, `"go north"`, `"tell ben hello"`; `"help"` lists them). It has a live
+//! copy of the [`Village`], with only its own room in `rooms`, `floors`, `people` and `actors`. It hears `{"event", "line"}`, where `line`
+//! is for reading, and more fields by event: `said` and `told` have `from` and `text`.
 //!
 //! Which zone a match is, its name says (`village/mill` is the mill of the world `village`), or its parameters,
 //! `{"zone": "mill"}`; without a world the roads to other zones are closed, and a zone that is on no map is a meadow. Zones know each other only by mail:
@@ -14,19 +14,21 @@ mod actors;
 mod command;
 mod letter;
 mod map;
+mod sight;
 mod talk;
 mod things;
 mod walking;
 
 use std::collections::BTreeMap;
 
-use rookery_sdk::Value;
 use rookery_sdk::prelude::*;
+use rookery_sdk::state;
 use serde::{Deserialize, Serialize};
 
 use actors::Presence;
 use command::{Command, Unclear};
 use letter::{Letter, Passage};
+use sight::Scene;
 use things::Description;
 
 const PLAYERS_MAX: u32 = 100;
@@ -59,31 +61,54 @@ struct Params {
     zone: Option<String>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+/// One zone. Each room is a group, and a player is in that of their room.
+#[derive(Debug, Default, Synced, Serialize, Deserialize)]
 struct Village {
     /// The world's name; none when this match is a zone by itself.
+    #[sync(skip)]
     world: Option<String>,
     zone: String,
     /// What lies in each room.
+    #[sync(group)]
     floors: BTreeMap<String, Vec<String>>,
+    #[sync(group = room)]
     people: BTreeMap<Seat, Person>,
     /// Who is here of those whom no player plays, by id.
+    #[sync(group = room)]
     actors: BTreeMap<String, Presence>,
     /// Who has set out from here and is not known to have arrived: for how many upkeeps their name was kept.
+    #[sync(skip)]
     on_the_road: BTreeMap<String, u32>,
     /// Who is in the other zones, as they said last.
+    #[sync(skip)]
     roster: BTreeMap<String, Vec<String>>,
     /// How items look, as far as the shared content has said.
     catalogue: BTreeMap<String, Description>,
+    #[sync(skip)]
     requests: BTreeMap<u32, Purpose>,
+    #[sync(skip)]
     next_request: u32,
+    #[sync(skip)]
     hour: u32,
+    #[serde(skip)]
+    #[sync(group, manual)]
+    rooms: BTreeMap<String, Scene>,
+    /// The names of all actors, by id.
+    #[serde(skip)]
+    #[sync(manual)]
+    cast: BTreeMap<String, String>,
+    /// The number of players in all zones.
+    #[serde(skip)]
+    in_village: usize,
+    #[serde(skip)]
+    viewers: Viewers,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Synced, Serialize, Deserialize)]
 struct Person {
     name: String,
     room: String,
+    #[sync(owner)]
     carried: Vec<String>,
 }
 
@@ -114,8 +139,6 @@ enum Purpose {
 }
 
 impl Match for Village {
-    rookery_sdk::serde_state!();
-
     fn manifest() -> Manifest {
         Manifest::json("village")
             .version(env!("CARGO_PKG_VERSION"))
@@ -144,20 +167,25 @@ impl Match for Village {
             world,
             zone,
             floors: floors.collect(),
-            people: BTreeMap::new(),
-            actors: BTreeMap::new(),
-            on_the_road: BTreeMap::new(),
-            roster: BTreeMap::new(),
-            catalogue: BTreeMap::new(),
-            requests: BTreeMap::new(),
             next_request: 1,
-            hour: 0,
+            ..Self::default()
         };
+        village.set_scenes();
         ctx.set_label(&[("zone", &village.zone)]);
         village.describe_unknown(ctx);
         village.bring_home(ctx, actors::Home::AtStart);
         village.wind_clocks(ctx);
         ctx.set_timer(timer::ROSTER, ROSTER_AFTER_MS);
+        Ok(village)
+    }
+
+    fn save(&self) -> Vec<u8> {
+        state::readable(state::write(self), state::read::<Self>)
+    }
+
+    fn load(_ctx: &mut Context, _setup: &Setup, saved: Saved) -> Result<Self, Refusal> {
+        let mut village: Self = state::read(&saved.state)?;
+        village.set_scenes();
         Ok(village)
     }
 
@@ -240,15 +268,9 @@ impl Match for Village {
                 self.settle_names(ctx);
                 self.wind_clocks(ctx);
                 self.announce(ctx);
-                self.refresh_all(ctx);
             }
             _ => {}
         }
-    }
-
-    /// Views are published and follow by themselves; the rest is talk, and over.
-    fn resync(&mut self, ctx: &mut Context, seat: Seat) {
-        self.show(ctx, seat);
     }
 }
 
@@ -329,54 +351,6 @@ impl Village {
             ctx.send_json(To::Seats(hearing), &json!({ "event": "seen", "line": line }));
         }
     }
-
-    fn refresh(&self, ctx: &mut Context, room: &str) {
-        for seat in self.in_room(room) {
-            self.show(ctx, seat);
-        }
-    }
-
-    fn refresh_all(&self, ctx: &mut Context) {
-        for seat in self.people.keys() {
-            self.show(ctx, *seat);
-        }
-    }
-
-    /// Publishes what one player sees.
-    fn show(&self, ctx: &mut Context, seat: Seat) {
-        let Some(person) = self.people.get(&seat) else { return };
-        let room = self.room(&person.room);
-        let exits: Vec<Value> = room
-            .exits
-            .iter()
-            .map(|(direction, way)| match way {
-                map::Way::Room(name) => json!({ "go": direction, "to": self.room(name).title }),
-                map::Way::Zone(zone, name) => {
-                    let title = map::zone(zone).and_then(|zone| zone.room(name)).map(|room| room.title);
-                    json!({ "go": direction, "to": title, "zone": zone })
-                }
-            })
-            .collect();
-        let others = self
-            .people
-            .iter()
-            .filter(|(other, one)| **other != seat && one.room == person.room);
-        let people: Vec<&str> = others.map(|(_, one)| one.name.as_str()).collect();
-        let in_village = self.people.len() + self.roster.values().map(Vec::len).sum::<usize>();
-        let view = json!({
-            "zone": self.zone,
-            "room": room.name,
-            "title": room.title,
-            "text": room.text,
-            "exits": exits,
-            "people": people,
-            "actors": self.actors_in(room.name),
-            "items": self.named(self.floors.get(room.name)),
-            "carried": self.named(Some(&person.carried)),
-            "in_village": in_village,
-        });
-        ctx.publish_json_to(seat, "view", &view);
-    }
 }
 
 /// Says something to one player.
@@ -393,7 +367,7 @@ fn list(words: &[String]) -> String {
     }
 }
 
-rookery_sdk::export!(Village);
+rookery_sdk::export!(Village, state = self);
 rookery_sdk::compact_heap!();
 
 #[cfg(test)]

@@ -84,7 +84,7 @@ impl Village {
             Letter::Roster { zone, people } => {
                 if map::zone(&zone).is_some() && self.roster.get(&zone) != Some(&people) {
                     self.roster.insert(zone, people);
-                    self.refresh_all(ctx);
+                    self.count_heads();
                 }
             }
             Letter::Actor { id, room } => self.actor_arrives(ctx, sender, id, &room),
@@ -112,7 +112,7 @@ impl Village {
     /// Tells the other zones who is here, if they know of this one.
     pub(crate) fn announce(&mut self, ctx: &mut Context) {
         if map::zone(&self.zone).is_none() {
-            return self.refresh_all(ctx);
+            return;
         }
         let letter = Letter::Roster {
             zone: self.zone.clone(),
@@ -122,7 +122,6 @@ impl Village {
         for address in addresses {
             self.write(ctx, &address, &letter, Purpose::Notice);
         }
-        self.refresh_all(ctx);
     }
 
     /// The chapel's clock strikes for the whole world.

@@ -176,11 +176,14 @@ impl World {
             .collect()
     }
 
+    /// The synced state of a player's client, with their own row under `me`.
     fn view(&mut self, name: &str) -> Value {
         let [(zone, seat)] = self.find(name)[..] else {
             panic!("{name} is at {:?}", self.find(name));
         };
-        self.at(zone).published_to(seat, "view").unwrap().json().unwrap()
+        let mut view = self.at(zone).view(seat);
+        view["me"] = view["people"][seat.to_string()].clone();
+        view
     }
 
     /// Every item in the world, on floors and in hands.
@@ -280,9 +283,9 @@ fn a_zone_that_is_not_on_the_map_is_a_meadow_and_parameters_of_others_are_no_fau
         .unwrap();
     let ana = well.join("Ana").unwrap();
     assert_eq!((well.game().zone.as_str(), well.label("zone")), ("well", Some("well")));
-    let view: Value = serde_json::from_slice(well.published_to(ana, "view").unwrap()).unwrap();
+    let view = well.view(ana);
     assert_eq!(
-        view["exits"],
+        view["rooms"][map::MEADOW.entrance().name]["exits"],
         json!([{ "go": "back", "to": "The village green", "zone": "square" }])
     );
 }
@@ -293,13 +296,13 @@ fn people_in_one_room_see_and_hear_each_other() {
     let ana = world.at("square").join("Ana").unwrap();
     let ben = world.at("square").join("Ben").unwrap();
     world.deliver();
-    assert_eq!(world.view("Ana")["people"], json!(["Ben"]));
+    assert_eq!(world.view("Ana")["people"][ben.to_string()]["name"], "Ben");
     world.type_line("square", ben, "say good morning");
     let heard = world.at("square").heard_json(ana);
     let said = heard.iter().find(|event| event["event"] == "said").unwrap();
     assert_eq!((&said["from"], &said["text"]), (&json!("Ben"), &json!("good morning")));
     world.does("Ben", "in");
-    assert_eq!(world.view("Ana")["people"], json!([]));
+    assert_eq!(world.view("Ana")["people"].get(ben.to_string()), None);
     assert!(world.lines("Ana").contains(&"Ben goes in.".to_owned()));
     world.type_line("square", ben, "say anybody?");
     assert!(!world.lines("Ana").contains(&"Ben says: anybody?".to_owned()));
@@ -330,11 +333,12 @@ fn a_player_walks_round_the_village_with_what_they_carry() {
     ] {
         world.does("Ana", way);
         assert_eq!(world.view("Ana")["zone"], json!(zone), "{way}");
-        assert_eq!(world.view("Ana")["carried"][0]["name"], json!("a worn coin"));
+        assert_eq!(world.view("Ana")["me"]["carried"], json!(["coin"]));
+        assert_eq!(world.view("Ana")["catalogue"]["coin"]["name"], "a worn coin");
         assert_eq!(world.items(), before);
     }
     world.does("Ana", "drop coin");
-    assert_eq!(world.view("Ana")["carried"], json!([]));
+    assert_eq!(world.view("Ana")["me"]["carried"], json!([]));
     assert_eq!(world.items(), before);
 }
 
@@ -348,7 +352,7 @@ fn a_player_whom_the_next_zone_does_not_take_turns_back_with_everything() {
     world.closed.push("mill");
     world.does("Ana", "west");
     assert_eq!(world.view("Ana")["zone"], json!("square"));
-    assert_eq!(world.view("Ana")["carried"][0]["id"], json!("coin"));
+    assert_eq!(world.view("Ana")["me"]["carried"], json!(["coin"]));
     assert!(world.lines("Ana").iter().any(|line| line.contains("turn back")));
     assert_eq!(world.items(), before);
     world.closed.clear();
@@ -365,7 +369,7 @@ fn what_a_client_claims_to_carry_is_not_believed() {
         "carried": ["crown"],
     });
     world.at("square").join_as("Eve", Role::Player, passage).unwrap();
-    let view = world.view("Eve");
+    let view = &world.view("Eve")["me"];
     assert_eq!((&view["carried"], &view["room"]), (&json!([]), &json!("green")));
 }
 
@@ -573,7 +577,26 @@ fn a_saved_zone_goes_on_as_it_was() {
     );
     assert_eq!(world.homes("wren").len(), 1);
     world.does("Ana", "north");
-    assert_eq!(world.view("Ana")["carried"][0]["id"], json!("coin"));
+    assert_eq!(world.view("Ana")["me"]["carried"], json!(["coin"]));
+}
+
+#[test]
+fn a_zone_saved_by_the_village_without_synced_state_is_loaded_and_shown() {
+    let mut zone = Host::<Village>::builder().name("village/square").start().unwrap();
+    let (ana, ben) = (zone.join("Ana").unwrap(), zone.join("Ben").unwrap());
+    let saved = json!({
+        "world": "village", "zone": "square", "floors": { "green": [], "hall": ["lantern"] },
+        "people": { "1": { "name": "Ana", "room": "hall", "carried": ["coin"] }, "2": { "name": "Ben", "room": "hall", "carried": [] } },
+        "actors": { "wren": { "room": "green", "named": true, "refusals": 0 } }, "on_the_road": {}, "roster": { "mill": ["Cid"] },
+        "catalogue": { "coin": { "name": "a worn coin", "text": "Worn." } }, "requests": { "7": "notice" }, "next_request": 8, "hour": 0,
+    });
+    zone.load("0.1.0", saved).unwrap();
+    let view = zone.view(ana);
+    assert_eq!(view["floors"], json!({ "hall": ["lantern"] }));
+    assert_eq!((&view["actors"], &view["in_village"]), (&json!({}), &json!(3)));
+    assert!(view["rooms"]["hall"]["title"].is_string() && view["rooms"]["green"].is_null());
+    assert_eq!(view["people"]["1"]["carried"], json!(["coin"]));
+    assert_eq!(zone.view(ben)["people"]["1"]["carried"], json!([]), "hands are secret");
 }
 
 #[test]
@@ -595,10 +618,7 @@ fn things_are_plain_until_their_description_is_published_and_change_with_it() {
         .at("square")
         .signal("content.changed", json!({ "collection": "items", "key": "coin" }));
     world.deliver();
-    assert_eq!(
-        world.view("Ana")["items"],
-        json!([{ "id": "coin", "name": "a worn coin" }])
-    );
+    assert_eq!(world.view("Ana")["catalogue"]["coin"], json!({ "name": "a worn coin" }));
     world.type_line("square", ana, "look coin");
     assert!(
         world
@@ -608,7 +628,10 @@ fn things_are_plain_until_their_description_is_published_and_change_with_it() {
     // Without a signal too: what is not known is asked for again.
     world.does("Ana", "in");
     world.advance(16_000);
-    assert_eq!(world.view("Ana")["items"][0]["name"], json!("a brass lantern"));
+    assert_eq!(
+        world.view("Ana")["catalogue"]["lantern"]["name"],
+        json!("a brass lantern")
+    );
 }
 
 #[test]

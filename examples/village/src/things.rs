@@ -2,7 +2,6 @@
 //! `{"name": "a brass lantern", "text": "…"}`, which operators may change while the world runs. Until it is published a thing is
 //! plainly what its id says.
 
-use rookery_sdk::Value;
 use rookery_sdk::prelude::*;
 use serde::{Deserialize, Serialize};
 
@@ -14,10 +13,11 @@ pub(crate) const COLLECTION: &str = "items";
 /// More than this nobody can carry.
 const CARRIED_MAX: usize = 12;
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Synced, Serialize, Deserialize)]
 pub(crate) struct Description {
     name: String,
     #[serde(default)]
+    #[sync(skip)]
     text: String,
 }
 
@@ -39,7 +39,6 @@ impl Village {
         }
         tell(ctx, seat, "got", &format!("You take {called}."));
         self.narrate(ctx, &room, Some(seat), &format!("{name} takes {called}."));
-        self.refresh(ctx, &room);
         Ok(())
     }
 
@@ -57,7 +56,6 @@ impl Village {
         self.floors.entry(room.clone()).or_default().push(item);
         tell(ctx, seat, "dropped", &format!("You put down {called}."));
         self.narrate(ctx, &room, Some(seat), &format!("{name} puts down {called}."));
-        self.refresh(ctx, &room);
         Ok(())
     }
 
@@ -90,14 +88,6 @@ impl Village {
         Ok(())
     }
 
-    /// Things as clients see them.
-    pub(crate) fn named(&self, items: Option<&Vec<String>>) -> Vec<Value> {
-        let items = items.into_iter().flatten();
-        items
-            .map(|item| json!({ "id": item, "name": self.name_of(item) }))
-            .collect()
-    }
-
     pub(crate) fn name_of(&self, item: &str) -> String {
         match self.catalogue.get(item) {
             Some(description) => description.name.clone(),
@@ -126,7 +116,6 @@ impl Village {
     pub(crate) fn describe_again(&mut self, ctx: &mut Context, item: String) {
         self.catalogue.remove(&item);
         self.describe_unknown(ctx);
-        self.refresh_all(ctx);
     }
 
     pub(crate) fn described(&mut self, ctx: &mut Context, item: String, outcome: Result<Vec<Entry>, Failure>) {
@@ -138,7 +127,6 @@ impl Village {
         match entry.data.json::<Description>() {
             Ok(description) => {
                 self.catalogue.insert(item, description);
-                self.refresh_all(ctx);
             }
             Err(error) => ctx.warn(&format!("items/{item} is not a description: {error}")),
         }

@@ -46,7 +46,7 @@ impl Village {
             ctx.mail().say(&format!("world:{world}"), &seen);
         }
         self.announce_soon(ctx);
-        self.refresh(ctx, room.name);
+        self.count_heads();
     }
 
     /// Sees a player off. Whoever leaves the world leaves behind what they carried.
@@ -63,7 +63,7 @@ impl Village {
                 .extend(person.carried);
         }
         self.announce_soon(ctx);
-        self.refresh(ctx, &person.room);
+        self.count_heads();
     }
 
     pub(crate) fn go(&mut self, ctx: &mut Context, seat: Seat, direction: &str) -> Result<(), Unclear> {
@@ -82,8 +82,7 @@ impl Village {
                 if let Some(person) = self.people.get_mut(&seat) {
                     person.room = next.to_owned();
                 }
-                self.refresh(ctx, room.name);
-                self.refresh(ctx, next);
+                self.count_heads();
                 self.look(ctx, seat)
             }
             Some(Way::Zone(zone, next)) => self.cross(ctx, seat, person, direction, zone, next),

@@ -16,14 +16,16 @@ const HOSTILE: (&str, &[u8]) = ("hostile", include_bytes!("../../../tests/guests
 /// A directory with components that scripts/build-modules has built from the current sources.
 const REBUILT: &str = "ROOKERY_REBUILT_MODULES";
 
-/// A node compiles each module once. At about 1 ms a kilobyte this is a third of a second. The village is by far the
+/// A node compiles each module once. At about 1 ms a kilobyte this is under half a second. The village is by far the
 /// largest.
-const SIZE_BYTES_MAX: usize = 360_000;
+const SIZE_BYTES_MAX: usize = 400_000;
 
 #[test]
 fn each_is_a_small_component_that_asks_for_nothing_but_the_contract() {
     for (name, component) in BUNDLED {
         assert!(component.len() < SIZE_BYTES_MAX, "{name} has {} bytes", component.len());
+        // Older nodes refuse a module that imports the tables, so one without a schema must not.
+        let is_synced = ["arena", "village"].contains(name);
         let mut depth = 0;
         for payload in wasmparser::Parser::new(0).parse_all(component) {
             match payload.unwrap() {
@@ -34,7 +36,9 @@ fn each_is_a_small_component_that_asks_for_nothing_but_the_contract() {
                         let is_type = matches!(import.ty, wasmparser::ComponentTypeRef::Type(_));
                         let name_of_import = import.name.name;
                         assert!(
-                            is_type || name_of_import.starts_with("rookery:game/"),
+                            is_type
+                                || name_of_import.starts_with("rookery:game/")
+                                || (is_synced && name_of_import.starts_with("rookery:state/")),
                             "{name} imports {name_of_import}"
                         );
                     }

@@ -144,19 +144,17 @@ async fn a_running_match_reads_content_and_hears_when_it_changes() {
     let zone = json!({"module": "village", "params": {"zone": "square"}});
     let target = ana.create_with(zone).await.unwrap();
     ana.join(&target).await.unwrap();
-    let shown = async |what: &str, fits: &dyn Fn(&Value) -> bool| {
-        let push = ana
-            .push_where(what, |push| push["key"] == "view" && fits(&push["data"]["items"][0]))
-            .await;
-        push["data"]["items"][0].clone()
-    };
-    let item = shown("something lies about", &|item| item["id"].is_string()).await;
-    let path = format!("/v1/content/items/{}", item["id"].as_str().unwrap());
+    let floor = ana
+        .push_where("something lies about", |push| push["key"] == "floors/green")
+        .await;
+    let item = floor["data"][0].as_str().unwrap();
+    let (path, key) = (format!("/v1/content/items/{item}"), format!("catalogue/{item}"));
     // Nobody has said how it looks yet; then one node is told, and another is told better.
     for (node, name) in [(0, "a first look"), (1, "a second look")] {
         let (status, written) = cluster.ops(node).put(&path, json!({"name": name}).to_string()).await;
         assert_eq!(status, 200, "{written}");
-        shown(name, &|item| item["name"] == name).await;
+        ana.push_where(name, |push| push["key"] == key && push["data"]["name"] == name)
+            .await;
     }
 }
 

@@ -3,16 +3,17 @@
 use rookery_tests::harness::{Client, Encoding, TestCluster, eventually};
 use serde_json::{Value, json};
 
-/// Enters the village; the answer, and the first view that follows.
+/// Enters the village; the answer, and the player's own row.
 async fn enter(client: &Client, fields: Value) -> (Value, Value) {
     let joined = client.ask("world.enter", fields).await.expect("the village is online");
-    let view = view_where(client, |_| true).await;
-    (joined, view)
+    let own = row(client, &joined["match"], &format!("people/{}", joined["seat"])).await;
+    (joined, own)
 }
 
-async fn view_where(client: &Client, fits: impl Fn(&Value) -> bool) -> Value {
-    let is_view = |push: &Value| push["type"] == "match.data" && push["key"] == "view" && fits(&push["data"]);
-    client.push_where("a view", is_view).await["data"].clone()
+/// Waits for a row of a zone's state, which a client without frames gets as a published value.
+async fn row(client: &Client, zone: &Value, key: &str) -> Value {
+    let is_row = |push: &Value| push["type"] == "match.data" && push["match"] == *zone && push["key"] == key;
+    client.push_where(key, is_row).await["data"].clone()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -34,14 +35,18 @@ async fn a_player_carries_a_thing_to_a_zone_of_another_node_and_a_client_cannot_
 
         let ana = cluster.node(0).guest(encoding).await;
         let (joined, view) = enter(&ana, json!({"world": "village", "zone": "square"})).await;
-        assert_eq!((&view["zone"], &view["carried"]), (&json!("square"), &json!([])));
+        assert_eq!((&view["room"], &view["carried"]), (&json!("green"), &json!([])));
         let square = joined["match"].as_str().expect("a match").to_owned();
         ana.send(&square, 1, json!("get coin")).await;
         ana.send(&square, 2, json!("go north")).await;
         let moved = ana.push_of("match.moved").await;
         assert_eq!(moved["match"], json!(square));
-        let view = view_where(&ana, |view| view["zone"] == "chapel").await;
-        assert_eq!(view["carried"][0]["id"], "coin", "{view}");
+        let view = row(&ana, &moved["to"], &format!("people/{}", moved["seat"])).await;
+        assert_eq!(
+            (&view["room"], &view["carried"]),
+            (&json!("yard"), &json!(["coin"])),
+            "{view}"
+        );
 
         let forged = json!({
             "from": {"zone": "square", "room": "green"}, "to": {"zone": "chapel", "room": "nave"}, "carried": ["crown"],
@@ -72,10 +77,17 @@ async fn a_zone_of_any_name_comes_online() {
     for encoding in [Encoding::Json, Encoding::MsgPack] {
         let ana = cluster.node(0).guest(encoding).await;
         let (joined, view) = enter(&ana, json!({"world": "village", "zone": "well"})).await;
+        let view = row(
+            &ana,
+            &joined["match"],
+            &format!("rooms/{}", view["room"].as_str().expect("a room")),
+        )
+        .await;
         assert_eq!(view["exits"][0]["zone"], "square", "{view}");
         let well = joined["match"].as_str().expect("a match").to_owned();
         ana.send(&well, 1, json!("go back")).await;
-        assert_eq!(ana.push_of("match.moved").await["match"], json!(well));
-        assert_eq!(view_where(&ana, |_| true).await["zone"], "square");
+        let moved = ana.push_of("match.moved").await;
+        assert_eq!(moved["match"], json!(well));
+        assert_eq!(row(&ana, &moved["to"], "state").await["zone"], "square");
     }
 }

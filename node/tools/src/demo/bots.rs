@@ -3,6 +3,7 @@
 
 mod walker;
 
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -137,7 +138,7 @@ impl Bot {
                 seat: joined["seat"].as_u64().unwrap_or_default(),
                 n: joined["n"].as_u64().unwrap_or_default(),
                 steered: Instant::now(),
-                target: None,
+                places: Places::default(),
             };
             while !self.is_stopped() {
                 if let Some(frame) = receive(&mut socket)?
@@ -243,8 +244,7 @@ struct Mover {
     /// The number of the last input.
     n: u64,
     steered: Instant,
-    /// The direction to the nearest pellet.
-    target: Option<(i32, i32)>,
+    places: Places,
 }
 
 impl Mover {
@@ -253,9 +253,9 @@ impl Mover {
             return MatchState::Running;
         }
         match frame["type"].as_str().unwrap_or_default() {
-            "match.data" if frame["key"] == "w" => {
-                let world = frame["data"].as_str().and_then(|data| STANDARD.decode(data).ok());
-                self.target = world.and_then(|world| World(&world).nearest_pellet(self.seat));
+            "match.data" => {
+                let key = frame["key"].as_str().unwrap_or_default();
+                self.places.take(self.seat, key, frame["data"].as_str());
                 MatchState::Running
             }
             "match.resend" => {
@@ -269,7 +269,7 @@ impl Mover {
 
     fn steer(&mut self, socket: &mut Socket) -> anyhow::Result<()> {
         self.steered = Instant::now();
-        let direction = match self.target {
+        let direction = match self.places.nearest_pellet() {
             Some(target) if !rand::random_ratio(1, RANDOM_STEP) => target,
             Some(_) | None => (rand::random_range(-100..=100), rand::random_range(-100..=100)),
         };
@@ -298,35 +298,35 @@ fn unit((dx, dy): (i32, i32)) -> [i8; 2] {
     [dx, dy].map(|part| (part / length * 127.0) as i8)
 }
 
-/// The arena's published state (examples/arena): version, width, height; movers of 12 bytes; pellets of 4 bytes.
-struct World<'a>(&'a [u8]);
+/// The rows of the arena's state (examples/arena) that a bot needs. A client that does not ask for frames gets them as published values.
+#[derive(Debug, Default)]
+struct Places {
+    own: Option<(i32, i32)>,
+    pellets: BTreeMap<String, (i32, i32)>,
+}
 
-impl World<'_> {
-    /// The vector from this seat's mover to the nearest pellet.
-    fn nearest_pellet(&self, seat: u64) -> Option<(i32, i32)> {
-        const HEADER: usize = 5;
-        const MOVER: usize = 12;
-        let bytes = self.0;
-        if *bytes.first()? != 1 {
-            return None;
-        }
-        let count = usize::from(*bytes.get(HEADER)?);
-        let movers = bytes.get(HEADER + 1..HEADER + 1 + count * MOVER)?;
-        let own = movers.chunks_exact(MOVER).find(|mover| {
-            let [a, b, c, d, ..] = *mover else { return false };
-            u64::from(u32::from_le_bytes([*a, *b, *c, *d])) == seat
-        })?;
-        let point = |bytes: &[u8]| match *bytes {
-            [x0, x1, y0, y1, ..] => Some((u16::from_le_bytes([x0, x1]), u16::from_le_bytes([y0, y1]))),
-            _ => None,
+impl Places {
+    /// Takes a published value: a row as JSON in base64, or none for a row that is gone.
+    fn take(&mut self, seat: u64, key: &str, data: Option<&str>) {
+        let place = || {
+            let row: Value = serde_json::from_slice(&STANDARD.decode(data?).ok()?).ok()?;
+            Some((row["x"].as_f64()? as i32, row["y"].as_f64()? as i32))
         };
-        let (x, y) = point(&own[4..])?;
-        let pellets = bytes.get(HEADER + 2 + count * MOVER..)?;
-        let vectors = pellets.chunks_exact(4).filter_map(point).map(|(to_x, to_y)| {
-            let vector = (i32::from(to_x) - i32::from(x), i32::from(to_y) - i32::from(y));
-            (vector.0 * vector.0 + vector.1 * vector.1, vector)
-        });
-        vectors.min().map(|(_, vector)| vector)
+        match key.split_once('/') {
+            Some(("movers", mover)) if mover.parse() == Ok(seat) => self.own = place(),
+            Some(("pellets", pellet)) => {
+                self.pellets.remove(pellet);
+                self.pellets.extend(place().map(|place| (pellet.to_owned(), place)));
+            }
+            _ => {}
+        }
+    }
+
+    /// The vector from the bot's mover to the nearest pellet.
+    fn nearest_pellet(&self) -> Option<(i32, i32)> {
+        let (x, y) = self.own?;
+        let vectors = self.pellets.values().map(|(to_x, to_y)| (to_x - x, to_y - y));
+        vectors.min_by_key(|(dx, dy)| dx * dx + dy * dy)
     }
 }
 
@@ -334,34 +334,23 @@ impl World<'_> {
 mod tests {
     use super::*;
 
-    /// A state with two movers, in seats 3 and 4, and pellets at these places.
-    fn world(pellets: &[(u16, u16)]) -> Vec<u8> {
-        let mut bytes = vec![1, 0xe8, 0x03, 0x58, 0x02, 2];
-        for (seat, x, y) in [(3u32, 100u16, 100u16), (4, 900, 500)] {
-            bytes.extend(seat.to_le_bytes());
-            bytes.extend([x, y].map(u16::to_le_bytes).concat());
-            bytes.extend([7, 1, 0, 0]);
-        }
-        bytes.push(pellets.len() as u8);
-        bytes.extend(
-            pellets
-                .iter()
-                .flat_map(|(x, y)| [x.to_le_bytes(), y.to_le_bytes()].concat()),
-        );
-        bytes
+    fn row(x: f64, y: f64) -> String {
+        STANDARD.encode(json!({"x": x, "y": y}).to_string())
     }
 
     #[test]
     fn a_bot_goes_to_the_pellet_next_to_its_own_mover() {
-        let bytes = world(&[(800, 500), (110, 80), (300, 300)]);
-        assert_eq!(World(&bytes).nearest_pellet(3), Some((10, -20)));
-        assert_eq!(World(&bytes).nearest_pellet(4), Some((-100, 0)));
-        assert_eq!(World(&bytes).nearest_pellet(5), None);
-        assert_eq!(World(&world(&[])).nearest_pellet(3), None);
-        for length in 0..bytes.len() {
-            // A truncated state must not panic.
-            let _ = World(&bytes[..length]).nearest_pellet(4);
-        }
+        let mut places = Places::default();
+        places.take(3, "pellets/0", Some(&row(800.0, 500.0)));
+        places.take(3, "pellets/1", Some(&row(110.0, 80.0)));
+        places.take(3, "movers/4", Some(&row(900.0, 500.0)));
+        assert_eq!(places.nearest_pellet(), None);
+        places.take(3, "movers/3", Some(&row(100.25, 100.0)));
+        assert_eq!(places.nearest_pellet(), Some((10, -20)));
+        places.take(3, "pellets/1", None);
+        assert_eq!(places.nearest_pellet(), Some((700, 400)));
+        places.take(3, "pellets/0", Some("no row"));
+        assert_eq!(places.nearest_pellet(), None);
         assert_eq!(unit((-300, 0)), [-127, 0]);
         assert_eq!(unit((0, 0)), [0, 0]);
     }
@@ -373,12 +362,13 @@ mod tests {
             seat: 3,
             n: 9,
             steered: Instant::now(),
-            target: None,
+            places: Places::default(),
         };
-        let state =
-            json!({"type": "match.data", "match": "m", "key": "w", "data": STANDARD.encode(world(&[(90, 100)]))});
-        assert_eq!(mover.handle(&state), MatchState::Running);
-        assert_eq!(mover.target, Some((-10, 0)));
+        for (key, x) in [("movers/3", 100.0), ("pellets/0", 90.0)] {
+            let state = json!({"type": "match.data", "match": "m", "key": key, "data": row(x, 100.0)});
+            assert_eq!(mover.handle(&state), MatchState::Running);
+        }
+        assert_eq!(mover.places.nearest_pellet(), Some((-10, 0)));
         assert_eq!(
             mover.handle(&json!({"type": "match.resend", "match": "m", "n": 5})),
             MatchState::Running

@@ -42,8 +42,10 @@ impl Walker {
         if frame["match"] != self.game_match.as_str() {
             return MatchState::Running;
         }
+        let is_room = frame["key"].as_str().is_some_and(|key| key.starts_with("rooms/"));
         match frame["type"].as_str().unwrap_or_default() {
-            "match.data" if frame["key"] == "view" => {
+            // The state has one room, the player's. The one before is removed, without data.
+            "match.data" if is_room && frame["data"].is_object() => {
                 let exits = frame["data"]["exits"].as_array().into_iter().flatten();
                 self.exits = exits
                     .filter_map(|exit| exit["go"].as_str().map(str::to_owned))
@@ -92,8 +94,9 @@ mod tests {
     #[test]
     fn a_walker_follows_its_player_to_the_next_zone() {
         let mut walker = Walker::new(&json!({"match": "square", "n": 3}));
-        let view = json!({"type": "match.data", "match": "square", "key": "view", "data": {"exits": [{"go": "north"}, {"go": "in"}]}});
+        let view = json!({"type": "match.data", "match": "square", "key": "rooms/green", "data": {"exits": [{"go": "north"}, {"go": "in"}]}});
         assert_eq!(walker.handle(&view), MatchState::Running);
+        walker.handle(&json!({"type": "match.data", "match": "square", "key": "rooms/hall"}));
         assert_eq!(walker.exits, ["north", "in"]);
         let elsewhere = json!({"type": "match.lost", "match": "mill"});
         assert_eq!(walker.handle(&elsewhere), MatchState::Running);
