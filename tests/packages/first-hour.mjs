@@ -75,7 +75,7 @@ async function racers(scene) {
     await both("#status", /of 8/);
     await shows(page, "#fault", /^$/);
   });
-  const fault = "if (this.racers.size > 1) throw new Error('<b>boom</b>');";
+  const fault = "if (this.state.racers.size > 1) throw new Error('<b>boom</b>');";
   await check("a version whose tick throws is refused with file and line, and the match plays on", async () => {
     const line = author.edit("racers/match.ts", "const countdown", `${fault} const countdown`);
     await shows(page, "#log", new RegExp(`failed on a copy of the match.*Error: <b>boom</b>\\n +at tick \\(match.ts:${line}:`));
@@ -164,7 +164,7 @@ async function commands({ stage: { check }, author }) {
     });
   }
   await check("a test that fails, and an input of the wrong type, are found", async () => {
-    const line = author.edit("boxes/match.test.ts", "?.turn, second", "?.turn, 99");
+    const line = author.edit("boxes/match.test.ts", ").turn, second", ").turn, 99");
     expect((await author.run("cd boxes && npm test", 1)).includes(`match.test.ts:${line}:`), "the test's line is not named");
     author.edit("boxes/client/main.ts", "{ line: cell }", "{ lime: cell }");
     expect((await author.run(`cd boxes && ! ${TSC}`)).includes("'lime'"), "the client does not have the match's types");

@@ -42,6 +42,7 @@ pub(super) struct New {
         value_enum,
         default_value_t,
         default_value_if("template", "cards", "ts"),
+        default_value_if("template", "arena", "ts"),
         ignore_case = true
     )]
     lang: Language,
@@ -61,6 +62,8 @@ pub(super) enum Template {
     Zone,
     /// A card game with hidden hands and private rooms, in TypeScript with Vite and React.
     Cards,
+    /// An .io game in TypeScript, with bots, areas of interest, prediction and lag compensation.
+    Arena,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
@@ -103,6 +106,9 @@ impl New {
         match self.lang {
             Language::Rust if self.template == Some(Template::Cards) => {
                 Err(BadArgument::OnlyFor("--template cards", "TypeScript").into())
+            }
+            Language::Rust if self.template == Some(Template::Arena) => {
+                Err(BadArgument::OnlyFor("--template arena", "TypeScript").into())
             }
             Language::Rust => self.write_crate(),
             Language::Ts if self.sdk.is_some() => Err(BadArgument::OnlyFor("--sdk", "Rust").into()),

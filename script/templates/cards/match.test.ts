@@ -9,14 +9,15 @@ function dealt({ seed = 1, names = ["Rook", "Wren"] } = {}) {
   const seats = names.map((name) => host.join(name));
   const spectator = host.join("Owl", { role: "spectator" });
   for (const seat of seats) host.message(seat, { do: "ready" });
-  seats.push(...seats.splice(0, seats.indexOf(host.game.turn)));
+  seats.push(...seats.splice(0, seats.indexOf(host.game.state.turn)));
   return { host, seats, spectator };
 }
 
 /** Gives the player whose turn it is this hand, with the five of spades on the pile. */
 function arrange({ game }: MockHost<Eights>, hand: Card[]): void {
-  Object.assign(game, { pile: ["5S"], suit: "S" });
-  Object.assign(game.players.get(game.turn) ?? {}, { hand });
+  game.pile = ["5S"];
+  game.state.suit = "S";
+  Object.assign(game.state.players.get(game.state.turn) ?? {}, { hand });
 }
 
 test("a card fits by suit or rank, and an eight names the suit", () => {
@@ -28,15 +29,15 @@ test("a card fits by suit or rank, and an eight names the suit", () => {
     const { host, seats } = dealt();
     arrange(host, [card, "2C"]);
     host.message(seats[0], { do: "play", card, suit: "D" });
-    const table = host.published("table");
-    assertEqual([table?.top, table?.suit, table?.turn], [card, suit, seats[1]]);
+    const table = host.view(seats[1]);
+    assertEqual([table.top, table.suit, table.turn], [card, suit, seats[1]]);
   }
 });
 
 test("what is no legal move is refused and changes nothing", () => {
   const { host, seats, spectator } = dealt();
   arrange(host, ["2C", "8C"]);
-  const before = host.published("table");
+  const before = structuredClone(host.game.state);
   for (const [seat, input, refused] of [
     [seats[1], { do: "draw" }, "It is not your turn"],
     [spectator, { do: "draw" }, "Spectators only watch"],
@@ -49,33 +50,36 @@ test("what is no legal move is refused and changes nothing", () => {
     host.message(seat, input as Input);
     assertEqual(host.heard(seat), [{ refused }]);
   }
-  assertEqual(host.published("table"), before);
+  assertEqual(host.game.state, before);
 });
 
 test("the clock counts down, and then moves for the player", () => {
   const { host, seats } = dealt();
   arrange(host, ["2C"]);
   host.advance((TURN_SECONDS - 1) * 1000);
-  assertEqual([host.published("clock")?.left, host.game.turn], [1, seats[0]]);
+  assertEqual([host.view(seats[1]).clock.left, host.game.state.turn], [1, seats[0]]);
   host.advance(1000);
-  assertEqual([host.published("clock")?.left, host.game.turn], [TURN_SECONDS, seats[1]]);
-  assertEqual(host.published("hand", seats[0])?.length, 2);
+  assertEqual([host.view(seats[1]).clock.left, host.game.state.turn], [TURN_SECONDS, seats[1]]);
+  assertEqual(host.view(seats[0]).players.get(seats[0])?.hand.length, 2);
 });
 
 test("through whole rounds no card is lost, and each hand is shown to its seat alone", () => {
   for (let seed = 1; seed <= 5; seed++) {
-    const { host, spectator } = dealt({ seed, names: ["Rook", "Wren", "Jay"] });
+    const { host, seats, spectator } = dealt({ seed, names: ["Rook", "Wren", "Jay"] });
     host.upgrade();
-    while (host.game.turn) {
-      const { players, stock, pile } = host.game;
-      const hidden = [...stock, ...[...players.values()].flatMap(({ hand }) => hand)];
+    while (host.game.state.turn) {
+      const { state, stock, pile } = host.game;
+      const hidden = [...stock, ...[...state.players.values()].flatMap(({ hand }) => hand)];
       assertEqual([...hidden, ...pile].sort(), [...DECK].sort());
-      for (const [seat, { hand }] of players) assertEqual(host.published("hand", seat), hand);
-      const open = JSON.stringify([host.published("table"), host.published("hand"), host.published("hand", spectator)]);
-      assert(!hidden.some((card) => open.includes(`"${card}"`)), `a hidden card is in ${open}`);
+      for (const viewer of [...seats, spectator]) {
+        const { players, ...table } = host.view(viewer);
+        for (const [seat, { hand }] of state.players) assertEqual(players.get(seat)?.hand, seat === viewer ? hand : []);
+        const open = JSON.stringify([table, [...players].filter(([seat]) => seat !== viewer)]);
+        assert(!hidden.some((card) => open.includes(`"${card}"`)), `a hidden card is in ${open}`);
+      }
       host.advance(TURN_SECONDS * 1000);
     }
-    assert(host.published("table")?.winner);
+    assert(host.view(spectator).winner);
   }
 });
 
@@ -85,9 +89,9 @@ test("a rematch begins when all want it, and the wins are kept", () => {
   arrange(host, ["KS"]);
   host.message(seats[0], { do: "play", card: "KS" });
   host.message(seats[0], { do: "ready" });
-  assertEqual([host.game.turn, host.published("clock")], [0, undefined]);
+  assertEqual(host.game.state.turn, 0);
   host.message(seats[1], { do: "ready" });
-  const players = seats.map((seat) => host.published("table")?.players.find((player) => player.seat === seat));
+  const players = seats.map((seat) => host.view(seats[0]).players.get(seat));
   assertEqual(
     players.map((player) => [player?.cards, player?.wins]),
     [
@@ -100,7 +104,7 @@ test("a rematch begins when all want it, and the wins are kept", () => {
 test("whoever leaves passes the turn on, and the last one at the table wins", () => {
   const { host, seats } = dealt({ names: ["Rook", "Wren", "Jay"] });
   host.leave(seats[0]);
-  assertEqual(host.game.turn, seats[1]);
+  assertEqual(host.game.state.turn, seats[1]);
   host.leave(seats[2]);
-  assertEqual(host.published("table")?.winner, host.game.players.get(seats[1])?.name);
+  assertEqual(host.view(seats[1]).winner, host.game.state.players.get(seats[1])?.name);
 });

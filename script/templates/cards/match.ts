@@ -1,20 +1,14 @@
-// Crazy Eights for two to four. The stock and the hands never leave the server, except each hand to its own seat: see `show`.
+// Crazy Eights for two to four. The stock never leaves the server, and each hand goes to its own seat only: see shared/state.ts.
 
 import type { Context, Manifest, Match, Player, Seat } from "rookery";
-import { type Card, DECK, fits, rankOf, SUITS, type Suit, suitOf, WILD } from "./shared/cards.ts";
+import { type Card, DECK, fits, rankOf, SUITS, suitOf, WILD } from "./shared/cards.ts";
+import { Seated, State } from "./shared/state.ts";
 import type { Input, Types } from "./shared/types.ts";
 
 // Change these while you play.
 export const TURN_SECONDS = 20;
 export const HAND_SIZE = 5;
 const CLOCK = 1;
-
-interface Seated {
-  name: string;
-  hand: Card[];
-  wins: number;
-  isReady: boolean;
-}
 
 export default class Eights implements Match<Types> {
   static manifest: Manifest = {
@@ -26,58 +20,53 @@ export default class Eights implements Match<Types> {
     graceMs: 60_000,
     durability: "stored",
   };
+  static schema = State;
 
-  players = new Map<Seat, Seated>();
+  /** Every client has a live copy of what it may see of this. The other fields stay on the server. */
+  state = State.create();
   stock: Card[] = [];
   pile: Card[] = [];
-  suit: Suit = "S";
-  /** 0 between rounds. */
-  turn: Seat = 0;
-  secondsLeft = 0;
-  winner: string | undefined = undefined;
 
-  join(ctx: Context<Types>, { seat, name, role }: Player): void {
-    if (role === "spectator") return;
-    this.players.set(seat, { name, hand: [], wins: 0, isReady: false });
-    this.show(ctx);
+  join(_ctx: Context<Types>, { seat, name, role }: Player): void {
+    if (role !== "spectator") this.state.players.set(seat, Seated.create({ name }));
   }
 
   leave(ctx: Context<Types>, seat: Seat): void {
-    const player = this.players.get(seat);
+    const player = this.state.players.get(seat);
     if (!player) return;
-    this.players.delete(seat);
+    this.state.players.delete(seat);
     this.stock = ctx.random.shuffle([...this.stock, ...player.hand]);
-    if (!this.turn) this.dealIfReady(ctx);
-    else if (this.players.size === 1) this.endRound(ctx, [...this.players.values()][0]);
-    else if (seat === this.turn) this.passTurn(ctx);
-    this.show(ctx);
+    if (!this.state.turn) this.dealIfReady(ctx);
+    else if (this.state.players.size === 1) this.endRound(ctx, [...this.state.players.values()][0]);
+    else if (seat === this.state.turn) this.passTurn(ctx);
+    this.show();
   }
 
   message(ctx: Context<Types>, from: Seat, input: Input): void {
     const refused = this.act(ctx, from, input);
     if (refused) ctx.send(from, { refused });
-    else this.show(ctx);
+    else this.show();
   }
 
   /** Called each second of a turn. When the time is up, the first card that fits is played, or one is drawn. */
   timer(ctx: Context<Types>): void {
-    if (this.secondsLeft > 1) {
-      this.setClock(ctx, this.secondsLeft - 1);
+    if (this.state.clock.left > 1) {
+      this.setClock(ctx, this.state.clock.left - 1);
       return;
     }
-    const card = this.players.get(this.turn)?.hand.find((card) => this.fits(card));
-    this.message(ctx, this.turn, card ? { do: "play", card, suit: suitOf(card) } : { do: "draw" });
+    const card = this.state.players.get(this.state.turn)?.hand.find((card) => this.fits(card));
+    this.message(ctx, this.state.turn, card ? { do: "play", card, suit: suitOf(card) } : { do: "draw" });
   }
 
   /** Applies an input, or returns why not. A client can send any JSON, whatever the type says. */
   private act(ctx: Context<Types>, seat: Seat, input: Input | null): string | undefined {
-    const player = this.players.get(seat);
+    const player = this.state.players.get(seat);
     if (!player) return "Spectators only watch";
     if (input?.do === "ready") {
-      if (this.turn) return "The round has begun";
+      if (this.state.turn) return "The round has begun";
       player.isReady = true;
       this.dealIfReady(ctx);
-    } else if (seat !== this.turn) return "It is not your turn";
+    } else if (seat !== this.state.turn) return "It is not your turn";
     else if (input?.do === "draw") {
       this.draw(ctx, player);
       this.passTurn(ctx);
@@ -89,7 +78,7 @@ export default class Eights implements Match<Types> {
       if (!suit) return "An eight names a suit";
       player.hand = player.hand.filter((other) => other !== card);
       this.pile.push(card);
-      this.suit = suit;
+      this.state.suit = suit;
       if (player.hand.length === 0) this.endRound(ctx, player);
       else this.passTurn(ctx);
     } else return "That is no move";
@@ -97,7 +86,7 @@ export default class Eights implements Match<Types> {
   }
 
   private fits(card: Card): boolean {
-    return fits(card, this.pile[this.pile.length - 1], this.suit);
+    return fits(card, this.pile[this.pile.length - 1], this.state.suit);
   }
 
   private draw(ctx: Context<Types>, player: Seated): void {
@@ -107,44 +96,42 @@ export default class Eights implements Match<Types> {
 
   /** The first round and each rematch begin when all players are ready. */
   private dealIfReady(ctx: Context<Types>): void {
-    const players = [...this.players.values()];
+    const players = [...this.state.players.values()];
     if (players.length < 2 || !players.every(({ isReady }) => isReady)) return;
     this.stock = ctx.random.shuffle([...DECK]);
     for (const player of players) Object.assign(player, { hand: this.stock.splice(0, HAND_SIZE), isReady: false });
     this.pile = this.stock.splice(0, 1);
-    this.suit = suitOf(this.pile[0]);
-    this.winner = undefined;
-    this.turn = ctx.random.pick([...this.players.keys()]) ?? 0;
+    this.state.suit = suitOf(this.pile[0]);
+    this.state.winner = undefined;
+    this.state.turn = ctx.random.pick([...this.state.players.keys()]) ?? 0;
     this.setClock(ctx, TURN_SECONDS);
     ctx.setJoinable(false);
   }
 
   private passTurn(ctx: Context<Types>): void {
-    const seats = [...this.players.keys()];
-    this.turn = seats.find((seat) => seat > this.turn) ?? seats[0];
+    const seats = [...this.state.players.keys()];
+    this.state.turn = seats.find((seat) => seat > this.state.turn) ?? seats[0];
     this.setClock(ctx, TURN_SECONDS);
   }
 
   private endRound(ctx: Context<Types>, winner: Seated): void {
     winner.wins += 1;
-    this.winner = winner.name;
-    this.turn = 0;
+    this.state.winner = winner.name;
+    this.state.turn = 0;
     ctx.cancelTimer(CLOCK);
-    ctx.unpublish("clock");
     ctx.setJoinable(true);
   }
 
   /** The server counts the seconds, so whoever joins late or has a wrong clock sees the same time. */
   private setClock(ctx: Context<Types>, seconds: number): void {
-    this.secondsLeft = seconds;
+    this.state.clock = { left: seconds, of: TURN_SECONDS };
     ctx.setTimer(CLOCK, 1000);
-    ctx.publish("clock", { left: seconds, of: TURN_SECONDS });
   }
 
-  private show(ctx: Context<Types>): void {
-    const { turn, suit, winner } = this;
-    const players = [...this.players].map(([seat, { name, hand, wins, isReady }]) => ({ seat, name, cards: hand.length, wins, isReady }));
-    for (const [seat, { hand }] of this.players) ctx.publishTo(seat, "hand", hand);
-    ctx.publish("table", { players, turn, top: this.pile.at(-1), suit, stock: this.stock.length, winner });
+  /** Puts into the state what everybody may know of the hidden cards. */
+  private show(): void {
+    for (const player of this.state.players.values()) player.cards = player.hand.length;
+    this.state.top = this.pile.at(-1);
+    this.state.stock = this.stock.length;
   }
 }

@@ -1,33 +1,33 @@
 import { assert, assertEqual, MockHost, test } from "rookery/testing";
 import Race from "./match.ts";
-import { autopilot, STEP_MS } from "./shared/driving.ts";
+import { autopilot, STEP_HZ } from "./shared/driving.ts";
 
 test("whoever drives all laps first wins, and the next race begins", () => {
   const host = new MockHost(Race);
   const [rook, wren] = [host.join("Rook"), host.join("Wren")];
-  const car = host.game.racers.get(rook);
+  const car = host.game.state.racers.get(rook);
   assert(car);
   for (let step = 1; step < 5000 && car.wins === 0; step++) {
-    host.message(rook, { step, ...autopilot(car) });
-    host.advance(STEP_MS);
+    host.message(rook, autopilot(car));
+    host.advance(1000 / STEP_HZ);
   }
   host.advance(100);
   assertEqual(host.heard(wren), [{ winner: "Rook" }]);
-  assertEqual(host.published("race")?.countdown, 3);
+  assertEqual(host.view(wren).countdown, 3);
 });
 
 test("a flood of inputs makes nobody faster", () => {
   const host = new MockHost(Race);
   const rook = host.join("Rook");
   host.advance(3100);
-  for (let step = 1; step <= 500; step++) host.message(rook, { step, turn: 0, gas: true });
-  assertEqual(host.game.racers.get(rook)?.passed, 0);
+  for (let step = 1; step <= 500; step++) host.message(rook, { turn: 0, gas: true });
+  assertEqual(host.game.state.racers.get(rook)?.passed, 0);
 });
 
 test("a new version continues the race", () => {
   const host = new MockHost(Race);
   host.join("Rook");
-  const { racers } = host.game;
+  const { racers } = host.game.state;
   host.upgrade();
-  assertEqual(host.game.racers, racers);
+  assertEqual(host.game.state.racers, racers);
 });

@@ -5,15 +5,15 @@ import { freeLines, SIDE } from "./shared/board.ts";
 function table() {
   const host = new MockHost(Boxes);
   const seats = [host.join("Rook"), host.join("Wren")];
-  const [first, second] = host.game.turn === seats[0] ? seats : seats.reverse();
+  const [first, second] = host.game.state.turn === seats[0] ? seats : seats.reverse();
   return { host, first, second };
 }
 
 test("whoever closes a box gets it and draws again", () => {
   const { host, second } = table();
-  for (const line of [1, SIDE, SIDE + 2, 2 * SIDE + 1]) host.message(host.game.turn, { line });
-  assertEqual(host.published("table")?.board[SIDE + 1], second);
-  assertEqual(host.published("table")?.turn, second);
+  for (const line of [1, SIDE, SIDE + 2, 2 * SIDE + 1]) host.message(host.game.state.turn, { line });
+  assertEqual(host.view(second).board[SIDE + 1], second);
+  assertEqual(host.view(second).turn, second);
 });
 
 test("a move out of turn or beside the lines is refused", () => {
@@ -27,6 +27,6 @@ test("a move out of turn or beside the lines is refused", () => {
 test("a round ends even if nobody moves, also across a new version", () => {
   const { host, first } = table();
   host.upgrade();
-  while (freeLines(host.game.board).length > 0) host.advance(1000);
+  while (freeLines(host.game.state.board).length > 0) host.advance(1000);
   assertEqual(host.heard(first).map(Object.keys), [["winners"]]);
 });

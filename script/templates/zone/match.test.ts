@@ -7,7 +7,7 @@ test("a gem is added to the stored ones, whatever the client claims", () => {
   const rook = host.join("Rook", { data: { gems: 999, x: 1 } });
   assertEqual(host.takeRequests()[0].kind, "read");
   host.answer(rook, [{ key: "gems", data: 5, version: "1" }]);
-  host.game.gems = [{ x: 7, y: 4 }];
+  host.game.state.gems = [{ x: 7, y: 4 }];
   host.message(rook, { walk: "east" });
   assertEqual(host.takeRequests()[0].value, 6);
 });
@@ -17,11 +17,11 @@ test("a player takes their gems to the next zone", () => {
   const rook = meadow.join("Rook", { transferredFrom: "elsewhere", data: { gems: 4, x: WIDTH - 1 } });
   meadow.message(rook, { walk: "east" });
   const [{ target, data }] = meadow.takeRequests();
-  assertEqual([target, meadow.published("view")?.walkers], ["world/cave", []]);
+  assertEqual([target, meadow.game.state.walkers.size], ["world/cave", 0]);
 
   const cave = new MockHost(Zone, { name: "world/cave" });
   const seat = cave.join("Rook", { transferredFrom: "meadow", data });
-  assertEqual(cave.published("view")?.walkers, [{ seat, name: "Rook", gems: 4, x: 0, y: 4 }]);
+  assertEqual(cave.view(seat).walkers.get(seat), { name: "Rook", gems: 4, x: 0, y: 4 });
 });
 
 test("the ghost finds whoever stands still, also across a new version", () => {

@@ -24,7 +24,10 @@ macro_rules! files {
 
 macro_rules! game {
     ($dir:literal, $($path:literal),*) => {
-        files!($dir, "match.ts", "match.test.ts", "shared/types.ts", "client/index.html", "client/main.ts", "client/bot.ts", $($path),*)
+        files!(
+            $dir, "match.ts", "match.test.ts", "shared/state.ts", "shared/types.ts", "client/index.html", "client/main.ts", "client/bot.ts",
+            $($path),*
+        )
     };
 }
 
@@ -40,6 +43,7 @@ const CARDS: Files = files!(
     "package-lock.json",
     "package.json",
     "shared/cards.ts",
+    "shared/state.ts",
     "shared/types.ts",
     "src/App.tsx",
     "src/Card.tsx",
@@ -60,17 +64,25 @@ fn game(template: Template) -> (Files, &'static str) {
             "Dots and boxes for two to four players, with a clock for each turn.",
         ),
         Template::Realtime => (
-            game!(
-                "realtime",
-                "shared/driving.ts",
-                "client/prediction.ts",
-                "client/draw.ts"
-            ),
-            "A race for up to eight. Your own car answers at once at any latency: `client/prediction.ts` shows how.",
+            game!("realtime", "shared/driving.ts", "client/draw.ts"),
+            "A race for up to eight. Your own car answers at once at any latency: `client/main.ts` shows how.",
         ),
         Template::Zone => (
             game!("zone", "shared/world.ts", "world.toml"),
             "A hunt for gems in a world of three zones. Nodes need `--config world.toml` for it, which `rookery dev` finds by itself.",
+        ),
+        Template::Arena => (
+            game!(
+                "arena",
+                "shared/autopilot.ts",
+                "shared/flying.ts",
+                "client/arena.css",
+                "client/controls.ts",
+                "client/draw.ts",
+                "client/effects.ts"
+            ),
+            "An arena of ships, orbs and beams, with 30 bots. Each player is sent only what is near (`shared/state.ts`). Your own ship answers at\n\
+             once (`client/main.ts`), and a beam hits what you saw, up to half a second late (`shoot` in `match.ts`).",
         ),
         Template::Cards => (CARDS, ""),
     }

@@ -139,3 +139,21 @@ fn the_card_game_is_written_whole_and_needs_no_language() {
     }
     assert!(path.join(".rookery/client/react.ts").is_file());
 }
+
+#[test]
+fn the_other_games_in_typescript_are_written_whole_and_the_arena_needs_no_language() {
+    let templates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../script/templates");
+    let ts = ["--lang", "ts"].as_slice();
+    for (template, language) in [("realtime", ts), ("turn-based", ts), ("zone", ts), ("arena", &[])] {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("game");
+        let line = ["rookery", "new", path.to_str().unwrap(), "--template", template];
+        assert_eq!(
+            crate::run(line.iter().chain(language).map(Into::into)),
+            ExitCode::SUCCESS
+        );
+        for file in files_below(&templates.join(template)) {
+            assert!(path.join(&file).is_file(), "{template} has no {file}");
+        }
+    }
+}

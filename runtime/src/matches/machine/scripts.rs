@@ -102,6 +102,7 @@ fn the_tests_of_the_sdk_and_of_the_templates_pass() {
         "test/graphs",
         "test/globals",
         "test/language",
+        "templates/arena/match",
         "templates/realtime/match",
         "templates/turn-based/match",
         "templates/zone/match",

@@ -1,37 +1,43 @@
-// Draws what the match publishes, and sends the player's moves. The server decides whether they count.
+// Draws the match's state, and sends the player's moves. The server decides whether they count.
 
 import type { Match } from "@rookery/client";
-import { usePlayers, useValue } from "@rookery/client/react";
+import { usePlayers } from "@rookery/client/react";
+import { useSynced, useWorld } from "@rookery/client/state/react";
 import { useEffect, useState } from "react";
+import type { Seen } from "rookery";
 import { type Card, DECK, fits, rankOf, SUITS, WILD } from "../shared/cards.ts";
-import type { Input, PlayerView, TableView, Types } from "../shared/types.ts";
+import { type Clock, type Seated, State } from "../shared/state.ts";
+import type { Input, Types } from "../shared/types.ts";
 import { CardFace, SIGNS, SUIT_NAMES } from "./Card.tsx";
 
 const BACKS_SHOWN = 10;
 const HURRY_SECONDS = 5;
 
-export function Table({ match }: { match: Match<Types> }) {
-  const table = useValue(match, "table");
-  const hand = useValue(match, "hand") ?? [];
-  const clock = useValue(match, "clock");
-  const spectators = [...usePlayers(match).values()].filter(({ role }) => role === "spectator").length;
-  // Both belong to the table as it was, and so end with the next move.
-  const [refusal, setRefusal] = useState<{ text: string; at?: TableView }>();
-  const [eight, setEight] = useState<{ card: Card; at: TableView }>();
-  useEffect(() => match.on("data", ({ refused }) => setRefusal({ text: refused, at: match.state.get("table") })), [match]);
-  if (!table) return <p className="status">Waiting for players</p>;
+type TableView = Seen<typeof State>;
+type PlayerView = Seen<typeof Seated>;
 
-  const { players, turn, top, suit, stock } = table;
-  const me = players.find(({ seat }) => seat === match.seat);
+export function Table({ match }: { match: Match<Types> }) {
+  const { world, error } = useWorld(match, State);
+  const table = useSynced(world);
+  const spectators = [...usePlayers(match).values()].filter(({ role }) => role === "spectator").length;
+  // A refusal and the choice of a suit belong to one moment of the game, and so end with the next move.
+  const moment = [table?.turn, table?.top, table?.stock].join();
+  const [refusal, setRefusal] = useState<{ text: string; at: string }>();
+  const [eight, setEight] = useState<{ card: Card; at: string }>();
+  useEffect(() => match.on("data", ({ refused }) => setRefusal({ text: refused, at: moment })), [match, moment]);
+  if (!table) return <p className="status">{error?.message ?? "Waiting for players"}</p>;
+
+  const { players, turn, top, suit, stock, clock } = table;
+  const me = players.get(match.seat);
   const isMyTurn = turn === match.seat;
-  const send = (input: Input) => match.send(input).catch((error: Error) => setRefusal({ text: error.message, at: table }));
-  const play = (card: Card) => (rankOf(card) === WILD ? setEight({ card, at: table }) : send({ do: "play", card }));
+  const send = (input: Input) => match.send(input).catch((error: Error) => setRefusal({ text: error.message, at: moment }));
+  const play = (card: Card) => (rankOf(card) === WILD ? setEight({ card, at: moment }) : send({ do: "play", card }));
 
   return (
     <div className="table">
       <ul className="seats">
-        {players.map((player) => (
-          <Seat key={player.seat} player={player} isMe={player === me} clock={player.seat === turn ? clock : undefined} />
+        {[...players].map(([seat, player]) => (
+          <Seat key={seat} player={player} isMe={player === me} clock={seat === turn ? clock : undefined} />
         ))}
       </ul>
       {top && (
@@ -48,8 +54,8 @@ export function Table({ match }: { match: Match<Types> }) {
         </div>
       )}
       <div className="row status">
-        <p role="status">{refusal?.at === table ? refusal.text : eight?.at === table ? "Name a suit" : statusOf(table, me)}</p>
-        {eight?.at === table &&
+        <p role="status">{refusal?.at === moment ? refusal.text : eight?.at === moment ? "Name a suit" : statusOf(table, match.seat)}</p>
+        {eight?.at === moment &&
           SUITS.map((suit) => (
             <button
               key={suit}
@@ -68,7 +74,7 @@ export function Table({ match }: { match: Match<Types> }) {
         )}
       </div>
       <div className={isMyTurn ? "hand active" : "hand"}>
-        {DECK.filter((card) => hand.includes(card)).map((card) => (
+        {DECK.filter((card) => me?.hand.includes(card)).map((card) => (
           <button key={card} type="button" disabled={!(isMyTurn && top && fits(card, top, suit))} onClick={() => play(card)}>
             <CardFace card={card} />
           </button>
@@ -79,13 +85,13 @@ export function Table({ match }: { match: Match<Types> }) {
   );
 }
 
-function statusOf({ players, turn, winner }: TableView, me: PlayerView | undefined): string {
-  if (turn) return turn === me?.seat ? "Your turn" : `${players.find(({ seat }) => seat === turn)?.name} is thinking`;
-  if (winner && !me?.isReady) return `${winner} wins!`;
-  return players.length < 2 ? "Waiting for a second player" : "Waiting until all are ready";
+function statusOf({ players, turn, winner }: TableView, own: number): string {
+  if (turn) return turn === own ? "Your turn" : `${players.get(turn)?.name} is thinking`;
+  if (winner && !players.get(own)?.isReady) return `${winner} wins!`;
+  return players.size < 2 ? "Waiting for a second player" : "Waiting until all are ready";
 }
 
-function Seat({ player, isMe, clock }: { player: PlayerView; isMe: boolean; clock: Types["state"]["clock"] | undefined }) {
+function Seat({ player, isMe, clock }: { player: PlayerView; isMe: boolean; clock: Seen<typeof Clock> | undefined }) {
   const { name, cards, wins, isReady } = player;
   return (
     <li className={clock ? "seat turn" : "seat"}>

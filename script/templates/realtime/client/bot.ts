@@ -1,11 +1,16 @@
 import type { Rookery } from "@rookery/client";
+import { sync } from "@rookery/client/state";
 import { name, type Types } from "rookery/game";
-import { autopilot, STEP_MS } from "../shared/driving.ts";
-import { Prediction } from "./prediction.ts";
+import { autopilot, drive, STEP_HZ } from "../shared/driving.ts";
+import { State } from "../shared/state.ts";
 
 /** `rookery dev` calls this with a new guest. */
 export async function play(game: Rookery): Promise<void> {
-  const prediction = new Prediction(await game.quick<Types>(name));
+  const match = await game.quick<Types>(name);
+  const world = await sync(match, State);
+  const me = world.predict("racers", match.seat, drive, { hz: STEP_HZ });
   const skill = 0.7 + 0.25 * Math.random();
-  setInterval(() => prediction.advance((car) => ({ ...autopilot(car), gas: Math.random() < skill })), STEP_MS);
+  setInterval(() => {
+    me.advance(performance.now(), (car) => (world.state.countdown ? undefined : { ...autopilot(car), gas: Math.random() < skill }));
+  }, 1000 / STEP_HZ);
 }

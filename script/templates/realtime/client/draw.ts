@@ -1,14 +1,11 @@
 import { ahead, type Car, PAD, PADS, type Point, ROAD, TRACK } from "../shared/driving.ts";
-import type { Racer } from "../shared/types.ts";
+import type { Racer } from "../shared/state.ts";
 import { colourOf, element } from "./page.ts";
 
 const pen = element<HTMLCanvasElement>("field").getContext("2d") as CanvasRenderingContext2D;
 const road = new Path2D(`M${TRACK.map(({ x, y }) => `${x},${y}`).join("L")}Z`);
 
-/** Where each car is drawn. It glides to where it is, which hides steps and corrections. */
-const shown = new Map<number, Car>();
-
-export function draw(racers: Racer[], own: number, elapsedMs: number): void {
+export function draw(racers: ReadonlyMap<number, Racer>, own: number): void {
   pen.fillStyle = "#24503a";
   pen.fillRect(0, 0, pen.canvas.width, pen.canvas.height);
   stroke(road, "#dfe5dc", 2 * ROAD + 8);
@@ -16,13 +13,9 @@ export function draw(racers: Racer[], own: number, elapsedMs: number): void {
   stroke(road, "#6b737d", 2, [14, 18]);
   stroke(new Path2D(`M${TRACK[0].x},${TRACK[0].y - ROAD}v${2 * ROAD}`), "#fff", 10, [8, 8]);
   for (const pad of PADS) dot(pad, PAD, "#f08a24");
-  for (const racer of racers) {
-    const car = shown.get(racer.seat) ?? { ...racer };
-    const share = 1 - Math.exp(-elapsedMs / (racer.seat === own ? 30 : 80));
-    for (const key of ["x", "y", "angle"] as const) car[key] += (racer[key] - car[key]) * share;
-    shown.set(racer.seat, car);
-    if (racer.seat === own) dot(ahead(racer, 3), 4, colourOf(own));
-    drawCar(car, colourOf(racer.seat), racer.seat === own ? "you" : racer.name);
+  for (const [seat, racer] of racers) {
+    if (seat === own) dot(ahead(racer, 3), 4, colourOf(own));
+    drawCar(racer, colourOf(seat), seat === own ? "you" : racer.name);
   }
 }
 

@@ -1,23 +1,30 @@
-import { lapsOf } from "../shared/driving.ts";
+import { sync } from "@rookery/client/state";
+import { type Controls, drive, lapsOf, STEP_HZ } from "../shared/driving.ts";
+import { State } from "../shared/state.ts";
 import { draw } from "./draw.ts";
 import { findMatch, showScores, showStatus, signIn } from "./page.ts";
-import { Prediction } from "./prediction.ts";
 
 const game = await signIn();
 const match = await findMatch(game);
-const prediction = new Prediction(match);
+const world = await sync(match, State);
+// The player's own car answers at once: each input moves it here, as it will in the match.
+const me = world.predict("racers", match.seat, drive, { hz: STEP_HZ });
 
 let news = "";
 match.on("data", ({ winner }) => {
   news = `${winner} wins! `;
 });
 match.on("over", () => showStatus("The match is over. Reload to race again."));
-match.state.on("change", (_key, race) => {
-  if (!race || !prediction.car) return;
-  showStatus(race.countdown ? `${news}Start in ${race.countdown}` : `Lap ${lapsOf(prediction.car) + 1} of ${race.laps}`);
-  const order = race.racers.toSorted((one, other) => other.passed - one.passed);
-  showScores(order.map(({ seat, name, wins }, place) => ({ seat, text: `${place + 1}. ${name}${wins ? ` ★${wins}` : ""}` })));
-});
+
+function showRace(): void {
+  const { laps, countdown, racers } = world.state;
+  const own = racers.get(match.seat);
+  if (own) showStatus(countdown ? `${news}Start in ${countdown}` : `Lap ${lapsOf(own) + 1} of ${laps}`);
+  const order = [...racers].sort(([, one], [, other]) => other.passed - one.passed);
+  showScores(order.map(([seat, { name, wins }], place) => ({ seat, text: `${place + 1}. ${name}${wins ? ` ★${wins}` : ""}` })));
+}
+world.subscribe(showRace);
+showRace();
 
 const pressed = new Set<string>();
 const holds = (...codes: string[]): number => Number(codes.some((code) => pressed.has(code)));
@@ -25,11 +32,14 @@ addEventListener("keydown", (event) => pressed.add(event.code));
 addEventListener("keyup", (event) => pressed.delete(event.code));
 addEventListener("blur", () => pressed.clear());
 
-let drawnMs = 0;
+function readControls(): Controls | undefined {
+  if (world.state.countdown) return undefined;
+  return { turn: holds("ArrowRight", "KeyD") - holds("ArrowLeft", "KeyA"), gas: holds("ArrowUp", "KeyW") > 0 };
+}
+
 requestAnimationFrame(function frame(nowMs: number): void {
-  prediction.advance(() => ({ turn: holds("ArrowRight", "KeyD") - holds("ArrowLeft", "KeyA"), gas: holds("ArrowUp", "KeyW") > 0 }));
-  const racers = match.state.get("race")?.racers.map((racer) => (racer.seat === match.seat ? { ...racer, ...prediction.car } : racer));
-  draw(racers ?? [], match.seat, nowMs - drawnMs);
-  drawnMs = nowMs;
+  me.advance(nowMs, readControls);
+  // The own car as predicted, and the others a moment ago, between two ticks.
+  draw(world.at(nowMs).racers, match.seat);
   requestAnimationFrame(frame);
 });

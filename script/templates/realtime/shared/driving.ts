@@ -1,6 +1,6 @@
 // The track, and how a car moves. The match runs this to decide, and each client runs it to predict.
 
-export const STEP_MS = 1000 / 30;
+export const STEP_HZ = 30;
 export const ROAD = 46;
 export const PAD = 20;
 const THRUST = 0.55;

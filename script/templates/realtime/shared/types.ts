@@ -1,18 +1,9 @@
-// What the match and its clients say to each other.
+// What the match and its clients say to each other, besides the state.
 
-import type { Car, Controls } from "./driving.ts";
-
-export interface Racer extends Car {
-  seat: number;
-  name: string;
-  wins: number;
-  /** The last input of its driver that the match has had. */
-  step: number;
-}
+import type { Controls } from "./driving.ts";
 
 export interface Types {
   /** One for each step of the client. */
-  input: Controls & { step: number };
+  input: Controls;
   data: { winner: string };
-  state: { race: { laps: number; countdown: number; racers: Racer[] } };
 }

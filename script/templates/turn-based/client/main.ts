@@ -1,8 +1,11 @@
-import { freeLines, isBox, placeOf, SIDE } from "../shared/board.ts";
+import { sync } from "@rookery/client/state";
+import { boxesOf, freeLines, isBox, placeOf, SIDE } from "../shared/board.ts";
+import { State } from "../shared/state.ts";
 import { colourOf, element, findMatch, showScores, showStatus, signIn } from "./page.ts";
 
 const game = await signIn();
 const match = await findMatch(game);
+const world = await sync(match, State);
 
 /** Where a row or column begins: lines are 1 wide, and boxes 5. */
 const edge = (index: number): number => index + 4 * Math.floor(index / 2);
@@ -22,9 +25,11 @@ const cells = Array.from({ length: SIDE * SIDE }, (_, cell) => {
 
 match.on("data", (news) => showStatus("refused" in news ? news.refused : `${news.winners.join(" and ")} won!`));
 match.on("over", () => showStatus("The match is over. Reload to play again."));
-match.state.on("change", (_key, table) => {
-  if (!table) return;
-  const { board, turn, players } = table;
+world.subscribe(show);
+show();
+
+function show(): void {
+  const { board, turn, players } = world.state;
   const choices = turn === match.seat ? freeLines(board) : [];
   for (const [cell, rect] of cells.entries()) {
     const isChoice = choices.includes(cell);
@@ -34,7 +39,7 @@ match.state.on("change", (_key, table) => {
     if (isChoice) rect.tabIndex = 0;
     else rect.removeAttribute("tabindex");
   }
-  if (players.length < 2) showStatus("Waiting for a second player");
-  else if (turn) showStatus(turn === match.seat ? "Your turn" : `${players.find(({ seat }) => seat === turn)?.name} is thinking`);
-  showScores(players.map(({ seat, name, boxes }) => ({ seat, text: `${name}: ${boxes}` })));
-});
+  if (players.size < 2) showStatus("Waiting for a second player");
+  else if (turn) showStatus(turn === match.seat ? "Your turn" : `${players.get(turn)?.name} is thinking`);
+  showScores([...players].map(([seat, { name }]) => ({ seat, text: `${name}: ${boxesOf(board, seat)}` })));
+}

@@ -4,9 +4,9 @@ const BOXES = 4;
 export const SIDE = 2 * BOXES + 1;
 
 /** The seat that has each cell, or 0. */
-export type Board = number[];
+export type Board = readonly number[];
 
-export function emptyBoard(): Board {
+export function emptyBoard(): number[] {
   return Array(SIDE * SIDE).fill(0);
 }
 
@@ -17,6 +17,10 @@ export function placeOf(cell: number): { row: number; column: number } {
 export function isBox(cell: number): boolean {
   const { row, column } = placeOf(cell);
   return row % 2 === 1 && column % 2 === 1 && row < SIDE;
+}
+
+export function boxesOf(board: Board, seat: number): number {
+  return board.filter((owner, cell) => owner === seat && isBox(cell)).length;
 }
 
 export function freeLines(board: Board): number[] {

@@ -1,15 +1,17 @@
 import type { Rookery } from "@rookery/client";
+import { sync } from "@rookery/client/state";
 import { name, type Types } from "rookery/game";
+import { State } from "../shared/state.ts";
 import { DIRECTIONS, type Direction, towards, WALK_MS } from "../shared/world.ts";
 
 /** `rookery dev` calls this with a new guest. It goes for the nearest gem, and strays enough to get around walls. */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.enter<Types>(name);
+  const world = await sync(match, State);
   setInterval(() => {
-    const view = match.state.get("view");
-    const own = view?.walkers.find(({ seat }) => seat === match.seat);
-    if (!view || !own) return;
+    const own = world.state.walkers.get(match.seat);
+    if (!own) return;
     const anywhere = Object.keys(DIRECTIONS)[Math.floor(Math.random() * 4)] as Direction;
-    match.latest("walk", { walk: Math.random() < 0.4 ? anywhere : towards(own, view.gems) });
+    match.latest("walk", { walk: Math.random() < 0.4 ? anywhere : towards(own, world.state.gems) });
   }, 2 * WALK_MS);
 }

@@ -1,4 +1,6 @@
+import { sync } from "@rookery/client/state";
 import { name, type Types } from "rookery/game";
+import { State } from "../shared/state.ts";
 import { type Direction, PLACES, type Tile, WALK_MS } from "../shared/world.ts";
 import { colourOf, element, showScores, showStatus, signIn } from "./page.ts";
 
@@ -16,8 +18,9 @@ const SHAPES = {
 
 const pen = element<HTMLCanvasElement>("field").getContext("2d") as CanvasRenderingContext2D;
 const game = await signIn();
-// This stays the same object while the player walks from zone to zone.
+// These stay the same objects while the player walks from zone to zone.
 const match = await game.enter<Types>(name);
+const world = await sync(match, State);
 
 function paint(shape: Path2D, { x, y }: Tile, fillStyle: string, label = ""): void {
   pen.setTransform(1, 0, 0, 1, (x + 0.5) * TILE, (y + 0.5) * TILE);
@@ -32,19 +35,22 @@ match.on("data", ({ news }) => {
   newsUntilMs = performance.now() + 2000;
 });
 match.on("over", () => showStatus("You have left the world. Reload to come back."));
-match.state.on("change", (_key, view) => {
-  if (!view) return;
-  const { rows, colour, danger } = PLACES[view.zone];
+world.subscribe(show);
+show();
+
+function show(): void {
+  const { zone, walkers, gems, ghost } = world.state;
+  const { rows, colour, danger } = PLACES[zone];
   pen.reset();
   for (const [y, row] of rows.entries()) {
     for (const [x, kind] of [...row].entries()) paint(SHAPES.floor, { x, y }, kind === "#" ? "#0b120f" : colour);
   }
-  for (const gem of view.gems) paint(SHAPES.gem, gem, "#7ff5e6");
-  for (const walker of view.walkers) paint(SHAPES.walker, walker, colourOf(walker.seat), walker.seat === match.seat ? "you" : walker.name);
-  paint(SHAPES.ghost, view.ghost, "#ffffffcc");
-  if (performance.now() > newsUntilMs) showStatus(`The ${view.zone}: a gem counts ${danger}`);
-  showScores(view.walkers.map(({ seat, name, gems }) => ({ seat, text: `${name}: ${gems}` })));
-});
+  for (const gem of gems) paint(SHAPES.gem, gem, "#7ff5e6");
+  for (const [seat, walker] of walkers) paint(SHAPES.walker, walker, colourOf(seat), seat === match.seat ? "you" : walker.name);
+  paint(SHAPES.ghost, ghost, "#ffffffcc");
+  if (performance.now() > newsUntilMs) showStatus(`The ${zone}: a gem counts ${danger}`);
+  showScores([...walkers].map(([seat, { name, gems }]) => ({ seat, text: `${name}: ${gems}` })));
+}
 
 let walking: { code: string; timer: number } | undefined;
 addEventListener("keydown", ({ code, repeat }) => {

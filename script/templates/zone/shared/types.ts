@@ -1,15 +1,8 @@
-// What the zones and their clients say to each other.
+// What the zones and their clients say to each other, besides the state.
 
-import type { Direction, Tile } from "./world.ts";
-
-export interface Walker extends Tile {
-  seat: number;
-  name: string;
-  gems: number;
-}
+import type { Direction } from "./world.ts";
 
 export interface Types {
   input: { walk: Direction };
   data: { news: string };
-  state: { view: { zone: string; walkers: Walker[]; gems: Tile[]; ghost: Tile } };
 }

@@ -55,7 +55,7 @@ export function isWall(place: Place, { x, y }: Tile): boolean {
 }
 
 /** The first step of the straight way to the nearest of these. */
-export function towards(from: Tile, goals: Tile[]): Direction {
+export function towards(from: Tile, goals: readonly Tile[]): Direction {
   const left = (direction: Direction): number => Math.min(...goals.map((goal) => distance(beside(from, direction), goal)));
   return (Object.keys(DIRECTIONS) as Direction[]).reduce((best, direction) => (left(direction) < left(best) ? direction : best));
 }

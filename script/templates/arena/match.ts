@@ -1,0 +1,157 @@
+// An arena of ships, orbs and beams. The match changes `this.state`, and the node sends each player the part that they may see.
+
+import type { Context, Manifest, Match, Player, Seat } from "rookery";
+import { autopilot, chooseFoe } from "./shared/autopilot.ts";
+import {
+  CELL,
+  CELLS,
+  CHARGES_MAX,
+  cellAt,
+  distance,
+  FULL_HP,
+  fires,
+  fly,
+  type Point,
+  SIZE,
+  STEP_HZ,
+  targetsOf,
+  trace,
+} from "./shared/flying.ts";
+import { Ship, State } from "./shared/state.ts";
+import type { Controls, Types } from "./shared/types.ts";
+
+// Change these while you play.
+export const BOTS = 30;
+export const DAMAGE = 20;
+export const WRECK_MS = 2000;
+
+/** An orb is taken from this distance. It lies as far from the edges of its cell, so a ship looks into its own cell only. */
+const REACH = 45;
+const SHOT_MS = 200;
+/** Inputs that were held up may come at once, but no more than those of this time. */
+const CATCH_UP_MS = 1000;
+const NAMES = ["Vega", "Lyra", "Orion", "Nova", "Rigel", "Mira", "Altair", "Draco", "Sirius", "Atlas"];
+
+export default class Arena implements Match<Types> {
+  static manifest: Manifest = { name: "template-game", tickHz: STEP_HZ, maxPlayers: 64, durability: "replicated" };
+  static schema = State;
+
+  state = State.create();
+  // The other fields stay on the server.
+  /** The seats that the match plays, each with that of its foe. */
+  bots = new Map<Seat, Seat>();
+  /** Up to when each ship has flown. Sending more inputs makes nobody faster. */
+  flownMs = new Map<Seat, number>();
+  shotsFired = 0;
+
+  start(ctx: Context<Types>): void {
+    for (let cell = 0; cell < CELLS * CELLS; cell++) this.growOrb(ctx, cell);
+  }
+
+  join(ctx: Context<Types>, { seat, name }: Pick<Player, "seat" | "name">): void {
+    this.state.pilots.set(seat, { name, score: 0 });
+    this.launch(ctx, seat);
+  }
+
+  leave(ctx: Context<Types>, seat: Seat): void {
+    for (const bySeat of [this.state.pilots, this.state.ships, this.bots, this.flownMs]) bySeat.delete(seat);
+    ctx.cancelTimer(seat);
+  }
+
+  message(ctx: Context<Types>, from: Seat, input: Controls): void {
+    if (!isControls(input)) return;
+    const flownMs = Math.max(this.flownMs.get(from) ?? -Infinity, ctx.nowMs - CATCH_UP_MS);
+    if (flownMs > ctx.nowMs) return;
+    this.flownMs.set(from, flownMs + 1000 / STEP_HZ);
+    this.step(ctx, from, input);
+  }
+
+  tick(ctx: Context<Types>): void {
+    const { ships, orbs, shots } = this.state;
+    for (const [key, { firedMs }] of shots) if (ctx.nowMs > firedMs + SHOT_MS) shots.delete(key);
+    this.countBots(ctx);
+    for (let tries = 0; tries < 2; tries++) this.growOrb(ctx, ctx.random.below(CELLS * CELLS));
+    // Choosing looks at every ship, so only one bot in a tick does it.
+    const thinker = ctx.random.pick([...this.bots.keys()]);
+    if (thinker) this.bots.set(thinker, chooseFoe(thinker, ships));
+    for (const [seat, foe] of this.bots) {
+      const ship = ships.get(seat);
+      if (ship) this.step(ctx, seat, autopilot(ship, ships.get(foe), orbs));
+    }
+  }
+
+  /** A wreck's timer has the number of its seat. */
+  timer(ctx: Context<Types>, seat: Seat): void {
+    this.launch(ctx, seat);
+  }
+
+  private step(ctx: Context<Types>, seat: Seat, controls: Controls): void {
+    const ship = this.state.ships.get(seat);
+    if (!ship?.hp) return;
+    if (fires(ship, controls)) this.shoot(ctx, seat, ship, controls.aim);
+    // This flies and then rounds to the schema, as the client's prediction does.
+    Ship.step(ship, controls, fly);
+    const cell = cellAt(ship);
+    const orb = this.state.orbs.get(cell);
+    if (!orb || distance(ship, orb) > REACH) return;
+    this.state.orbs.delete(cell);
+    ship.charges = Math.min(ship.charges + 1, CHARGES_MAX);
+    ship.hp = Math.min(ship.hp + 5, FULL_HP);
+  }
+
+  private shoot(ctx: Context<Types>, by: Seat, ship: Ship, angle: number): void {
+    // Lag compensation: the beam meets the others where the shooter's screen showed them.
+    const targets: [Seat, Point][] = [];
+    for (const [seat] of targetsOf(by, this.state.ships)) {
+      const seen = ctx.asSeen("ships", seat);
+      if (seen) targets.push([seat, seen]);
+    }
+    const gun = { x: ship.x, y: ship.y, angle };
+    const { hit, length } = trace(gun, targets);
+    this.state.shots.set(++this.shotsFired, { ...gun, length, by, hit, firedMs: ctx.nowMs });
+    if (hit) this.hurt(ctx, hit, by, ship.charges > 0 ? 2 * DAMAGE : DAMAGE);
+    ship.charges = Math.max(0, ship.charges - 1);
+    ship.isShielded = false;
+  }
+
+  private hurt(ctx: Context<Types>, seat: Seat, by: Seat, damage: number): void {
+    const { ships, pilots } = this.state;
+    const [ship, victim, shooter] = [ships.get(seat), pilots.get(seat), pilots.get(by)];
+    if (!ship || !victim || !shooter) return;
+    ship.hp = Math.max(0, ship.hp - damage);
+    shooter.score += ship.hp > 0 ? 10 : 100;
+    if (ship.hp > 0) return;
+    victim.score = Math.floor(victim.score / 2);
+    ctx.send([seat, by], { news: `${shooter.name} shot down ${victim.name}` });
+    ctx.setTimer(seat, WRECK_MS);
+  }
+
+  /** A player's new ship is shielded until it fires. */
+  private launch(ctx: Context<Types>, seat: Seat): void {
+    const [x, y] = [CELL + ctx.random.below(SIZE - 2 * CELL), CELL + ctx.random.below(SIZE - 2 * CELL)];
+    this.state.ships.set(seat, Ship.create({ x, y, hp: FULL_HP, isShielded: !this.bots.has(seat) }));
+  }
+
+  private growOrb(ctx: Context<Types>, cell: number): void {
+    if (this.state.orbs.has(cell)) return;
+    const within = (index: number): number => index * CELL + REACH + ctx.random.below(CELL - 2 * REACH);
+    this.state.orbs.set(cell, { x: within(cell % CELLS), y: within(Math.floor(cell / CELLS)) });
+  }
+
+  /** Adds or removes one bot, if there are too few or too many. */
+  private countBots(ctx: Context<Types>): void {
+    if (this.bots.size > BOTS) ctx.kick([...this.bots.keys()][0], "too many bots");
+    if (this.bots.size >= BOTS) return;
+    const name = `${NAMES[this.bots.size % NAMES.length]} ${Math.floor(this.bots.size / NAMES.length) + 1}`;
+    const seat = ctx.addBot(name);
+    if (seat === undefined) return;
+    this.bots.set(seat, 0);
+    this.join(ctx, { seat, name });
+  }
+}
+
+/** A client can send any JSON, whatever the type says. */
+function isControls(input: Controls | null): boolean {
+  const isWithin = (value: unknown, most: number): boolean => typeof value === "number" && Math.abs(value) <= most;
+  return isWithin(input?.x, 1) && isWithin(input?.y, 1) && isWithin(input?.aim, 10) && typeof input?.fire === "boolean";
+}

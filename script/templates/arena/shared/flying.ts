@@ -1,0 +1,70 @@
+// How ships move and beams hit. The match runs this to decide, and each client runs it to predict.
+
+import type { SeenShip, Ship } from "./state.ts";
+import type { Controls } from "./types.ts";
+
+export const STEP_HZ = 30;
+/** The arena is a square of cells, with at most one orb in each. */
+export const CELLS = 14;
+export const CELL = 186;
+export const SIZE = CELLS * CELL;
+export const RADIUS = 20;
+export const RANGE = 520;
+export const FULL_HP = 100;
+export const CHARGES_MAX = 5;
+export const RELOAD_STEPS = 9;
+const THRUST = 1.3;
+const GLIDE = 0.9;
+
+export interface Point {
+  x: number;
+  y: number;
+}
+
+export function distance(one: Point, other: Point): number {
+  return Math.hypot(one.x - other.x, one.y - other.y);
+}
+
+export function cellAt({ x, y }: Point): number {
+  return Math.floor(y / CELL) * CELLS + Math.floor(x / CELL);
+}
+
+export function canBeHit(ship: SeenShip): boolean {
+  return ship.hp > 0 && !ship.isShielded;
+}
+
+/** Whether the next step with these controls fires. */
+export function fires(ship: SeenShip, { fire }: Controls): boolean {
+  return fire && ship.hp > 0 && ship.reload === 0;
+}
+
+/** One step. It uses only fields of the schema, so a client comes to exactly the same result as the match. */
+export function fly(ship: Omit<Ship, "charges">, controls: Controls): void {
+  if (ship.hp === 0) return;
+  const { x, y, aim } = controls;
+  const thrust = THRUST / Math.max(1, Math.sqrt(x * x + y * y));
+  ship.reload = fires(ship, controls) ? RELOAD_STEPS : Math.max(0, ship.reload - 1);
+  ship.angle = aim;
+  // Rounding towards zero lets a ship come to rest, and a row that rests costs no bytes.
+  ship.vx = Math.trunc((ship.vx + x * thrust) * GLIDE * 16) / 16;
+  ship.vy = Math.trunc((ship.vy + y * thrust) * GLIDE * 16) / 16;
+  ship.x = Math.min(Math.max(ship.x + ship.vx, RADIUS), SIZE - RADIUS);
+  ship.y = Math.min(Math.max(ship.y + ship.vy, RADIUS), SIZE - RADIUS);
+}
+
+/** The ships that a shot from this seat can hit. */
+export function targetsOf(shooter: number, ships: ReadonlyMap<number, SeenShip>): [number, SeenShip][] {
+  return [...ships].filter(([seat, ship]) => seat !== shooter && canBeHit(ship));
+}
+
+/** Follows a beam to the first ship in its way. `hit` is that ship's seat, or 0. */
+export function trace(from: Point & { angle: number }, targets: Iterable<[number, Point]>): { hit: number; length: number } {
+  const [cos, sin] = [Math.cos(from.angle), Math.sin(from.angle)];
+  let first = { hit: 0, length: RANGE };
+  for (const [seat, { x, y }] of targets) {
+    const ahead = (x - from.x) * cos + (y - from.y) * sin;
+    const beside = (y - from.y) * cos - (x - from.x) * sin;
+    if (ahead > 0 && ahead < first.length && Math.abs(beside) <= RADIUS) first = { hit: seat, length: Math.round(ahead) };
+  }
+  return first;
+}

@@ -1,0 +1,32 @@
+// The state that the node keeps in sync, and who sees which part of it. The match and the page both import this file.
+
+import { type Infer, t } from "rookery";
+import { DECK, SUITS } from "./cards.ts";
+
+export const Seated = t.struct({
+  name: t.text(),
+  /** It reaches this seat's socket, and no other. */
+  hand: t.list(t.enum(DECK)).owner(),
+  /** The others see how many cards, never which. */
+  cards: t.int(),
+  wins: t.int(),
+  isReady: t.bool(),
+});
+export type Seated = Infer<typeof Seated>;
+
+/** Seconds of the turn. */
+export const Clock = t.struct({ left: t.int(), of: t.int() });
+
+export const State = t.struct({
+  players: t.bySeat(Seated),
+  /** Whose turn it is; 0 between rounds. */
+  turn: t.int(),
+  /** The pile's top card; none before the first round. */
+  top: t.optional(t.enum(DECK)),
+  suit: t.enum(SUITS),
+  /** How many cards are left to draw. */
+  stock: t.int(),
+  clock: Clock,
+  /** The winner of the last round, by name. */
+  winner: t.optional(t.text()),
+});

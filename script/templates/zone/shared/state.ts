@@ -1,0 +1,18 @@
+// The state that the node keeps in sync. The zones and the page both import this file.
+
+import { t } from "rookery";
+
+const Tile = t.struct({ x: t.int(), y: t.int() });
+
+export const Walker = t.struct({
+  name: t.text(),
+  gems: t.int(),
+  x: t.int(),
+  y: t.int(),
+  // These stay on the server.
+  id: t.local(""),
+  walkedMs: t.local(0),
+  hasPurse: t.local(false),
+});
+
+export const State = t.struct({ zone: t.text(), walkers: t.bySeat(Walker), gems: t.list(Tile), ghost: Tile });
