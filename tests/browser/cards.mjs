@@ -3,6 +3,7 @@
 
 import { readdirSync } from "node:fs";
 import path from "node:path";
+import { Decoder } from "./decoder.mjs";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
 import { Workshop } from "./workshop.mjs";
 
@@ -36,19 +37,22 @@ class Visitor extends Tab {
     this.page.on("console", (line) => (this.isStrict ||= line.text().includes("React DevTools")));
     await this.page.routeWebSocket(/./, (socket) => {
       const server = socket.connectToServer();
+      const decoder = new Decoder();
       let token;
       this.#socket = { socket, server };
       this.urls.push(socket.url().replace("ws", "http"));
       socket.onMessage((frame) => {
+        if (typeof frame !== "string") return server.send(frame);
         const { resume, ...message } = JSON.parse(frame);
         token ??= message.token;
         // The node refuses a token that it cannot read with the same code as one that has expired.
         server.send(message.type === "session.open" && expired.has(token) ? JSON.stringify({ ...message, token: "expired" }) : frame);
       });
       server.onMessage((frame) => {
-        const { type, player } = JSON.parse(frame);
+        const text = typeof frame === "string" ? frame : JSON.stringify(decoder.values(frame));
+        const { type, player } = JSON.parse(text);
         if (type === "session.opened") this.sessions.push({ token, player });
-        this.frames.push(frame);
+        this.frames.push(text);
         socket.send(frame);
       });
     });
