@@ -110,6 +110,11 @@ impl Replica {
         self.inputs.get(&seat).copied()
     }
 
+    /// The seats that the state knows, in order.
+    pub fn seats(&self) -> impl Iterator<Item = Seat> {
+        self.inputs.keys().copied()
+    }
+
     /// The whole state as JSON, hidden rows and viewers included.
     pub fn value(&self) -> Value {
         values::state(&self.schema, &self.tables, true)

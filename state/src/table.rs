@@ -29,6 +29,32 @@ impl fmt::Display for Key {
     }
 }
 
+impl From<i32> for Key {
+    fn from(key: i32) -> Self {
+        Self::Int(key)
+    }
+}
+
+/// A seat.
+impl From<u32> for Key {
+    fn from(key: u32) -> Self {
+        Self::Int(key as i32)
+    }
+}
+
+/// A seat, as clients have it.
+impl From<u64> for Key {
+    fn from(key: u64) -> Self {
+        Self::Int(key as i32)
+    }
+}
+
+impl From<&str> for Key {
+    fn from(key: &str) -> Self {
+        Self::Text(key.into())
+    }
+}
+
 impl Key {
     pub(crate) const NONE: Key = Key::Int(0);
 

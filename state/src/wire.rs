@@ -52,6 +52,16 @@ impl<'a> Frame<'a> {
         })
     }
 
+    /// From a frame with rows: `n` of a view, or else the inputs since the frame before.
+    ///
+    /// # Errors
+    /// The body is too short.
+    pub fn inputs(&self) -> Result<u64, Damaged> {
+        let mut bits = Reader::new(self.body);
+        bits.varint()?;
+        bits.varint()
+    }
+
     /// The match's id and the schema's JSON, from a frame of the kind [`Kind::Schema`].
     ///
     /// # Errors

@@ -6,7 +6,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::account::Account;
 use crate::error::{Code, Error};
-use crate::machine::{Input, LinkState, Message, SeatId};
+use crate::machine::{Input, LinkState, Message, SeatId, Ticket};
 use crate::mailbox::Mailbox;
 use crate::matches::{Match, Table};
 use crate::payload::Payload;
@@ -35,6 +35,13 @@ pub(crate) enum Command {
         seat: SeatId,
         data: Payload,
         reply: Reply<()>,
+    },
+    SendCompact {
+        seat: SeatId,
+        data: Payload,
+        shown_ms: Option<u64>,
+        /// Of an input that is predicted.
+        ticket: Option<Ticket>,
     },
     Latest {
         seat: SeatId,

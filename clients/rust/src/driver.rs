@@ -1,6 +1,8 @@
 //! The client's one task: feeds the session's machine, and does what it decides. It has no rules of its own, and never waits for the
 //! application or for a socket.
 
+mod synced;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -15,11 +17,13 @@ use crate::account::{self, Account, IfGone, Tokens};
 use crate::command::{Answer, Breakage, COMMANDS_MAX, Command, Handle, Reply, Status};
 use crate::error::{Code, Error};
 use crate::machine::{
-    CallId, Effect, Input, LinkState, MatchEvent, Message, Places, SeatId, Session, SocketId, Time, tree_of,
+    CallId, CompactInput, Effect, Input, LinkState, MatchEvent, Message, Places, SeatId, Session, SocketId, Ticket,
+    Time, is_state_frame, tree_of,
 };
 use crate::mailbox::Mailbox;
 use crate::matches::{Match, Table};
 use crate::probes::Probes;
+use crate::shared_copy::SharedCopy;
 use crate::socket::{BROKEN, Socket, SocketEvent, SocketEvents};
 use crate::tap::{Tap, Tapped};
 
@@ -35,6 +39,7 @@ pub(crate) struct Options {
     pub(crate) account: Account,
     pub(crate) tokens: Tokens,
     pub(crate) tap: Option<Tap>,
+    pub(crate) wants_state: bool,
 }
 
 enum Waiting {
@@ -42,6 +47,8 @@ enum Waiting {
     Done(Reply<()>),
     /// A handle leaves its seat. All of its clones may wait for that.
     Leave(SeatId, Vec<Reply<()>>),
+    /// A compact input, with its ticket if it is predicted.
+    Shown(SeatId, Option<Ticket>),
     /// Nobody waits.
     Nobody,
 }
@@ -62,6 +69,7 @@ struct Driver {
     status: watch::Sender<Status>,
     pushes: Arc<Mailbox<Message>>,
     holders: BTreeMap<SeatId, Vec<Holder>>,
+    copies: BTreeMap<SeatId, Arc<SharedCopy>>,
     calls: BTreeMap<CallId, Waiting>,
     last_call: u64,
     socket: Option<(SocketId, Socket)>,
@@ -95,8 +103,13 @@ pub(crate) fn start(options: Options) -> Handle {
     });
     let pushes = Arc::new(Mailbox::new(crate::PUSHES_MAX));
     let token = Some(options.account.access_token);
+    let session = Session::new(options.places, rand::random());
     let driver = Driver {
-        session: Session::new(options.places, rand::random()),
+        session: if options.wants_state {
+            session.with_state()
+        } else {
+            session
+        },
         began: Instant::now(),
         encoding: options.encoding,
         tokens: options.tokens,
@@ -104,6 +117,7 @@ pub(crate) fn start(options: Options) -> Handle {
         status,
         pushes: Arc::clone(&pushes),
         holders: BTreeMap::new(),
+        copies: BTreeMap::new(),
         calls: BTreeMap::new(),
         last_call: 0,
         socket: None,
@@ -185,6 +199,24 @@ impl Driver {
                 let call = self.call(Waiting::Done(reply));
                 Input::Send { seat, call, data }
             }
+            Command::SendCompact {
+                seat,
+                data,
+                shown_ms,
+                ticket,
+            } => {
+                let (now, call) = (self.now(), self.call(Waiting::Shown(seat, ticket)));
+                let effects = self.session.send_compact(
+                    now,
+                    CompactInput {
+                        seat,
+                        call,
+                        data,
+                        shown_ms,
+                    },
+                );
+                return self.perform_all(effects);
+            }
             Command::Latest { seat, name, data } => Input::Latest { seat, name, data },
             Command::Leave { seat, table, reply } => return self.leave(seat, &table, reply),
             Command::Speak { message, reply } if message.id.is_none() => {
@@ -242,6 +274,14 @@ impl Driver {
                 }
                 Input::Closed { socket, code, reason }
             }
+            SocketEvent::Frame(frame) if is_state_frame(&frame) => match self.hear_state(socket, &frame) {
+                Ok(()) => return,
+                Err(damaged) => Input::Closed {
+                    socket,
+                    code: BROKEN,
+                    reason: damaged.to_string(),
+                },
+            },
             SocketEvent::Frame(frame) => match Message::read(self.encoding, &frame) {
                 Ok(message) => Input::Heard(socket, message),
                 // A peer that sends such frames does not speak this protocol.
@@ -272,9 +312,17 @@ impl Driver {
         }
     }
 
+    fn now(&self) -> Time {
+        self.began.elapsed().as_millis() as Time
+    }
+
     fn feed(&mut self, input: Input) {
-        let now = self.began.elapsed().as_millis() as Time;
-        for effect in self.session.step(now, input) {
+        let effects = self.session.step(self.now(), input);
+        self.perform_all(effects);
+    }
+
+    fn perform_all(&mut self, effects: Vec<Effect>) {
+        for effect in effects {
             self.perform(effect);
         }
         self.probes.keep(self.session.probes(), self.encoding);
@@ -314,7 +362,8 @@ impl Driver {
             Effect::Joined { call, seat, joined } => {
                 // If nobody waits for the match it is dropped here, and the seat given up.
                 if let Some(commands) = self.commands.upgrade() {
-                    let table = Arc::new(Table::new(seat, joined, commands));
+                    let copy = self.seat_copy(seat, &joined);
+                    let table = Arc::new(Table::new(seat, joined, commands, copy));
                     let holder = Holder {
                         table: Arc::downgrade(&table),
                         leaving: None,
@@ -368,6 +417,11 @@ impl Driver {
 
     /// Gives an event to every handle of the seat.
     fn tell(&mut self, seat: SeatId, event: MatchEvent) {
+        if let MatchEvent::Seated(joined) | MatchEvent::Moved(joined) = &event
+            && self.copies.contains_key(&seat)
+        {
+            self.seat_copy(seat, joined);
+        }
         let holders = self.holders.get(&seat).map_or(&[][..], Vec::as_slice);
         let is_over = matches!(event, MatchEvent::Over(_));
         let (mut is_dropped, mut is_behind) = (false, false);
@@ -379,6 +433,7 @@ impl Driver {
         }
         if is_over {
             self.holders.remove(&seat);
+            self.copies.remove(&seat);
         } else if is_dropped {
             self.abandon(seat);
         }
@@ -393,7 +448,7 @@ impl Driver {
         match self.calls.remove(&call) {
             Some(Waiting::Answer(reply)) => drop(reply.send(Ok(answer))),
             Some(Waiting::Done(reply)) => drop(reply.send(Ok(()))),
-            Some(Waiting::Leave(..) | Waiting::Nobody) | None => {}
+            Some(Waiting::Leave(..) | Waiting::Shown(..) | Waiting::Nobody) | None => {}
         }
     }
 
@@ -404,6 +459,7 @@ impl Driver {
                 self.leave_ended(seat, call, &result);
                 replies.into_iter().for_each(|reply| drop(reply.send(result.clone())));
             }
+            (Some(Waiting::Shown(seat, ticket)), result) => self.compact_ended(seat, ticket, result),
             (Some(Waiting::Answer(reply)), Err(error)) => drop(reply.send(Err(error))),
             (Some(Waiting::Answer(_) | Waiting::Nobody) | None, _) => {}
         }

@@ -20,6 +20,8 @@
 //! # }
 //! ```
 //!
+//! [`Match::sync`] gives a typed copy of a match's synced state, with interpolation and prediction.
+//!
 //! The session's logic is the pure state machine in [`machine`]. The rest of the crate drives it on tokio.
 
 #![warn(missing_docs)]
@@ -34,18 +36,22 @@ mod matches;
 mod payload;
 mod probes;
 mod rookery;
+mod shared_copy;
 mod socket;
 mod tap;
+mod world;
 
 pub use account::{Account, TokenSource};
 pub use command::Status;
 pub use error::{Code, Error};
-pub use machine::{LinkState, MatchEvent as Event, Over, PlayerInfo, PlayersChange};
+pub use machine::{LinkState, MatchEvent as Event, Over, PlayerInfo, PlayersChange, RowEvent, StateError};
 pub use matches::{Applied, Match};
 pub use payload::Payload;
 pub use rookery::{Connect, Rookery, Room, token_source};
 pub use rookery_protocol::client::{Encoding, PayloadCodec as Codec};
+pub use rookery_state::Key;
 pub use tap::{Tap, Tapped};
+pub use world::{Prediction, Rows, World};
 
 /// The examples of the manual.
 #[cfg(doctest)]

@@ -2,6 +2,9 @@
 //! randomness or tokio. [`Session::step`] takes the time and an input, and returns the effects to perform, in order.
 //! [`Session::next_wake`] says when [`Input::Wake`] is due if nothing else happens first.
 //!
+//! Synced state has entries of its own, from [`Session::with_state`] on. The session says which seat a frame belongs to, and a
+//! [`SyncedCopy`] for each seat takes it.
+//!
 //! The crate's client drives the machine with real sockets, and tests with a simulated network.
 
 mod calls;
@@ -13,14 +16,18 @@ mod message;
 mod places;
 mod seat;
 mod session;
+mod synced;
 mod wire;
 
 pub use event::{
-    CallId, Effect, Input, Joined, LinkState, MatchEvent, Over, PlayerInfo, PlayersChange, SeatId, SocketId,
+    CallId, CompactInput, Effect, Input, Joined, LinkState, MatchEvent, Over, PlayerInfo, PlayersChange, SeatId,
+    SocketId,
 };
 pub use message::{BadMessage, Message, json_of, tree_of};
 pub use places::{BadUrl, Places};
-pub use session::{Opened, Session};
+pub use session::{HeardState, Opened, Session, is_state_frame};
+pub(crate) use synced::Reader;
+pub use synced::{Predictor, RowEvent, StateError, Subscription, SyncedCopy, Ticket};
 
 /// Milliseconds on a monotonic clock of the caller's.
 pub type Time = u64;

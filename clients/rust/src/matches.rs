@@ -6,13 +6,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
 use rookery_protocol::client::PayloadCodec;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::command::{Command, ask, over};
 use crate::error::Error;
 use crate::machine::{Joined, MatchEvent, Over, PlayerInfo, SeatId};
 use crate::mailbox::Mailbox;
 use crate::payload::Payload;
+use crate::shared_copy::SharedCopy;
 
 /// The most events of a match that wait for the application. When it has not read so many, they are dropped, and the match is asked how
 /// things stand: the application then hears a [`MatchEvent::Reset`].
@@ -48,6 +49,10 @@ pub(crate) struct Table {
     commands: mpsc::Sender<Command>,
     events: Mailbox<MatchEvent>,
     view: Mutex<View>,
+    /// The seat's synced state, if the session asks for any.
+    copy: Option<Arc<SharedCopy>>,
+    /// Notified after each event and each frame of synced state.
+    news: Notify,
 }
 
 /// How a match is now.
@@ -111,8 +116,28 @@ impl Match {
     }
 
     /// The seat for inputs. Another handle may still have it after this one has left; no seat has the number 0.
-    fn seat_id(&self) -> SeatId {
+    pub(crate) fn seat_id(&self) -> SeatId {
         if self.is_over() { SeatId(0) } else { self.table.seat }
+    }
+
+    pub(crate) fn commands(&self) -> &mpsc::Sender<Command> {
+        &self.table.commands
+    }
+
+    pub(crate) fn copy(&self) -> Option<&Arc<SharedCopy>> {
+        self.table.copy.as_ref()
+    }
+
+    /// Waits until `find` finds something, which is tried after each event and frame. Returns none when the match is over without it.
+    pub(crate) async fn wait_for<T>(&self, mut find: impl FnMut() -> Option<T>) -> Option<T> {
+        loop {
+            let (news, is_over) = (self.table.news.notified(), self.is_over());
+            match find() {
+                None if !is_over => {}
+                found => return found,
+            }
+            news.await;
+        }
     }
 
     /// Returns whether the player had the seat before the call that returned this handle. The match logic's `join` then did not run, and
@@ -168,7 +193,12 @@ impl Match {
 }
 
 impl Table {
-    pub(crate) fn new(seat: SeatId, joined: Joined, commands: mpsc::Sender<Command>) -> Self {
+    pub(crate) fn new(
+        seat: SeatId,
+        joined: Joined,
+        commands: mpsc::Sender<Command>,
+        copy: Option<Arc<SharedCopy>>,
+    ) -> Self {
         let rejoined = joined.rejoined;
         let view = View {
             players: by_seat(&joined.players),
@@ -182,12 +212,20 @@ impl Table {
             commands,
             events: Mailbox::new(EVENTS_MAX),
             view: Mutex::new(view),
+            copy,
+            news: Notify::new(),
         }
+    }
+
+    /// Wakes those who wait for synced state.
+    pub(crate) fn wake(&self) {
+        self.news.notify_waiters();
     }
 
     /// Notes what happened and tells the application. Returns false when it did not keep up, and what it had not read is dropped.
     pub(crate) fn hear(&self, event: MatchEvent) -> bool {
         self.view().note(&event);
+        self.wake();
         let is_over = matches!(event, MatchEvent::Over(_));
         let overflow = self.events.push(event).err();
         let is_full = overflow.is_some();

@@ -23,6 +23,7 @@ pub struct Connect {
     encoding: Encoding,
     tap: Option<Tap>,
     learns_nodes: bool,
+    wants_state: bool,
 }
 
 /// A private match that [`Rookery::create_room`] has made.
@@ -54,6 +55,13 @@ impl Connect {
     #[must_use]
     pub fn learn_nodes(mut self, learns_nodes: bool) -> Self {
         self.learns_nodes = learns_nodes;
+        self
+    }
+
+    /// Asks for the synced state of matches in binary frames, for [`Match::sync`]. Without it their rows arrive as published values.
+    #[must_use]
+    pub fn synced_state(mut self) -> Self {
+        self.wants_state = true;
         self
     }
 
@@ -118,6 +126,7 @@ impl Connect {
             account,
             tokens,
             tap: self.tap,
+            wants_state: self.wants_state,
         });
         Ok(Rookery { handle })
     }
@@ -156,6 +165,7 @@ impl Rookery {
             encoding: Encoding::Json,
             tap: None,
             learns_nodes: true,
+            wants_state: false,
         }
     }
 

@@ -21,7 +21,7 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{self, Message as Frame, Utf8Bytes};
 use url::Url;
 
-use crate::machine::SocketId;
+use crate::machine::{SocketId, is_state_frame};
 
 /// The most frames that wait to be sent. A socket on which more wait is given up.
 const OUT_MAX: usize = 4096;
@@ -153,8 +153,8 @@ async fn run(
     let writing = async {
         while let Some(frame) = frames.recv().await {
             let frame = match encoding {
-                Encoding::Json => Utf8Bytes::try_from(frame).map(Frame::Text),
-                Encoding::MsgPack => Ok(Frame::Binary(frame)),
+                Encoding::Json if !is_state_frame(&frame) => Utf8Bytes::try_from(frame).map(Frame::Text),
+                Encoding::Json | Encoding::MsgPack => Ok(Frame::Binary(frame)),
             };
             let Ok(frame) = frame else { continue };
             // Frames that wait go out in one write.

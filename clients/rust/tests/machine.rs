@@ -9,4 +9,6 @@ mod machine {
     mod places;
     mod session;
     mod simulation;
+    mod synced;
+    mod synced_node;
 }

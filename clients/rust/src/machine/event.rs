@@ -101,6 +101,19 @@ pub enum Input {
     },
 }
 
+/// An input for [`Session::send_compact`](super::Session::send_compact).
+#[derive(Debug, Clone, PartialEq)]
+pub struct CompactInput {
+    /// The joined match.
+    pub seat: SeatId,
+    /// The application's call. It is done when a frame shows the input's effects, or none will.
+    pub call: CallId,
+    /// The payload.
+    pub data: Payload,
+    /// The match time that the player was shown, for lag compensation.
+    pub shown_ms: Option<u64>,
+}
+
 /// An action that the driver of a [`Session`](super::Session) must perform.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {

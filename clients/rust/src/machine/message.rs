@@ -17,6 +17,9 @@ use crate::payload::Payload;
 /// Fields of requests that belong to a module. In MessagePack they are bytes.
 const PAYLOADS: [&str; 4] = ["data", "ctx", "params", "value"];
 
+/// The type of a [`Message`] that stands for a client's frame of synced state, and its only field.
+const STATE_FRAME: &str = "state.frame";
+
 /// One message: its type, the number that an answer shares with its request, and its other fields.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Message {
@@ -57,8 +60,24 @@ impl Message {
         Self::try_from(Tree::read(encoding, frame)?)
     }
 
+    pub(super) fn of_state_frame(frame: Bytes) -> Self {
+        Self::new(STATE_FRAME).with(STATE_FRAME, Tree::Bytes(frame))
+    }
+
+    /// Returns the frame of synced state that this message stands for, if it does. Only a session [with state](super::Session::with_state)
+    /// says such messages. Their frames are binary in both encodings.
+    pub fn state_frame(&self) -> Option<&Bytes> {
+        match self.fields.get(STATE_FRAME) {
+            Some(Tree::Bytes(frame)) => Some(frame),
+            _ => None,
+        }
+    }
+
     /// Writes the frame of a request. Bytes in the place of a payload are for a `binary` module, all else is JSON.
     pub fn write(self, encoding: Encoding) -> Bytes {
+        if let Some(frame) = self.state_frame() {
+            return frame.clone();
+        }
         let mut fields = self.fields;
         match encoding {
             Encoding::Json => fields.values_mut().for_each(bytes_to_base64),

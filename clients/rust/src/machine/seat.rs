@@ -3,18 +3,22 @@
 
 #![deny(clippy::disallowed_methods)]
 
+mod channel;
 mod inputs;
 mod values;
 
 use rookery_protocol::ErrorCode;
 use rookery_protocol::client::{PayloadCodec, Tree};
 
-use self::inputs::{Inputs, RETRY_MS};
+pub(super) use self::channel::Channel;
+use self::inputs::{Form, Inputs, RETRY_MS};
 use self::values::Values;
 use super::event::PlayersChange;
 use super::message::{int, read_codec, read_payload, tree_of};
 use super::wire::{Asked, SeatAsked, Wire};
-use super::{CallId, Effect, Joined, MatchEvent, Message, Over, PlayerInfo, SeatId, Time, earlier, is_due};
+use super::{
+    CallId, CompactInput, Effect, Joined, MatchEvent, Message, Over, PlayerInfo, SeatId, Time, earlier, is_due,
+};
 use crate::error::{Code, Error};
 use crate::payload::Payload;
 
@@ -56,6 +60,10 @@ pub(super) struct Seat {
     pub(super) seq: u64,
     /// The seat's number in the match.
     pub(super) number: u64,
+    /// Whether the match has synced state, as its node said at the last join.
+    pub(super) is_synced: bool,
+    /// Where the match's state arrives on this connection.
+    pub(super) channel: Option<Channel>,
     codec: PayloadCodec,
     status: Status,
     /// How many joins of the application have this seat and have not left it.
@@ -85,6 +93,8 @@ impl Seat {
             target: joined.target.clone(),
             seq: joined.seq,
             number: joined.seat,
+            is_synced: false,
+            channel: None,
             codec: joined.codec,
             status: Status::Seated,
             holders: 1,
@@ -124,8 +134,32 @@ impl Seat {
 
     /// Sends an input, as soon as there is a connection.
     pub(super) fn send(&mut self, data: Payload, call: CallId, wire: &mut Wire) {
-        self.inputs.push(data.into(), call, wire);
+        self.inputs.push(data.into(), Form::Request, call, wire);
         self.flush(wire);
+    }
+
+    /// Sends an input as a frame of synced state, if its payload is of the match's codec and has at most `len_max` bytes.
+    pub(super) fn send_compact(&mut self, input: CompactInput, len_max: usize, wire: &mut Wire) {
+        let bytes = match (self.codec, &input.data) {
+            (PayloadCodec::Json, Payload::Json(value)) => Some(value.to_string().into()),
+            (PayloadCodec::Binary, Payload::Binary(bytes)) => Some(bytes.clone()),
+            (PayloadCodec::Json, Payload::Binary(_)) | (PayloadCodec::Binary, Payload::Json(_)) => None,
+        };
+        let form = Form::Compact {
+            bytes: bytes.filter(|bytes| bytes.len() <= len_max),
+            shown_ms: input.shown_ms,
+        };
+        self.inputs.push(input.data.into(), form, input.call, wire);
+        self.flush(wire);
+    }
+
+    /// A frame of the match's state shows the effects of the inputs up to `n`.
+    pub(super) fn show(&mut self, n: u64, wire: &mut Wire) {
+        self.go_on(wire);
+        self.inputs.show(n, wire);
+        if self.inputs.has_unsent() {
+            self.flush(wire);
+        }
     }
 
     /// Sends a value that replaces the one before of the same name.
@@ -179,6 +213,7 @@ impl Seat {
     pub(super) fn away(&mut self) {
         self.status = Status::Away;
         self.join_at = None;
+        self.channel = None;
         self.set_leave_step(LeaveStep::Due);
     }
 
@@ -283,6 +318,7 @@ impl Seat {
         }
         // Whether the seat before applied them is not known, and its numbers are void.
         if !is_same_seat {
+            self.channel = None;
             self.inputs.abandon(wire);
         }
         self.sit(number, n, wire);
@@ -427,6 +463,7 @@ impl Seat {
     fn move_to(&mut self, joined: Joined, wire: &mut Wire) {
         self.inputs.abandon(wire);
         self.inputs.forget_latest();
+        self.channel = None;
         self.values.forget();
         self.is_behind = false;
         self.how.fields.remove("ctx");
@@ -478,7 +515,7 @@ impl Seat {
 
     fn flush(&mut self, wire: &mut Wire) {
         if self.may_send() {
-            self.inputs.flush(self.id, &self.target, wire);
+            self.inputs.flush(self.id, &self.target, self.channel.as_mut(), wire);
         }
     }
 }

@@ -2,6 +2,7 @@
 
 #![deny(clippy::disallowed_methods)]
 
+mod frames;
 mod requests;
 
 use std::collections::BTreeMap;
@@ -9,6 +10,7 @@ use std::collections::BTreeMap;
 use rookery_protocol::ErrorCode;
 use rookery_protocol::client::Tree;
 
+pub use self::frames::{HeardState, is_state_frame};
 use super::calls::Calls;
 use super::follow::Follow;
 use super::link::{Duty, Link, Phase};
@@ -48,6 +50,7 @@ pub struct Session {
     last_seat: u64,
     calls: Calls,
     follow: Follow,
+    wants_state: bool,
 }
 
 impl Session {
@@ -63,6 +66,7 @@ impl Session {
             last_seat: 0,
             calls: Calls::default(),
             follow: Follow::default(),
+            wants_state: false,
         }
     }
 
@@ -70,6 +74,10 @@ impl Session {
     pub fn step(&mut self, now: Time, input: Input) -> Vec<Effect> {
         self.wire.now = now;
         self.take(input);
+        self.finish_step()
+    }
+
+    fn finish_step(&mut self) -> Vec<Effect> {
         self.seats.retain(|_, seat| !seat.is_over());
         self.send_waiting();
         self.wire.take_effects()
@@ -133,7 +141,11 @@ impl Session {
             Input::Prefer { url } => self.wire.link.prefer(&url),
             Input::Reached { url } => self.wire.link.lookout.reached(now, url),
             Input::Connected(on) if on == socket => self.open(),
-            Input::Heard(on, message) if on == socket => self.hear(message),
+            Input::Heard(on, message) if on == socket => {
+                let seated = frames::seated_by(&message);
+                self.hear(message);
+                self.note_seated(seated);
+            }
             Input::Closed {
                 socket: on,
                 code,
@@ -217,6 +229,9 @@ impl Session {
         let mut open = Message::new("session.open");
         if let Some(token) = &self.token {
             open = open.with_text("token", token);
+        }
+        if self.wants_state {
+            open = open.with_number("state", 1);
         }
         if let Some(opened) = &self.opened {
             let seen = self.seats.values().map(|seat| (seat.target.clone(), int(seat.seq)));

@@ -1,16 +1,19 @@
 //! What the application sends to one match: numbered inputs, each applied once and in order, and values of which only the newest counts.
-//! The seat says when they may go out.
+//! The seat says when they may go out. A compact input is a frame of synced state the first time, and an ordinary request when it is
+//! repeated, because only a request is told why it is refused.
 
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::{BTreeMap, VecDeque};
 
+use bytes::Bytes;
 use rookery_protocol::ErrorCode;
 use rookery_protocol::client::Tree;
 
 use super::super::message::int;
 use super::super::wire::{Asked, SeatAsked, Wire};
 use super::super::{CallId, Message, SeatId, Time, is_due};
+use super::channel::Channel;
 use crate::error::{Code, Error};
 
 // So many inputs are under way at once. The server keeps 64 KiB of them for each seat, and takes 300 a second.
@@ -27,6 +30,19 @@ struct Input {
     data: Tree,
     call: CallId,
     was_sent: bool,
+    form: Form,
+}
+
+/// How an input is sent, and when it is done.
+#[derive(Debug)]
+pub(super) enum Form {
+    /// Done when it is applied.
+    Request,
+    /// Done when a frame shows its effects. Without `bytes` it does not fit a frame, and is sent as a request.
+    Compact {
+        bytes: Option<Bytes>,
+        shown_ms: Option<u64>,
+    },
 }
 
 #[derive(Debug)]
@@ -39,6 +55,8 @@ struct Latest {
 #[derive(Debug)]
 pub(super) struct Inputs {
     open: VecDeque<Input>,
+    /// Compact inputs that are applied and that no frame has shown yet, with their numbers.
+    unshown: VecDeque<(u64, CallId)>,
     /// The number of the newest input.
     last: u64,
     /// Inputs up to this number are under way on this connection.
@@ -55,6 +73,7 @@ impl Inputs {
     pub(super) fn new(n: u64) -> Self {
         Self {
             open: VecDeque::new(),
+            unshown: VecDeque::new(),
             last: n,
             sent: n,
             latest: BTreeMap::new(),
@@ -69,7 +88,7 @@ impl Inputs {
         self.held_until.or(self.resend_at)
     }
 
-    pub(super) fn push(&mut self, data: Tree, call: CallId, wire: &mut Wire) {
+    pub(super) fn push(&mut self, data: Tree, form: Form, call: CallId, wire: &mut Wire) {
         if self.open.len() >= OPEN_MAX {
             return wire.refuse(
                 call,
@@ -82,6 +101,7 @@ impl Inputs {
             data,
             call,
             was_sent: false,
+            form,
         });
     }
 
@@ -104,7 +124,11 @@ impl Inputs {
         self.held_until = None;
         self.latest.values_mut().for_each(|value| value.is_sent = false);
         self.settle_up_to(n, wire);
-        // The match was restored from before inputs that it had acknowledged: what is open takes the numbers from there.
+        // The match was restored from before inputs that it had acknowledged: no frame will show those, and what is open takes the numbers
+        // from there.
+        while let Some((_, call)) = self.unshown.pop_back_if(|(applied, _)| *applied > n) {
+            wire.done(call);
+        }
         self.renumber(n + 1);
     }
 
@@ -113,11 +137,41 @@ impl Inputs {
         self.await_answers(wire.now);
     }
 
+    /// A frame shows the effects of the inputs up to `n`.
+    pub(super) fn show(&mut self, n: u64, wire: &mut Wire) {
+        // Frames that settle nothing must not put off the repeat of an input that was lost.
+        if self.open.front().is_some_and(|input| input.n <= n) {
+            self.acknowledge(n, wire);
+        }
+        while let Some((_, call)) = self.unshown.pop_front_if(|(applied, _)| *applied <= n) {
+            wire.done(call);
+        }
+    }
+
     fn settle_up_to(&mut self, n: u64, wire: &mut Wire) {
         while let Some(input) = self.open.pop_front_if(|input| input.n <= n) {
-            wire.done(input.call);
+            self.applied(&input, wire);
         }
         self.last = self.last.max(n);
+    }
+
+    fn applied(&mut self, input: &Input, wire: &mut Wire) {
+        if matches!(input.form, Form::Request) {
+            return wire.done(input.call);
+        }
+        // The answer to a repeat may come before the frame that settles earlier inputs.
+        let place = self.unshown.partition_point(|(earlier, _)| *earlier < input.n);
+        self.unshown.insert(place, (input.n, input.call));
+        // A match that does not sync shows nothing.
+        if self.unshown.len() > OPEN_MAX
+            && let Some((_, call)) = self.unshown.pop_front()
+        {
+            wire.done(call);
+        }
+    }
+
+    fn forget_unshown(&mut self, wire: &mut Wire) {
+        self.unshown.drain(..).for_each(|(_, call)| wire.done(call));
     }
 
     /// Input `n` is due. A gap before what is open would hold the seat up for good.
@@ -143,8 +197,14 @@ impl Inputs {
         self.rewind(0);
     }
 
+    /// Whether an input waits for room in the window.
+    pub(super) fn has_unsent(&self) -> bool {
+        let end = self.open.front().map_or(0, |input| input.n) + WINDOW;
+        self.sent < self.last && self.sent + 1 < end
+    }
+
     /// Sends what is not under way.
-    pub(super) fn flush(&mut self, seat: SeatId, target: &str, wire: &mut Wire) {
+    pub(super) fn flush(&mut self, seat: SeatId, target: &str, mut channel: Option<&mut Channel>, wire: &mut Wire) {
         if self.held_until.is_some() && !is_due(self.held_until, wire.now) {
             return;
         }
@@ -157,7 +217,17 @@ impl Inputs {
         let fresh = self.open.iter_mut().skip_while(|input| input.n <= sent);
         for input in fresh.take_while(|input| input.n < end) {
             self.sent = input.n;
-            input.was_sent = true;
+            let is_repeat = std::mem::replace(&mut input.was_sent, true);
+            if !is_repeat
+                && let Some(channel) = &mut channel
+                && let Form::Compact {
+                    bytes: Some(bytes),
+                    shown_ms,
+                } = &input.form
+            {
+                channel.send_input(input.n, *shown_ms, bytes, wire);
+                continue;
+            }
             let message = to_match(&input.data).with("n", int(input.n));
             wire.ask(message, Asked::Seat(seat, SeatAsked::Input(input.call)));
         }
@@ -178,8 +248,10 @@ impl Inputs {
             return;
         };
         if answer.kind != "error" {
-            self.open.remove(index);
-            return wire.done(call);
+            if let Some(input) = self.open.remove(index) {
+                self.applied(&input, wire);
+            }
+            return;
         }
         let error = Error::of_message(answer);
         match error.code {
@@ -229,6 +301,7 @@ impl Inputs {
 
     /// Refuses everything that is open.
     pub(super) fn refuse_all(&mut self, error: &Error, wire: &mut Wire) {
+        self.forget_unshown(wire);
         for input in self.open.drain(..) {
             wire.refuse(input.call, error.clone());
         }
@@ -236,6 +309,7 @@ impl Inputs {
 
     /// The seat is another one now: what was not applied will not be, as far as it can be known.
     pub(super) fn abandon(&mut self, wire: &mut Wire) {
+        self.forget_unshown(wire);
         for input in self.open.drain(..) {
             let error = match input.was_sent {
                 true => Error::new(Code::ConnectionLost, "whether the input was applied is not known"),

@@ -1,0 +1,62 @@
+//! The channel on which one seat's frames of synced state arrive, on one connection. It counts and confirms them, and writes compact inputs.
+//! It reads no rows.
+
+#![deny(clippy::disallowed_methods)]
+
+use rookery_state::Damaged;
+use rookery_state::wire::{CONFIRM_BYTES, CONFIRM_FRAMES, ClientFrame, Frame, Input, Kind};
+
+use super::super::Message;
+use super::super::wire::Wire;
+
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Channel {
+    pub(in crate::machine) number: u64,
+    /// The frames since the schema.
+    received: u64,
+    unconfirmed_frames: usize,
+    unconfirmed_bytes: usize,
+    /// The last input that a frame has shown.
+    n: u64,
+}
+
+impl Channel {
+    pub(in crate::machine) fn new(number: u64) -> Self {
+        Self {
+            number,
+            ..Self::default()
+        }
+    }
+
+    /// Counts a frame of `len` bytes that has rows. Returns the last input that it shows.
+    pub(in crate::machine) fn hear(&mut self, frame: &Frame<'_>, len: usize, wire: &mut Wire) -> Result<u64, Damaged> {
+        let inputs = frame.inputs()?;
+        self.n = match frame.kind {
+            Some(Kind::View) => inputs,
+            _ => self.n.saturating_add(inputs),
+        };
+        self.received += 1;
+        self.unconfirmed_frames += 1;
+        self.unconfirmed_bytes += len;
+        // The first confirmation tells the node that this client confirms.
+        if self.received == 1 || self.unconfirmed_frames >= CONFIRM_FRAMES || self.unconfirmed_bytes >= CONFIRM_BYTES {
+            self.confirm(None, wire);
+        }
+        Ok(self.n)
+    }
+
+    pub(super) fn send_input(&mut self, n: u64, seen_ms: Option<u64>, payload: &[u8], wire: &mut Wire) {
+        wire.link.asked(wire.now);
+        self.confirm(Some(Input { n, seen_ms, payload }), wire);
+    }
+
+    fn confirm(&mut self, input: Option<Input<'_>>, wire: &mut Wire) {
+        (self.unconfirmed_frames, self.unconfirmed_bytes) = (0, 0);
+        let frame = ClientFrame {
+            channel: self.number,
+            received: self.received,
+            input,
+        };
+        wire.tell_server(Message::of_state_frame(frame.encode().into()));
+    }
+}

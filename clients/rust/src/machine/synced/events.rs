@@ -1,0 +1,204 @@
+//! The events of one table that wait for the application. Rows are compared with how they were last reported, so only real changes are.
+//!
+//! Invariant: the events lead to the mirror's rows. For a reader that falls behind they are merged, and none is lost.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use rookery_state::schema::KeyKind;
+use rookery_state::{Change, Key, Mirror, Schema};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::{Reader, StateError, paths};
+
+/// When so many events wait, those of each row are merged into one.
+const MERGED_FROM: usize = 4096;
+
+/// A row has appeared, changed or gone. `key` is 0 in a table without keys. `parents` are the keys of the rows above, the outermost first.
+#[derive(Debug, Clone, PartialEq)]
+#[expect(
+    missing_docs,
+    reason = "the fields are the same in each variant, and explained above"
+)]
+pub enum RowEvent<R> {
+    /// The row has appeared, or was there when the events were asked for.
+    Add { key: Key, parents: Vec<Key>, row: R },
+    /// The row's own fields have changed. Its maps and lists are tables with events of their own.
+    Change {
+        key: Key,
+        parents: Vec<Key>,
+        row: R,
+        before: R,
+    },
+    /// The row is gone, or out of sight. It has its last values.
+    Remove { key: Key, parents: Vec<Key>, row: R },
+}
+
+impl RowEvent<Value> {
+    pub(crate) fn read<R: DeserializeOwned>(self, reader: &Reader) -> Result<RowEvent<R>, StateError> {
+        Ok(match self {
+            Self::Add { key, parents, row } => {
+                let row = reader.read(&row)?;
+                RowEvent::Add { key, parents, row }
+            }
+            Self::Change {
+                key,
+                parents,
+                row,
+                before,
+            } => {
+                let (row, before) = (reader.read(&row)?, reader.read(&before)?);
+                RowEvent::Change {
+                    key,
+                    parents,
+                    row,
+                    before,
+                }
+            }
+            Self::Remove { key, parents, row } => {
+                let row = reader.read(&row)?;
+                RowEvent::Remove { key, parents, row }
+            }
+        })
+    }
+}
+
+/// A row's keys, and the row before and after.
+type Event = (Vec<Key>, Option<Value>, Option<Value>);
+
+#[derive(Debug)]
+pub(super) struct Events {
+    name: String,
+    has_key: bool,
+    /// The rows after all events that wait.
+    rows: BTreeMap<Vec<Key>, Value>,
+    waiting: VecDeque<Event>,
+    /// How many events the last merge left.
+    merged: usize,
+}
+
+impl Events {
+    pub(super) fn new(mirror: &Mirror, name: &str) -> Result<Self, StateError> {
+        let table = paths::table(mirror.schema(), name)?;
+        let mut events = Self {
+            name: name.to_owned(),
+            has_key: mirror.schema().tables()[table].key != KeyKind::None,
+            rows: BTreeMap::new(),
+            waiting: VecDeque::new(),
+            merged: 0,
+        };
+        events.compare_all(mirror);
+        Ok(events)
+    }
+
+    pub(super) fn next(&mut self) -> Option<RowEvent<Value>> {
+        let (mut parents, before, after) = self.waiting.pop_front()?;
+        let key = parents.pop_if(|_| self.has_key).unwrap_or(Key::Int(0));
+        Some(match (before, after) {
+            (Some(before), Some(row)) => RowEvent::Change {
+                key,
+                parents,
+                row,
+                before,
+            },
+            (Some(row), None) => RowEvent::Remove { key, parents, row },
+            (None, row) => {
+                let row = row.unwrap_or_default();
+                RowEvent::Add { key, parents, row }
+            }
+        })
+    }
+
+    /// The rows of another match are other rows, whatever their keys. Only the root stays.
+    pub(super) fn leave_match(&mut self) {
+        if !self.name.is_empty() {
+            let rows = std::mem::take(&mut self.rows).into_iter();
+            self.waiting.extend(rows.map(|(keys, row)| (keys, Some(row), None)));
+        }
+    }
+
+    /// Takes a view.
+    pub(super) fn compare_all(&mut self, mirror: &Mirror) {
+        let table = mirror.schema().table(&self.name);
+        let there = table.into_iter().flat_map(|table| mirror.keys(table));
+        self.compare(mirror, self.rows.keys().cloned().chain(there).collect());
+    }
+
+    /// Takes the changes of a frame that is no view.
+    pub(super) fn compare_changed(&mut self, mirror: &Mirror, changes: &[Change]) {
+        let Some(table) = mirror.schema().table(&self.name) else {
+            return;
+        };
+        let count = paths::key_count(mirror.schema(), table);
+        let is_within = |change: &&Change| match change.table.strip_prefix(&self.name) {
+            // The whole state is not read again for each row that moves.
+            Some(_) if table == 0 => change.keys.is_empty(),
+            Some(rest) => rest.is_empty() || rest.starts_with('.'),
+            None => false,
+        };
+        let keys = changes.iter().filter(is_within);
+        let keys = keys.filter_map(|change| Some(change.keys.get(..count)?.to_vec()));
+        self.compare(mirror, keys.collect());
+    }
+
+    fn compare(&mut self, mirror: &Mirror, rows: BTreeSet<Vec<Key>>) {
+        let (schema, table) = (mirror.schema(), mirror.schema().table(&self.name));
+        let is_news = |before: Option<&Value>, after: Option<&Value>| match (table, before, after) {
+            (Some(table), Some(before), Some(after)) => differs(schema, table, before, after),
+            _ => before.is_some() != after.is_some(),
+        };
+        let mut others = Vec::new();
+        for keys in rows {
+            let after = table.and_then(|table| mirror.row(table, &keys));
+            let before = match &after {
+                Some(row) => self.rows.insert(keys.clone(), row.clone()),
+                None => self.rows.remove(&keys),
+            };
+            match after {
+                _ if !is_news(before.as_ref(), after.as_ref()) => {}
+                None => self.waiting.push_back((keys, before, after)),
+                Some(_) => others.push((keys, before, after)),
+            }
+        }
+        self.waiting.extend(others);
+        if self.waiting.len() >= MERGED_FROM.max(2 * self.merged) {
+            let mut merged: BTreeMap<Vec<Key>, (Option<Value>, Option<Value>)> = BTreeMap::new();
+            for (keys, before, after) in self.waiting.drain(..) {
+                merged.entry(keys).or_insert((before, None)).1 = after;
+            }
+            let merged = merged.into_iter().map(|(keys, (before, after))| (keys, before, after));
+            (self.waiting).extend(merged.filter(|(_, before, after)| is_news(before.as_ref(), after.as_ref())));
+            self.merged = self.waiting.len();
+        }
+    }
+}
+
+/// Whether two rows differ in their own fields. One of them may be of an earlier schema.
+fn differs(schema: &Schema, table: usize, one: &Value, other: &Value) -> bool {
+    let own = |row: &Value| {
+        let mut row = row.clone();
+        drop_collections(schema, table, &mut row);
+        row
+    };
+    one != other && (schema.tables()[table].children.is_empty() || own(one) != own(other))
+}
+
+/// Leaves a row its own fields. A field with a rule of its own is one of them.
+fn drop_collections(schema: &Schema, table: usize, row: &mut Value) {
+    for index in schema.tables()[table].children.iter().copied() {
+        let child = &schema.tables()[index];
+        if child.key == KeyKind::None {
+            if let Some(row) = paths::at_mut(row, &child.path) {
+                drop_collections(schema, index, row);
+            }
+        } else if let Some((name, structs)) = child.path.split_last() {
+            if let Some(Value::Object(fields)) = paths::at_mut(row, structs) {
+                fields.remove(name);
+            }
+        } else {
+            *row = Value::Null;
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! Where tables, rows and fields are in the JSON of a state.
+
+#![deny(clippy::disallowed_methods)]
+
+use rookery_state::schema::{Field, FieldKind, KeyKind};
+use rookery_state::{Key, Schema};
+use serde_json::Value;
+
+use super::StateError;
+
+pub(super) fn at<'a>(value: &'a Value, path: &[String]) -> Option<&'a Value> {
+    path.iter().try_fold(value, |value, name| value.get(name))
+}
+
+pub(super) fn at_mut<'a>(value: &'a mut Value, path: &[String]) -> Option<&'a mut Value> {
+    path.iter().try_fold(value, |value, name| value.get_mut(name))
+}
+
+/// The row of a table that has these keys.
+pub(super) fn row_mut<'a>(state: &'a mut Value, schema: &Schema, table: usize, keys: &[Key]) -> Option<&'a mut Value> {
+    let table = schema.tables().get(table)?;
+    let Some(parent) = table.parent else { return Some(state) };
+    if table.key == KeyKind::None {
+        return at_mut(row_mut(state, schema, parent, keys)?, &table.path);
+    }
+    let (key, above) = keys.split_last()?;
+    let rows = at_mut(row_mut(state, schema, parent, above)?, &table.path)?;
+    match key {
+        Key::Int(index) if table.key == KeyKind::Index => rows.get_mut(usize::try_from(*index).ok()?),
+        Key::Int(_) | Key::Text(_) => rows.get_mut(key.to_string()),
+    }
+}
+
+/// How many keys name a row of this table.
+pub(super) fn key_count(schema: &Schema, table: usize) -> usize {
+    let table = &schema.tables()[table];
+    usize::from(table.key != KeyKind::None) + table.parent.map_or(0, |parent| key_count(schema, parent))
+}
+
+/// The position of a table that clients get.
+pub(super) fn table(schema: &Schema, name: &str) -> Result<usize, StateError> {
+    let found = schema.table(name).filter(|table| schema.tables()[*table].is_sent);
+    found.ok_or_else(|| {
+        let sent = schema.tables().iter().filter(|table| table.is_sent);
+        let names: Vec<String> = sent.map(|table| format!("{:?}", table.name)).collect();
+        StateError::Table(format!("the state has no table {name:?}: it has {}", names.join(", ")))
+    })
+}
+
+/// A number as the value of a field. That of an `int` is whole, or it would not fit the application's type.
+pub(super) fn number(field: &Field, number: f64) -> Value {
+    match field.kind {
+        FieldKind::Int => (field.kind.round(number) as i64).into(),
+        _ => number.into(),
+    }
+}

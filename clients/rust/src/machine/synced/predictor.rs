@@ -1,0 +1,295 @@
+//! One row ahead of the server: each input moves it here at once, and is kept until a frame shows it. After a frame the others are replayed on
+//! the server's row. The row is rounded to the schema after each input, as the match logic rounds it.
+//!
+//! It runs the application's code, so it borrows the [`SyncedCopy`] only in calls that run none.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use rookery_state::schema::KeyKind;
+use rookery_state::{Key, Schema};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::copy::{SyncedCopy, Ticket};
+use super::overlay::{Leaf, Overlay};
+use super::{Reader, StateError, paths};
+
+// Without frames the row stops after a second. The seat has at most 128 inputs under way.
+const AHEAD_MIN: usize = 4;
+const AHEAD_MAX: usize = 120;
+// An application that was busy for longer makes up for only so much.
+const BEHIND_MS: f64 = 250.0;
+// A node takes 300 inputs a second.
+const HZ_MAX: u32 = 240;
+
+type Step<R, I> = Box<dyn FnMut(&mut R, &I) + Send>;
+
+/// Predicts one row of a top-level table. For each drawn frame call [`Predictor::look`], [`Predictor::advance`] and
+/// [`Predictor::show`], in this order.
+pub struct Predictor<R, I> {
+    /// Names this predictor's overlay.
+    id: u64,
+    table: String,
+    /// None for the player's seat, whichever that is.
+    key: Option<Key>,
+    hz: u32,
+    rules: Rules<R, I>,
+    pending: VecDeque<Pending<I>>,
+    /// The copy's version at the last look, and what that look found.
+    version: u64,
+    found: Option<Found>,
+    overlay: Option<Overlay>,
+    row: Option<R>,
+    stepped_at: Option<f64>,
+    predictions: u64,
+    mispredictions: u64,
+}
+
+struct Rules<R, I> {
+    step: Step<R, I>,
+    reader: Reader,
+}
+
+struct Pending<I> {
+    ticket: Ticket,
+    input: I,
+    /// The row after this input.
+    expected: Value,
+}
+
+/// The server's row.
+struct Found {
+    schema: Arc<Schema>,
+    table: usize,
+    keys: Vec<Key>,
+    row: Value,
+    /// The row that was predicted for the last input that it shows.
+    expected: Option<Value>,
+}
+
+impl<R, I> Predictor<R, I> {
+    /// Returns the row after all inputs so far, or `None` while the state has no such row.
+    pub fn row(&self) -> Option<&R> {
+        self.row.as_ref()
+    }
+
+    /// Returns how often a frame has shown a predicted input.
+    pub fn predictions(&self) -> u64 {
+        self.predictions
+    }
+
+    /// Returns how often the server's row then differed, in a field that the step function writes.
+    pub fn mispredictions(&self) -> u64 {
+        self.mispredictions
+    }
+
+    /// Takes what is new in the copy.
+    pub fn look(&mut self, copy: &SyncedCopy) {
+        if std::mem::replace(&mut self.version, copy.version()) == self.version {
+            return;
+        }
+        let shown = self.pending.iter_mut().find(|pending| copy.shows_last(pending.ticket));
+        let expected = shown.map(|pending| pending.expected.take());
+        self.pending.retain(|pending| copy.is_open(pending.ticket));
+        self.found = copy.current().and_then(|mirror| {
+            let (schema, table) = (Arc::clone(mirror.schema()), mirror.schema().table(&self.table)?);
+            let keys = match schema.tables()[table].key {
+                KeyKind::None => Vec::new(),
+                _ => vec![self.key.clone().unwrap_or_else(|| copy.seat().into())],
+            };
+            let row = mirror.row(table, &keys)?;
+            Some(Found {
+                schema,
+                table,
+                keys,
+                row,
+                expected,
+            })
+        });
+        if self.found.is_none() {
+            (self.overlay, self.row) = (None, None);
+        }
+    }
+
+    /// Makes [`SyncedCopy::at`] draw the row as it is predicted.
+    pub fn show(&self, copy: &mut SyncedCopy) {
+        copy.set_overlay(self.id, self.overlay.clone());
+    }
+
+    /// Makes [`SyncedCopy::at`] draw the row like the others again.
+    pub fn hide(&self, copy: &mut SyncedCopy) {
+        copy.set_overlay(self.id, None);
+    }
+}
+
+impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
+    /// Creates a predictor that makes `hz` inputs a second. A key that is the player's seat follows it through transfers.
+    ///
+    /// # Errors
+    /// The table is not top-level or has other keys, or the rate is not from 1 to 240.
+    pub fn new(
+        copy: &mut SyncedCopy,
+        (table, key): (&str, Key),
+        step: impl FnMut(&mut R, &I) + Send + 'static,
+        hz: u32,
+    ) -> Result<Self, StateError> {
+        let kind = copy.top_level(table, &key)?;
+        if !(1..=HZ_MAX).contains(&hz) {
+            return Err(StateError::Rate(hz));
+        }
+        Ok(Self {
+            id: copy.next_id(),
+            table: table.to_owned(),
+            key: Some(key).filter(|key| kind == KeyKind::Index || *key != copy.seat().into()),
+            hz,
+            rules: Rules {
+                step: Box::new(step),
+                reader: Reader::default(),
+            },
+            pending: VecDeque::new(),
+            version: 0,
+            found: None,
+            overlay: None,
+            row: None,
+            stepped_at: None,
+            predictions: 0,
+            mispredictions: 0,
+        })
+    }
+
+    /// Reconciles the row, and makes the steps that are due at `now`, in milliseconds. For each, `send` gets the row, and returns the input
+    /// that it has sent. Without one there is no step.
+    ///
+    /// # Errors
+    /// The row does not fit its type, or `send` has failed.
+    pub fn advance(
+        &mut self,
+        now: f64,
+        mut send: impl FnMut(&R) -> Result<Option<(I, Ticket)>, StateError>,
+    ) -> Result<(), StateError> {
+        let step_ms = 1000.0 / f64::from(self.hz);
+        let stepped_at = self.stepped_at.unwrap_or(now - step_ms);
+        let mut stepped_at = stepped_at.max(now - BEHIND_MS.max(2.0 * step_ms));
+        if let Some(found) = self.found.take() {
+            self.reconcile(found, now, (step_ms, stepped_at))?;
+        }
+        while stepped_at + step_ms <= now {
+            stepped_at += step_ms;
+            self.stepped_at = Some(stepped_at);
+            let (Some(overlay), Some(row)) = (&mut self.overlay, &self.row) else {
+                continue;
+            };
+            overlay.stepped_at = stepped_at;
+            overlay.leaves.iter_mut().for_each(|leaf| leaf.stride = 0.0);
+            if self.pending.len() >= (self.hz as usize).clamp(AHEAD_MIN, AHEAD_MAX) {
+                continue;
+            }
+            let Some((input, ticket)) = send(row)? else { continue };
+            let before = overlay.row.clone();
+            self.rules
+                .apply(&overlay.schema, overlay.table, &mut overlay.row, Some(&input))?;
+            for leaf in &mut overlay.leaves {
+                leaf.is_stepped |= leaf.differs(&before, &overlay.row);
+                leaf.stride = leaf.way(&before, &overlay.row).unwrap_or_default();
+            }
+            self.row = Some(self.rules.reader.read(&overlay.row)?);
+            let expected = overlay.row.clone();
+            self.pending.push_back(Pending {
+                ticket,
+                input,
+                expected,
+            });
+        }
+        Ok(())
+    }
+
+    fn reconcile(&mut self, found: Found, now: f64, (step_ms, stepped_at): (f64, f64)) -> Result<(), StateError> {
+        let Found {
+            schema,
+            table,
+            keys,
+            mut row,
+            expected,
+        } = found;
+        self.rules.apply(&schema, table, &mut row, None)?;
+        let before = self.overlay.take();
+        let before = before.filter(|before| before.schema == schema && before.keys == keys);
+        if let Some((before, expected)) = before.as_ref().zip(expected) {
+            let mut stepped = before.leaves.iter().filter(|leaf| leaf.is_stepped);
+            self.predictions += 1;
+            self.mispredictions += u64::from(stepped.any(|leaf| leaf.differs(&expected, &row)));
+        }
+        for pending in &mut self.pending {
+            self.rules.apply(&schema, table, &mut row, Some(&pending.input))?;
+            pending.expected.clone_from(&row);
+        }
+        let leaves = match before {
+            Some(mut before) => {
+                let fade = before.fade(now);
+                for leaf in &mut before.leaves {
+                    (leaf.error, leaf.stride) = match leaf.way(&row, &before.row) {
+                        Some(error) => (leaf.error * fade + error, leaf.stride),
+                        None => (0.0, 0.0),
+                    };
+                }
+                before.leaves
+            }
+            None => Leaf::all(&schema, table),
+        };
+        self.row = Some(self.rules.reader.read(&row)?);
+        self.overlay = Some(Overlay {
+            schema,
+            table,
+            keys,
+            row,
+            leaves,
+            step_ms,
+            stepped_at,
+            faded_at: now,
+        });
+        Ok(())
+    }
+}
+
+impl<R: Serialize + DeserializeOwned, I> Rules<R, I> {
+    /// Applies an input, and rounds. Without one the row only passes through its type, which makes it comparable with those that did.
+    fn apply(&mut self, schema: &Schema, table: usize, row: &mut Value, input: Option<&I>) -> Result<(), StateError> {
+        let mut typed: R = self.reader.read(row)?;
+        if let Some(input) = input {
+            (self.step)(&mut typed, input);
+        }
+        let mut stepped = serde_json::to_value(typed).map_err(|error| StateError::Type(error.to_string()))?;
+        round(schema, table, &mut stepped);
+        // The type may have fewer fields than the row.
+        match (row, stepped) {
+            (Value::Object(row), Value::Object(stepped)) => row.extend(stepped),
+            (row, stepped) => *row = stepped,
+        }
+        Ok(())
+    }
+}
+
+/// Rounds a row with all that is in it.
+fn round(schema: &Schema, table: usize, row: &mut Value) {
+    let table = &schema.tables()[table];
+    for field in &table.fields {
+        if let Some(value) = paths::at_mut(row, &field.path)
+            && let Some(number) = value.as_f64()
+        {
+            *value = paths::number(field, field.kind.round(number));
+        }
+    }
+    for child in table.children.iter().copied() {
+        let (key, path) = (schema.tables()[child].key, &schema.tables()[child].path);
+        match paths::at_mut(row, path) {
+            Some(row) if key == KeyKind::None => round(schema, child, row),
+            Some(Value::Array(rows)) => rows.iter_mut().for_each(|row| round(schema, child, row)),
+            Some(Value::Object(rows)) => rows.values_mut().for_each(|row| round(schema, child, row)),
+            Some(_) | None => {}
+        }
+    }
+}
