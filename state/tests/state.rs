@@ -1,0 +1,10 @@
+//! Tests of synced state through the crate's public interface.
+
+mod state {
+    pub(crate) mod faults;
+    pub(crate) mod golden;
+    pub(crate) mod past;
+    pub(crate) mod schemas;
+    pub(crate) mod simulation;
+    pub(crate) mod world;
+}
