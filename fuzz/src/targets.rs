@@ -3,6 +3,7 @@
 mod client;
 mod gossip;
 mod peer;
+mod state;
 
 use rookery_fuzz::target::{DECODED_WITHIN, Memory};
 use rookery_fuzz::{Shape, Target};
@@ -45,6 +46,18 @@ pub(crate) static ALL: &[Target] = &[
         seeds: client::payload_seeds,
         run: client::payload,
     },
+    state::target(
+        "state_frames",
+        "frames of synced state, from a node and from a client",
+        state::frames_seeds,
+        state::frames,
+    ),
+    state::target(
+        "state_replica",
+        "a schema, the rows that a guest puts, and an owner's steps and snapshots",
+        state::replica_seeds,
+        state::replica,
+    ),
     peer::target(
         "peer_up",
         "joins, leaves and inputs from a gateway",

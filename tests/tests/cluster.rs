@@ -53,6 +53,7 @@ mod cluster {
     mod storage;
     mod store_faults;
     mod stored;
+    mod synced;
     mod tls;
     mod torn;
     mod traces;

@@ -93,6 +93,7 @@ pub(super) fn up_seeds() -> Vec<Vec<u8>> {
         json!({"Join": {"req": 1, "player": PLAYER, "name": "", "role": "spectator", "ctx": "Absent", "attachment": attachment()}}),
         json!({"Leave": {"req": 2, "seat": 1, "attachment": 5}}),
         json!({"Input": {"seat": 1, "a": 5, "n": 7, "id": -1, "d": [1, 2, 3]}}),
+        json!({"f": {"s": 1, "a": 5, "n": 7, "t": 900, "d": [1, 2, 3]}}),
         json!({"Detach": {"req": 2, "seat": 1, "attachment": 5}}),
         json!({"Here": {"seats": [[1, 5], [2, 6]], "players": [[PLAYER, SESSION]]}}),
         json!({"Resume": {"last": 9}}),
@@ -138,6 +139,8 @@ pub(super) fn down_seeds() -> Vec<Vec<u8>> {
         json!({"Over": {"Ended": {"result": [1]}}}),
         json!({"Over": {"Failed": {"reason": "diverged"}}}),
         json!({"Over": "Lost"}),
+        json!({"s": [1, 2]}),
+        json!({"Snapshot": [1, 2]}),
     ];
     let frame = |items: &[Value]| {
         json!({"Frame": {"m": MATCH, "s": 1, "e": 2, "p": 3, "l": 4,

@@ -6,6 +6,7 @@
 
 mod failover;
 mod returning;
+mod synced;
 mod tabs;
 
 use std::collections::{BTreeMap, VecDeque};

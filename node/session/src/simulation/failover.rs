@@ -9,6 +9,7 @@ use rookery_ownership::backup::{self, Backup};
 use rookery_ownership::lease::Moment;
 use rookery_ownership::message::{Batch, Body, ToBackup};
 use rookery_ownership::row::{Configuration, Row, Swap};
+use rookery_protocol::Digest;
 use rookery_protocol::peer::Item;
 use rookery_protocol::peer::replication::{Changes, Replication, ReplicationBody, Snapshot};
 
@@ -69,10 +70,12 @@ pub(super) struct Pair {
     row: Row<NodeLife>,
     /// By the epoch under which each began.
     owners: BTreeMap<u64, NodeLife>,
+    /// The versions that the room has run.
+    modules: BTreeMap<Digest, Module>,
 }
 
 impl Pair {
-    fn new(now_ms: u64, room: &mut Room, mut owners: BTreeMap<u64, NodeLife>) -> Self {
+    pub(super) fn new(now_ms: u64, room: &mut Room, mut owners: BTreeMap<u64, NodeLife>) -> Self {
         let (epoch, owner) = (room.epoch(), life(room.config().node.as_str()));
         let other = life(&format!("after-{epoch}"));
         owners.insert(epoch, owner.clone());
@@ -94,6 +97,7 @@ impl Pair {
                 is_over: false,
             },
             owners,
+            modules: BTreeMap::new(),
         };
         pair.step_backup(now_ms, BackupInput::Ready);
         pair
@@ -110,6 +114,8 @@ impl Pair {
         rng: &mut Xoshiro256PlusPlus,
         send: impl FnMut(&NodeLife, DownFrame) -> bool,
     ) {
+        let module = room.game().module();
+        self.modules.entry(module.digest()).or_insert_with(|| module.clone());
         if rng.next_u64().is_multiple_of(3) {
             for message in self.sent.messages.take() {
                 if matches!(message.body, Body::Image { .. }) || !rng.next_u64().is_multiple_of(20) {
@@ -132,6 +138,18 @@ impl Pair {
         };
         self.primary.replicate(pass, room, &self.sent);
         self.primary.release(pass, room, send, &mut Vec::new());
+    }
+
+    /// Has the backup take the room over, if there is one, and returns that node.
+    pub(super) fn kill_owner(&mut self, now_ms: u64, room: &mut Room) -> Option<NodeLife> {
+        self.row.configuration.backup.as_ref()?;
+        let gone = BackupInput::Gone(self.row.configuration.owner.clone());
+        *room = self.step_backup(now_ms, gone).expect("the backup takes over");
+        room.release(now_ms, &mut Vec::new());
+        let next = Pair::new(now_ms, room, self.owners.clone());
+        let before = std::mem::replace(self, next);
+        self.modules = before.modules;
+        Some(before.sent.other)
     }
 
     /// Returns the room if the backup has taken over.
@@ -158,8 +176,7 @@ impl Pair {
                 }
                 backup::Effect::Own(copy) => {
                     let since = copy.journal.iter().map(|batch| &batch.records);
-                    let modules = BTreeMap::from([(echo().digest(), echo().clone())]);
-                    let rebuilt = Rebuilt::new(copy.image.as_ref().unwrap(), since, &modules).unwrap();
+                    let rebuilt = Rebuilt::new(copy.image.as_ref().unwrap(), since, &self.modules).unwrap();
                     let config = config(&self.sent.other, copy.configuration.epoch);
                     room = Some(Room::rebuilt(now_ms, rebuilt, config, &mut Vec::new()));
                 }
@@ -179,22 +196,19 @@ impl Simulation {
 
     /// Kills the owner if it has a backup. Of its last frames some still arrive, and not every gateway is told of the next one.
     fn kill_owner(&mut self) -> bool {
-        let Some(mut pair) = self.pair.take_if(|pair| pair.row.configuration.backup.is_some()) else {
+        let now_ms = self.now_ms;
+        let Some(owner) = (self.pair.as_mut()).and_then(|pair| pair.kill_owner(now_ms, &mut self.room)) else {
             return false;
         };
-        let (now_ms, gone) = (self.now_ms, BackupInput::Gone(pair.row.configuration.owner.clone()));
-        self.room = pair.step_backup(now_ms, gone).expect("the backup takes over");
-        self.room.release(now_ms, &mut Vec::new());
         for gateway in &mut self.gateways {
             gateway.uplink.queue.lock().clear();
             gateway.down.truncate(self.rng.next_u64() as usize % 3);
             if self.rng.next_u64().is_multiple_of(2) {
                 gateway
                     .link
-                    .located(now_ms, pair.sent.other.clone(), self.room.epoch(), 0, &gateway.uplink);
+                    .located(now_ms, owner.clone(), self.room.epoch(), 0, &gateway.uplink);
             }
         }
-        self.pair = Some(Pair::new(now_ms, &mut self.room, pair.owners));
         true
     }
 }

@@ -14,8 +14,11 @@
 //! Each input is answered by one output to everyone. The era is the time of the start or of the last restore. Gaps in the inputs and failed
 //! requests are repeated in every later output, so that a player who missed some still learns of them.
 //!
+//! Its synced state follows from the number of outputs: rows that come and go, and a secret for each seat.
+//!
 //! It does without serde, because every node of a run compiles it again and again.
 
+use std::collections::BTreeMap;
 use std::hint::black_box;
 
 use rookery_sdk::prelude::*;
@@ -26,8 +29,21 @@ static IDENTITY: [u8; 21] = *b"witness-identity:m000";
 /// A request's number is that of its input times this, plus its place in the input.
 const REQUESTS_PER_INPUT: u32 = 4;
 
+/// So many outputs have a row in the synced state.
+const RECENT: u32 = 5;
+
+#[derive(Default, Synced)]
+struct State {
+    era: u64,
+    output: u32,
+    recent: BTreeMap<u32, u32>,
+    #[sync(owner)]
+    secrets: BTreeMap<Seat, u32>,
+}
+
 #[derive(Default)]
 struct Witness {
+    state: State,
     id: String,
     era: u64,
     outputs: u64,
@@ -69,6 +85,20 @@ impl Witness {
     fn begin_era(&mut self, ctx: &Context) {
         self.era = ctx.unix_ms();
         self.is_fresh = true;
+        self.show();
+    }
+
+    fn show(&mut self) {
+        let (state, output) = (&mut self.state, self.outputs as u32);
+        (state.era, state.output) = (self.era, output);
+        state.recent.clear();
+        for output in output.saturating_sub(RECENT)..output {
+            state.recent.insert(output, output * 7);
+        }
+        state
+            .secrets
+            .iter_mut()
+            .for_each(|(seat, secret)| *secret = output + seat);
     }
 
     fn output(&self, mail: &str) -> String {
@@ -107,6 +137,12 @@ impl Match for Witness {
         Ok(witness)
     }
 
+    fn join(&mut self, _ctx: &mut Context, player: &Player, _data: Payload) -> Result<(), Refusal> {
+        self.state.secrets.insert(player.seat, 0);
+        self.show();
+        Ok(())
+    }
+
     fn message(&mut self, ctx: &mut Context, _from: Seat, input: Payload) {
         let mut words = text(&input[1..input.len() - 1]).split(' ');
         let input = number(words.next().unwrap_or_default()) as u32;
@@ -117,6 +153,7 @@ impl Match for Witness {
         }
         (self.last_input, self.is_fresh) = (input, false);
         self.outputs += 1;
+        self.show();
 
         let (id, request) = (&self.id, input * REQUESTS_PER_INPUT);
         let stamp = format!("[{},{input}]", self.era);
@@ -189,6 +226,10 @@ impl Match for Witness {
 
     fn save(&self) -> Vec<u8> {
         let mut state = format!("{}\n{}\n{}\n", self.gaps, self.failures, self.mail);
+        for seat in self.state.secrets.keys() {
+            state += &format!("{seat} ");
+        }
+        state.push('\n');
         let numbers = [self.era, self.outputs, self.last_input.into(), self.is_fresh.into()];
         for number in numbers.into_iter().chain(self.open.iter().copied().map(u64::from)) {
             state += &format!("{number}\n");
@@ -199,22 +240,28 @@ impl Match for Witness {
     fn load(_ctx: &mut Context, setup: &Setup, saved: Saved) -> Result<Self, Refusal> {
         let mut lines = text(&saved.state).lines();
         let mut line = || lines.next().expect("`save` wrote it");
-        Ok(Self {
+        let mut witness = Self {
             id: setup.match_id.clone(),
             gaps: line().into(),
             failures: line().into(),
             mail: line().into(),
+            state: line().split_terminator(' ').fold(State::default(), |mut state, seat| {
+                state.secrets.insert(number(seat) as Seat, 0);
+                state
+            }),
             era: number(line()),
             outputs: number(line()),
             last_input: number(line()) as u32,
             is_fresh: number(line()) == 1,
             open: lines.map(|request| number(request) as u32).collect(),
             ballast: Vec::new(),
-        })
+        };
+        witness.show();
+        Ok(witness)
     }
 }
 
-rookery_sdk::export!(Witness);
+rookery_sdk::export!(Witness, state = state);
 rookery_sdk::compact_heap!();
 
 #[cfg(test)]

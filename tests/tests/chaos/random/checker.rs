@@ -5,6 +5,7 @@
 //! | `blame` | when a node counts as failed |
 //! | `losses` | a match is lost or reset only when its owner and its backup have both failed |
 //! | `players` | inputs are applied, and outputs heard, once and in order; players are told the end that the row has |
+//! | `states` | a client's copy of the synced state is whole, current, and free of others' secrets |
 //! | `effects` | writes, chat lines, mail and claims happen once and in order |
 //! | `settled` | after the faults the nodes are ready, and agree with the rows |
 
@@ -15,6 +16,7 @@ mod effects;
 mod losses;
 mod players;
 mod settled;
+mod states;
 #[cfg(test)]
 mod tests;
 
@@ -66,6 +68,7 @@ pub(super) fn check(record: &Record) -> Vec<Violation> {
         };
         losses::check(record, history, &mut verdict);
         players::check(record, history, &mut verdict);
+        states::check(history, &mut verdict);
         effects::check(record, history, &histories, &mut verdict);
         settled::check_match(record, history, &mut verdict);
     }

@@ -90,6 +90,17 @@ pub(super) struct Table {
     /// Input `n` is at `n - 1`.
     pub(super) inputs: Vec<Input>,
     pub(super) heard: [Vec<(Ms, Heard)>; 2],
+    /// The copies of the synced state that each player has had, with their seat. Half of the clients do not ask for it.
+    pub(super) states: [Vec<(u32, State)>; 2],
+}
+
+/// The synced state of tests/guests/witness.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(super) struct State {
+    pub(super) era: Ms,
+    pub(super) output: u64,
+    pub(super) recent: BTreeMap<u64, u64>,
+    pub(super) secrets: BTreeMap<u32, u64>,
 }
 
 #[derive(Debug, Clone, Default)]

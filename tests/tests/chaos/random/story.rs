@@ -26,7 +26,7 @@ pub(super) fn result(plan: &Plan, record: &Record, violations: &[Violation]) -> 
     };
     let rows = || record.stored.rows.values().filter_map(|rows| rows.last());
     format!(
-        "seed {}: {verdict}; {} nodes, {} faults, {} matches ({} lost, {} resets), {} inputs, {} writes, {} s to settle",
+        "seed {}: {verdict}; {} nodes, {} faults, {} matches ({} lost, {} resets), {} inputs, {} states, {} writes, {} s to settle",
         plan.seed,
         plan.nodes,
         record.spans.len(),
@@ -36,6 +36,12 @@ pub(super) fn result(plan: &Plan, record: &Record, violations: &[Violation]) -> 
             .count(),
         rows().map(|row| row.incarnation).sum::<u64>(),
         record.tables.iter().map(|table| table.inputs.len()).sum::<usize>(),
+        record
+            .tables
+            .iter()
+            .flat_map(|table| &table.states)
+            .map(Vec::len)
+            .sum::<usize>(),
         record.stored.writes.values().map(Vec::len).sum::<usize>(),
         (record.now - record.healed) / 1_000,
     )

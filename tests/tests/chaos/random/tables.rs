@@ -20,7 +20,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::node::Place;
-use super::record::{Heard, Input, Ms, Table, now_ms, time_of_day};
+use super::record::{Heard, Input, Ms, State, Table, now_ms, time_of_day};
 
 pub(super) const DURABILITIES: [&str; 3] = ["memory", "replicated", "stored"];
 
@@ -82,6 +82,11 @@ impl Tables {
         for (number, place) in places.iter().cycle().take(PLAYERS).enumerate() {
             let connect = Rookery::connect(format!("http://{}", place.client));
             let connect = connect.tap(frame_log(&logs.join(format!("client-{number}.log"))));
+            let connect = if number % 2 == 0 {
+                connect.synced_state()
+            } else {
+                connect
+            };
             players.push(until("a guest signs in", async || connect.clone().guest("Guest").await.ok()).await);
         }
         let tables = Self(Arc::new(Shared {
@@ -286,7 +291,7 @@ fn frame_log(path: &Path) -> Tap {
 /// Seats a player, however long that takes, and notes what they hear from then on. Returns none if the match is over.
 async fn join(player: &Rookery, table: &Arc<Mutex<Table>>, chair: usize) -> Option<Match> {
     let id = table.lock().unwrap().id.clone();
-    let table = Arc::clone(table);
+    let (table, watched) = (Arc::clone(table), Arc::clone(table));
     let note = move |heard| table.lock().unwrap().heard[chair].push((now_ms(), heard));
     let seat = loop {
         match player.join(&id, ()).await {
@@ -301,6 +306,7 @@ async fn join(player: &Rookery, table: &Arc<Mutex<Table>>, chair: usize) -> Opti
         }
     };
     note(Heard::Joined);
+    tokio::spawn(watch_state(seat.clone(), watched, chair));
     let listening = seat.clone();
     tokio::spawn(async move {
         while let Some(event) = listening.next().await {
@@ -308,6 +314,18 @@ async fn join(player: &Rookery, table: &Arc<Mutex<Table>>, chair: usize) -> Opti
         }
     });
     Some(seat)
+}
+
+/// Notes a player's copies of the synced state, if their client has asked for it.
+async fn watch_state(seat: Match, table: Arc<Mutex<Table>>, chair: usize) {
+    let Ok(world) = seat.sync::<State>().await else { return };
+    loop {
+        let state = world.state().expect("the state has the types of its schema");
+        table.lock().unwrap().states[chair].push((seat.seat(), state));
+        if !world.changed().await {
+            return;
+        }
+    }
 }
 
 /// What the refusal of a join says of the match; none if the player should try again.

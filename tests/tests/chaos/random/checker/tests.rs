@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::super::super::store_line::Trouble;
 use super::super::plan::{Fault, Return, Span, name};
-use super::super::record::{End, Failure, Gap, Holder, Life, Listed, Stamp, Status, View, Write};
+use super::super::record::{End, Failure, Gap, Holder, Life, Listed, Stamp, State, Status, View, Write};
 use super::*;
 
 const NODES: usize = 3;
@@ -86,6 +86,7 @@ impl Run {
             clients: [0, 1],
             inputs,
             heard: [heard.clone(), heard],
+            states: Default::default(),
         });
         let stored = &mut record.stored;
         stored.rows.insert("m".into(), vec![row]);
