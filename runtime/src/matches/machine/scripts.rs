@@ -3,6 +3,7 @@
 mod hostile;
 mod insight;
 mod packages;
+mod synced;
 
 use std::path::Path;
 use std::time::Duration;
