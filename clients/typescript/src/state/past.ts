@@ -1,5 +1,5 @@
 // The state as it was a moment ago: changes wait here until their time is shown, and smooth fields are blended as docs/protocol.md says.
-// Pure. Showing a time allocates nothing but for the rows that appear.
+// Pure. Showing a time makes no objects but for the rows that appear.
 
 import type { Change, Entity } from "./mirror.js";
 import { distance, type Field, moved } from "./schema.js";
