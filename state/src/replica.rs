@@ -110,9 +110,24 @@ impl Replica {
         self.inputs.get(&seat).copied()
     }
 
+    /// The seats that the state knows, in order.
+    pub fn seats(&self) -> impl Iterator<Item = Seat> {
+        self.inputs.keys().copied()
+    }
+
     /// The whole state as JSON, hidden rows and viewers included.
     pub fn value(&self) -> Value {
         values::state(&self.schema, &self.tables, true)
+    }
+
+    /// The number of rows in all tables.
+    pub fn rows(&self) -> usize {
+        self.tables.iter().map(|table| table.order.len()).sum()
+    }
+
+    /// The size of all rows as they are put.
+    pub fn bytes(&self) -> usize {
+        self.tables.iter().map(Table::bytes).sum()
     }
 
     pub fn sizes(&self) -> Vec<TableSize> {
