@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 
 const BUNDLES = [
-  ["@rookery/client", "dist/rookery.min.js", 15_250],
+  ["@rookery/client", "dist/rookery.min.js", 15_300],
   ["@rookery/client/state", "dist/rookery-state.min.js", 10_500],
 ];
 for (const [name, file, max] of BUNDLES) {

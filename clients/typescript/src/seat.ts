@@ -232,6 +232,10 @@ export class Seat {
         return;
       case "match.ack":
         return this.#acknowledge(push.n);
+      case "match.frame":
+        // A frame of synced state settles only compact inputs. The answer to a request may still say that its input has failed.
+        for (const input of this.#inputs.filter(({ n, compact }) => compact && n <= push.n)) this.#take(input);
+        return;
       case "match.resend":
         return this.#resend(push.n);
       case "match.waiting":
@@ -417,7 +421,8 @@ export class Seat {
       if (input.n >= upTo) break;
       this.#sent = input.n;
       input.wasSent = true;
-      if (input === fresh && input.compact) this.host.write(input.compact(input.n));
+      if (input !== fresh) input.compact = undefined;
+      if (input.compact) this.host.write(input.compact(input.n));
       else
         this.host.ask({ type: "match.send", match: this.match, n: input.n, data: input.data }, (answer) => this.#answered(input, answer));
     }

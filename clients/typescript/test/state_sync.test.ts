@@ -272,6 +272,16 @@ test("compact inputs share the numbers of match.send, carry the time shown, and 
   assert.equal(stage.arrived.length, 3);
 });
 
+test("a frame that comes before the answer does not hide that an input of match.send has failed", async () => {
+  const stage = new Stage();
+  await stage.world();
+  stage.logic = () => {
+    stage.send();
+    stage.push({ type: "error", id: 3, code: "match.input_failed" });
+  };
+  await assert.rejects(stage.done(stage.match.send("fails")), { code: "match.input_failed" });
+});
+
 test("a compact input that is lost or refused is repeated as a request, although frames go on", async () => {
   const stage = new Stage();
   const world = await stage.world();

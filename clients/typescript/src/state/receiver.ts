@@ -91,7 +91,6 @@ export class Receiver implements FrameReceiver {
     const channel = this.#channels.get(number);
     if (!channel || kind > SCHEMA) return;
     const { copy, match, confirmed } = channel;
-    const { n } = copy;
     try {
       copy.apply(kind, reader);
     } catch (error) {
@@ -103,8 +102,7 @@ export class Receiver implements FrameReceiver {
     // Confirming the first view tells the node that this client confirms.
     const isDue = copy.frames === 1 || copy.frames - confirmed.frames >= CONFIRM_FRAMES || channel.bytes - confirmed.bytes >= CONFIRM_BYTES;
     if (isDue) write(confirm(channel));
-    // An acknowledgement puts off the resending of open inputs, so only news counts as one.
-    hear(copy.n > n ? { type: "match.ack", match, n: copy.n } : { type: "match.frame", match });
+    hear({ type: "match.frame", match, n: copy.n });
     for (const watcher of [...this.watchers]) watcher(match);
   }
 
