@@ -1,0 +1,131 @@
+// Synced state on real nodes, with a script as the match logic. Nothing here depends on how long it takes.
+
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import { WebSocket } from "ws";
+import type { Encoding, Rookery } from "../src/index.js";
+import type { World } from "../src/state.js";
+import { RealNode, temporaryFolder } from "./node.js";
+import { load, loadState } from "./window.js";
+
+const BINARY = process.env.ROOKERY_BIN ?? "";
+
+interface Car {
+  x: number;
+  angle: number;
+  steps: number;
+  hand: number[];
+}
+
+interface Race {
+  cars: Map<number, Car>;
+}
+
+function drive(car: Car, { turn }: { turn: number }): void {
+  car.angle += turn;
+  car.x += Math.cos(car.angle) * 3;
+  car.steps += 1;
+}
+
+const SCRIPT = `
+import { t } from "rookery";
+const Car = t.struct({ x: t.fixed(1 / 16).smooth(), angle: t.angle(10).smooth(), steps: t.int(), hand: t.list(t.int()).owner() });
+const State = t.struct({ cars: t.bySeat(Car) });
+${drive}
+export default class {
+  static manifest = { name: "race", tickHz: 20, maxPlayers: 8, durability: "replicated" };
+  static schema = State;
+  state = State.create();
+  join(ctx, { seat }) { this.state.cars.set(seat, Car.create({ hand: [seat, 42] })); }
+  leave(ctx, seat) { this.state.cars.delete(seat); }
+  message(ctx, seat, input) { Car.step(this.state.cars.get(seat), input, drive); }
+  tick() {}
+}`;
+
+async function eventually(isTrue: () => boolean | Promise<boolean>, what: string): Promise<void> {
+  for (const until = Date.now() + 40_000; !(await isTrue()); await sleep(10)) assert.ok(Date.now() < until, `not within 40 s: ${what}`);
+}
+
+describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN does not name a binary" }, () => {
+  const { folder, remove } = temporaryFolder();
+  const games: Rookery[] = [];
+  const nodes: RealNode[] = [];
+  before(async () => {
+    const first = await RealNode.start(BINARY, folder, "one");
+    nodes.push(first);
+    nodes.push(await RealNode.start(BINARY, folder, "two", first));
+    writeFileSync(join(folder, "match.js"), SCRIPT);
+    first.publish(BINARY, join(folder, "match.js"));
+  });
+  after(() => {
+    for (const game of games) game.close();
+    for (const node of nodes) node.kill();
+    remove();
+  });
+
+  async function guest(node: RealNode | undefined, encoding: Encoding, loads: "first" | "late" = "first") {
+    const globals = { fetch, WebSocket };
+    const state = loads === "first" ? loadState(globals) : undefined;
+    const game = new (load(globals).Rookery)(node?.url ?? "", { encoding });
+    games.push(game);
+    await game.guest();
+    const errors: string[] = [];
+    game.on("error", ({ code }) => errors.push(code));
+    await game.ping();
+    return { game, errors, sync: (state ?? loadState(globals)).sync };
+  }
+
+  /** Drives the own car by so many predicted steps. */
+  async function race(world: World<Race>, seat: number, steps: number, halfway = () => {}) {
+    const me = world.predict("cars", seat, drive, { hz: 60 });
+    const goal = (me.row?.steps ?? 0) + steps;
+    let made = 0;
+    const controls = () => {
+      if (made === steps) return undefined;
+      if (++made === steps / 2) halfway();
+      return { turn: Math.sin(made) };
+    };
+    await eventually(() => {
+      me.advance(performance.now(), controls);
+      world.at();
+      return world.state.cars.get(seat)?.steps === goal;
+    }, "every input has its effect");
+    assert.deepEqual([me.row, me.mispredictions], [world.state.cars.get(seat), 0]);
+    assert.ok(me.predictions > 0);
+  }
+
+  test("each player has their own view and predicts exactly, also one who loads /state late", async () => {
+    const [ana, ben] = [await guest(nodes[0], "json"), await guest(nodes[1], "msgpack", "late")];
+    const mine = await ana.game.join(await ana.game.create("race"));
+    const theirs = await ben.game.join(mine.id);
+    const [world, other] = await Promise.all([ana.sync<Race>(mine), ben.sync<Race>(theirs)]);
+    assert.deepEqual([other.state.cars.get(theirs.seat)?.hand, other.state.cars.get(mine.seat)?.hand], [[theirs.seat, 42], []]);
+    await Promise.all([race(world, mine.seat, 40), race(other, theirs.seat, 40)]);
+    const again = await ana.sync<Race>(await ana.game.join(mine.id));
+    await eventually(() => isDeepStrictEqual(again.state, world.state), "a second join sees the same");
+    await theirs.leave();
+    await eventually(() => world.state.cars.size === 1 && again.state.cars.size === 1, "Ben's car is gone");
+    assert.deepEqual([ana.errors, ben.errors], [[], []]);
+  });
+
+  // The last one: it kills a node.
+  test("a player whose node also runs the match goes on elsewhere when it is killed, with the same objects", async () => {
+    const maker = await guest(nodes[0], "json");
+    const id = await maker.game.create("race");
+    const name = await nodes[0]?.ownerOf(id);
+    const owner = nodes.find((node) => node.name === name) ?? assert.fail();
+    await eventually(async () => !!(await (await fetch(`${owner.ops}/v1/matches/${id}`)).json()).backup, "the match has a backup");
+    const { game, sync, errors } = await guest(owner, "json");
+    const match = await game.join(id);
+    const world = await sync<Race>(match);
+    const car = world.state.cars.get(match.seat);
+    await race(world, match.seat, 60, () => owner.kill());
+    assert.equal(world.state.cars.get(match.seat), car);
+    assert.notEqual(game.node, owner.name);
+    assert.deepEqual(errors, []);
+  });
+});
