@@ -1,6 +1,7 @@
-// The way from frames to objects, without a session: seeded states of every shape, and damaged bytes.
+// The way from frames to objects, without a session: the server's golden frames, seeded states of every shape, and damaged bytes.
 
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { RookeryError } from "../src/index.js";
 import { DamagedFrame } from "../src/state/bits.js";
@@ -45,6 +46,21 @@ class Viewer {
     });
   }
 }
+
+test("the server's golden frames give the states that it expects", () => {
+  const lines = readFileSync("../../state/tests/golden/frames.jsonl", "utf8").trim().split("\n");
+  // The file has objects for maps and arrays for bytes, and null or nothing for what is absent.
+  const plain = (_: string, value: unknown) =>
+    value instanceof Map ? Object.fromEntries(value) : value instanceof Uint8Array ? [...value] : (value ?? undefined);
+  const asJson = (state: unknown) => JSON.parse(JSON.stringify(state, plain));
+  const viewer = new Viewer();
+  assert.ok(lines.length > 20);
+  for (const [index, line] of lines.entries()) {
+    const { frames, at, n, state } = JSON.parse(line);
+    for (const frame of frames) viewer.take(Uint8Array.from(Buffer.from(frame, "hex")));
+    assert.deepEqual([viewer.time, viewer.n, asJson(viewer.tree.root)], [at, n, asJson(state)], `line ${index + 1}`);
+  }
+});
 
 type Maker = (before?: unknown) => unknown;
 
