@@ -434,6 +434,8 @@ pub enum PeerRequest {
     Log { target: MatchId, after_us: u64 },
     /// Sample a match that the receiver runs for so long, and answer then.
     Profile { target: MatchId, for_ms: u64 },
+    /// The synced state of a match that the receiver runs.
+    State { target: MatchId },
 }
 
 /// The answer to [`PeerRequest::Holdings`].
@@ -570,6 +572,8 @@ pub enum PeerAnswer {
     Piece(Bytes),
     Log(Vec<insight::LogLine>),
     Profile(insight::MatchProfile),
+    /// None for a match without synced state.
+    State(Option<insight::HeldState>),
 }
 
 /// Whether a player has a seat in a match, as its owner knows.

@@ -46,6 +46,7 @@ mod cluster {
     mod rotation;
     mod saying;
     mod seats;
+    mod seeing;
     mod slow;
     mod sockets;
     mod starting;

@@ -3,6 +3,7 @@
 mod insight;
 mod orders;
 mod silent;
+mod state;
 mod views;
 
 use std::collections::BTreeMap;
@@ -41,6 +42,7 @@ use crate::balance::task::Balancer;
 use crate::ops::Operations;
 use crate::ops::content::PutContent;
 use crate::ops::insight::LogPage;
+use crate::ops::state::{StateRequest, StateView};
 use crate::ops::view::{
     ClusterView, ContentCollection, ContentEntry, ContentPage, ContentPageRequest, ContentSummary, DrainOrdered,
     DrainRequest, KickRequest, LocalView, MatchPage, MatchView, ModuleView, ModulesView, MoveRequest, Moved, NodeView,
@@ -352,6 +354,14 @@ impl Operations for Operator {
 
     async fn profile(&self, target: &str, time: Duration) -> Result<MatchProfile, Refusal> {
         self.sample(target, time).await
+    }
+
+    async fn state(&self, target: &str, request: StateRequest) -> Result<StateView, Refusal> {
+        self.state_view(target, request).await
+    }
+
+    async fn schema(&self, reference: &str) -> Result<serde_json::Value, Refusal> {
+        self.module_schema(reference).await
     }
 
     async fn records(&self, request: RecordRequest) -> Result<RecordPage, Refusal> {

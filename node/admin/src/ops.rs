@@ -7,6 +7,7 @@ pub mod content;
 pub mod insight;
 pub mod modules;
 mod orders;
+pub mod state;
 pub mod view;
 
 #[cfg(test)]
@@ -77,6 +78,18 @@ pub trait Operations: Send + Sync + 'static {
     fn profile(&self, target: &str, _time: Duration) -> impl Future<Output = Result<MatchProfile, Refusal>> + Send {
         let message = format!("match {target} cannot be profiled here");
         async { Err(Refusal::new(ErrorCode::MatchNotFound, message)) }
+    }
+    /// The synced state of a live match.
+    fn state(
+        &self,
+        _target: &str,
+        _request: state::StateRequest,
+    ) -> impl Future<Output = Result<state::StateView, Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
+    /// The schema of the synced state of a published module, `name` or `name@digest`.
+    fn schema(&self, _reference: &str) -> impl Future<Output = Result<serde_json::Value, Refusal>> + Send {
+        async { Err(not_served().await.0) }
     }
     fn end_match(&self, target: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     fn kick(&self, target: &str, request: KickRequest) -> impl Future<Output = Result<(), Refusal>> + Send;
@@ -184,6 +197,7 @@ pub fn router<O: Operations>(operations: Arc<O>, metrics: Arc<Metrics>, token: O
         .merge(insight::routes::<O>())
         .merge(modules::routes::<O>())
         .merge(orders::routes::<O>())
+        .merge(state::routes::<O>())
         .route("/console/", get(not_served))
         .with_state(operations.clone())
         .route("/metrics", get(move || async move { render(&metrics) }))

@@ -4,6 +4,7 @@
 //! connection or node was lost.
 
 mod session;
+mod state;
 mod step;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -40,7 +41,8 @@ const KEPT_MAX: usize = 10_000;
 /// its session's number. A string or an awaited text `$key` stands for the value that a frame of this session last had under that
 /// key, `$2.key` for one of the second session's. Without steps they are read from stdin, one a line.
 ///
-/// A session whose connection or node is lost goes on over another one.
+/// A session whose connection or node is lost goes on over another one. Changed rows of synced state are printed as published values, under
+/// keys like `cars/7`.
 ///
 /// Ends with 1 when a request was refused or something waited for did not come; steps behind it are not done.
 #[derive(Debug, Args)]
@@ -60,6 +62,9 @@ pub(super) struct Call {
     /// An access token to use instead of a new guest's, in the order of the URLs.
     #[arg(long = "token", value_name = "TOKEN")]
     tokens: Vec<String>,
+    /// Ask for synced state in binary frames, and print a line `match.state` with the whole state after each.
+    #[arg(long)]
+    state: bool,
     /// How long an answer or a `wait:` may take.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
     within: Duration,
@@ -119,6 +124,7 @@ struct Session {
     /// The response that is awaited now.
     answer: Option<Value>,
     last_values: LastValues,
+    channels: state::Channels,
     is_open: bool,
     /// Why there is no connection.
     closed: Option<String>,
@@ -139,7 +145,7 @@ impl Caller {
             let name = options.names.get(index).map_or("caller", String::as_str);
             let same = shared.clone().filter(|_| options.one_player);
             let token = options.tokens.get(index).cloned().or(same);
-            let game = session::connect(url, name, token, options.within, index, sender.clone()).await?;
+            let game = session::connect(url, name, token, options, index, sender.clone()).await?;
             shared = Some(game.status().account.access_token);
             caller.sessions.push(Session {
                 game,
@@ -147,6 +153,7 @@ impl Caller {
                 received: VecDeque::new(),
                 answer: None,
                 last_values: BTreeMap::new(),
+                channels: state::Channels::default(),
                 is_open: false,
                 closed: None,
             });
@@ -299,6 +306,13 @@ impl Caller {
         };
         let why = match received {
             Received::Frame(text) => return session.hear(index, text, self.are_numbered),
+            Received::State(frame) => {
+                return match session.channels.hear(&frame) {
+                    Ok(Some(line)) => session.hear(index, line.to_string(), self.are_numbered),
+                    Ok(None) => {}
+                    Err(error) => eprintln!("rookery: session {}: {error}", index + 1),
+                };
+            }
             Received::Closed(why) => why,
             Received::Offline => {
                 let why = session.game.status().why;

@@ -23,6 +23,7 @@ mod rebalance;
 mod records;
 mod replay;
 mod secret;
+mod state_types;
 mod store;
 mod table;
 mod test;
@@ -174,6 +175,7 @@ fn exit_code(error: &anyhow::Error) -> u8 {
         || error.is::<LevelError>()
         || error.is::<operator::BadUrl>()
         || error.is::<new::BadArgument>()
+        || error.is::<state_types::NoLanguage>()
         || error.is::<call::BadStep>()
         || error.is::<call::BadUrl>()
         || error.is::<store::BadUrl>()

@@ -1,6 +1,7 @@
 //! `rookery match …`: works with any match through any node.
 
 mod orders;
+pub(crate) mod state;
 mod upgrade;
 
 use std::path::PathBuf;
@@ -143,28 +144,46 @@ fn status(game_match: &MatchView) -> String {
     }
 }
 
-/// Show one match; also an ended, lost or failed one.
+/// Show one match; also an ended, lost or failed one. For synced state it has the rows and bytes of each table.
 #[derive(Debug, Args)]
-#[command(after_help = "Example:\n  rookery match show village/square")]
+#[command(
+    after_help = "Example:\n  rookery match show village/square\n  rookery match show village/square --state --seat 2"
+)]
 struct Show {
     /// The match's id or name.
     #[arg(value_name = "ID")]
     target: String,
+    /// Print only the match's synced state, as JSON, with all that is hidden from players.
+    #[arg(long)]
+    state: bool,
+    /// Print only the synced state, as this seat sees it.
+    #[arg(long, value_name = "N")]
+    seat: Option<u32>,
     #[command(flatten)]
     ops: OpsOptions,
 }
 
 impl Show {
     fn run(self) -> anyhow::Result<ExitCode> {
-        let shown: MatchView = self
-            .ops
-            .client()?
-            .get(&format!("/v1/matches/{}", segment(&self.target)))?;
+        let client = self.ops.client()?;
+        if self.state || self.seat.is_some() {
+            let query = self.seat.map(|seat| format!("?seat={seat}")).unwrap_or_default();
+            let view = state::fetch(&client, &self.target, &query)?;
+            say(state::shown(&if self.ops.json {
+                json!(view)
+            } else {
+                json!(view.state)
+            }));
+            return Ok(ExitCode::SUCCESS);
+        }
+        let shown: MatchView = client.get(&format!("/v1/matches/{}", segment(&self.target)))?;
         if self.ops.json {
             say(pretty(&shown));
             return Ok(ExitCode::SUCCESS);
         }
         let status = status(&shown);
+        // A match without synced state refuses, and so does a node of an earlier version.
+        let tables = (status == "running").then(|| state::fetch(&client, &shown.id.to_string(), "?values=false"));
         let lacks_backup = shown.status == "running" && shown.durability != "memory" && shown.backup.is_none();
         let mut entries = vec![
             ("match", shown.id.to_string()),
@@ -231,6 +250,9 @@ impl Show {
             entries.push(("state", or_dash(saved.state.map(|state| state.to_string()))));
         }
         say(list(&entries));
+        if let Some(Ok(view)) = tables {
+            say(format!("\n{}", state::sizes(&view)));
+        }
         Ok(ExitCode::SUCCESS)
     }
 }

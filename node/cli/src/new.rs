@@ -21,6 +21,7 @@ use clap::ValueEnum;
 use rookery_tools::script::{self, Script, types, write};
 
 use super::say;
+use super::state_types::StateTypes;
 use sdk::Dependency;
 
 /// Write a new game that passes its own tests: a crate of match logic, or a project in TypeScript with its web page.
@@ -75,13 +76,18 @@ enum Language {
     Ts,
 }
 
-/// Replace the SDK's sources in a crate with those of this binary, or write the types beside a script.
+/// Replace the SDK's sources in a crate with those of this binary, or write the types beside a script. For a built module with synced state it also writes
+/// the types for clients, into .rookery/state.ts and .rookery/state.rs.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "Example:\n  rookery sdk chess")]
+#[command(
+    after_help = "Example:\n  rookery sdk chess\n  rookery sdk chess.wasm --out page/state.ts\n  rookery sdk --module chess --out bot/src/state.rs"
+)]
 pub(super) struct Sdk {
-    /// The directory of the crate or project, or the script.
+    /// The directory of the crate or project, the script, or a component.
     #[arg(value_name = "DIR", default_value = ".")]
     dir: PathBuf,
+    #[command(flatten)]
+    state_types: StateTypes,
 }
 
 /// An argument that cannot be used.
@@ -157,6 +163,10 @@ impl New {
 
 impl Sdk {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        if self.state_types.are_all(&self.dir) {
+            self.state_types.write(&self.dir)?;
+            return Ok(ExitCode::SUCCESS);
+        }
         if let Some(script) = Script::at(&self.dir) {
             // A script that is not finished needs its types most. `rookery dev` fills in the name.
             let module =
@@ -191,6 +201,7 @@ impl Sdk {
             sdk.display(),
             env!("CARGO_PKG_VERSION")
         ));
+        self.state_types.write_if_built(&self.dir)?;
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -19,6 +19,7 @@ use rookery_runtime::matches::recording::{Playback, Recording};
 use rookery_runtime::wasm::{Engine, EngineConfig};
 
 use super::logs::failure_lines;
+use super::matches::state;
 
 /// The exit code if the replay differs from the recording (EX_DATAERR): the data is at fault, not the command.
 const EXIT_DIVERGED: u8 = 65;
@@ -38,6 +39,12 @@ pub(super) struct Replay {
     /// Print what was said otherwise than it was recorded, by number, one JSON line each: of the recent outputs that the recording has.
     #[arg(long)]
     diff: bool,
+    /// Print the synced state at the end, or at --until, as JSON.
+    #[arg(long)]
+    state: bool,
+    /// Print the synced state as this seat sees it.
+    #[arg(long, value_name = "N")]
+    seat: Option<u32>,
 }
 
 impl Replay {
@@ -53,6 +60,9 @@ impl Replay {
         if self.diff {
             print_differences(&mut player, &mut out)?;
         }
+        if self.state || self.seat.is_some() {
+            writeln!(out, "{}", state::shown(&self.synced_state(&mut player)?))?;
+        }
         match played {
             Ok(hash) => {
                 let event = player.game().part().event_no();
@@ -64,6 +74,22 @@ impl Replay {
                 writeln!(out, "diverged at event {}", diverged.event)?;
                 Ok(ExitCode::from(EXIT_DIVERGED))
             }
+        }
+    }
+
+    fn synced_state(&self, player: &mut Playback) -> anyhow::Result<Value> {
+        let part = player.game().part();
+        let state = part.state().context("the match has no synced state")?;
+        match self.seat {
+            Some(seat) if state.input_of(seat).is_none() => {
+                let seats: Vec<u32> = state.seats().collect();
+                anyhow::bail!(
+                    "nobody has seat {seat} after event {}; the seats are {seats:?}",
+                    part.event_no()
+                )
+            }
+            Some(seat) => Ok(state.view(seat)),
+            None => Ok(state.value()),
         }
     }
 

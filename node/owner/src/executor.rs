@@ -26,6 +26,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::insight::HeldState;
 use rookery_protocol::peer::{MailMessage, MatchView, MoveCause, Receipt, Standing, Up};
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use tokio::sync::{mpsc, oneshot};
@@ -417,6 +418,11 @@ impl Executor {
     pub async fn view(&self, match_id: MatchId) -> Option<MatchView> {
         let view = self.ask(match_id, |reply| ControlCommand::View { reply }).await;
         view.flatten()
+    }
+
+    /// The synced state of a match, if it has any; none if the match is not here.
+    pub async fn state(&self, match_id: MatchId) -> Option<Option<HeldState>> {
+        self.ask(match_id, |reply| ControlCommand::State { reply }).await
     }
 
     /// A recording of a match, to be replayed elsewhere, or why there can be none; none if the match is not here.

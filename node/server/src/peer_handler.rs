@@ -266,6 +266,10 @@ async fn answer(node: Arc<Receivers>, request: PeerRequest) -> PeerAnswer {
         },
         PeerRequest::Log { target, after_us } => PeerAnswer::Log(node.logs.waiting(target, after_us)),
         PeerRequest::Profile { target, for_ms } => profile(&node.matches, target, Duration::from_millis(for_ms)).await,
+        PeerRequest::State { target } => {
+            let held = node.matches.executor().state(target).await;
+            held.map_or(PeerAnswer::NotHere, PeerAnswer::State)
+        }
         PeerRequest::End { target: match_id } => {
             found(node.matches.executor().end(match_id, EndReason::Operator).await)
         }

@@ -8,3 +8,4 @@ mod local;
 pub mod operator;
 pub mod script;
 pub mod secret;
+pub mod state_types;

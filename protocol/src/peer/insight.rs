@@ -1,7 +1,8 @@
-//! What authors learn of a match: its log, and where its time goes.
+//! What authors learn of a match: its log, where its time goes, and its synced state.
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::MatchFailure;
@@ -31,6 +32,15 @@ impl LogLine {
         });
         50 + self.text.len() + failure
     }
+}
+
+/// The synced state of a match, as its owner holds it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeldState {
+    /// All rows, as a gateway gets them when it begins to follow.
+    pub snapshot: Bytes,
+    /// For each table, the bytes that it took in a recent step, on average.
+    pub step_bytes: Vec<u64>,
 }
 
 /// Samples of a match's call stack, by function.

@@ -1,11 +1,13 @@
 //! A session of `rookery call`: signs a guest in and connects. The client library brings the session back after a lost connection; what the
 //! node says is passed on as it came.
 
-use std::time::Duration;
-
 use anyhow::{Context, anyhow};
+use bytes::Bytes;
+use rookery_client::machine::is_state_frame;
 use rookery_client::{Code, Rookery, Tap, Tapped};
 use tokio::sync::mpsc;
+
+use super::Call;
 
 /// What a socket is closed with that ended without a close frame.
 const BROKEN: u16 = 1006;
@@ -13,6 +15,8 @@ const BROKEN: u16 = 1006;
 pub(super) enum Received {
     /// The frame as received.
     Frame(String),
+    /// A binary frame of synced state.
+    State(Bytes),
     /// The connection ended, or there was none. Another one is tried.
     Closed(String),
     /// Nothing is tried any more.
@@ -24,7 +28,7 @@ pub(super) async fn connect(
     url: &str,
     name: &str,
     token: Option<String>,
-    within: Duration,
+    options: &Call,
     index: usize,
     received: mpsc::Sender<(usize, Received)>,
 ) -> anyhow::Result<Rookery> {
@@ -32,6 +36,7 @@ pub(super) async fn connect(
     let tap = Tap::new(move |tapped| {
         let what = match tapped {
             Tapped::Opening => return true,
+            Tapped::Frame(frame) if is_state_frame(&frame) => Received::State(frame),
             Tapped::Frame(frame) => Received::Frame(String::from_utf8_lossy(&frame).into_owned()),
             Tapped::Closed { code: BROKEN, reason } => Received::Closed(reason),
             Tapped::Closed { code, reason } => Received::Closed(format!("{code} {reason}")),
@@ -40,8 +45,9 @@ pub(super) async fn connect(
         received.try_send((index, what)).is_ok()
     });
     let client = Rookery::connect(format!("http://{host}")).tap(tap);
+    let client = if options.state { client.synced_state() } else { client };
     let Some(token) = token else {
-        let signed_in = tokio::time::timeout(within, client.guest(name)).await;
+        let signed_in = tokio::time::timeout(options.within, client.guest(name)).await;
         let nobody = || format!("no answer from {host}; is a node running, and is this its client listener?");
         return signed_in.with_context(nobody)?.map_err(|error| match error.code {
             Code::Network => anyhow!("{}: {}", nobody(), error.message),

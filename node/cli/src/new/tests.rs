@@ -107,12 +107,8 @@ fn a_name_is_one_that_a_module_and_a_crate_may_have() {
 #[test]
 fn the_sdk_of_a_crate_is_replaced_as_a_whole() {
     let dir = tempfile::tempdir().unwrap();
-    let renew = || {
-        Sdk {
-            dir: dir.path().to_owned(),
-        }
-        .run()
-    };
+    let line = ["rookery", "sdk", dir.path().to_str().unwrap()];
+    let renew = || <crate::Cli as clap::Parser>::parse_from(line).command.run();
     assert!(renew().unwrap_err().to_string().contains("no Cargo.toml"));
     std::fs::write(dir.path().join("Cargo.toml"), "").unwrap();
     let old = dir.path().join(sdk::DIR).join("src/old.rs");

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::insight::HeldState;
 use rookery_protocol::peer::{MailMessage, MatchView, MoveCause, Receipt, Standing, Up};
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use tokio::sync::{mpsc, oneshot};
@@ -238,6 +239,10 @@ pub(super) enum ControlCommand {
     },
     View {
         reply: oneshot::Sender<Option<MatchView>>,
+    },
+    /// Answer with the match's synced state, if it has any. There is no answer for a match that is not here.
+    State {
+        reply: oneshot::Sender<Option<HeldState>>,
     },
     /// Take a recording, with all that is needed to replay the match.
     Capture {

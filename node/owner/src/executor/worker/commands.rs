@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use rookery_base::metrics::ModuleMetrics;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::Down;
+use rookery_protocol::peer::insight::HeldState;
 use rookery_protocol::{MatchId, NodeLife};
 use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::HostPart;
@@ -338,6 +339,14 @@ impl Worker {
             ControlCommand::View { reply } => {
                 let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
                 let _ = reply.send(owned.map(|owned| owned.view()));
+            }
+            ControlCommand::State { reply } => {
+                if let Some(room) = slot.and_then(|slot| self.open_room(slot)) {
+                    let _ = reply.send(room.game().part().state().map(|state| HeldState {
+                        snapshot: state.snapshot().into(),
+                        step_bytes: state.sizes().iter().map(|size| size.step_bytes as u64).collect(),
+                    }));
+                }
             }
             ControlCommand::Capture { reply } => {
                 let owned = slot.and_then(|slot| self.rooms[slot].as_mut());

@@ -1,0 +1,31 @@
+//! A match's synced state as `rookery match show` prints it.
+
+use rookery_admin::ops::state::StateView;
+use rookery_tools::operator::{OpsClient, OpsError, pretty, segment};
+use serde_json::Value;
+
+use crate::logs::printable;
+use crate::table::table;
+
+pub(super) fn fetch(client: &OpsClient, target: &str, query: &str) -> Result<StateView, OpsError> {
+    client.get(&format!("/v1/matches/{}/state{query}", segment(target)))
+}
+
+/// Rows and bytes by table.
+pub(super) fn sizes(view: &StateView) -> String {
+    let rows = view.tables.iter().map(|size| {
+        let name = if size.name.is_empty() { "(root)" } else { &size.name };
+        let figures = [size.rows, size.bytes, size.step_bytes].map(|figure| figure.to_string());
+        std::iter::once(printable(name)).chain(figures).collect()
+    });
+    table(&["TABLE", "ROWS", "BYTES", "BYTES A STEP"], &rows.collect::<Vec<_>>())
+}
+
+/// The state as JSON in which no character controls a terminal.
+pub(crate) fn shown(state: &Value) -> String {
+    let escaped = |c: char| match c {
+        '\u{7f}'..='\u{9f}' => format!("\\u{:04x}", u32::from(c)),
+        _ => c.to_string(),
+    };
+    pretty(state).chars().map(escaped).collect()
+}

@@ -1,0 +1,210 @@
+//! The types of a module's synced state as source code, for clients that cannot import the module's own. This file turns a schema's tables
+//! back into a tree of named types; each language has a file that writes them.
+//!
+//! Invariant: the code is valid whatever the schema's names are. Names of types are made of ASCII letters and digits, and all other text
+//! stands in escaped literals.
+
+mod rust;
+mod typescript;
+
+use std::collections::BTreeSet;
+
+use rookery_state::Schema;
+use rookery_state::schema::{FieldKind, KeyKind};
+
+/// A language in which types are written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Language {
+    #[value(alias = "typescript")]
+    Ts,
+    #[value(alias = "rs")]
+    Rust,
+}
+
+impl Language {
+    pub fn extension(self) -> &'static str {
+        match self {
+            Self::Ts => "ts",
+            Self::Rust => "rs",
+        }
+    }
+}
+
+/// Returns a file with the type `State`, as clients see it, and the types in it.
+pub fn source(schema: &Schema, language: Language) -> String {
+    let mut types = Types::default();
+    types.row(schema, 0, "State");
+    let head = "// The synced state of a Rookery module. `rookery sdk` writes this file anew: do not edit it.\n";
+    head.to_owned()
+        + &match language {
+            Language::Ts => typescript::source(&types.named),
+            Language::Rust => rust::source(&types.named),
+        }
+}
+
+#[derive(Debug)]
+enum Type {
+    /// Any kind of field but an enum.
+    Scalar(FieldKind),
+    Named(String),
+    /// A value that may be absent or hidden.
+    Optional(Box<Type>),
+    List(Box<Type>),
+    Map(KeyKind, Box<Type>),
+}
+
+#[derive(Debug)]
+enum Definition {
+    Struct(Vec<(String, Type)>),
+    Enum(Vec<String>),
+}
+
+/// A field or a child table, with what is left of its path.
+#[derive(Clone, Copy)]
+struct Member<'a> {
+    path: &'a [String],
+    part: Part<'a>,
+}
+
+#[derive(Clone, Copy)]
+enum Part<'a> {
+    Field(&'a rookery_state::schema::Field),
+    Table(usize),
+}
+
+#[derive(Debug, Default)]
+struct Types {
+    /// Each type comes before those in it.
+    named: Vec<(String, Definition)>,
+    taken: BTreeSet<String>,
+}
+
+impl Types {
+    fn row(&mut self, schema: &Schema, table: usize, name: &str) -> Type {
+        let table = &schema.tables()[table];
+        let fields = table.fields.iter().map(|field| (&field.path, Part::Field(field)));
+        let children = table.children.iter().filter(|child| schema.tables()[**child].is_sent);
+        let children = children.map(|child| (&schema.tables()[*child].path, Part::Table(*child)));
+        let members = fields.chain(children).map(|(path, part)| Member { path, part });
+        self.of_members(schema, members.collect(), name)
+    }
+
+    fn of_members(&mut self, schema: &Schema, mut members: Vec<Member<'_>>, name: &str) -> Type {
+        if let [Member { path: [], part }] = members[..] {
+            return self.of_part(schema, part, name);
+        }
+        let (name, place) = (unique(&mut self.taken, name), self.named.len());
+        let mut fields = Vec::new();
+        while let Some(field) = members.first().and_then(|member| member.path.first()) {
+            let within = members.extract_if(.., |member| member.path.first() == Some(field));
+            let within = within.map(|Member { path, part }| Member { path: &path[1..], part });
+            let within = self.of_members(schema, within.collect(), &(name.clone() + &pascal_case(field)));
+            fields.push((field.clone(), within));
+        }
+        self.named.insert(place, (name.clone(), Definition::Struct(fields)));
+        Type::Named(name)
+    }
+
+    fn of_part(&mut self, schema: &Schema, part: Part<'_>, name: &str) -> Type {
+        match part {
+            Part::Field(field) => {
+                let value = match &field.kind {
+                    FieldKind::Enum { values } => {
+                        let name = unique(&mut self.taken, name);
+                        self.named.push((name.clone(), Definition::Enum(values.clone())));
+                        Type::Named(name)
+                    }
+                    kind => Type::Scalar(kind.clone()),
+                };
+                if field.is_optional() {
+                    Type::Optional(value.into())
+                } else {
+                    value
+                }
+            }
+            Part::Table(index) => {
+                let table = &schema.tables()[index];
+                // The suffix also keeps these apart from the languages' own types.
+                let row_name = format!("{}Row", identifier(&pascal_case(&table.name), "Table"));
+                match table.key {
+                    KeyKind::None => match self.row(schema, index, name) {
+                        optional @ Type::Optional(_) => optional,
+                        value => Type::Optional(value.into()),
+                    },
+                    KeyKind::Index => Type::List(self.row(schema, index, &row_name).into()),
+                    KeyKind::Int | KeyKind::Seat | KeyKind::Text => {
+                        Type::Map(table.key, self.row(schema, index, &row_name).into())
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The runs of ASCII letters and digits in a name.
+fn words(name: &str) -> impl Iterator<Item = &str> {
+    name.split(|c: char| !c.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty())
+}
+
+fn pascal_case(name: &str) -> String {
+    words(name)
+        .map(|word| word[..1].to_ascii_uppercase() + &word[1..])
+        .collect()
+}
+
+/// Puts a prefix before a name that does not begin with a letter.
+fn identifier(name: &str, prefix: &str) -> String {
+    match name.starts_with(|c: char| c.is_ascii_alphabetic()) {
+        true => name.to_owned(),
+        false => format!("{prefix}{name}"),
+    }
+}
+
+/// Takes a name, with a number after it if it is taken.
+fn unique(taken: &mut BTreeSet<String>, name: &str) -> String {
+    let numbered = (taken.len() + 1..).map(|number| format!("{name}{number}"));
+    let mut names = [name.to_owned(), format!("{name}2")].into_iter().chain(numbered);
+    names
+        .find(|name| taken.insert(name.clone()))
+        .expect("there is no end of numbers")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/state_types/odd");
+
+    /// The compiler checks the Rust here, and `tsc -p script` the TypeScript.
+    #[expect(unreachable_pub, reason = "the file is written for a module of an application")]
+    mod odd {
+        include!("../tests/state_types/odd.rs");
+    }
+
+    #[test]
+    fn the_types_of_a_schema_with_odd_names_are_the_golden_ones() {
+        let schema = Schema::parse(&std::fs::read_to_string(format!("{GOLDEN}.json")).unwrap()).unwrap();
+        for language in [Language::Ts, Language::Rust] {
+            let (file, source) = (format!("{GOLDEN}.{}", language.extension()), source(&schema, language));
+            if std::env::var_os("ROOKERY_WRITE_GOLDEN").is_some() {
+                std::fs::write(&file, &source).unwrap();
+            }
+            assert_eq!(source, std::fs::read_to_string(file).unwrap());
+        }
+    }
+
+    #[test]
+    fn the_rust_types_keep_the_names_of_the_schema() {
+        let car = json!({"x": 1.5, "look": {"name": null, "mood": "in \"love\"\n"}, "hand": [3], "gold": 7});
+        let state = json!({
+            "round": 1, "type": "self", "topSpeed": 2.5, "top_speed": true, "größe */ \"\n": [1], "1st": 0.5, "Self": "Self", "_": 0.25,
+            "option": {"string": "s"}, "cars": {"7": car}, "grid": [[1]], "9": {"k": {}}, "boss": null,
+        });
+        let typed: odd::State = serde_json::from_value(state.clone()).unwrap();
+        assert_eq!((typed.cars[&7].gold, typed.top_speed), (Some(7), 2.5));
+        assert_eq!(serde_json::to_value(typed).unwrap(), state);
+    }
+}

@@ -1,0 +1,79 @@
+//! Types of synced state in Rust, for `Match::sync` of `rookery-client`. They need serde and nothing else.
+
+use std::collections::BTreeSet;
+
+use rookery_state::schema::{FieldKind, KeyKind};
+
+use super::{Definition, Type, identifier, pascal_case, unique, words};
+
+const DERIVED: &str = "Debug, Clone, Default, PartialEq, serde::Serialize, serde::Deserialize";
+
+const KEYWORDS: &str = "abstract as async await become box break const continue crate do dyn else enum extern false final fn for gen if impl in \
+    let loop macro match mod move mut override priv pub ref return self Self static struct super trait true try type typeof unsafe unsized use \
+    virtual where while yield";
+
+pub(super) fn source(named: &[(String, Definition)]) -> String {
+    let define = |(name, definition): &(String, Definition)| {
+        let mut taken: BTreeSet<String> = KEYWORDS.split(' ').map(str::to_owned).collect();
+        // The member's name in Rust, and the attribute that gives it the schema's.
+        let mut member = |name: &str, wanted: String, suffix: &str| {
+            let is_keyword = KEYWORDS.split(' ').any(|keyword| keyword == wanted);
+            let own = unique(&mut taken, &(wanted + if is_keyword { suffix } else { "" }));
+            let rename = (own != name).then(|| format!("    #[serde(rename = {name:?})]\n"));
+            (own, rename.unwrap_or_default())
+        };
+        match definition {
+            Definition::Struct(fields) => {
+                let fields = fields.iter().map(|(name, of)| {
+                    let (name, rename) = member(name, identifier(&snake_case(name), "field_"), "_");
+                    format!("{rename}    pub {name}: {},\n", written(of))
+                });
+                let fields: String = fields.collect();
+                format!("\n#[derive({DERIVED})]\n#[serde(default)]\npub struct {name} {{\n{fields}}}\n")
+            }
+            Definition::Enum(values) => {
+                let variants = values.iter().map(|value| {
+                    let (name, rename) = member(value, identifier(&pascal_case(value), "Value"), "Value");
+                    format!("{rename}    {name},\n")
+                });
+                let variants: String = variants.collect();
+                format!("\n#[derive({DERIVED}, Copy, Eq)]\npub enum {name} {{\n    #[default]\n{variants}}}\n")
+            }
+        }
+    };
+    named.iter().map(define).collect()
+}
+
+fn snake_case(name: &str) -> String {
+    let mut snake = String::new();
+    for word in words(name) {
+        let mut is_after_lower = !snake.is_empty();
+        for (index, c) in word.char_indices() {
+            if is_after_lower && (index == 0 || c.is_ascii_uppercase()) {
+                snake.push('_');
+            }
+            snake.push(c.to_ascii_lowercase());
+            is_after_lower = !c.is_ascii_uppercase();
+        }
+    }
+    snake
+}
+
+fn written(of: &Type) -> String {
+    let map = |key: &str, row: &Type| format!("std::collections::BTreeMap<{key}, {}>", written(row));
+    match of {
+        Type::Scalar(FieldKind::Bool) => "bool".into(),
+        Type::Scalar(FieldKind::Int) => "i32".into(),
+        Type::Scalar(FieldKind::Float) => "f32".into(),
+        Type::Scalar(FieldKind::Text) => "String".into(),
+        Type::Scalar(FieldKind::Bytes) => "Vec<u8>".into(),
+        Type::Scalar(_) => "f64".into(),
+        Type::Named(name) => name.clone(),
+        Type::Optional(value) => format!("Option<{}>", written(value)),
+        Type::List(item) => format!("Vec<{}>", written(item)),
+        Type::Map(KeyKind::Text, row) => map("String", row),
+        // As `Match::seat` returns it.
+        Type::Map(KeyKind::Seat, row) => map("u64", row),
+        Type::Map(_, row) => map("i32", row),
+    }
+}
