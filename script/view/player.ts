@@ -21,7 +21,7 @@ export function copyOf(template: string): HTMLElement {
 
 export class Player {
   private readonly section = find("main").appendChild(copyOf("#player"));
-  private readonly published = new Published();
+  readonly published = new Published();
   private readonly network = new Network((frame) => this.published.hear(frame));
   private readonly traffic: { at: number; up: number; down: number }[] = [];
   private readonly rows = new Map<string, HTMLElement>();

@@ -2,6 +2,7 @@
 
 import { type Figures, type Module, showFigures } from "./figures.ts";
 import { copyOf, find, type Page, Player } from "./player.ts";
+import { SyncedCard } from "./synced.ts";
 
 interface State {
   board: {
@@ -18,6 +19,7 @@ interface State {
 
 const ASK_EVERY_MS = 300;
 const FIGURES_EVERY_MS = 1000;
+const SYNCED_EVERY_MS = 500;
 
 const players = [new Player("Rook"), new Player("Wren")];
 const bots: HTMLIFrameElement[] = [];
@@ -113,6 +115,16 @@ async function keepAsking<T>(path: string, everyMs: number, use: (answer: T) => 
   }
 }
 
+async function keepShowingSynced(card: SyncedCard): Promise<void> {
+  for (;;) {
+    const seats = players.flatMap(({ published }) => [...published.seats]);
+    const shown = card.show(new Map(seats.map(([match, { module }]) => [match, module])));
+    await Promise.all([shown, ...players.map(({ published }) => published.fetchSynced())]);
+    await new Promise((resolve) => setTimeout(resolve, SYNCED_EVERY_MS));
+  }
+}
+
+void keepShowingSynced(new SyncedCard(find("#synced")));
 void keepAsking("/dev/state", ASK_EVERY_MS, show);
 void keepAsking("/dev/figures", FIGURES_EVERY_MS, (figures: Record<string, Figures>) =>
   showFigures(state?.board.modules.filter((module) => module !== null) ?? [], figures),

@@ -255,7 +255,7 @@ async function developing({ stage, shop, out }) {
   await check("the view shows each player's state and bytes a second", async () => {
     for (const [index, frame] of frames.entries()) {
       const hand = await cardsIn(frame, ".hand");
-      const [, shown] = await shows(cards[index], ".value summary", /hand (\[.*?\])/);
+      const [, shown] = await shows(cards[index], ".value summary", /"hand":(\[".*?\])/);
       expect(String(JSON.parse(shown).sort()) === String(hand.sort()), `${shown} for ${hand}`);
       await shows(cards[index], ".traffic", /↓ [1-9][\d.]* k?B\/s/);
     }
@@ -265,6 +265,12 @@ async function developing({ stage, shop, out }) {
     await shows(page.locator(".module", { hasText: "ticks a second" }), "output", /^[\d.]+ of 50 ms\|[\d.]+ of \d+ ms$/);
     await move(frames);
     await page.screenshot({ path: path.join(out, "dev-page.png") });
+  });
+  await check("the view shows the synced state as the server and as a seat sees it, and the rows of each table", async () => {
+    await shows(page, "#synced pre", /(?:"hand":\["[^]*){2}/);
+    await shows(page, "#synced td", /\|players\|2\|[1-9]/);
+    await page.locator("#synced [name=seat]").selectOption("2");
+    await shows(page, "#synced pre", /players\/1 .*"hand":\[\].*\nplayers\/2 .*"hand":\["/);
   });
   await check("latency and loss hold back one player's frames, and not the other's", async () => {
     const ping = (index) => inFrame(index, async () => (await import("/src/game.ts")).game.ping());

@@ -2,15 +2,17 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Path, Request, State};
+use axum::extract::{Path, Query, Request, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, HOST, ORIGIN};
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use rookery_admin::ops::state::StateRequest;
 use rookery_admin::ops::view::MatchView;
 use rookery_admin::pages::folder::content_type;
+use rookery_protocol::MatchId;
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
@@ -26,7 +28,7 @@ macro_rules! files {
     ($($name:literal),*) => { [$(($name, include_str!(concat!("../../../../script/view/", $name)))),*] };
 }
 
-const FILES: [(&str, &str); 9] = files!(
+const FILES: [(&str, &str); 10] = files!(
     "index.html",
     "bot.html",
     "view.css",
@@ -35,7 +37,8 @@ const FILES: [(&str, &str); 9] = files!(
     "network.ts",
     "player.ts",
     "published.ts",
-    "storage.ts"
+    "storage.ts",
+    "synced.ts"
 );
 
 /// What the view shares with the demo and the client.
@@ -84,6 +87,7 @@ pub(super) fn routes(board: SharedBoard, nodes: Arc<Nodes>, outside: Option<Outs
     Ok(routes
         .route("/dev/state", get(state))
         .route("/dev/figures", get(figures))
+        .route("/dev/matches/{id}/state", get(synced_state))
         .route("/dev/nodes/{index}/kill", post(kill))
         .route("/dev/restart", post(restart))
         .layer(middleware::from_fn(only_own_pages))
@@ -174,6 +178,26 @@ async fn figures(State(parts): State<Parts>) -> Json<Value> {
         &parts.nodes,
         &parts.matches_at_once()
     ))))
+}
+
+/// There is no content while the match, its node or the seat is gone, which a browser would log as an error otherwise.
+async fn synced_state(
+    State(parts): State<Parts>,
+    Path(id): Path<MatchId>,
+    Query(request): Query<StateRequest>,
+) -> Response {
+    let query = request.seat.map(|seat| format!("?seat={seat}")).unwrap_or_default();
+    let asked = || {
+        parts
+            .nodes
+            .ops()
+            .ok()?
+            .get::<Value>(&format!("/v1/matches/{id}/state{query}"))
+            .ok()
+    };
+    block_in_place(asked).map_or(StatusCode::NO_CONTENT.into_response(), |view| {
+        Json(view).into_response()
+    })
 }
 
 async fn kill(State(parts): State<Parts>, Path(index): Path<u16>) -> StatusCode {
