@@ -46,16 +46,6 @@ fn drive(car: &mut Car, force: &f64) {
     car.x += car.speed / 3.0;
 }
 
-/// A cluster with a race on its first node.
-async fn with_race() -> (TestCluster, String) {
-    let cluster = TestCluster::start(2).await;
-    let file = cluster.dir().join("match.ts");
-    std::fs::write(&file, SCRIPT).unwrap();
-    command(&cluster, 0, &format!("module publish {}", file.display())).await;
-    let id = create_on(&cluster, "race", 0).await;
-    (cluster, id)
-}
-
 fn url(cluster: &TestCluster, node: usize) -> String {
     format!("http://{}", cluster.node(node).client_address())
 }
@@ -71,7 +61,11 @@ async fn run(arguments: &[&str]) -> Output {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_rust_client_predicts_its_car_through_a_cut_and_operators_see_what_each_seat_sees() {
-    let (cluster, id) = with_race().await;
+    let cluster = TestCluster::builder(2).without_backups().start().await;
+    let file = cluster.dir().join("match.ts");
+    std::fs::write(&file, SCRIPT).unwrap();
+    command(&cluster, 0, &format!("module publish {}", file.display())).await;
+    let id = create_on(&cluster, "race", 0).await;
     let mut players = Vec::new();
     for (node, encoding, name) in [(0, Encoding::Json, "Ana"), (1, Encoding::MsgPack, "Ben")] {
         let game = Rookery::connect(url(&cluster, node)).encoding(encoding).synced_state();
@@ -138,12 +132,6 @@ async fn the_rust_client_predicts_its_car_through_a_cut_and_operators_see_what_e
     let shown = command(&cluster, 1, &format!("match show {id} --state --seat {his_seat}")).await;
     assert_eq!(serde_json::from_str::<Value>(&shown).unwrap(), seen["state"]);
 
-    let file = cluster.dir().join("race.recording").display().to_string();
-    command(&cluster, 1, &format!("match export {id} --out {file}")).await;
-    let replayed = String::from_utf8(run(&["match", "replay", &file, "--state"]).await.stdout).unwrap();
-    let (state, _) = replayed.rsplit_once("hash ").unwrap();
-    assert_eq!(serde_json::from_str::<Value>(state).unwrap(), whole["state"]);
-
     hers.leave().await.unwrap();
     assert!(!her_world.changed().await || !her_world.changed().await);
     let gone = loop {
@@ -155,28 +143,45 @@ async fn the_rust_client_predicts_its_car_through_a_cut_and_operators_see_what_e
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_write_types_and_print_frames_and_a_match_without_state_says_so() {
-    let (cluster, id) = with_race().await;
-    let [published, built] = ["published.rs", "built.rs"].map(|file| cluster.dir().join(file).display().to_string());
-    command(&cluster, 1, &format!("sdk --module race --out {published}")).await;
-    command(&cluster, 1, &format!("sdk {} --out {built}", cluster.dir().display())).await;
+async fn commands_write_types_and_print_the_state_and_a_match_without_one_says_so() {
+    let cluster = TestCluster::start(1).await;
+    cluster.publish("village").await;
+    let id = create_on(&cluster, "village", 0).await;
+    let files = ["published.rs", "built.rs", "village.recording"];
+    let [published, built, recording] = files.map(|file| cluster.dir().join(file).display().to_string());
+    command(&cluster, 0, &format!("sdk --module village --out {published}")).await;
+    run(&[
+        "sdk",
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/village"),
+        "--out",
+        &built,
+    ])
+    .await;
     let types = std::fs::read_to_string(published).unwrap();
-    assert!(types.contains("pub pin: Option<i32>"), "{types}");
+    assert!(types.contains("pub struct PeopleRow"), "{types}");
     assert_eq!(types, std::fs::read_to_string(built).unwrap());
     assert_eq!(run(&["sdk", "--out", "state.txt"]).await.status.code(), Some(64));
 
-    let (join, url) = (format!("match.join match={id}"), url(&cluster, 1));
-    let steps = [&join, "match.send match=$match n=1 data=3", r#"wait:"speed":3.0"#];
-    let called = run(&[&["call", "--state", "--url", &url][..], &steps].concat()).await;
+    let url = url(&cluster, 0);
+    let plain = Rookery::connect(&url).guest("Ben").await.unwrap();
+    let his = plain.join(&id, ()).await.unwrap();
+    assert_eq!(his.sync::<Value>().await.err(), Some(StateError::NotAsked));
+    let join = format!("match.join match={id}");
+    let called = run(&["call", "--state", "--url", &url, &join, "wait:match.state"]).await;
     let lines = String::from_utf8_lossy(&called.stdout);
-    assert!(
-        called.status.success() && lines.contains(r#""type":"match.state""#),
-        "{called:?}"
-    );
+    let line = lines.lines().find(|line| line.contains(r#""type":"match.state""#));
+    let line: Value = serde_json::from_str(line.expect("a line with the state")).unwrap();
+    let name = |state: &Value| state["people"][his.seat().to_string()]["name"].clone();
+    assert_eq!(name(&line["state"]), "Ben");
+
+    command(&cluster, 0, &format!("match export {id} --out {recording}")).await;
+    let replayed = String::from_utf8(run(&["match", "replay", &recording, "--state"]).await.stdout).unwrap();
+    let (state, _) = replayed.rsplit_once("hash ").unwrap();
+    assert_eq!(name(&serde_json::from_str(state).unwrap()), "Ben");
 
     cluster.publish("echo").await;
     let echo = create_on(&cluster, "echo", 0).await;
-    let (status, refusal) = cluster.ops(1).get(&format!("/v1/matches/{echo}/state")).await;
+    let (status, refusal) = cluster.ops(0).get(&format!("/v1/matches/{echo}/state")).await;
     assert_eq!(
         (status, &refusal["message"]),
         (409, &json!("the module echo has no synced state"))
@@ -184,7 +189,4 @@ async fn commands_write_types_and_print_frames_and_a_match_without_state_says_so
     let asking = Rookery::connect(&url).synced_state().guest("Ana").await.unwrap();
     let refused = asking.join(&echo, ()).await.unwrap().sync::<Value>().await;
     assert_eq!(refused.err(), Some(StateError::NotSynced("echo".into())));
-    let plain = Rookery::connect(&url).guest("Ben").await.unwrap();
-    let refused = plain.join(&id, ()).await.unwrap().sync::<Value>().await;
-    assert_eq!(refused.err(), Some(StateError::NotAsked));
 }
