@@ -6,7 +6,6 @@
 //! differs between machines.
 
 mod accessor;
-mod bounds;
 pub mod cache;
 pub mod check;
 pub mod cpu_time;
@@ -31,7 +30,6 @@ pub mod ticker;
 pub mod trap;
 
 pub use accessor::NotCapturable;
-pub use bounds::OutOfBounds;
 pub use check::{Finding, Report, Severity};
 pub use cpu_time::thread_cpu_time;
 pub use engine::{Engine, EngineConfig, MEMORY_ADDRESS_BYTES};
@@ -39,4 +37,5 @@ pub use image::{Image, ImageError};
 pub use limits::Limits;
 pub use manifest::{Durability, Manifest};
 pub use module::{Module, ModuleError};
+pub use rookery_component::bounds::OutOfBounds;
 pub use trap::Failure;

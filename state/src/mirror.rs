@@ -81,6 +81,11 @@ impl Mirror {
         self.n
     }
 
+    /// The number of rows in all tables.
+    pub fn row_count(&self) -> usize {
+        self.tables.iter().map(|table| table.order.len()).sum()
+    }
+
     /// The whole state; null before the first view.
     pub fn value(&self) -> Value {
         values::state(&self.schema, &self.tables, false)

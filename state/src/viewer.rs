@@ -113,6 +113,7 @@ impl Viewer {
             lists.for_each(|(schema, list)| drop(schema.is_public.then(|| std::mem::take(list))));
         }
         (self.step, self.was_whole, self.has_public) = (replica.step, is_whole, is_whole);
+        sight.work += out.len() / 32;
         sight.out = out;
         has_news.then(|| {
             self.sent = (replica.step, replica.at_ms(), n);

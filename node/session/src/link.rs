@@ -192,7 +192,7 @@ impl<L: Listener> MatchLink<L> {
             || self.seats.values().any(|local| {
                 local.ack.is_some()
                     || local.is_unserved
-                    || local.feed.as_ref().is_some_and(|feed| feed.awaits_room())
+                    || local.feed.as_ref().is_some_and(|feed| feed.needs_wake())
                     || local.resend_at_ms.is_some()
                     || !local.unnumbered.is_empty()
                     || local.inputs.unacked().next().is_some()

@@ -186,3 +186,10 @@ impl Script {
         seat
     }
 }
+
+#[test]
+fn the_modules_that_come_with_the_server_are_far_from_the_bounds() {
+    for (name, module) in BUNDLED {
+        assert_eq!(rookery_component::bounds::check(module), Ok(()), "{name}");
+    }
+}

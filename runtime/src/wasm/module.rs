@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use ring::digest::{SHA256, digest};
+use rookery_component::bounds::{self, OutOfBounds};
 use rookery_protocol::client::PayloadCodec;
 use rookery_protocol::{Digest, MatchId};
 use rookery_state::Schema;
@@ -13,7 +14,6 @@ use wasmparser::{ComponentTypeRef, Encoding, Parser, Payload, Validator};
 use wasmtime::component::{Component, HasSelf, Linker};
 
 use super::accessor::{self, Layout, NotCapturable};
-use super::bounds::{self, OutOfBounds};
 use super::cache::Cache;
 use super::engine::Engine;
 use super::give_way::GIVE_WAY_AFTER;

@@ -23,6 +23,8 @@ pub struct Sight {
     looks: u64,
     near: Vec<(f64, Slot)>,
     new_rows: Vec<Slot>,
+    /// See [`Sight::take_work`].
+    pub(super) work: usize,
 }
 
 #[derive(Debug, Default)]
@@ -36,6 +38,8 @@ struct TableSight {
     look: u64,
     visible: Vec<Slot>,
     marks: Vec<Mark>,
+    /// The rows that the last look measured and did not take.
+    visited: usize,
 }
 
 /// What the last looks found of the row in a slot.
@@ -95,6 +99,11 @@ impl Eye {
 }
 
 impl Sight {
+    /// How much work the frames since the last call were: one for each row that was looked at, and for each word that was written.
+    pub fn take_work(&mut self) -> usize {
+        std::mem::take(&mut self.work)
+    }
+
     /// Finds the rows of a table that an eye sees. `held` are those that its client has. A parent that is not public was looked at before.
     pub(super) fn look(&mut self, replica: &Replica, eye: &Eye, index: usize, held: &[RowRef]) {
         let (schema, table) = (&replica.schema.tables()[index], &replica.tables[index]);
@@ -134,6 +143,7 @@ impl Sight {
             }
             (Rule::Near(near), _) => own.add_near(replica, index, near, eye, &mut self.near),
         }
+        self.work += held.len() + own.visible.len() + std::mem::take(&mut own.visited);
         let (marks, look) = (&mut own.marks, own.look);
         own.visible.retain(|slot| {
             let has_parent = parent.is_none_or(|parent| above[parent].sees(table.row(*slot).parent.slot));
@@ -228,6 +238,7 @@ impl TableSight {
             let radius = eye.radius.unwrap_or(near.radius);
             let reach = radius * LEAVES_AT;
             self.grid.around((x, y), reach, |point: &Point| {
+                self.visited += 1;
                 let square = (point.x - x) * (point.x - x) + (point.y - y) * (point.y - y);
                 let stays = || square <= reach * reach && self.marks[point.slot as usize].held == self.look;
                 if (square <= radius * radius || stays()) && Some(point.slot) != own_row {
@@ -240,6 +251,7 @@ impl TableSight {
             found.select_nth_unstable_by(max, |a, b| a.0.total_cmp(&b.0).then_with(|| key(a.1).cmp(key(b.1))));
             found.truncate(max);
         }
+        self.visited = self.visited.saturating_sub(found.len());
         self.visible.extend(found.iter().map(|(_, slot)| *slot));
     }
 }

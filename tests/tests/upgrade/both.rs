@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use rookery_tests::harness::{
-    Account, Builder, Client, Encoding, Refused, TestCluster, Trouble, eventually, rookery_binary, until,
+    Account, Builder, Client, Encoding, Refused, TestCluster, Trouble, bundled, eventually, rookery_binary, until,
 };
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -582,4 +582,30 @@ async fn count_of_the_mill(cluster: &TestCluster, index: usize) -> u64 {
     until("the zone is open", async || visitor.join("town/mill").await.ok()).await;
     let said = visitor.push_where("the count", |push| push["key"] == "count").await;
     said["data"].as_u64().expect("a number")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
+async fn a_module_with_synced_state_is_refused_until_the_released_node_is_gone() {
+    let released = Released::find();
+    let builder = TestCluster::builder(2).program_on(THEN, &released.program());
+    let mut cluster = builder.start().await;
+    // What the released node can do arrives by gossip. Once it has a copy of a match, that is known.
+    cluster.ops(THEN).publish(&released.component("ledger")).await;
+    let player = cluster.node(NOW).guest(Encoding::Json).await;
+    let id = place(&cluster, &player, "ledger", NOW).await;
+    let has_backup = async || cluster.ops(NOW).match_view(&id).await["backup"].is_string();
+    eventually("the match has a backup", has_backup).await;
+
+    let (status, refusal) = cluster.ops(NOW).put("/v1/modules", bundled("arena")).await;
+    assert_eq!(refusal["code"], "module.invalid", "{status} {refusal}");
+    let reason = refusal["details"]["reason"].as_str().unwrap();
+    assert!(
+        reason.contains("synced state") && reason.contains(cluster.node(THEN).name()),
+        "{reason}"
+    );
+
+    cluster.node_mut(THEN).terminate();
+    let is_published = async || cluster.ops(NOW).put("/v1/modules", bundled("arena")).await.0 == 200;
+    eventually("the module is published", is_published).await;
 }

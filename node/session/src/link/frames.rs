@@ -69,7 +69,7 @@ impl<L: Listener> MatchLink<L> {
                     .for_each(|input| input.is_outcome_unknown = true);
             }
             if !head.synced {
-                self.end_state(now_ms, frame.last, uplink);
+                self.end_state(now_ms, frame.last);
             }
             self.head = Some(head);
         }
@@ -215,7 +215,10 @@ impl<L: Listener> MatchLink<L> {
                 }
                 self.feed_seat(now_ms, seat);
             }
-            Item::Over(over) => self.end(&over),
+            Item::Over(over) => {
+                self.feed_last(now_ms);
+                self.end(&over);
+            }
             Item::Step(step) => self.state_step(now_ms, &step, from, uplink),
             Item::Snapshot(snapshot) => self.state_snapshot(now_ms, &snapshot, uplink),
         }

@@ -1,20 +1,22 @@
-//! The gateway's copy of a match's synced state, and the frames that each seat gets of it. A client that has not asked for synced state gets its
-//! rows as published values (`state/published.rs`).
+//! The gateway's copy of a match's synced state, and when each seat gets a frame of it (`state/feed.rs`). A client that has not asked for synced
+//! state gets its rows as published values (`state/published.rs`).
 //!
 //! Invariants: a seat gets frames only while it hears the match's outputs, and a view after each gap in what it hears. A client that is behind
-//! gets none, and then one catch-up.
+//! gets none, and then one catch-up. Every client gets the last state of a match before its end.
 
+mod allowance;
+mod feed;
 mod published;
 
+use std::ops::Bound;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use rookery_protocol::client::{PayloadCodec, encode_match_ack};
 use rookery_protocol::peer::UpBody;
-use rookery_protocol::{MatchId, NodeLife, Seat};
-use rookery_state::{Pace, Replica, Schema, Sight, Viewer, wire};
+use rookery_protocol::{NodeLife, Seat};
+use rookery_state::{Puts, Replica, Schema, Sight};
 
-use self::published::PublishedRows;
+pub(super) use self::feed::Feed;
+use self::feed::{Allowances, Hold, StateCopy};
 use super::seats::LocalSeat;
 use super::{MatchLink, RESEND_AFTER_MS, Uplink};
 use crate::listener::Listener;
@@ -29,130 +31,63 @@ pub(super) struct LinkState {
     copy: Option<Box<StateCopy>>,
     /// When a snapshot was last asked for.
     asked_at_ms: Option<u64>,
+    allowances: Allowances,
+    /// The first seat for which the allowance did not suffice the last time. It is the next to be served.
+    starved: Option<Seat>,
 }
 
-struct StateCopy {
-    replica: Replica,
-    sight: Sight,
-    codec: PayloadCodec,
-}
-
-/// What one seat's client has of the state.
-pub(super) struct Feed {
-    /// None until the client has the schema of the link's copy.
-    viewer: Option<Viewer>,
-    receiver: Receiver,
-}
-
-enum Receiver {
-    Frames {
-        channel: u64,
-        pace: Pace,
-        /// So many frames wait in the socket's outbox that no more are added.
-        is_backed_up: bool,
-        /// A step was left out, which a catch-up makes up for.
-        has_missed: bool,
-    },
-    Published(Box<PublishedRows>),
-}
-
-impl Feed {
-    fn new(session: &impl Listener, match_id: MatchId) -> Feed {
-        let receiver = match session.state_channel(match_id) {
-            Some(channel) => Receiver::Frames {
-                channel,
-                pace: Pace::default(),
-                is_backed_up: true,
-                has_missed: false,
-            },
-            None => Receiver::Published(Box::default()),
-        };
-        Feed { viewer: None, receiver }
-    }
-
-    /// Whether frames acknowledge the client's inputs.
-    pub(super) fn has_frames(&self) -> bool {
-        matches!(self.receiver, Receiver::Frames { .. })
-    }
-
-    /// Whether the client waits for a frame until its socket has room, which no message announces.
-    pub(super) fn awaits_room(&self) -> bool {
-        matches!(self.receiver, Receiver::Frames { is_backed_up, has_missed, .. } if is_backed_up && has_missed)
-    }
-
-    fn is_behind(&mut self, now_ms: u64, session: &impl Listener) -> bool {
-        let Receiver::Frames { pace, is_backed_up, .. } = &mut self.receiver else {
-            return false;
-        };
-        *is_backed_up = *is_backed_up && session.is_backed_up();
-        *is_backed_up || pace.is_behind(now_ms)
-    }
+/// Whether a client that is behind gets a frame.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Urgency {
+    MayWait,
+    /// No later frame would come.
+    Last,
 }
 
 impl<L: Listener> LocalSeat<L> {
-    /// Sends the client what it lacks of the state, unless it is behind.
-    fn feed(&mut self, now_ms: u64, (match_id, seat): (MatchId, Seat), copy: &mut StateCopy) {
-        let StateCopy { replica, sight, codec } = copy;
-        if self.is_unserved || self.awaits_reset || replica.input_of(seat).is_none() {
-            return;
+    /// Sends the client what it lacks of the state, or returns why it has to wait.
+    fn feed(&mut self, now_ms: u64, seat: Seat, state: &mut LinkState, urgency: Urgency) -> Option<Hold> {
+        let copy = state
+            .copy
+            .as_mut()
+            .filter(|_| !self.is_unserved && !self.awaits_reset)?;
+        copy.replica.input_of(seat)?;
+        if !self.has_frames() && self.feed.is_some() {
+            self.flush_ack(copy.match_id);
         }
         let session = &*self.session;
-        let feed = self.feed.get_or_insert_with(|| Box::new(Feed::new(session, match_id)));
-        let is_behind = feed.is_behind(now_ms, session);
-        match &mut feed.receiver {
-            Receiver::Frames { has_missed, .. } if is_behind => *has_missed = true,
-            Receiver::Frames {
-                channel,
-                pace,
-                is_backed_up,
-                has_missed,
-            } => {
-                *has_missed = false;
-                let viewer = feed.viewer.get_or_insert_with(|| {
-                    let schema = wire::schema_frame(*channel, &match_id.to_string(), replica.schema().text());
-                    session.push_state(schema.into());
-                    pace.restart();
-                    Viewer::new(seat, *channel)
-                });
-                if let Some(frame) = viewer.frame(replica, sight) {
-                    pace.sent(now_ms, frame.len());
-                    *is_backed_up = session.push_state(Bytes::copy_from_slice(frame));
-                    self.ack.take_if(|(n, ..)| *n <= viewer.n());
-                }
-            }
-            Receiver::Published(rows) => {
-                let viewer = feed.viewer.get_or_insert_with(|| Viewer::new(seat, 0));
-                if let Some(frame) = viewer.frame(replica, sight) {
-                    if let Some((n, seq, _)) = self.ack.take() {
-                        session.push(encode_match_ack(session.encoding(), match_id, n, seq));
-                    }
-                    rows.apply(session, match_id, *codec, replica, frame);
-                }
-            }
+        let feed = (self.feed).get_or_insert_with(|| Box::new(Feed::new(session, copy.match_id)));
+        feed.held = (feed.hold(now_ms, session, &mut state.allowances)).filter(|_| urgency == Urgency::MayWait);
+        if feed.held.is_none() {
+            feed.send(now_ms, (session, seat), copy, &mut state.allowances);
+            let shown = feed.viewer.as_ref().filter(|_| feed.has_frames());
+            self.ack.take_if(|(n, ..)| shown.is_some_and(|viewer| *n <= viewer.n()));
         }
+        feed.held
     }
 }
 
 impl<L: Listener> MatchLink<L> {
     /// Follows the owner's next step, or asks for a snapshot.
     pub(super) fn state_step(&mut self, now_ms: u64, step: &[u8], from: &NodeLife, uplink: &impl Uplink) {
-        if let Some(StateCopy { replica, .. }) = self.state.copy.as_deref_mut() {
+        let state = &mut self.state;
+        if let Some(copy) = &mut state.copy {
             for local in self.seats.values_mut() {
-                let Some(feed) = &mut local.feed else { continue };
-                if feed.is_behind(now_ms, &*local.session)
+                if let Some(feed) = &mut local.feed
+                    && (state.starved.is_some() || feed.hold(now_ms, &*local.session, &mut state.allowances).is_some())
                     && let Some(viewer) = &mut feed.viewer
                 {
-                    viewer.pause(replica);
+                    viewer.pause(&copy.replica);
                 }
             }
-            match replica.follow(step) {
+            match copy.replica.follow(step) {
                 Ok(()) => return self.state_changed(now_ms, uplink),
                 Err(error) => tracing::debug!(target = %self.match_id, %error, "a snapshot of the state is needed"),
             }
         }
-        self.state.copy = None;
-        if (self.state.asked_at_ms).is_none_or(|asked_ms| now_ms >= asked_ms + RESEND_AFTER_MS) {
-            self.state.asked_at_ms = Some(now_ms);
+        state.copy = None;
+        if (state.asked_at_ms).is_none_or(|asked_ms| now_ms >= asked_ms + RESEND_AFTER_MS) {
+            state.asked_at_ms = Some(now_ms);
             uplink.send(from, self.match_id, self.stream, UpBody::Resume { last: self.last });
         }
     }
@@ -163,57 +98,60 @@ impl<L: Listener> MatchLink<L> {
             return;
         }
         match Replica::from_snapshot(snapshot) {
-            Ok(replica) => self.replace_state(now_ms, replica, uplink),
+            Ok(replica) => {
+                self.replace_state(replica);
+                self.state_changed(now_ms, uplink);
+            }
             Err(error) => {
                 tracing::warn!(target = %self.match_id, %error, "a snapshot of the state cannot be read");
-                self.state.copy = None;
+                self.forget_state();
             }
         }
     }
 
-    /// The match runs a version without synced state now: clients lose their rows.
-    pub(super) fn end_state(&mut self, now_ms: u64, seq: u64, uplink: &impl Uplink) {
-        if let Some(last) = self.state.copy.take().map(|copy| copy.replica) {
-            let mut empty = Replica::new(Arc::new(Schema::parse(NO_STATE).expect("a valid schema")));
-            let inputs = self.seats.iter().map(|(seat, local)| (*seat, local.inputs.acked()));
-            let moment = (seq.max(last.seq() + 1), last.at_ms());
-            empty.commit(&Default::default(), inputs, moment, &mut Vec::new());
-            // Also a client that is behind gets this view, since no later one would come.
-            for local in self.seats.values_mut() {
-                local.feed.take_if(|feed| feed.has_frames());
-            }
-            self.replace_state(now_ms, empty, uplink);
-            self.forget_state();
-            self.seats.values_mut().for_each(|local| local.feed = None);
-        }
-    }
-
-    /// Drops the copy, because the match was restored from an older state.
-    pub(super) fn forget_state(&mut self) {
-        self.state = LinkState::default();
-    }
-
-    fn replace_state(&mut self, now_ms: u64, replica: Replica, uplink: &impl Uplink) {
-        let Some(head) = &self.head else { return };
-        let (sight, codec) = (Sight::default(), head.codec);
-        self.state = LinkState {
-            copy: Some(Box::new(StateCopy { replica, sight, codec })),
-            asked_at_ms: None,
+    /// Takes all rows from the clients, if the match had synced state and runs a version without now.
+    pub(super) fn end_state(&mut self, now_ms: u64, seq: u64) {
+        let Some(last) = self.state.copy.take().map(|copy| copy.replica) else {
+            return;
         };
+        let mut empty = Replica::new(Arc::new(Schema::parse(NO_STATE).expect("a valid schema")));
+        let inputs = self.seats.iter().map(|(seat, local)| (*seat, local.inputs.acked()));
+        let moment = (seq.max(last.seq() + 1), last.at_ms());
+        empty.commit(&Puts::default(), inputs, moment, &mut Vec::new());
+        self.replace_state(empty);
+        self.feed_last(now_ms);
+        self.forget_state();
+        self.seats.values_mut().for_each(|local| local.feed = None);
+    }
+
+    /// Drops the copy. Clients get nothing until the next snapshot.
+    pub(super) fn forget_state(&mut self) {
+        self.state.copy = None;
+    }
+
+    fn replace_state(&mut self, replica: Replica) {
+        self.state.asked_at_ms = None;
+        self.state.copy = self.head.as_ref().map(|head| {
+            Box::new(StateCopy {
+                match_id: self.match_id,
+                codec: head.codec,
+                replica,
+                sight: Sight::default(),
+            })
+        });
         for feed in self.seats.values_mut().filter_map(|local| local.feed.as_mut()) {
             feed.viewer = None;
         }
-        self.state_changed(now_ms, uplink);
     }
 
     fn state_changed(&mut self, now_ms: u64, uplink: &impl Uplink) {
-        let Some(copy) = &mut self.state.copy else { return };
+        self.feed_in_turn(now_ms, |_| true);
+        let Some(copy) = &self.state.copy else { return };
         let mut released = Vec::new();
+        // The owner sends no acknowledgement for inputs that came in frames of state.
         for (seat, local) in &mut self.seats {
-            local.feed(now_ms, (self.match_id, *seat), copy);
-            // The owner sends no acknowledgement for inputs that came in frames of state.
-            if local.has_frames()
-                && !local.awaits_reset
+            if local.inputs.unacked().next().is_some()
+                && local.has_frames()
                 && (copy.replica.input_of(*seat)).is_some_and(|n| local.inputs.acknowledge_unasked(n))
             {
                 local.sent_at_ms = now_ms;
@@ -225,32 +163,50 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// Sends one seat what it lacks of the state.
-    pub(super) fn feed_seat(&mut self, now_ms: u64, seat: Seat) {
-        if let (Some(copy), Some(local)) = (&mut self.state.copy, self.seats.get_mut(&seat)) {
-            local.feed(now_ms, (self.match_id, seat), copy);
+    /// Serves these seats, beginning with the first that was left out the last time.
+    fn feed_in_turn(&mut self, now_ms: u64, is_due: impl Fn(&LocalSeat<L>) -> bool) {
+        let first = self.state.starved.take().unwrap_or(0);
+        for seats in [
+            (Bound::Included(first), Bound::Unbounded),
+            (Bound::Unbounded, Bound::Excluded(first)),
+        ] {
+            for (seat, local) in self.seats.range_mut(seats).filter(|(_, local)| is_due(local)) {
+                if local.feed(now_ms, *seat, &mut self.state, Urgency::MayWait) == Some(Hold::Busy) {
+                    self.state.starved.get_or_insert(*seat);
+                }
+            }
         }
     }
 
-    /// Sends a catch-up to the clients whose sockets have room again.
+    /// Sends one seat what it lacks of the state.
+    pub(super) fn feed_seat(&mut self, now_ms: u64, seat: Seat) {
+        if let Some(local) = self.seats.get_mut(&seat) {
+            local.feed(now_ms, seat, &mut self.state, Urgency::MayWait);
+        }
+    }
+
+    /// Serves the clients that waited for room in their sockets, or for their turn.
     pub(super) fn feed_waiting(&mut self, now_ms: u64) {
-        let Some(copy) = &mut self.state.copy else { return };
+        if self.state.copy.is_some() {
+            self.feed_in_turn(now_ms, |local| {
+                local.feed.as_ref().is_some_and(|feed| feed.needs_wake())
+            });
+        }
+    }
+
+    /// Sends the state to every client that lacks it, also to those that are behind.
+    pub(super) fn feed_last(&mut self, now_ms: u64) {
         for (seat, local) in &mut self.seats {
-            if local.feed.as_ref().is_some_and(|feed| feed.awaits_room()) {
-                local.feed(now_ms, (self.match_id, *seat), copy);
-            }
+            local.feed(now_ms, *seat, &mut self.state, Urgency::Last);
         }
     }
 
     /// A client has received so many frames of state. If it was behind, it gets its catch-up.
     pub fn confirm_frames(&mut self, now_ms: u64, session: &Arc<L>, seat: Seat, received: u64) {
-        let local = self.seats.get_mut(&seat);
-        let feed = local.filter(|local| Arc::ptr_eq(&local.session, session));
-        if let Some(Receiver::Frames { pace, has_missed, .. }) =
-            feed.and_then(|local| Some(&mut local.feed.as_mut()?.receiver))
-        {
-            pace.confirm(received);
-            if *has_missed {
+        let local = (self.seats.get_mut(&seat)).filter(|local| Arc::ptr_eq(&local.session, session));
+        if let Some(feed) = local.and_then(|local| local.feed.as_mut()) {
+            feed.confirm(received);
+            if feed.held == Some(Hold::Unconfirmed) {
                 self.feed_seat(now_ms, seat);
             }
         }

@@ -41,6 +41,8 @@ struct Versions {
     ticking: [Module; 2],
     quiet: [Module; 2],
     without_state: Module,
+    /// Changes 2,500 rows in each tick.
+    crowded: Module,
 }
 
 fn versions() -> &'static Versions {
@@ -69,6 +71,10 @@ fn versions() -> &'static Versions {
         Versions {
             ticking: both(SCRIPT),
             quiet: both(&SCRIPT.replace("tickHz: 20", "tickHz: 0")),
+            crowded: module(&SCRIPT.replace(
+                "tick() {",
+                "tick() { for (let key = 9; key < 2509; key++) this.state.sparks.set(key, this.state.ticks);",
+            )),
             without_state: module(&SCRIPT.replace("static schema = State;", "")),
         }
     })
@@ -200,7 +206,7 @@ impl Player {
                     false => self.published.insert(key, message["data"].clone()),
                 };
             }
-            "match.ack" | "match.waiting" => {}
+            "match.ack" | "match.waiting" | "match.ended" => {}
             _ => panic!("unexpected {message}"),
         }
     }
@@ -340,9 +346,10 @@ impl Game {
     fn with_room(&mut self, act: impl FnOnce(&mut Room, u64, &mut Vec<RoomEffect>)) {
         let seq_of = |room: &Room| room.game().part().state().map(|state| state.seq());
         let before = seq_of(&self.room);
+        let end = self.room.match_end().cloned();
         act(&mut self.room, self.now_ms, &mut Vec::new());
         self.room.finish_busy(self.now_ms, &mut Vec::new());
-        assert_eq!(self.room.match_end(), None);
+        assert_eq!(self.room.match_end(), end.as_ref());
         let Some(state) = self.room.game().part().state().filter(|_| seq_of(&self.room) != before) else {
             return;
         };
@@ -507,6 +514,8 @@ fn synced_state_rides_through_everything() {
     undisturbed_clients_get_one_frame_a_tick_and_no_acknowledgements();
     a_stalled_client_gets_one_catch_up();
     a_version_without_state_takes_the_rows_away();
+    a_client_that_is_behind_gets_the_last_state_before_the_end();
+    old_clients_take_turns_when_their_rows_are_too_much_work();
     let count = std::env::var("ROOKERY_SEEDS").map_or(6, |seeds| seeds.parse().unwrap());
     for seed in seeds().into_iter().take(count).chain(SEEDS..count as u64) {
         println!("ROOKERY_SEED={seed}");
@@ -569,4 +578,44 @@ fn a_version_without_state_takes_the_rows_away() {
     game.with_room(|room, now_ms, out| room.upgrade(now_ms, &versions().ticking[1], out).unwrap());
     game.settle();
     game.assert_all_have_the_end();
+}
+
+fn a_client_that_is_behind_gets_the_last_state_before_the_end() {
+    let mut game = Game::new(4, &versions().ticking[0]);
+    (0..100).for_each(|_| game.step(true));
+    game.players[0].stalled_until_ms = 4_500;
+    (0..300).for_each(|_| game.step(true));
+    game.room.end(game.now_ms, EndReason::Operator, &mut Vec::new());
+    (0..100).for_each(|_| game.step(false));
+    assert_eq!(
+        ["CatchUp", "match.ended"].map(|what| game.players[0].count(what)),
+        [1, 1]
+    );
+    assert_eq!(game.players[0].state()["ticks"], game.players[1].state()["ticks"]);
+}
+
+fn old_clients_take_turns_when_their_rows_are_too_much_work() {
+    let mut game = Game::new(5, &versions().crowded);
+    let sockets: Vec<_> = (10..13).map(|player| game.connect(player, 0, None)).collect();
+    let ticks_got = |socket: &Arc<Socket>| {
+        let frames = socket.frames.lock().split_off(0);
+        let frames = frames
+            .iter()
+            .filter(|frame| frame.windows(13).any(|bytes| bytes == br#""key":"state""#));
+        frames.count()
+    };
+    game.players.clear();
+    (0..60).for_each(|_| game.step(true));
+    (0..20).for_each(|_| game.step(false));
+    sockets.iter().for_each(|socket| drop(ticks_got(socket)));
+    // The gateway's clock stands nearly still, as if the match ticked five times as often.
+    for _ in 0..12 {
+        let tick_ms = game.room.game().part().next_tick_ms().unwrap();
+        game.room.wake(tick_ms, || true, &mut Vec::new());
+        game.step(false);
+    }
+    (0..20).for_each(|_| game.step(false));
+    let got: Vec<_> = sockets.iter().map(ticks_got).collect();
+    assert!(got.iter().all(|got| (2..8).contains(got)), "of 12 ticks: {got:?}");
+    assert!(!game.gateways[0].link.needs_wake(), "all have the last state");
 }

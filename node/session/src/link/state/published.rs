@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rookery_protocol::MatchId;
 use rookery_protocol::client::{PayloadCodec, PayloadOut, encode_match_data};
 use rookery_state::schema::KeyKind;
-use rookery_state::wire::Frame;
+use rookery_state::wire::{Frame, Kind};
 use rookery_state::{Change, Key, Mirror, Replica};
 
 use crate::listener::Listener;
@@ -26,7 +26,7 @@ pub(super) struct PublishedRows {
 }
 
 impl PublishedRows {
-    /// Publishes the rows that a frame changes.
+    /// Publishes the rows that a frame changes. Returns how many rows were read as JSON for that.
     pub(super) fn apply(
         &mut self,
         session: &impl Listener,
@@ -34,7 +34,7 @@ impl PublishedRows {
         codec: PayloadCodec,
         replica: &Replica,
         frame: &[u8],
-    ) {
+    ) -> usize {
         let mut rows: BTreeMap<Arc<str>, Option<String>> = BTreeMap::new();
         if (self.mirror.take_if(|mirror| mirror.schema() != replica.schema())).is_some() {
             rows.extend(self.keys.iter().map(|key| (Arc::clone(key), None)));
@@ -44,6 +44,10 @@ impl PublishedRows {
             .get_or_insert_with(|| Mirror::new(Arc::clone(replica.schema())));
         let frame = Frame::read(frame).ok();
         let changes = frame.and_then(|frame| mirror.apply(frame.kind?, frame.body).ok());
+        let read = match frame.and_then(|frame| frame.kind) {
+            Some(Kind::View) => mirror.row_count(),
+            _ => changes.as_ref().map_or(0, Vec::len),
+        };
         let touched: BTreeSet<_> = (changes.iter().flatten())
             .filter_map(|change| top_level_row(mirror, change))
             .collect();
@@ -79,6 +83,7 @@ impl PublishedRows {
                 session.push_latest(match_id, key, frame);
             }
         }
+        read
     }
 }
 

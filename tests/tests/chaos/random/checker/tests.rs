@@ -476,3 +476,24 @@ fn no_process_ends_by_itself() {
     let crashes = |record: &mut Record| record.lives[2].end = Some((30_000, End::Crashed("signal 11".into())));
     Run::of("memory").with(crashes).agree().finds(&[Kind::Crash]);
 }
+
+#[test]
+fn a_copy_of_the_state_is_whole_current_and_without_the_secrets_of_others() {
+    let state = |output: u64| State {
+        era: ERA,
+        output,
+        recent: (0..output).map(|output| (output, output * 7)).collect(),
+        secrets: [(1, output + 1)].into(),
+    };
+    let had = |states: &[State]| {
+        let states = states.iter().map(|state| (1, state.clone())).collect();
+        Run::of("memory").with(|record| record.tables[0].states[0] = states)
+    };
+    had(&[state(1), state(3)]).finds(&[]);
+    let (mut torn, mut leaky) = (state(3), state(3));
+    torn.recent.remove(&1);
+    leaky.secrets.insert(2, 5);
+    for states in [&[torn][..], &[leaky], &[state(3), state(2)], &[state(1)]] {
+        had(states).finds(&[Kind::Output]);
+    }
+}

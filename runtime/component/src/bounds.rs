@@ -69,7 +69,7 @@ impl From<BinaryReaderError> for OutOfBounds {
 }
 
 /// Checks a component against the limits.
-pub(super) fn check(component: &[u8]) -> Result<(), OutOfBounds> {
+pub fn check(component: &[u8]) -> Result<(), OutOfBounds> {
     let mut totals = Totals::default();
     // The component or module that is being read, and those around it, outermost first.
     let mut scopes: Vec<Scope> = Vec::new();
@@ -292,7 +292,6 @@ mod tests {
     use wasm_encoder::{CodeSection, Component, Function, FunctionSection, Module, ModuleSection, TypeSection};
 
     use super::*;
-    use crate::examples::BUNDLED;
 
     fn checked(wat: &str) -> Result<(), OutOfBounds> {
         check(&wat::parse_str(wat).unwrap())
@@ -301,13 +300,6 @@ mod tests {
     fn component(module: &str, instances: usize) -> String {
         let instances = "(core instance (instantiate $m))".repeat(instances);
         format!("(component (core module $m {module}) {instances})")
-    }
-
-    #[test]
-    fn the_modules_that_come_with_the_server_are_far_from_the_bounds() {
-        for (name, module) in BUNDLED {
-            assert_eq!(check(module), Ok(()), "{name}");
-        }
     }
 
     #[test]
