@@ -39,6 +39,7 @@ install_peers() {
 # runtime_of WHO: which of the two it runs on.
 runtime_of() { case $1 in bun | *-bun) echo bun ;; *) echo node ;; esac; }
 
+# start_peer WHO [SCRIPT]
 start_peer() {
     local runtime dir program
     runtime=$(runtime_of "$1")
@@ -48,7 +49,7 @@ start_peer() {
     else
         program=$dir/node_modules/$peer_node/bin/node
     fi
-    (cd "$dir" && NODE_ENV=production exec taskset -c "$server_cores" "$program" "${1%-bun}.ts") \
+    (cd "$dir" && NODE_ENV=production exec taskset -c "$server_cores" "$program" "${2:-${1%-bun}.ts}") \
         >"$scratch/server.out" 2>"$scratch/server.err" &
     server=$!
     url=$(url_in "$(ready_line peer)" client)
@@ -59,7 +60,7 @@ start_peer() {
 peer_versions() {
     local runtime package text=''
     for runtime in node bun; do
-        for package in "$peers_dir/$runtime"/node_modules/{"$peer_node",bun,ws,@colyseus/{core,ws-transport,bun-websockets}}/package.json; do
+        for package in "$peers_dir/$runtime"/node_modules/{"$peer_node",bun,ws,@colyseus/{core,schema,ws-transport,bun-websockets}}/package.json; do
             [[ -f $package && " ${runtimes[*]} " == *" $runtime "* ]] || continue
             text+="${text:+, }$(sed -n 's/^ *"name": *"\(.*\)",*$/\1/p' "$package" | head -n 1)"
             text+=" $(sed -n 's/^ *"version": *"\(.*\)",*$/\1/p' "$package" | head -n 1)"

@@ -27,13 +27,15 @@ build() {
 prepare_servers() {
     local file tools=(--bin floor --bin machine)
     case $mode in
+        game) tools=(--bin machine) ;;
         hostile) tools+=(--bin hostile) ;;
         writes) tools+=(--bin writes) ;;
         scripts) tools+=(--bin runtime) ;;
     esac
     build -p rookery --bin rookery -p rookery-tests "${tools[@]}"
     rookery=$binaries/rookery floor=$binaries/floor
-    for file in "$rookery" "$floor" ${against:+"$against"} examples/echo/echo.wasm examples/ticker/ticker.wasm; do
+    [[ $mode != game ]] || floor=
+    for file in "$rookery" ${floor:+"$floor"} ${against:+"$against"} examples/echo/echo.wasm examples/ticker/ticker.wasm; do
         [[ -f $file ]] || die "$file is missing: build it first (scripts/build-modules makes the modules)"
     done
     scratch=$(mktemp -d)

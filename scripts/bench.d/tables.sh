@@ -150,16 +150,16 @@ machine() {
         "of the server's core."
 }
 
-# publish NAME: prints what comes in, and writes it into the page between the marks of that name. A void run is not written.
+# publish NAME [PAGE]: prints what comes in, and writes it into the page between the marks of that name. A void run is not written.
 publish() {
-    local file=$scratch/published
+    local file=$scratch/published page=${2:-docs/benchmarks.md}
     tee "$file"
     [[ $write == yes ]] && ((complaints == 0)) || return 0
-    grep -q "<!-- bench:$1:begin -->" docs/benchmarks.md || die "docs/benchmarks.md has no place for $1"
+    grep -q "<!-- bench:$1:begin -->" "$page" || die "$page has no place for $1"
     awk -v result="$file" -v name="$1" '
         $0 == "<!-- bench:" name ":begin -->" { print; print ""; while ((getline line < result) > 0) print line; print ""; skip = 1; next }
         $0 == "<!-- bench:" name ":end -->" { skip = 0 }
-        !skip' docs/benchmarks.md >"$scratch/page"
-    cp "$scratch/page" docs/benchmarks.md
-    say "written to docs/benchmarks.md"
+        !skip' "$page" >"$scratch/page"
+    cp "$scratch/page" "$page"
+    say "written to $page"
 }

@@ -36,7 +36,7 @@ step_scripts() {
     local tools=clients/typescript/node_modules/.bin
     $tools/tsc -p script || return
     $tools/biome ci --error-on-warnings --config-path script/lint.jsonc \
-        script examples/languages/typescript tests/guests/{movers,terrain} tests/games tests/packages deploy/packages || return
+        script examples/languages/typescript tests/guests/{movers,swarm,terrain,wanderers} scripts/peers/game tests/games tests/packages deploy/packages || return
     script/engine/build "$target/engine.wasm" || return
     cmp -s "$target/engine.wasm" script/engine/engine.wasm ||
         remark 'the engine of scripts differs when it is built here: by another compiler, or script/engine/build is due'

@@ -1,0 +1,170 @@
+# shellcheck shell=bash disable=SC2034,SC2154
+# Games with synced state in Rust, as scripts and on Colyseus. The games are tests/guests/{wanderers,swarm}; Colyseus' rooms and the players
+# are in scripts/peers/game, and players.ts there has the scenarios.
+
+# start_game WHO SCENARIO
+start_game() {
+    local guest=swarm file
+    [[ $2 != rooms ]] || guest=wanderers
+    if [[ $1 == colyseus ]]; then
+        start_peer colyseus scripts/peers/game/colyseus.ts
+        return
+    fi
+    start_node "$rookery" 60s
+    if [[ $1 == rust ]]; then file=$guest.wasm; else file=match.ts; fi
+    "$rookery" module publish "tests/guests/$guest/$file" --ops "$ops" >/dev/null || die "tests/guests/$guest/$file cannot be published"
+}
+
+# play_game WHO SCENARIO: keeps the line of figures as WHO.SCENARIO.ROUND.
+play_game() {
+    local line protocol=rookery busy own began
+    [[ $1 != colyseus ]] || protocol=colyseus
+    start_game "$1" "$2"
+    busy=$(busy_ticks) own=$(server_ticks) began=$(date +%s%3N)
+    line=$(taskset -c "$client_cores" "$peers_dir/node/node_modules/$peer_node/bin/node" "$peers_dir/node/scripts/peers/game/players.ts" \
+        $protocol "$2" "$url" "$server" "$warmup" "$seconds" 2>"$scratch/load.err") || {
+        complaints=$((complaints + 1))
+        say "  $2 on $1 FAILED: $(head -n 30 "$scratch/load.err")"
+        tail -n 5 "$scratch/server.err" >&2
+    }
+    note_others "${busy:-0}" "$own" "$began"
+    stop_server
+    [[ -z ${ROOKERY_BENCH_VERBOSE:-} ]] || say "  $1 $2 $line"
+    printf '%s\n' "$line" >"$scratch/$1.$2.$round"
+}
+
+# game_head TEXT
+game_head() {
+    printf '| %s | Rust | script | Colyseus | Rust × Colyseus | script × Colyseus | limit | held |\n' "$1"
+    echo '| --- | --- | --- | --- | --- | --- | --- | --- |'
+}
+# game_row TEXT SCENARIO FIGURE UNIT [RUST_LIMIT SCRIPT_LIMIT]: the limits are multiples of Colyseus' figure.
+game_row() {
+    local line="| $1 |" who wanted='—' held='—'
+    local -A limit=([rust]=${5:-} [script]=${6:-})
+    played "$2" || return 0
+    for who in "${contenders[@]}"; do line+=" $(figures "$who" "$2" "$3" | spread | show "$4") |"; done
+    if (($# > 4)); then wanted="at most $5 ×" held=yes; fi
+    [[ ${5:-} == "${6:-}" ]] || wanted+=", script $6 ×"
+    for who in rust script; do
+        line+=" $(ratios "$who" "$2" colyseus "$2" "$3" | spread | show '') |"
+        [[ -z ${limit[$who]} ]] || holds "$(ratios "$who" "$2" colyseus "$2" "$3" | median)" "${limit[$who]}" most || held='**no**'
+    done
+    [[ $held != '**no**' ]] || failed=$((failed + 1))
+    echo "$line $wanted | $held |"
+}
+
+# game_table TEXT SCENARIO RUST_LIMIT SCRIPT_LIMIT
+game_table() {
+    played "$2" || return 0
+    game_head "$1"
+    game_row 'CPU a tick of a room' "$2" tick_us µs "$3" "$4"
+    game_row 'bytes a tick and player' "$2" bytes ''
+    game_row 'from an input to its frame, p50' "$2" input_p50_ms ms
+    game_row 'from an input to its frame, p99' "$2" input_p99_ms ms
+    game_row 'lateness of a frame, p99' "$2" late_p99_ms ms
+    echo
+}
+
+game_bytes() {
+    played bytes || return 0
+    game_head 'bytes a tick and player'
+    game_row '60 entities, all move' bytes all_60 '' 0.3 0.3
+    game_row '60 entities, six move' bytes tenth_60 '' 0.5 0.5
+    game_row '1,000 entities, all move' bytes all_1000 '' 0.3 0.3
+    game_row '1,000 entities, a hundred move' bytes tenth_1000 '' 0.5 0.5
+    game_row 'zone of 500, each sees about 50' bytes zone_500 '' 0.3 0.3
+    echo
+}
+
+# A cost that grew with the square of the rows would be ten times as high for a row. Twice leaves room for the processor's caches.
+game_growth() {
+    local who wanted held limit=2
+    played rows-1000 || return 0
+    echo '| CPU a tick, all rows move | 1,000 rows | 10,000 rows | a row of 10,000 × a row of 1,000 | limit | held |'
+    echo '| --- | --- | --- | --- | --- | --- |'
+    for who in "${contenders[@]}"; do
+        wanted="at most $limit ×" held=yes
+        if [[ $who == colyseus ]]; then
+            wanted='—' held='—'
+        elif ! holds "$(ratios "$who" rows-10000 "$who" rows-1000 row_ns | median)" $limit most; then
+            held='**no**' failed=$((failed + 1))
+        fi
+        echo "| ${heading[$who]} | $(figures "$who" rows-1000 tick_us | spread | show µs) |" \
+            "$(figures "$who" rows-10000 tick_us | spread | show µs) |" \
+            "$(ratios "$who" rows-10000 "$who" rows-1000 row_ns | spread | show '') | $wanted | $held |"
+    done
+}
+
+game_loads() {
+    local name text
+    played rooms || played zone || return 0
+    head_beside 'further medians'
+    for name in rooms zone; do
+        if [[ $name == rooms ]]; then text='reference game'; else text=zone; fi
+        beside "$text: frames a player" $name frames_per_s /s
+        beside "$text: the server's core" $name server_cpu_percent %
+        beside "$text: the players' core" $name client_cpu_percent %
+        beside "$text: memory of the server" $name server_rss_mib MiB
+    done
+}
+
+# The README's table: medians, and their ratios to Colyseus within the rounds.
+game_headline() {
+    local text name figure unit who line
+    echo '| 20 ticks a second, one core | Colyseus on Node.js | Rookery, Rust logic | Rookery, TypeScript logic |'
+    echo '| --- | --- | --- | --- |'
+    while IFS='|' read -r text name figure unit; do
+        line="| $text | $(figures colyseus "$name" "$figure" | median | show "$unit") |"
+        for who in rust script; do
+            line+=" $(figures $who "$name" "$figure" | median | show "$unit") ($(ratios $who "$name" colyseus "$name" "$figure" | median | show ×)) |"
+        done
+        echo "$line"
+    done <<'END'
+10 players among 50 moving bodies: bytes a tick and player|rooms|bytes|
+the server's CPU a tick of such a room|rooms|tick_us|µs
+from an input to the frame that shows it, p99|rooms|input_p99_ms|ms
+a zone of 500 players who each see 50: bytes a tick and player|zone|bytes|
+the server's CPU a tick of the zone|zone|tick_us|µs
+from an input to the frame that shows it, p99|zone|input_p99_ms|ms
+END
+}
+
+bench_game() {
+    local runtimes=(node) names name who size
+    contenders=(rust script colyseus)
+    heading+=([script]=script [colyseus]=Colyseus)
+    : "${rounds:=6}" "${seconds:=4}" "${warmup:=4}" "${write:=yes}"
+    mapfile -t names < <(chosen rooms zone bytes rows)
+    for name in "${names[@]}"; do
+        [[ $name =~ ^(rooms|zone|bytes|rows)$ ]] || die "there is no scenario $name, only rooms, zone, bytes and rows"
+    done
+    install_peers node
+    cp --parents scripts/peers/game/*.ts tests/guests/{wanderers,swarm}/rules.ts "$peers_dir/node/"
+    local -x XDG_CACHE_HOME=$scratch
+    for ((round = 1; round <= rounds; round++)); do
+        say "round $round of $rounds"
+        weigh_machine
+        for name in "${names[@]}"; do
+            for who in $(in_turn "$round" "${contenders[@]}"); do
+                case $name in
+                    # The bytes are the same in every round, and the limit of growth is wide.
+                    bytes) ((round > 1)) || play_game "$who" bytes ;;
+                    rows) ((round % 3 != 1)) || for size in 1000 10000; do play_game "$who" rows-$size; done ;;
+                    *) play_game "$who" "$name" ;;
+                esac
+            done
+        done
+    done
+    {
+        game_table 'the reference game' rooms 0.55 1.1
+        game_table 'the zone of 500' zone 0.4 0.6
+        game_bytes
+        game_growth
+        game_loads
+        peer_versions
+        machine
+    } >"$scratch/table"
+    publish game < <(cat -s "$scratch/table")
+    if played rooms && played zone; then publish game README.md < <(game_headline) >/dev/null; fi
+}

@@ -1,0 +1,93 @@
+// A player of Rookery. It sends what the TypeScript client sends for `world.send`: numbered compact inputs with the time shown, and
+// confirmations (docs/protocol.md, "Synced state").
+
+import { Copy, Reader } from "./copy.ts";
+import { Player, post, type Row, type Seating } from "./player.ts";
+
+const STATE = 0xc1;
+const VIEW = 3;
+const SCHEMA = 4;
+const MATCH_ID_BYTES = 26;
+const INPUT_WITH_TIME = 3;
+const CONFIRM_FRAMES = 16;
+const CONFIRM_BYTES = 64 * 1024;
+
+export class RookeryPlayer extends Player {
+  decodes = false;
+  copy: Copy | undefined;
+  answered: ((answer: Record<string, string>) => void) | undefined;
+  channel = 0;
+  timeMs = 0;
+  inputs = 0;
+  confirmedFrames = 0;
+  unconfirmedBytes = 0;
+
+  async join({ url, module, params, match, decodes }: Seating): Promise<void> {
+    this.decodes = decodes;
+    const { access_token: token } = await post(`${url}/v1/auth/guest`, {});
+    await this.connect(`${url}/v1/ws`);
+    await this.ask({ type: "session.open", token, state: 1 });
+    const create = { type: "match.create", module, params: Buffer.from(JSON.stringify(params)).toString("base64") };
+    this.match = match ?? (await this.ask(create)).match;
+    await this.ask({ type: "match.join", match: this.match });
+  }
+
+  send(input: number[]): void {
+    this.write(INPUT_WITH_TIME, [++this.inputs, this.timeMs], input);
+  }
+
+  keys(table: string): number[] {
+    return this.copy?.keys(table) ?? [];
+  }
+
+  row(table: string, key: number): Row | undefined {
+    return this.copy?.row(table, key) as Row | undefined;
+  }
+
+  protected receive(message: Buffer, binary: boolean): void {
+    if (binary && message[0] === STATE) {
+      this.receiveState(message);
+    } else if (!message.includes('"match.players"')) {
+      const answer = JSON.parse(String(message));
+      if (["error", "match.ended", "match.resend", "match.kicked"].includes(answer.type)) throw new Error(`the node sent ${message}`);
+      if (answer.id) this.answered?.(answer);
+    }
+  }
+
+  receiveState(frame: Buffer): void {
+    const reader = new Reader(frame, 1);
+    const head = reader.varint();
+    const kind = head & 7;
+    if (kind === SCHEMA) {
+      if (this.frames > 0) throw new Error("the node began the state again");
+      this.channel = head >> 3;
+      if (this.decodes) this.copy = new Copy(JSON.parse(String(frame.subarray(reader.bit / 8 + MATCH_ID_BYTES))));
+      return;
+    }
+    this.timeMs = (kind === VIEW ? 0 : this.timeMs) + reader.varint();
+    reader.varint();
+    this.copy?.apply(kind, reader);
+    this.unconfirmedBytes += frame.length;
+    this.countFrame();
+    if (kind === VIEW || this.frames - this.confirmedFrames >= CONFIRM_FRAMES || this.unconfirmedBytes >= CONFIRM_BYTES)
+      this.write(0, [], []);
+  }
+
+  ask(request: object): Promise<Record<string, string>> {
+    this.socket.send(JSON.stringify({ id: 1, ...request }));
+    return new Promise((resolve) => {
+      this.answered = resolve;
+    });
+  }
+
+  write(flags: number, numbers: number[], payload: number[]): void {
+    const bytes = [STATE];
+    for (let rest of [this.channel * 8 + flags, this.frames, ...numbers]) {
+      for (; rest > 127; rest >>>= 7) bytes.push((rest & 127) | 128);
+      bytes.push(rest);
+    }
+    this.socket.send(Buffer.from([...bytes, ...payload]));
+    this.confirmedFrames = this.frames;
+    this.unconfirmedBytes = 0;
+  }
+}
