@@ -1,7 +1,7 @@
 // Runs the example of the README as it is printed, with the client as npm packs it, in a folder outside the checkout: once in Node and
-// once in a page, which play against each other. Usage: node packed.mjs URL_OF_A_NODE FOLDER OUT_DIR
+// once in a page, which play against each other. Usage: node packed.mjs BINARY FOLDER OUT_DIR
 //
-// FOLDER has the packed client installed, and the node has the module `duel`.
+// FOLDER has the packed client installed.
 
 import { spawn } from "node:child_process";
 import { createReadStream } from "node:fs";
@@ -9,14 +9,21 @@ import { readFile, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import path from "node:path";
 import { eventually, expect, play, Tab } from "./stage.mjs";
+import { Workshop } from "./workshop.mjs";
 
 const PRINTED_URL = "http://127.0.0.1:7700";
 const PAGE = `<!doctype html>
 <title>The example of the README</title>
 <link rel="icon" href="data:,">
-<script type="importmap">{ "imports": { "@rookery/client": "/node_modules/@rookery/client/dist/index.js" } }</script>
+<script type="importmap">{ "imports": {
+  "@rookery/client": "/node_modules/@rookery/client/dist/index.js",
+  "@rookery/client/state": "/node_modules/@rookery/client/dist/state.js"
+} }</script>
 <script type="module" src="/game.mjs"></script>
 `;
+
+/** Whether both runners have moved, and one has come 10 units far. */
+const sawTheRace = (text) => [/seat 1 is at/, /seat 2 is at/, /is at \d\d/].every((pattern) => pattern.test(text));
 
 /** Serves a folder's scripts, and the page at the root. */
 function serve(folder) {
@@ -31,12 +38,15 @@ function serve(folder) {
   return new Promise((resolve) => server.listen(0, "127.0.0.1", () => resolve(server)));
 }
 
-await play("packed.mjs", Tab, 600, async (stage, { first, second: folder }) => {
+await play("packed.mjs", Tab, 600, async (stage, { first: binary, second: folder }) => {
   const { check } = stage;
   const readme = await readFile("README.md", "utf8");
   const [, example] = /^```js\n(.*?)^```/ms.exec(readme) ?? [];
   await check("the README has an example in JavaScript", () => expect(example?.includes(PRINTED_URL), String(example)));
-  await writeFile(path.join(folder, "game.mjs"), example.replace(PRINTED_URL, new URL(first).origin));
+  await writeFile(path.join(folder, "race.ts"), /^```ts\n(.*?)^```/ms.exec(readme)[1]);
+  const shop = new Workshop(binary, folder);
+  const [, url] = await shop.start("exec rookery dev race.ts --port 0").says(/^open (\S+)/m);
+  await writeFile(path.join(folder, "game.mjs"), example.replace(PRINTED_URL, new URL(url).origin));
 
   // Before version 22 Node hides its WebSocket behind a flag.
   const flags = globalThis.WebSocket ? [] : ["--experimental-websocket"];
@@ -45,20 +55,21 @@ await play("packed.mjs", Tab, 600, async (stage, { first, second: folder }) => {
   for (const output of [inNode.stdout, inNode.stderr]) output.on("data", (text) => (printed += text));
   const ended = new Promise((resolve) => inNode.on("exit", resolve));
   await check("in Node it has a seat and waits for somebody", () =>
-    eventually(() => `Node prints its view; it printed ${printed}`, async () => printed.includes("view")));
+    eventually(() => `Node prints its seat; it printed ${printed}`, async () => printed.includes("Ana has seat 1")));
 
   const server = await serve(folder);
   const page = await stage.tab("the page");
   const logged = [];
   page.page.on("console", (line) => logged.push(line.text()));
-  await check("in a page it meets the one in Node, and they fight", async () => {
+  await check("in a page it meets the one in Node, and both run", async () => {
     await page.page.goto(`http://127.0.0.1:${server.address().port}/`);
-    await eventually(() => `the page hears of a round; it logged ${logged.join("\n")}`, async () => logged.some((line) => line.includes("round")));
+    await eventually(() => `the page sees a finish; it logged ${logged.join("\n")}`, async () => sawTheRace(logged.join("\n")));
   });
-  await check("the one in Node hears it too, and ends by itself", async () => {
+  await check("the one in Node sees it too, and ends by itself", async () => {
     expect((await ended) === 0, printed);
-    expect(/event: 'round'/.test(printed), printed);
+    expect(sawTheRace(printed), printed);
   });
   await stage.nobodyComplained();
   server.close();
+  await shop.end();
 });
