@@ -46,6 +46,7 @@ mod cluster {
     mod rotation;
     mod saying;
     mod seats;
+    mod seeing;
     mod slow;
     mod sockets;
     mod starting;
@@ -53,6 +54,7 @@ mod cluster {
     mod storage;
     mod store_faults;
     mod stored;
+    mod synced;
     mod tls;
     mod torn;
     mod traces;
