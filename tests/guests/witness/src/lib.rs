@@ -98,7 +98,7 @@ impl Witness {
         state
             .secrets
             .iter_mut()
-            .for_each(|(seat, secret)| *secret = output + seat);
+            .for_each(|(seat, secret)| *secret = output + seat.0);
     }
 
     fn output(&self, mail: &str) -> String {
@@ -246,7 +246,7 @@ impl Match for Witness {
             failures: line().into(),
             mail: line().into(),
             state: line().split_terminator(' ').fold(State::default(), |mut state, seat| {
-                state.secrets.insert(number(seat) as Seat, 0);
+                state.secrets.insert(Seat(number(seat) as u32), 0);
                 state
             }),
             era: number(line()),
