@@ -6,7 +6,7 @@ import { type Infer, type Seen, t } from "rookery";
 export const SIGHT = 900;
 
 /** Clients blend a smooth field between two ticks, but not over the jump to a new start. */
-const coordinate = t.fixed(1 / 16).smooth({ jump: 400 });
+const coordinate = t.fixed(1 / 16).smooth({ jump: 100 });
 
 export const Ship = t.struct({
   x: coordinate,
