@@ -607,7 +607,7 @@ fn old_clients_take_turns_when_their_rows_are_too_much_work() {
     game.players.clear();
     (0..60).for_each(|_| game.step(true));
     (0..20).for_each(|_| game.step(false));
-    sockets.iter().for_each(|socket| drop(ticks_got(socket)));
+    sockets.iter().for_each(|socket| socket.frames.lock().clear());
     // The gateway's clock stands nearly still, as if the match ticked five times as often.
     for _ in 0..12 {
         let tick_ms = game.room.game().part().next_tick_ms().unwrap();

@@ -321,7 +321,7 @@ async fn watch_state(seat: Match, table: Arc<Mutex<Table>>, chair: usize) {
     let Ok(world) = seat.sync::<State>().await else { return };
     loop {
         let state = world.state().expect("the state has the types of its schema");
-        table.lock().unwrap().states[chair].push((seat.seat(), state));
+        table.lock().unwrap().states[chair].push((seat.seat() as u32, state));
         if !world.changed().await {
             return;
         }
