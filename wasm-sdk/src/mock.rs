@@ -897,7 +897,14 @@ impl<M: Match> Host<M> {
         if let (Some(tables), Some(root)) = (tables, root_of::<M>()) {
             let clients = seats.iter().filter(|(_, occupant)| occupant.role != Role::Bot);
             let clients: Vec<Seat> = clients.map(|(seat, _)| *seat).collect();
-            tables.end_call(is_due, *now_ms, &clients, &|out| (root.pack)(&self.game, out), log);
+            let mut warn = |line| log.push((Level::Warn, line));
+            tables.end_call(
+                is_due,
+                *now_ms,
+                &clients,
+                &|out| (root.pack)(&self.game, out),
+                &mut warn,
+            );
         }
     }
 

@@ -9,7 +9,6 @@ use rookery_state::wire::Frame;
 use rookery_state::{Mirror, Puts, Replica, Schema, Sight, Viewer};
 use serde_json::Value;
 
-use crate::context::Level;
 use crate::synced::layout::Layout;
 use crate::synced::syncer::{Packed, Syncer};
 use crate::synced::{Packer, Root, RowKey, Seen, Shape};
@@ -58,12 +57,12 @@ impl Tables {
         now_ms: u64,
         seats: &[Seat],
         pack: &dyn Fn(&mut Packer),
-        log: &mut Vec<(Level, String)>,
+        warn: &mut dyn FnMut(String),
     ) {
         let mut puts = Puts::default();
         self.syncer.end_call(is_due, pack, &mut |packed| match packed {
             Packed::Rows(table, rows) => puts.put(table, rows.to_vec()),
-            Packed::Warning(line) => log.push((Level::Warn, line.to_owned())),
+            Packed::Warning(line) => warn(line.to_owned()),
         });
         if puts.is_empty() {
             return;
@@ -72,7 +71,7 @@ impl Tables {
         let step = self
             .owner
             .commit(&puts, inputs, (self.owner.seq() + 1, now_ms), &mut faults);
-        log.extend(faults.iter().map(|fault| (Level::Warn, fault.to_string())));
+        faults.iter().for_each(|fault| warn(fault.to_string()));
         let Some(step) = step else { return };
         self.gateway.follow(&step).expect("a gateway follows the owner's steps");
         self.clients.retain(|seat, _| seats.contains(seat));
