@@ -405,6 +405,16 @@ fn a_repeat_that_is_answered_during_a_stall_is_no_misprediction() {
 }
 
 #[test]
+fn a_frame_leaves_a_request_to_its_answer() {
+    let mut game = Game::new(1, 10, 0);
+    let (seat, call, data) = (game.seat, CallId(1), json!(1).into());
+    game.step(Input::Send { seat, call, data });
+    // A step on channel 1 that shows one more input.
+    let heard = game.session.hear_state(game.now, game.socket, &[0xC1, 8, 50, 1, 0]);
+    assert_eq!(heard.map(|heard| (heard.seat, heard.effects)), Ok((Some(seat), vec![])));
+}
+
+#[test]
 fn the_events_of_a_slow_reader_are_merged() {
     let mut game = Game::new(1, 10, 0);
     game.is_reading = false;

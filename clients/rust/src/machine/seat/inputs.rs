@@ -137,11 +137,14 @@ impl Inputs {
         self.await_answers(wire.now);
     }
 
-    /// A frame shows the effects of the inputs up to `n`.
+    /// A frame shows the effects of the inputs up to `n`. It settles only compact ones: the answer to a request may still say that its input
+    /// has failed.
     pub(super) fn show(&mut self, n: u64, wire: &mut Wire) {
-        // Frames that settle nothing must not put off the repeat of an input that was lost.
-        if self.open.front().is_some_and(|input| input.n <= n) {
-            self.acknowledge(n, wire);
+        let is_shown = |input: &Input| input.n <= n && matches!(input.form, Form::Compact { .. });
+        while let Some(input) = self.open.iter().position(is_shown).and_then(|at| self.open.remove(at)) {
+            self.applied(&input, wire);
+            // Frames that settle nothing must not put off the repeat of an input that was lost.
+            self.await_answers(wire.now);
         }
         while let Some((_, call)) = self.unshown.pop_front_if(|(applied, _)| *applied <= n) {
             wire.done(call);
