@@ -11,7 +11,7 @@ use serde::Deserialize;
 const EDGE: f64 = 4_095.0;
 const TURN_RATE: f64 = 2.2;
 
-#[derive(Deserialize)]
+#[derive(Deserialize, Default)]
 struct Params {
     count: u32,
     every: usize,
@@ -59,7 +59,8 @@ impl Match for Swarm {
     }
 
     fn start(ctx: &mut Context, setup: &Setup) -> Result<Self, Refusal> {
-        let params: Params = setup.params.json()?;
+        // `rookery build` starts a match without parameters, which gives an empty world.
+        let params = setup.params.json::<Option<Params>>()?.unwrap_or_default();
         let mut random = Mulberry32(1);
         let mut state = State::default();
         let table = if params.near { &mut state.nearby } else { &mut state.all };
@@ -115,7 +116,7 @@ impl Match for Swarm {
         } = self;
         let seconds = (49.0 + (random.unit() * 3.0).floor()) / 1_000.0;
         let table = if params.near { &mut state.nearby } else { &mut state.all };
-        for entity in table.values_mut().step_by(params.every) {
+        for entity in table.values_mut().step_by(params.every.max(1)) {
             if random.unit() < 0.01 {
                 entity.hp = 1 + (random.unit() * 100.0) as u8;
             }
