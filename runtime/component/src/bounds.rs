@@ -393,7 +393,7 @@ mod tests {
 
     #[test]
     fn damage_is_no_panic() {
-        let whole = BUNDLED[0].1;
+        let whole = include_bytes!("../../../examples/duel/duel.wasm");
         for cut in [0, 4, 8, whole.len() / 3, whole.len() - 1] {
             assert!(matches!(check(&whole[..cut]), Err(OutOfBounds::Malformed(_)) | Ok(())));
         }
