@@ -81,9 +81,9 @@ impl Mirror {
         self.n
     }
 
-    /// The number of rows in all tables.
-    pub fn row_count(&self) -> usize {
-        self.tables.iter().map(|table| table.order.len()).sum()
+    /// The number of rows in a table.
+    pub fn rows_of(&self, table: usize) -> usize {
+        self.tables.get(table).map_or(0, |table| table.order.len())
     }
 
     /// The whole state; null before the first view.

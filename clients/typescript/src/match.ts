@@ -170,7 +170,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     this.seat = joined.seat;
     this.tickHz = joined.tick_hz;
     this.codec = joined.codec;
-    this.isSynced = !!(joined as { synced?: boolean }).synced;
+    this.isSynced = !!joined.synced;
     this.#seatAll(joined.players);
   }
 

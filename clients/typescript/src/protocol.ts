@@ -245,6 +245,8 @@ export interface Requests {
     token?: string;
     /** The previous session, when reconnecting. Default: none. */
     resume?: Resume;
+    /** 1 asks for synced state in binary frames. Default: 0, with which its rows come as published values. */
+    state?: number;
   };
   /** Returns the node's time, and tests the connection. WebSocket pings are answered too. */
   "session.ping": {
@@ -555,6 +557,8 @@ export interface Answers {
     tick_hz: number;
     /** `true` if the player had this seat already. The match logic's `join` was then not called, and the request's `ctx` and `role` were not used: leave first, or send an input, to change them. Absent for a new seat, and when the match runs on a node of an earlier version. */
     rejoined?: boolean;
+    /** `true` if the module has synced state; absent otherwise. */
+    synced?: boolean;
   };
   /** Answer to `match.leave`. The seat is given up. */
   "match.left": {
@@ -785,6 +789,8 @@ export interface Pushes {
     codec: "json" | "binary";
     /** The tick rate, in calls a second; 0 for a match that does not tick. */
     tick_hz: number;
+    /** `true` if the module has synced state; absent otherwise. */
+    synced: boolean;
   };
   /** Push. The match is over. */
   "match.ended": {

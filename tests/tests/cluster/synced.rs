@@ -22,7 +22,7 @@ export default class {
   state = State.create();
   join(ctx, { seat }) { this.state.hands.set(seat, Hand.create({ card: `card of ${seat}` })); }
   leave(ctx, seat) { this.state.hands.delete(seat); }
-  tick(ctx) { if (this.isNoisy) for (const key of this.state.noise.keys()) this.state.noise.set(key, ctx.random.below(2 ** 31)); }
+  tick({ nowMs }) { if (this.isNoisy) for (const key of this.state.noise.keys()) this.state.noise.set(key, Math.imul(key + 7, nowMs * 7919)); }
   message(ctx, seat, { to, set, rows, isNoisy }) {
     const hand = this.state.hands.get(seat);
     hand.moves += 1;

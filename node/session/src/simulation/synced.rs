@@ -206,7 +206,8 @@ impl Player {
                     false => self.published.insert(key, message["data"].clone()),
                 };
             }
-            "match.ack" | "match.waiting" | "match.ended" => {}
+            "match.ended" => self.seat = None,
+            "match.ack" | "match.waiting" => {}
             _ => panic!("unexpected {message}"),
         }
     }
@@ -583,8 +584,8 @@ fn a_version_without_state_takes_the_rows_away() {
 fn a_client_that_is_behind_gets_the_last_state_before_the_end() {
     let mut game = Game::new(4, &versions().ticking[0]);
     (0..100).for_each(|_| game.step(true));
-    game.players[0].stalled_until_ms = 4_500;
-    (0..300).for_each(|_| game.step(true));
+    game.players[0].stalled_until_ms = 9_500;
+    (0..800).for_each(|_| game.step(true));
     game.room.end(game.now_ms, EndReason::Operator, &mut Vec::new());
     (0..100).for_each(|_| game.step(false));
     assert_eq!(

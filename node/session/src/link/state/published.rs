@@ -1,7 +1,7 @@
 //! Synced state for a client that has not asked for it: the rows that its seat sees, as published values with JSON text. The gateway decodes
 //! the seat's frames as a client would, so the same rules decide what it gets.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rookery_protocol::MatchId;
@@ -35,29 +35,33 @@ impl PublishedRows {
         replica: &Replica,
         frame: &[u8],
     ) -> usize {
-        let mut rows: BTreeMap<Arc<str>, Option<String>> = BTreeMap::new();
-        if (self.mirror.take_if(|mirror| mirror.schema() != replica.schema())).is_some() {
-            rows.extend(self.keys.iter().map(|key| (Arc::clone(key), None)));
-        }
+        let of_other_schema = self.mirror.take_if(|mirror| mirror.schema() != replica.schema());
+        let mut outdated = of_other_schema.map(|_| self.keys.clone()).unwrap_or_default();
         let mirror = self
             .mirror
             .get_or_insert_with(|| Mirror::new(Arc::clone(replica.schema())));
         let frame = Frame::read(frame).ok();
         let changes = frame.and_then(|frame| mirror.apply(frame.kind?, frame.body).ok());
         let read = match frame.and_then(|frame| frame.kind) {
-            Some(Kind::View) => mirror.row_count(),
+            Some(Kind::View) => (0..mirror.schema().tables().len())
+                .map(|table| mirror.rows_of(table))
+                .sum(),
             _ => changes.as_ref().map_or(0, Vec::len),
         };
-        let touched: BTreeSet<_> = (changes.iter().flatten())
-            .filter_map(|change| top_level_row(mirror, change))
+        let touched = (changes.iter().flatten()).filter_map(|change| top_level_row(mirror, change));
+        // Small tables come first, so that the limit leaves out rows of the largest.
+        let touched: BTreeSet<_> = touched
+            .map(|(table, keys)| (mirror.rows_of(table), table, keys))
             .collect();
-        rows.extend(
-            touched
-                .into_iter()
-                .filter_map(|(table, key)| value_of(mirror, table, key)),
-        );
-        let (removed, others): (Vec<_>, Vec<_>) = rows.into_iter().partition(|(_, json)| json.is_none());
-        for (key, json) in removed.into_iter().chain(others) {
+        let values = touched
+            .into_iter()
+            .filter_map(|(_, table, keys)| value_of(mirror, table, keys));
+        let (removed, present): (Vec<_>, Vec<_>) = values.partition(|(_, json)| json.is_none());
+        for (key, _) in &present {
+            outdated.remove(key);
+        }
+        let outdated = outdated.into_iter().map(|key| (key, None));
+        for (key, json) in outdated.chain(removed).chain(present) {
             if json.is_some() && self.keys.len() < ROWS_MAX {
                 self.keys.insert(Arc::clone(&key));
             }
