@@ -128,7 +128,7 @@ export class MockHost<M extends object, V = unknown> {
     return this.#node.published.get(`${seat} ${key}`) as StateOf<TypesOf<M>>[K] | undefined;
   }
 
-  /** What a seat's client has of the synced state, as of the last sync: in a match with ticks, `advance` to the next one first. */
+  /** A seat's copy of the synced state, as of the last sync: in a match with ticks, `advance` to the next one first. */
   view(seat: Seat): V {
     if (!this.#node.seats.has(seat)) throw new Error(`nobody has seat ${seat}`);
     return this.#sightOf(seat).view() as V;

@@ -31,7 +31,7 @@ export class Recorder implements Host {
   nowMs = 0;
   /** None without a schema. */
   replica: Replica | undefined;
-  /** What the sender of the current input was showing. */
+  /** The match time that the sender of the current input was showing. */
   seenAtMs: number | undefined;
   private lastSeat = 0;
 

@@ -9,7 +9,7 @@ export type Rule =
   { see: "owner" | "group"; field: string | undefined } | { see: "near"; x: string; y: string; radius: number; max?: number };
 export type Row = Record<string, unknown>;
 
-/** What a type is made of. Each kind has only some of these. */
+/** The parts of a type. Each kind has only some of these. */
 export interface Parts {
   kind: Scalar | "struct" | "list" | "map" | "local";
   isOptional?: boolean;

@@ -20,7 +20,7 @@ export class Synced {
   isDue = false;
   /** None until the match has started or loaded. */
   private game: { state?: unknown } | undefined;
-  /** What the last sync found in the field. */
+  /** The value that the last sync found in the field. */
   private state: unknown;
   /** Asked of the node once a call. */
   private seenAtMs: number | undefined;

@@ -22,7 +22,7 @@ pub struct Change {
     pub kind: ChangeKind,
 }
 
-/// What became of a row. `before` has its own fields, without its children.
+/// The kind of a row's change. `before` has its own fields, without its children.
 #[derive(Debug, Clone, PartialEq)]
 pub enum ChangeKind {
     Added,

@@ -37,7 +37,7 @@ pub enum StepError {
     Damaged(#[from] Damaged),
 }
 
-/// What one table holds.
+/// The size of one table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableSize {
     pub name: String,

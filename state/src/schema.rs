@@ -98,7 +98,7 @@ impl TableSchema {
     }
 }
 
-/// What identifies a row among the children of its parent.
+/// The kind of key that identifies a row among the children of its parent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum KeyKind {

@@ -90,7 +90,7 @@ export class Session implements SeatHost {
   #status: string | undefined;
   #tickets = new Set<string>();
   #openAgainAt = NEVER;
-  /** What the session says it can read. */
+  /** The abilities that the session states when it opens. */
   #abilities: { state?: 1 } = {};
 
   constructor(places: Places, seed: number) {

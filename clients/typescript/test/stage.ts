@@ -75,7 +75,7 @@ export class Stage<S = Race> {
   readonly applied: unknown[] = [];
   /** The counts in all compact frames. */
   readonly confirmed: number[] = [];
-  /** What the bundles threw without anybody catching it, and the codes of `game.on("error")`. */
+  /** The uncaught errors of the bundles, and the codes of `game.on("error")`. */
   readonly uncaught: unknown[] = [];
   readonly errors: string[] = [];
   game!: Rookery;

@@ -51,7 +51,6 @@ const PLAYGROUND: &[File] = files! {
     "/dev/player.js", "text/javascript; charset=utf-8", "dev/player.js";
     "/dev/payload.js", "text/javascript; charset=utf-8", "dev/payload.js";
     "/dev/client.js", "text/javascript; charset=utf-8", "client.js";
-    "/dev/state.js", "text/javascript; charset=utf-8", "state.js";
     "/dev/elements.js", "text/javascript; charset=utf-8", "app/elements.js";
 };
 

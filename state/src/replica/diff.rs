@@ -27,7 +27,7 @@ pub(super) struct Differ {
     last_step_bytes: usize,
 }
 
-/// What the last diffs of one table have left.
+/// The hints and faults from the last diffs of one table.
 #[derive(Debug, Clone, Default)]
 struct Memory {
     /// The slots of the rows, in the order in which they were put.
@@ -48,7 +48,7 @@ impl Memory {
     }
 }
 
-/// What the tables that are put may still take of the limits.
+/// The rows and bytes that the tables that are put may still take.
 struct Room {
     rows: usize,
     bytes: usize,

@@ -42,7 +42,7 @@ struct TableSight {
     visited: usize,
 }
 
-/// What the last looks found of the row in a slot.
+/// The results of the last looks for the row in one slot.
 #[derive(Debug, Clone, Copy, Default)]
 struct Mark {
     /// The last look whose client had the row, and the last that found it visible.
@@ -52,7 +52,7 @@ struct Mark {
     place: u32,
 }
 
-/// What a seat sees with, by the table of viewers.
+/// A seat's position, reach and rights, by the table of viewers.
 pub(super) struct Eye {
     /// The seat itself, or the one that it follows.
     seat: Key,

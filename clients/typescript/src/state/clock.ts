@@ -19,7 +19,7 @@ const SLEW_MAX = 0.1;
 
 export class Clock {
   #arrivals: Arrival[] = [];
-  /** What the time to show should differ from the local time by. */
+  /** The wanted offset of the time shown from the local time. */
   #offset = 0;
   #newest = 0;
   #shown = Number.NEGATIVE_INFINITY;

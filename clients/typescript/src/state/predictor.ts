@@ -5,7 +5,7 @@ import type { SeatInput } from "../port.js";
 import { distance, type Field, moved, type Path, roundField, type Table } from "./schema.js";
 import { assignStructs, isSame, isStruct, readPath, type Struct, snapshot, writePath } from "./values.js";
 
-/** What `world.predict` returns. */
+/** A predicted row, from `world.predict`. */
 export interface Prediction<Row, Input = unknown> {
   /** The row after all inputs so far, rounded as the server will. It is undefined while the state has no such row. */
   readonly row: Row | undefined;
@@ -19,7 +19,7 @@ export interface Prediction<Row, Input = unknown> {
   stop(): void;
 }
 
-/** What a predictor asks of its world. */
+/** The calls that a predictor makes on its world. */
 export interface PredictorHost {
   /** Returns the server's row, and the last input that it shows. */
   truth(): { row: Struct; table: Table; n: number } | undefined;

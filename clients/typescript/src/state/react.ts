@@ -8,7 +8,7 @@ import type { AnyState, Key, KeyOf, NameOf, RowOf, Schema } from "./types.js";
 import { readPath, snapshot } from "./values.js";
 import type { World } from "./world.js";
 
-/** What `useWorld` returns. Both fields are undefined until the first view. */
+/** The result of `useWorld`. Both fields are undefined until the first view. */
 export interface WorldResult<V, Input> {
   world: World<V, Input> | undefined;
   error: Error | undefined;

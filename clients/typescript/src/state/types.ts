@@ -24,7 +24,7 @@ export interface TableHandlers<Row, K = Key> {
   remove?(row: Row, key: K, parents: Key[]): void;
 }
 
-/** What a match's frames have cost since their last schema. */
+/** The number and size of a match's frames since their last schema. */
 export interface Traffic {
   frames: number;
   bytes: number;

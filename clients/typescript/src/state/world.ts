@@ -76,7 +76,7 @@ export class World<V, Input = unknown> {
     return "World";
   }
 
-  /** What the seat sees, as of the newest frame. Its objects are changed in place: read them, and do not write to them. */
+  /** The state that the seat sees, as of the newest frame. Its objects are changed in place: read them, and do not write to them. */
   get state(): V {
     return this.#tree.root as V;
   }
@@ -86,7 +86,7 @@ export class World<V, Input = unknown> {
     return this.#mirror.layout?.json as SchemaJson;
   }
 
-  /** What the frames have cost since the last join, resume or change of the schema. */
+  /** The number and size of the frames since the last join, resume or change of the schema. */
   get traffic(): Traffic {
     const { copy, bytes } = this.#channel as Channel;
     const tables = new Map<string, number>();

@@ -754,7 +754,7 @@ struct Input {
     in_frame: Option<InFrame>,
 }
 
-/// What an input has that came in a frame of synced state.
+/// The further fields of an input that came in a frame of synced state.
 #[derive(Clone, Copy)]
 struct InFrame {
     seen_ms: Option<u64>,

@@ -40,7 +40,7 @@ pub(super) struct LocalSeat<L> {
     pub(super) is_unserved: bool,
     /// The session has asked to leave.
     pub(super) is_leaving: bool,
-    /// What the client has of the synced state; none before its first view, and after a reset.
+    /// The client's progress in the synced state; none before its first view, and after a reset.
     pub(super) feed: Option<Box<Feed>>,
 }
 

@@ -164,8 +164,9 @@ async fn a_matchs_line_is_written_once_and_under_its_epoch_only(place: &Place) {
     assert_eq!((repeat.number, repeat.at_ms, repeat.is_repeat), (1, first.at_ms, true));
     assert_eq!(store.append_line(effect(1, 2)).await.unwrap(), Err(Fenced));
     let twice = futures_util::future::join(store.append_line(effect(1, 1)), store.append_line(effect(2, 1))).await;
-    assert_eq!(twice.0.unwrap().unwrap().number, 2);
-    assert_eq!(twice.1.unwrap().unwrap().number, 3);
+    let mut numbers = [twice.0, twice.1].map(|appended| appended.unwrap().unwrap().number);
+    numbers.sort_unstable();
+    assert_eq!(numbers, [2, 3]);
     assert_eq!(store.view_channel("match:it", 0, 10).await.unwrap().last, 3);
 }
 

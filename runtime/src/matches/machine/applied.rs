@@ -23,7 +23,7 @@ pub struct Applied {
     /// The change of the synced state.
     pub step: Option<Step>,
     /// The checksum of the tables that were put. The step's encoding is not covered, so that it can change.
-    pub(super) put: Checksum,
+    pub put: Checksum,
     /// New entries of the outbox.
     pub effects: Vec<(EffectId, Effect)>,
     /// Events to apply next, in this order and before other events of this match. Only answers ("busy") may wait for

@@ -15,7 +15,7 @@ const match = await findMatch(game);
 const world = await sync(match, State);
 // The player's own ship answers at once: each input moves it here, as it will in the match.
 const me = world.predict("ships", match.seat, fly, { hz: STEP_HZ });
-/** What is on the screen: the own ship as predicted, and the others a moment ago, between two ticks. */
+/** The scene on the screen: the own ship as predicted, and the others a moment ago, between two ticks. */
 let scene = world.at();
 
 /** The player's own beam is drawn at once too. The match will decide what it has hit. */

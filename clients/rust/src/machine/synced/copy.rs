@@ -28,7 +28,7 @@ pub struct Ticket(u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Subscription(u64);
 
-/// What one seat sees of its match's synced state, as JSON values. It takes the frames that [`Session::hear_state`](super::super::Session::hear_state)
+/// One seat's copy of its match's synced state, as JSON values. It takes the frames that [`Session::hear_state`](super::super::Session::hear_state)
 /// assigns to the seat.
 #[derive(Debug, Default)]
 pub struct SyncedCopy {

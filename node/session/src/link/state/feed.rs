@@ -1,4 +1,4 @@
-//! What one seat's client has of the synced state, and whether it may get more now.
+//! Sends one seat's client its frames of the synced state, and says when it has to wait.
 
 use bytes::Bytes;
 use rookery_protocol::client::PayloadCodec;
