@@ -37,8 +37,8 @@ async fn enter(node: &NodeProcess, client: &Client) -> String {
 }
 
 async fn carries_the_coin(client: &Client) {
-    let shows_it = |push: &Value| push["key"] == "view" && push["data"]["carried"][0]["id"] == "coin";
-    client.push_where("a view with the coin", shows_it).await;
+    let shows_it = |push: &Value| push["data"]["carried"][0] == "coin";
+    client.push_where("a row with the coin", shows_it).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -272,7 +272,6 @@ async fn nonsense_ends_no_match_and_a_client_that_stops_reading_gets_a_catch_up(
     let id = create_on(&cluster, "table", 0).await;
     let mut ana = Player::join(&cluster, 0, Encoding::Json, &id).await;
     let mut ben = Player::join(&cluster, 0, Encoding::Json, &id).await;
-    let dealer = seated(&cluster, 0, &id).await;
     ana.send(json!({"rows": 10_000, "isNoisy": true})).await;
     let sent = async || cluster.ops(0).metric("rookery_state_bytes_total").await.unwrap();
     eventually("nothing more is sent", async || {
@@ -281,10 +280,10 @@ async fn nonsense_ends_no_match_and_a_client_that_stops_reading_gets_a_catch_up(
         before > 600_000.0 && sent().await == before
     })
     .await;
-    dealer
-        .ask("match.send", json!({"match": id, "data": {}}))
+    Player::join(&cluster, 0, Encoding::Json, &id)
         .await
-        .unwrap();
+        .play(json!({}))
+        .await;
     // A number above that of the frames confirms all, also those that still wait to be read.
     ana.received = u32::MAX.into();
     ana.send_frame(None).await;
