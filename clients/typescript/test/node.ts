@@ -50,6 +50,15 @@ export class RealNode {
     return found.owner;
   }
 
+  /** Waits until it has heard that this other node is ready. Before that its clients are not told of it. */
+  async knows(other: RealNode): Promise<void> {
+    for (;;) {
+      const { nodes } = await (await fetch(`${this.ops}/v1/cluster`)).json();
+      if (nodes.some(({ name, state }: { name: string; state: string }) => name === other.name && state === "ready")) return;
+      await new Promise((resolve) => setTimeout(resolve, 50));
+    }
+  }
+
   kill(signal: NodeJS.Signals = "SIGKILL"): void {
     this.process.kill(signal);
   }

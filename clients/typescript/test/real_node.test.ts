@@ -199,6 +199,7 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
       for (const end of ends) end.destroy();
       way.close();
     });
+    await silent.knows(node);
     const maker = client(node.url, "json");
     await maker.guest("Mia");
     let id = await maker.create("echo");
