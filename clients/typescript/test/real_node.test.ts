@@ -49,6 +49,7 @@ describe("with a real node", { skip: BINARY ? false : "ROOKERY_BIN does not name
   before(async () => {
     node = await RealNode.start(BINARY, folder, "one");
     other = await RealNode.start(BINARY, folder, "two", node);
+    await Promise.all([node.knows(other), other.knows(node)]);
     node.publish(BINARY);
   });
   after(() => {

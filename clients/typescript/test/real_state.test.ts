@@ -58,6 +58,7 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
     const first = await RealNode.start(BINARY, folder, "one");
     nodes.push(first);
     nodes.push(await RealNode.start(BINARY, folder, "two", first));
+    await Promise.all([first.knows(nodes[1] as RealNode), nodes[1]?.knows(first)]);
     writeFileSync(join(folder, "match.js"), SCRIPT);
     first.publish(BINARY, join(folder, "match.js"));
   });
