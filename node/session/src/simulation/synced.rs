@@ -504,8 +504,9 @@ impl Game {
             let seat = player.seat.unwrap();
             assert_eq!(state.input_of(seat), Some(INPUTS));
             assert_eq!(player.state(), without_empty_tables(state.view(seat)), "seat {seat}");
+            // Not asked of a link without seats: a new owner has no stream to answer it on, so it waits for its timeouts.
+            assert!(!self.gateways[player.gateway].link.needs_wake());
         }
-        assert!(self.gateways.iter().all(|gateway| !gateway.link.needs_wake()));
     }
 }
 
