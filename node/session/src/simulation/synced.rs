@@ -454,6 +454,8 @@ impl Game {
                     .iter()
                     .find(|next| next.digest() != self.room.game().module().digest());
                 self.with_room(|room, now_ms, out| room.upgrade(now_ms, next.unwrap(), out).unwrap());
+                // The planned failures would have the room rest for a rollback, which nothing here carries out.
+                self.room.keep_version(now_ms);
             }
             _ => {}
         }
