@@ -1,5 +1,7 @@
-//! What a client makes of one seat's synced state: the newest rows (`copy`), events of tables (`events`), the moment that is drawn (`clock`,
-//! `past`) and a row that is ahead of the server (`predictor`). The rules are those of `clients/typescript/src/state`.
+//! The synced state of one match, as this client holds it.
+//!
+//! `copy` keeps the newest rows and `events` reports their changes. `clock` and `past` interpolate, and `predictor` predicts the
+//! player's own row. The rules are those of `clients/typescript/src/state`.
 
 mod clock;
 mod copy;
