@@ -3,6 +3,20 @@ rule_files:
   - alerts.yml
 evaluation_interval: 10s
 tests:
+  - interval: 15s
+    input_series:
+      - series: 'rookery_jobs_failed{job="rookery",instance="a"}'
+        values: "3x60"
+      - series: 'rookery_jobs_failed{job="rookery",instance="b"}'
+        values: "3x60"
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: RookeryJobsFailed
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery}
+            exp_annotations:
+              summary: "3 jobs or webhooks have failed"
+              action: "`rookery job list --failed` says why. Mend the cause, then `rookery job retry --all`; they are deleted after jobs.keep_failed."
   - name: a healthy cluster is silent
     interval: 10s
     input_series:

@@ -215,6 +215,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is full: connections of players are refused"
           action: "Add a node, or raise limits.connections. Is rookery_connections_max lower than that, raise the hard limit of open files."
+      - alert: RookeryJobsFailed
+        expr: max by (job) (rookery_jobs_failed) > 0
+        for: 1m
+        labels:
+          severity: warn
+        annotations:
+          summary: "{{ $value }} jobs or webhooks have failed"
+          action: "`rookery job list --failed` says why. Mend the cause, then `rookery job retry --all`; they are deleted after jobs.keep_failed."
+      - alert: RookeryJobsLate
+        expr: max by (job) (rookery_jobs_late_seconds) > 60
+        for: 5m
+        labels:
+          severity: warn
+        annotations:
+          summary: "jobs or webhooks begin {{ $value }} s late"
+          action: "`rookery job list --waiting` shows for which function or endpoint. Does it answer? If it is only slow, raise its at_once."
       - alert: RookeryDiscoveryFails
         expr: sum by (job, source) (rate(rookery_discovery_failures_total[10m])) > 0.05
         for: 15m

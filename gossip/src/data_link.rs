@@ -1,5 +1,6 @@
 //! Data links: the ordered messages between this node and one life of another node. A link has a bounded queue for each channel, and at most
-//! one data connection, which is dialled when there is something to send and has one long-lived stream for each channel and direction.
+//! one data connection, which is dialled when there is something to send and has one long-lived stream for each channel and direction. One
+//! task writes them all (`together.rs`).
 //!
 //! The invariants:
 //! - A message is written to one connection only, so it is never doubled. What was written when a connection broke may be lost, and
@@ -12,6 +13,7 @@
 //! from there.
 
 mod choice;
+mod together;
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -28,6 +30,7 @@ use tokio_util::task::TaskTracker;
 use tracing::debug;
 
 use self::choice::Choice;
+use self::together::write_together;
 use crate::broadcast::read_broadcast;
 use crate::collision::Begun;
 use crate::control::Control;
@@ -352,41 +355,36 @@ impl DataLink {
         let served = out.writer.is_some();
         drop(out);
         if !served {
-            self.begin_writing(channel);
+            self.connect();
         } else if was_empty {
             self.channel(channel).ready.notify_one();
         }
         Ok(())
     }
 
-    /// Sees to it that a channel with something to send has a writer, or that a connection is dialled.
-    fn begin_writing(self: &Arc<Self>, channel: Channel) {
+    /// Has a connection dialled, unless one is just being taken into use: its writers will find what is queued.
+    fn connect(self: &Arc<Self>) {
         let mut state = self.state();
-        if state.over {
-            return;
-        }
-        match &state.current {
-            Some(connection) => {
-                let mut out = self.out(channel);
-                if out.writer.is_none() {
-                    let number = state.choice.number();
-                    out.writer = Some(number);
-                    drop(out);
-                    self.spawn_writer(channel, number, connection.clone());
-                }
-            }
-            // A connection is just being taken into use, which starts a writer for every queue with messages.
-            None if state.choice.is_connected() => {}
-            None => self.begin_dial(&mut state),
+        if !state.choice.is_connected() {
+            self.begin_dial(&mut state);
         }
     }
 
-    fn spawn_writer(self: &Arc<Self>, channel: Channel, number: u64, connection: Connection) {
+    fn spawn_writers(self: &Arc<Self>, number: u64, connection: Connection) {
         let link = self.clone();
         let write = async move {
-            if let Err(error) = link.write(channel, number, &connection).await {
-                // The connection is broken: the task that reads it reports what is lost.
-                debug!(peer = %link.identity.peer, %error, "a channel's stream broke");
+            let (link, connection) = (&link, &connection);
+            let writers = Self::every_channel().map(|channel| async move {
+                if let Err(error) = link.write(channel, number, connection).await {
+                    // The connection is broken: the task that reads it reports what is lost.
+                    debug!(peer = %link.identity.peer, %error, "a channel's stream broke");
+                }
+            });
+            tokio::select! {
+                biased;
+                () = write_together(writers) => {}
+                // Otherwise the writers of idle channels would outlive their connection.
+                _ = connection.closed() => {}
             }
         };
         self.context.tracker.spawn_on(write, &self.context.runtime);
@@ -481,14 +479,9 @@ impl DataLink {
         }
         let lost = self.take_lost();
         for channel in Self::every_channel() {
-            let mut out = self.out(channel);
-            out.writer = None;
-            if !out.queue.is_empty() {
-                out.writer = Some(number);
-                drop(out);
-                self.spawn_writer(channel, number, established.connection.clone());
-            }
+            self.out(channel).writer = Some(number);
         }
+        self.spawn_writers(number, established.connection.clone());
         drop(state);
         match replaced {
             Some(replaced) => {
@@ -606,6 +599,14 @@ impl DataLink {
         number: u64,
         connection: &Connection,
     ) -> Result<(), quinn::WriteError> {
+        // Most channels of most links are never used, and get no stream.
+        loop {
+            match self.outbox_of(channel, number).map(|out| out.queue.is_empty()) {
+                Some(true) => self.channel(channel).ready.notified().await,
+                Some(false) => break,
+                None => return Ok(()),
+            }
+        }
         let mut stream = connection.open_uni().await?;
         stream.write_all(&[TAG_CHANNEL, channel.index()]).await?;
         let mut encoder = Encoder::default();
@@ -617,13 +618,7 @@ impl DataLink {
                     }
                     stream.write_all_chunks(&mut encoder.take()).await?;
                 }
-                Batch::None => {
-                    tokio::select! {
-                        () = self.channel(channel).ready.notified() => {}
-                        // Otherwise the writer of an idle channel would outlive its connection.
-                        _ = connection.closed() => return Ok(()),
-                    }
-                }
+                Batch::None => self.channel(channel).ready.notified().await,
                 Batch::Finished => {
                     let _ = stream.finish();
                     let _ = stream.stopped().await;
@@ -635,14 +630,22 @@ impl DataLink {
         }
     }
 
-    fn take_batch(&self, channel: Channel, number: u64, encoder: &mut Encoder) -> Batch {
-        let mut out = self.out(channel);
+    /// The channel's outbox, if the connection with this number still serves it.
+    fn outbox_of(&self, channel: Channel, number: u64) -> Option<MutexGuard<'_, Outbox>> {
+        let out = self.out(channel);
         if out.writer != Some(number) {
             // A writer may have been woken in the place of its successor.
             drop(out);
             self.channel(channel).ready.notify_one();
-            return Batch::NotOurs;
+            return None;
         }
+        Some(out)
+    }
+
+    fn take_batch(&self, channel: Channel, number: u64, encoder: &mut Encoder) -> Batch {
+        let Some(mut out) = self.outbox_of(channel, number) else {
+            return Batch::NotOurs;
+        };
         let (mut bytes, mut count) = (0, 0);
         while bytes < BATCH_BYTES {
             let Some(message) = out.queue.pop_front() else {

@@ -1,10 +1,14 @@
 //! What a node's mesh hears and speaks through: a bound UDP socket, or, under the feature `sim`, a socket of a simulated network.
 
+mod socket;
+
 use std::net::UdpSocket;
 use std::sync::Arc;
 use std::{fmt, io};
 
-use quinn::{AsyncUdpSocket, Runtime, TokioRuntime};
+use quinn::AsyncUdpSocket;
+
+use self::socket::Socket;
 
 /// What the kernel is asked to keep of a burst; it may grant less.
 const SOCKET_BUFFER: usize = 4 << 20;
@@ -31,7 +35,7 @@ impl Listen {
             Source::Udp(socket) => {
                 socket.set_nonblocking(true)?;
                 grow_buffers(&socket);
-                TokioRuntime.wrap_udp_socket(socket)
+                Ok(Arc::new(Socket::new(socket)?))
             }
             #[cfg(feature = "sim")]
             Source::Abstract(socket) => Ok(socket),

@@ -5,6 +5,7 @@
 //! the operator's authority that names it. The dialler knows this only when the acceptor has sent a frame: in TLS 1.3 a dial succeeds
 //! before the acceptor has seen the dialler's certificate, so success alone proves nothing.
 
+mod acknowledgements;
 pub(crate) mod hello;
 pub(crate) mod name;
 pub(crate) mod tls;
@@ -662,6 +663,7 @@ fn transport_config(kind: Kind) -> TransportConfig {
         .stream_receive_window(VarInt::from_u32(STREAM_WINDOW))
         .receive_window(VarInt::from_u32(RECEIVE_WINDOW))
         .send_window(SEND_WINDOW);
+    acknowledgements::ride_along(&mut config);
     config
 }
 

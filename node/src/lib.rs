@@ -1,9 +1,10 @@
 //! The Rookery server as a library. The `rookery` binary is a command line around it. ARCHITECTURE.md is the map.
 //!
 //! The code is in the crates beside this file's directory, and this one gives it its public paths. From the ground up: [`base`],
-//! [`cluster`], [`hosting`], [`players`], [`services`], [`admin`], [`node`], [`tools`].
+//! [`cluster`], [`hosting`], [`players`], [`backend`], [`services`], [`admin`], [`node`], [`tools`].
 
 pub use rookery_admin as admin;
+pub use rookery_backend as backend;
 pub use rookery_cluster as cluster;
 pub use rookery_hosting as hosting;
 pub use rookery_server as node;

@@ -57,7 +57,7 @@ error_codes! {
     Unauthenticated = "unauthenticated",
     /// The player is not allowed to do this. For example: the module does not allow `match.create` or `match.quick`, a
     /// module's storage is read-only for players, only the party's leader may do it, or a newer connection of the
-    /// player has the seat.
+    /// player has the seat. If one of the game's gates refused, `details.reason` has its explanation.
     ///
     /// Do not retry.
     Forbidden = "forbidden",
@@ -141,7 +141,7 @@ error_codes! {
     ///
     /// End the matches, or publish a newer version.
     ModuleInUse = "module.in_use",
-    /// The name belongs to a live match (`details.match` is its id) or to an account.
+    /// The name belongs to a live match (`details.match` is its id), to an account, or to a group.
     ///
     /// Join that match, or choose another name.
     NameTaken = "name.taken",
@@ -170,9 +170,9 @@ error_codes! {
     ///
     /// Fix the name.
     ChannelInvalid = "channel.invalid",
-    /// Only players with a seat in the match may use its channel.
+    /// Only players with a seat in a match, or members of a group, may use its channel.
     ///
-    /// Join the match first.
+    /// Join the match or the group first.
     ChannelForbidden = "channel.forbidden",
     /// The session has joined `limits.channels_per_session` channels.
     ///
@@ -203,6 +203,42 @@ error_codes! {
     ///
     /// Check the name with `rookery status`.
     NodeNotFound = "node.not_found",
+    /// The module has no function of this name that the caller may call.
+    ///
+    /// Check the name against the module's `functions`.
+    FunctionNotFound = "function.not_found",
+    /// The function refused the call, and nothing was written. `details.reason` has its explanation.
+    ///
+    /// Show the reason to the player, or change the request.
+    FunctionRefused = "function.refused",
+    /// The function threw an error or exceeded a limit, and nothing was written.
+    ///
+    /// Report it to the module's author.
+    FunctionFailed = "function.failed",
+    /// The module declares no leaderboard of this name.
+    ///
+    /// Check the name against the module's `leaderboards`.
+    LeaderboardNotFound = "leaderboard.not_found",
+    /// No player has this id.
+    ///
+    /// Check the id.
+    PlayerNotFound = "player.not_found",
+    /// No group has this id. A group may have been dissolved.
+    ///
+    /// Look for another group with `group.list`.
+    GroupNotFound = "group.not_found",
+    /// A limit on friends, invitations, blocks, groups or a group's members is reached.
+    ///
+    /// Remove some first, or choose another group.
+    RelationFull = "relation.full",
+    /// Account calls only: the node has no sign-in provider of this name. `details.providers` has the names of those that it has.
+    ///
+    /// Check the name against the node's configuration.
+    ProviderUnknown = "provider.unknown",
+    /// Account calls only: nothing was linked or unlinked, and `details.reason` says why.
+    ///
+    /// Tell the player, who may sign in to the other account instead.
+    AccountConflict = "account.conflict",
 }
 
 impl ErrorCode {

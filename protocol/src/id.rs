@@ -115,6 +115,11 @@ ulid_id!(
     PartyId,
     "party"
 );
+ulid_id!(
+    /// A lasting group of players, such as a clan.
+    GroupId,
+    "group"
+);
 
 /// A player's place in one match; small, and never reused within it.
 pub type Seat = u32;

@@ -8,7 +8,9 @@ pub mod error;
 pub mod id;
 pub mod output;
 pub mod peer;
+#[cfg(feature = "schema")]
+mod schema;
 pub mod version;
 
 pub use error::ErrorCode;
-pub use id::{Digest, MatchId, NodeLife, NodeName, PartyId, PlayerId, Seat, SessionId, TicketId};
+pub use id::{Digest, GroupId, MatchId, NodeLife, NodeName, PartyId, PlayerId, Seat, SessionId, TicketId};

@@ -8,9 +8,11 @@
 //! breaks a rolling upgrade. Fields and variants may be added, and unknown fields are skipped. A message that does not decode is dropped and
 //! counted. A field called `target` is a match's id, as on the wire.
 
+pub mod backfill;
 mod chat;
 pub mod insight;
 mod mail;
+pub mod players;
 pub mod replication;
 
 use std::sync::Arc;
@@ -26,7 +28,7 @@ pub use self::mail::{MailBody, MailMessage, MailWord, Receipt, TransferredPlayer
 use crate::client::{ChatLine, JoinRole, ListedMatch, Payload, PayloadCodec, PlayerInfo, Role};
 use crate::error::Refusal;
 use crate::output::{Attachment, Output, PublishedValue};
-use crate::{Digest, MatchId, NodeLife, NodeName, PlayerId, Seat, SessionId};
+use crate::{Digest, GroupId, MatchId, NodeLife, NodeName, PlayerId, Seat, SessionId};
 
 /// Bytes that are no message of this protocol.
 #[derive(Debug, thiserror::Error)]
@@ -402,6 +404,12 @@ pub enum PeerRequest {
         player: PlayerId,
         reason: String,
     },
+    /// The sessions of a player on the receiver.
+    Sessions { player: PlayerId },
+    /// End the sessions of a player on the receiver. Answered with those that there were.
+    Disconnect { player: PlayerId, reason: String },
+    /// A player was banned, unbanned or erased. A node that misses this reads it from the store within seconds.
+    Access(players::PlayerAccess),
     /// Drain: move everything away and leave the cluster within this time.
     Drain { deadline_ms: u64 },
     /// Lines of a `dm:` channel whose players may be connected to the receiver. Answered when the lines are queued for them. May be repeated.
@@ -436,6 +444,10 @@ pub enum PeerRequest {
     Profile { target: MatchId, for_ms: u64 },
     /// The synced state of a match that the receiver runs.
     State { target: MatchId },
+    /// The matches of a module on the receiver that ask for players, in the order of their ids, after this one and then from the start.
+    Vacancies { module: String, after: Option<MatchId> },
+    /// Reserve seats in a match that the receiver runs. Answered when its backup knows of them.
+    Reserve(backfill::Reservation),
 }
 
 /// The answer to [`PeerRequest::Holdings`].
@@ -447,6 +459,7 @@ pub struct Holdings {
     /// How many of its matches have their backup on each other node.
     pub backups: Vec<(NodeName, u64)>,
     pub zone: Option<String>,
+    pub region: Option<String>,
     /// Whether it takes more matches and copies.
     pub has_room: bool,
     /// Whether it takes players.
@@ -574,6 +587,8 @@ pub enum PeerAnswer {
     Profile(insight::MatchProfile),
     /// None for a match without synced state.
     State(Option<insight::HeldState>),
+    Vacancies(Vec<backfill::Vacancy>),
+    Sessions(Vec<players::PlayerSession>),
 }
 
 /// Whether a player has a seat in a match, as its owner knows.
@@ -651,6 +666,7 @@ pub struct NodeSummary {
 
 /// The matches of one module on one node that have something in common.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AffectedMatches {
     pub module: String,
     pub count: u64,
@@ -725,6 +741,7 @@ pub struct MatchView {
 
 /// What became of the last upgrade of a match.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LastUpgrade {
     pub from: Digest,
     pub to: Digest,
@@ -738,6 +755,7 @@ pub struct LastUpgrade {
 
 /// Whether a match has kept the version that it was upgraded to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum UpgradeState {
     /// The match would still return to the old version if the new one failed.
@@ -751,6 +769,7 @@ pub enum UpgradeState {
 
 /// A failed call of the match logic, for its author.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct MatchFailure {
     /// The number of the event, and its match time.
     pub event: u64,
@@ -775,6 +794,7 @@ pub struct MatchFailure {
 
 /// What a match uses of its limits.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct MatchUsage {
     /// Events so far, over all incarnations.
     pub events: u64,
@@ -784,6 +804,7 @@ pub struct MatchUsage {
 /// One limit and its use. Budgets whose names begin with `call_` are of single calls: the most that one call has used since the match runs on its
 /// node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Budget {
     pub name: String,
     pub used: u64,
@@ -813,4 +834,16 @@ pub struct ContentNews {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlayersNews {
     pub players: Vec<PlayerId>,
+}
+
+/// The inboxes of these players changed in the database: the nodes that have their sessions should read them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SocialNews {
+    pub players: Vec<PlayerId>,
+    /// New blocks. They hold before anything is read.
+    #[serde(default)]
+    pub blocked: Vec<(PlayerId, PlayerId)>,
+    /// Players who are out of a group. They leave its channel before anything is read.
+    #[serde(default)]
+    pub removed: Vec<(PlayerId, GroupId)>,
 }

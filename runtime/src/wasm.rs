@@ -10,6 +10,7 @@ pub mod cache;
 pub mod check;
 pub mod cpu_time;
 pub mod engine;
+pub mod function;
 pub mod give_way;
 pub mod host;
 pub mod image;
@@ -22,7 +23,7 @@ pub mod profile;
 mod sampler;
 mod sections;
 mod shared_code;
-mod spares;
+pub(crate) mod spares;
 mod stack;
 #[cfg(test)]
 mod tests;

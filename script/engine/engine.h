@@ -15,6 +15,10 @@ const char *sources_open(const uint32_t *bundle);
 const char *frames_chain(JSContext *ctx);
 const char *frames_place(JSContext *ctx, uint32_t place);
 
+/* describe.h: before a script is evaluated, and the text for the compiler afterwards. */
+void compiled_prepare(void);
+const char *compiled_describe(void);
+
 /* state.c and tree.c: functions of the `Engine` of sdk/host.ts. */
 JSCFunction state_walk, state_atom, tree_pack, tree_unpack;
 

@@ -26,6 +26,10 @@ static bool is_json;
 static JSValue synced, settled;
 static bool is_synced;
 
+/* The `Backend` of sdk/backend.ts and its method `settled`, if the script uses the backend. */
+static JSValue backend, backend_settled;
+static bool has_backend;
+
 /* Promises that were rejected in this call and have no handler. */
 static JSValue *rejected;
 static uint32_t rejected_len;
@@ -120,7 +124,9 @@ static JSValue call(method which, int len, JSValue *arguments) {
     JSValue result = checked(JS_Call(js, methods[which], runner, len, arguments));
     for (int i = 0; i < len; i++) JS_FreeValue(js, arguments[i]);
     checked(settle(js, JS_UNDEFINED, 0, NULL));
-    if (is_synced && which != method_describe && which != method_save) checked(JS_Call(js, settled, synced, 0, NULL));
+    if (which == method_describe || which == method_save) return result;
+    if (has_backend) checked(JS_Call(js, backend_settled, backend, 0, NULL));
+    if (is_synced) checked(JS_Call(js, settled, synced, 0, NULL));
     return result;
 }
 
@@ -217,6 +223,10 @@ ROOKERY_EXPORT("preinit_input") void *preinit_input(uint32_t len) { return rooke
 
 ROOKERY_EXPORT("preinit_is_synced") uint32_t preinit_is_synced(void) { return is_synced; }
 
+ROOKERY_EXPORT("preinit_has_backend") uint32_t preinit_has_backend(void) { return has_backend; }
+
+ROOKERY_EXPORT("preinit_describe") const char *preinit_describe(void) { return compiled_describe(); }
+
 /* A match copies each page that it writes to. Its first objects shall lie side by side, and not in the gaps that the parser has left all over
  * the heap. The allocator takes the smallest gap that fits, so large ones stay. */
 static void fill_gaps(void) {
@@ -233,6 +243,7 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     JS_SetMaxStackSize(runtime, STACK_BYTES);
     js = JS_NewContext(runtime);
     if (!js) __builtin_trap();
+    compiled_prepare();
     engine = JS_NewObject(js);
     JS_SetPropertyStr(js, engine, "host", imports_object());
     JS_SetPropertyStr(js, engine, "settle", JS_NewCFunction(js, settle, "settle", 0));
@@ -257,6 +268,8 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     for (int i = 0; i < METHODS_LEN; i++) methods[i] = JS_GetPropertyStr(js, runner, names[i]);
     synced = JS_GetPropertyStr(js, runner, "synced");
     if ((is_synced = JS_IsObject(synced))) settled = JS_GetPropertyStr(js, synced, "settled");
+    backend = JS_GetPropertyStr(js, runner, "backend");
+    if ((has_backend = JS_IsObject(backend))) backend_settled = JS_GetPropertyStr(js, backend, "settled");
     is_json = match_describe().codec == ROOKERY_JSON;
     rookery_call_is_over();
     is_in_match = true;

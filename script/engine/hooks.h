@@ -24,6 +24,12 @@
 /* `js_poll_interrupts` after a jump. With every ten thousandth the frame notes where it is. */
 #define ROOKERY_POLL(ctx, frame, pc) (unlikely(--(ctx)->interrupt_counter <= 0) && ((frame)->cur_pc = (pc) + 1, __js_poll_interrupts(ctx)))
 
+/* The caches of compiled code (caches.h) hear that an object's properties are about to be added to, removed or redefined. */
+#define ROOKERY_NO_ID 0xffffffffu
+void rookery_end_epoch(void);
+#define ROOKERY_CHANGES(object) \
+    if (unlikely((object)->is_watched)) (object)->is_watched = false, rookery_end_epoch();
+
 /* Turns a place in a module's JavaScript into the place in the author's file. */
 void rookery_original_place(const char *module, int *line, int *column);
 

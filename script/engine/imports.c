@@ -1,14 +1,19 @@
-/* The imports of match.wit and state.wit as functions of JavaScript. A wrong argument throws, so that the author sees the line. */
+/* The imports of match.wit, state.wit and backend.wit as functions of JavaScript. A wrong argument throws, so that the author sees the line. */
 #include <string.h>
 
 #include "engine.h"
+
+/* A script without a backend never calls it, and its component has a trap in its place. */
+__attribute__((import_module("rookery:backend/requests@1.0.0"), import_name("ask")))
+void rookery_backend_ask(uint32_t request, const void *json, uint32_t len);
 
 /* Arguments: u a whole number, s a text, p a text or bytes; in capitals, or undefined. */
 #define IMPORTS(X) \
     X(send, "uup") X(sendToSome, "pp") X(publish, "UsP") X(kick, "us") X(addBot, "s") X(setJoinable, "u") X(finish, "p") \
     X(now, "") X(unix, "") X(setTimer, "uu") X(cancelTimer, "u") X(bits, "") X(below, "u") X(unit, "") X(log, "us") \
     X(tell, "usp") X(transfer, "uusp") X(say, "ss") X(claim, "us") X(release, "s") \
-    X(read, "uSss") X(write, "uSssPS") X(scan, "uSssu") X(readContent, "uss") X(openBackfill, "u") X(closeBackfill, "")
+    X(read, "uSss") X(write, "uSssPS") X(scan, "uSssu") X(readContent, "uss") X(openBackfill, "u") X(closeBackfill, "") \
+    X(ask, "us")
 #define ARGUMENTS_MAX 6
 
 #define AS_ID(name, arguments) import_##name,
@@ -81,6 +86,7 @@ static JSValue perform(import which, const argument *a) {
     case import_readContent: rookery_content_read(NUMBER(0), BYTES(1), BYTES(2)); break;
     case import_openBackfill: rookery_backfill_open(NUMBER(0)); break;
     case import_closeBackfill: rookery_backfill_close(); break;
+    case import_ask: rookery_backend_ask(NUMBER(0), BYTES(1).at, BYTES(1).len); break;
     }
     return JS_UNDEFINED;
 }

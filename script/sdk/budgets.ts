@@ -37,7 +37,10 @@ export class Budgets {
       const beganMs = cpuMs();
       const result = call();
       engine.settle();
-      if (name !== "save") runner.synced?.settled();
+      if (name !== "save") {
+        runner.backend?.settled();
+        runner.synced?.settled();
+      }
       this.#judge(name, cpuMs() - beganMs - this.#used.hostMs, runner.manifest);
       return result;
     });

@@ -23,3 +23,12 @@ export const CODECS: Record<"json" | "binary", Codec> = {
     decode: (payload) => (typeof payload === "string" ? engine.encode(payload) : payload),
   },
 };
+
+/** Data that another module wrote need not be JSON: then it stays text. */
+export function decodeForeign(decode: Codec["decode"], data: Payload): unknown {
+  try {
+    return decode(data);
+  } catch {
+    return data;
+  }
+}

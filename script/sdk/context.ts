@@ -1,16 +1,24 @@
 // The `Context` that match logic gets, on top of a host.
 
-import type { Codec } from "./codec.ts";
-import { type Host, SCAN, TO } from "./host.ts";
-import type { Context, Mail, Random, Storage } from "./rookery.d.ts";
+import { entriesOf } from "./awaited.ts";
+import { type Host, TO } from "./host.ts";
+import type { Context, Mail, Random } from "./rookery.d.ts";
+import { type Channel, content, storageOf } from "./storage.ts";
 import { delayOf, FIRST_TIMEOUT } from "./timeouts.ts";
 
-export function contextOf(host: Host, codec: Codec): Context {
-  const { encode } = codec;
+export function contextOf(channel: Channel): Context {
+  const { host } = channel;
+  const { encode } = channel.codec;
   return {
     sync: needSchema,
     touch: needSchema,
     asSeen: needSchema,
+    commit: needBackend,
+    counter: needBackend,
+    counters: needBackend,
+    leaderboard: needBackend,
+    relations: needBackend,
+    http: needBackend,
     send(to, data) {
       if (typeof to === "number") host.send(TO.one, to, encode(data));
       else if (to === "everyone" || to === "players" || to === "spectators") host.send(TO[to], 0, encode(data));
@@ -39,13 +47,14 @@ export function contextOf(host: Host, codec: Codec): Context {
     setTimer: (id, afterMs) => host.setTimer(timerId(id), delayOf(afterMs)),
     cancelTimer: (id) => host.cancelTimer(timerId(id)),
     random: randomOf(host),
-    mail: mailOf(host, codec),
-    storage: (collection) => storageOf(host, codec, undefined, collection),
+    mail: mailOf(channel),
+    storage: (collection) => storageOf(channel, undefined, collection),
     storageOf(playerId, collection) {
       if (typeof playerId !== "string") throw new TypeError(`storageOf takes a player's id, not ${playerId}`);
-      return storageOf(host, codec, playerId, collection);
+      return storageOf(channel, playerId, collection);
     },
     readContent: (request, collection, key) => host.readContent(request, collection, key),
+    content: (collection, key) => content(channel, collection, key),
     openBackfill: (seats) => host.openBackfill(seats),
     closeBackfill: () => host.closeBackfill(),
   };
@@ -54,6 +63,11 @@ export function contextOf(host: Host, codec: Codec): Context {
 /** Stands for the methods that a match with a schema gets from synced.ts. */
 function needSchema(): never {
   throw new TypeError("sync, touch and asSeen need `static schema = t.struct({ … })` in the class of the match");
+}
+
+/** Stands for the methods that a match with a backend gets from backend.ts. */
+function needBackend(): never {
+  throw new TypeError("this module was built without the backend: say `backend: true` in its manifest");
 }
 
 function isSeat(seat: number): boolean {
@@ -65,7 +79,7 @@ function timerId(id: number): number {
   throw new RangeError(`the id of a timer is a whole number from 0 to ${FIRST_TIMEOUT - 1}, not ${id}`);
 }
 
-function randomOf(host: Host): Random {
+export function randomOf(host: Pick<Host, "unit" | "below" | "bits">): Random {
   return {
     unit: () => host.unit(),
     below: (limit) => host.below(limit),
@@ -81,24 +95,19 @@ function randomOf(host: Host): Random {
   };
 }
 
-function mailOf(host: Host, { encode }: Codec): Mail {
+function mailOf({ host, codec: { encode }, awaited }: Channel): Mail {
   return {
     tell: (request, target, data) => host.tell(request, target, encode(data)),
     transfer: (request, seat, target, data) => host.transfer(request, seat, target, encode(data)),
     say: (channel, text) => host.say(channel, text),
-    claim: (request, name) => host.claim(request, name),
+    claim: ((first: number | string, name: string) => {
+      if (typeof first !== "string") return host.claim(first, name);
+      return awaited.ask(
+        (request) => host.claim(request, first),
+        (answer) => void entriesOf(`claim ${first}`, answer),
+        new Error(),
+      );
+    }) as Mail["claim"],
     release: (name) => host.release(name),
-  };
-}
-
-function storageOf(host: Host, { encode }: Codec, owner: string | undefined, collection: string): Storage {
-  return {
-    read: (request, key) => host.read(request, owner, collection, key),
-    write: (request, key, value, ifVersion) => host.write(request, owner, collection, key, encode(value), ifVersion),
-    delete: (request, key, ifVersion) => host.write(request, owner, collection, key, undefined, ifVersion),
-    scan(request, prefix, limit, cursor) {
-      if (cursor !== undefined && typeof cursor !== "string") throw new TypeError(`scan takes the cursor of an outcome, not ${cursor}`);
-      host.scan(request, owner, collection, cursor === undefined ? prefix : prefix + SCAN.after + cursor, limit);
-    },
   };
 }

@@ -11,3 +11,12 @@ export const NEED_NODE: Record<string, string> = {};
 
 /** The place at which the script is nested most deeply. */
 export const DEEPEST: string = "";
+
+/** Whether the author's files plainly call a method of a context that needs the backend. */
+export const BACKEND_USE: boolean = false;
+
+/** Whether the author's files wait for any promise. */
+export const AWAITS: boolean = false;
+
+/** The module's name by its file or directory, if the script has neither a class nor a manifest. */
+export const NAME: string = "";

@@ -3,6 +3,7 @@
 // A function that the constructor puts into a field is not saved: the next constructor makes it anew. If it may have captured random
 // numbers or the time, those that the constructor got are saved, and the next one gets the same.
 
+import type { Awaited } from "./awaited.ts";
 import { type Captured, capturedBy, isMadeAnew } from "./closures.ts";
 import { type Counter, isTopLevel, type Name, NameWriter, setCounters } from "./constants.ts";
 import { parseDeep } from "./deep-json.ts";
@@ -22,6 +23,8 @@ export const FIELDS = '{"rookery.fields":1,';
 interface SavedFields {
   timeouts: number;
   fields: unknown;
+  /** How many requests were awaited; null if that is unknown. */
+  awaited?: number | null;
   names?: Name[];
   constants?: Constant[];
   counters?: Counter[];
@@ -36,6 +39,7 @@ interface SavedFields {
 interface Owner {
   readonly host: Host;
   readonly timeouts: Timeouts;
+  readonly awaited: Awaited;
 }
 
 const REMEDY = "Keep what it is made of in other fields, and make it anew in `load`";
@@ -111,6 +115,7 @@ export class GameObject {
       );
     }
     owner.timeouts.count = timeouts;
+    owner.awaited.count = saved.awaited === null ? undefined : (saved.awaited ?? 0);
     const missing: string[] = [];
     const state = unpack(fields, logic.classes, [game, ctx], { names, constants, made: object.#made, missing });
     if (logic.schema) addDefaults(logic.schema as unknown as Type, (state as Fields).state, (game as Fields).state);
@@ -140,6 +145,7 @@ export class GameObject {
     const deleted = this.#keys.filter((key) => !Object.hasOwn(game, key));
     const counters = names.changedCounters();
     if (names.names.length > 0) Object.assign(saved, { names: names.names, constants, counters });
+    if (this.owner.awaited.count !== 0) saved.awaited = this.owner.awaited.count ?? null;
     if (deleted.length > 0) saved.deleted = deleted;
     if (drawn.length > 0) Object.assign(saved, { drawn, draws: this.#draws });
     return FIELDS + JSON.stringify(saved).slice(1);

@@ -6,21 +6,24 @@ import { TextDecoder, TextEncoder } from "./encoding.ts";
 import { engine, type Host, LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
 import { installLocale } from "./locale.ts";
+import { Refusal } from "./refusal.ts";
 import { taped } from "./tape.ts";
 import { delayOf, type Timeouts } from "./timeouts.ts";
 import { usedEarly } from "./top-level.ts";
 
+export type Timers = Pick<Timeouts, "set" | "clear">;
+
 interface Current {
-  host: Host;
-  timeouts: Timeouts;
+  host: Pick<Host, "log" | "now" | "unit">;
+  timeouts: Timers;
 }
 
 /** None while the script is evaluated. */
 let current: Current | undefined;
 
-/** Makes the globals those of this match. */
-export function enter(match: Current): void {
-  current = match;
+/** Makes the globals those of this match, or of this run of a function. */
+export function enter(running: Current): void {
+  current = running;
 }
 
 const log = (level: number, line: string): void => (current ?? engine).host.log(level, line);
@@ -92,6 +95,7 @@ const WITHOUT_TEXT = new Set([
   "cancelTimer",
   "seenAt",
   "past",
+  "ask",
 ]);
 const whole = <V>(value: V): V => (typeof value === "string" ? (value.toWellFormed() as V) : value);
 for (const [name, call] of Object.entries(engine.host)) {
@@ -106,6 +110,7 @@ engine.explain = (thrown) => `uncaught ${inspect(thrown)}`.toWellFormed();
 
 Object.assign(globalThis, {
   self: globalThis,
+  Refusal,
   console: consoleOf(log, now),
   crypto: { getRandomValues, randomUUID },
   performance: {

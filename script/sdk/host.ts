@@ -1,4 +1,4 @@
-// What the SDK is built on: the imports of match.wit and state.wit, and a few functions of the engine. Enums of match.wit are their numbers.
+// What the SDK is built on: the imports of match.wit, state.wit and backend.wit, and a few functions of the engine. Enums are their numbers.
 
 /** JSON text, or bytes. */
 export type Payload = string | Uint8Array;
@@ -41,6 +41,8 @@ export interface Host {
   readContent(request: number, collection: string, key: string): void;
   openBackfill(seats: number): void;
   closeBackfill(): void;
+  /** Traps in a script that was built without a backend. */
+  ask(request: number, json: string): void;
   /** Only the mock has it: the engine's walk calls the node itself. */
   put?: (table: number, rows: Uint8Array) => void;
   seenAt(): number;

@@ -1,5 +1,7 @@
 // The module `rookery`, in a match, in a page and in Node.js. It needs nothing of the engine.
 
+export { elo } from "./elo.ts";
 export { Refusal } from "./refusal.ts";
+export { RequestError } from "./request-error.ts";
 export type * from "./rookery.d.ts";
 export { t } from "./schema.ts";

@@ -17,6 +17,7 @@ const DEFAULTS: Required<Manifest> = {
   listed: true,
   cpuMs: 0,
   stateCpuMs: 0,
+  backend: false,
   extra: {},
 };
 
@@ -25,7 +26,8 @@ const CHOICES: Record<string, unknown[]> = { codec: ["json", "binary"], durabili
 
 export function manifestOf(logic: MatchClass): Required<Manifest> {
   if (typeof logic !== "function" || typeof logic.manifest?.name !== "string") {
-    throw new TypeError('the script needs `export default class { static manifest = { name: "my-game" }; … }`');
+    const needed = '`export default class { static manifest = { name: "my-game" }; … }`';
+    throw new TypeError(`the script needs ${needed}${logic === undefined ? ", or `export const functions = { … }`" : ""}`);
   }
   const given = Object.entries(logic.manifest).filter(([, value]) => value !== undefined);
   for (const [key, value] of given) {
@@ -52,7 +54,7 @@ function refusePrivateFields(kind: unknown): void {
 }
 
 /** The values as engine/exports.c reads them: in the order of `DEFAULTS`, then the number of extras, then these. */
-export function manifestRow({ extra: own, cpuMs, stateCpuMs, ...manifest }: Required<Manifest>): unknown[] {
+export function manifestRow({ extra: own, cpuMs, stateCpuMs, backend: _, ...manifest }: Required<Manifest>): unknown[] {
   const extra = { ...own, ...(cpuMs > 0 && { "cpu-ms": cpuMs }), ...(stateCpuMs > 0 && { "state-cpu-ms": stateCpuMs }) };
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);
   return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)].map((value) =>

@@ -1,15 +1,21 @@
 // Plays one match without a node.
 
+import { FIRST_AWAITED } from "./awaited.ts";
+import { Backend } from "./backend.ts";
 import { Budgets } from "./budgets.ts";
 import { CODECS, type Codec } from "./codec.ts";
+import { usesBackend } from "./declarations.ts";
 import { enter } from "./globals.ts";
 import { engine, LEAVE_REASONS, type Pairs, type Payload, ROLES, SCAN } from "./host.ts";
 import { manifestOf } from "./manifest.ts";
-import { Recorder, type Request } from "./recorder.ts";
+import { MockBackend } from "./mock-backend.ts";
+import { perform } from "./mock-outbox.ts";
+import { scanned } from "./mock-store.ts";
+import { type Asked, Recorder, type Request } from "./recorder.ts";
 import { Refusal } from "./refusal.ts";
 import { Replica } from "./replica.ts";
-import type { EndReason, Entry, Invitee, LeaveReason, MatchClass, Seat, Signal, StateOf, TypesOf } from "./rookery.d.ts";
-import { Runner, type SetupRow } from "./runner.ts";
+import type { EndReason, Entry, Invitee, LeaveReason, MatchClass, Script, Seat, Signal, StateOf, TypesOf } from "./rookery.d.ts";
+import { type BackendOf, Runner, type SetupRow } from "./runner.ts";
 import { Sight } from "./sight.ts";
 
 export interface MockOptions {
@@ -20,6 +26,11 @@ export interface MockOptions {
   seed?: number;
   /** When the match begins. */
   unixMs?: number;
+  /**
+   * The script's backend, with its boards and jobs. It then also answers the numbered requests for storage, content and names. Default: an
+   * empty one, which answers only what is awaited.
+   */
+  backend?: MockBackend<Script>;
 }
 
 export interface JoinOptions {
@@ -36,6 +47,10 @@ export interface MessageOptions {
 
 /** A match that has started. What it throws or refuses is thrown to the test, and not undone. What a node would cut is a warning. */
 export class MockHost<M extends object, V = unknown> {
+  /** The match's id: `mock`, and `mock-2` for the second one on a backend. */
+  readonly id: string;
+  readonly backend: MockBackend<Script>;
+  readonly #answersNumbered: boolean;
   readonly #codec: Codec;
   readonly #node: Recorder;
   readonly #budgets: Budgets;
@@ -45,16 +60,29 @@ export class MockHost<M extends object, V = unknown> {
   #runner: Runner;
   #tickedMs = 0;
   #isOver = false;
+  #hasAwaited = false;
+  #isHeld = false;
+  #isServing = false;
+  /** The data of signals from commits. */
+  readonly #signals: unknown[] = [];
 
   constructor(
     private readonly logic: MatchClass<M> & { schema?: { readonly seen?: V } },
-    { params, name, invited = [], seed = 1, unixMs = Date.UTC(2030, 0) }: MockOptions = {},
+    { params, name, invited = [], seed = 1, backend, unixMs = backend?.unixMs ?? Date.UTC(2030, 0) }: MockOptions = {},
   ) {
+    this.backend = backend ?? new MockBackend({}, { unixMs });
+    this.#answersNumbered = backend !== undefined;
+    const { matches } = this.backend.store;
+    this.id = matches.size === 0 ? "mock" : `mock-${matches.size + 1}`;
+    matches.set(this.id, (data) => {
+      this.#signals.push(data);
+      this.#serve();
+    });
     const manifest = manifestOf(logic);
     this.#codec = CODECS[manifest.codec];
     this.#node = new Recorder(this.#codec, manifest, BigInt(seed), unixMs);
     const rows: SetupRow[3] = invited.map((one) => [one.playerId, one.team, one.party, JSON.stringify(one.properties)]);
-    this.#setup = ["mock", name, this.#payload(params), rows, []];
+    this.#setup = [this.id, name, this.#payload(params), rows, []];
     this.#budgets = new Budgets(this.#node);
     this.#runner = this.#runnerOf(logic);
     refuse(this.#call((runner) => runner.start(this.#setup)));
@@ -149,10 +177,23 @@ export class MockHost<M extends object, V = unknown> {
   answerScan(request: number, stored: Entry[]): void {
     const scan = this.#node.scans.get(request);
     if (!scan) throw new Error(`request ${request} is no scan`);
-    const found = stored.filter(({ key }) => key.startsWith(scan.prefix) && compareKeys(key, scan.cursor ?? "") > 0);
-    const page = found.sort((one, other) => compareKeys(one.key, other.key)).slice(0, Math.min(scan.limit, SCAN.max));
-    const last = found.length > page.length ? page.at(-1) : undefined;
-    this.answer(request, last ? [...page, { key: SCAN.more, data: undefined, version: last.key }] : page);
+    const [found, cursor] = scanned(
+      stored.map((entry) => [entry.key, entry]),
+      scan,
+    );
+    const page = found.map(([, entry]) => entry);
+    this.answer(request, cursor === undefined ? page : [...page, { key: SCAN.more, data: undefined, version: cursor }]);
+  }
+
+  /** Keeps the backend from performing the match's requests, as in an outage. Otherwise it answers them before a method of the mock returns. */
+  holdRequests(): void {
+    this.#isHeld = true;
+  }
+
+  /** Has the backend perform the requests that were held, and all later ones. */
+  releaseRequests(): void {
+    this.#isHeld = false;
+    this.#serve();
   }
 
   /** Ends the match from outside, with the signal `match.ending`. A match that calls `finish` gets that signal by itself. */
@@ -179,17 +220,29 @@ export class MockHost<M extends object, V = unknown> {
     this.#call((runner) => runner.resync(seat));
   }
 
-  /** Saves the match and continues it in a new object, as a hot upgrade does. */
+  /** Saves the match and continues it in a new object, as a hot upgrade does. Requests that are held are answered first. */
   upgrade(next: MatchClass<object> = this.logic): void {
+    this.releaseRequests();
+    this.#reload(next, "upgrade");
+  }
+
+  /** Saves the match and continues it in a new object, as after a restart of all nodes. Requests that are held stay under way. */
+  restore(): void {
+    this.#reload(this.logic, "restored");
+  }
+
+  #reload(next: MatchClass<object>, reason: string): void {
     const { version } = this.#runner.manifest;
     const saved = this.#call((runner) => runner.save());
     this.#runner = this.#runnerOf(next);
     refuse(this.#call((runner) => runner.load(this.#setup, version, saved)));
-    this.signal({ topic: "match.resumed", reason: "upgrade" });
+    this.signal({ topic: "match.resumed", reason });
   }
 
   #runnerOf(logic: MatchClass<object>): Runner {
-    const runner = new Runner(logic, this.#budgets.host);
+    const { declared } = this.backend;
+    const backendOf: BackendOf = (host, awaited) => new Backend(declared, host, awaited);
+    const runner = new Runner(logic, this.#budgets.host, usesBackend(logic, declared) ? backendOf : undefined);
     this.#node.replica = runner.synced && new Replica(runner.synced.tables.tables, 1_000 / (runner.manifest.tickHz || 20));
     this.#sights.clear();
     return runner;
@@ -213,20 +266,40 @@ export class MockHost<M extends object, V = unknown> {
     engine.setClock(this.#node.unix());
     this.#node.seenAtMs = seenAtMs;
     const result = call(this.#budgets.around(this.#runner));
+    this.#hasAwaited ||= !this.#runner.awaited.isIdle;
     if (this.#node.replica?.commit(this.#node.nowMs)) {
       for (const [seat, role] of this.#node.seats) if (role !== "bot" || this.#sights.has(seat)) this.#sightOf(seat).look();
     }
     for (const [seat, reason] of this.#node.leaving.splice(0)) if (!this.#node.finished && !this.#isOver) this.leave(seat, reason);
     if (this.#node.finished && !this.#isOver) this.end("finished");
+    this.#serve();
     return result;
   }
-}
 
-/** Keys are ordered by their bytes in UTF-8. */
-function compareKeys(one: string, other: string): number {
-  const [ours, theirs] = [engine.encode(one), engine.encode(other)];
-  const at = ours.findIndex((byte, index) => byte !== theirs[index]);
-  return at < 0 ? ours.length - theirs.length : (ours[at] ?? 0) - (theirs[at] ?? -1);
+  /** Performs the match's requests in their order, and brings it the answers and the signals of commits. */
+  #serve(): void {
+    if (this.#isServing) return;
+    this.#isServing = true;
+    try {
+      const { store } = this.backend;
+      while (this.#signals.length > 0 || (this.#node.asked.length > 0 && !this.#isHeld)) {
+        if (this.#signals.length > 0) {
+          const data = this.#signals.shift();
+          if (!this.#isOver) this.signal({ topic: "operator", data });
+          continue;
+        }
+        const asked = this.#node.asked.shift() as Asked;
+        const { request } = asked;
+        if (!(this.#answersNumbered || request === undefined || (request >= FIRST_AWAITED && this.#hasAwaited))) continue;
+        store.rows.nowMs = Math.max(store.rows.nowMs, this.#node.unix());
+        const answer = perform(this.backend, this.id, this.#node, asked);
+        if (request !== undefined && !this.#isOver) this.#call((runner) => runner.answer(request, answer));
+        store.signal();
+      }
+    } finally {
+      this.#isServing = false;
+    }
+  }
 }
 
 function refuse(reason: string | undefined): void {

@@ -2,6 +2,7 @@
 
 import type { Codec } from "./codec.ts";
 import { engine, type Host, type Payload, SCAN, TO } from "./host.ts";
+import type { Fields } from "./mock-rows.ts";
 import type { Replica } from "./replica.ts";
 import type { LeaveReason, Player, Seat } from "./rookery.d.ts";
 
@@ -13,6 +14,13 @@ export interface Request {
   [argument: string]: unknown;
 }
 
+/** A request that the mock backend can perform. */
+export interface Asked {
+  kind: "ask" | "read" | "write" | "scan" | "content" | "claim" | "release";
+  request?: number;
+  fields: Fields;
+}
+
 export class Recorder implements Host {
   readonly seats = new Map<Seat, Player["role"]>();
   readonly heard = new Map<Seat, unknown[]>();
@@ -21,6 +29,7 @@ export class Recorder implements Host {
   readonly timers = new Map<number, number>();
   readonly leaving: [Seat, LeaveReason][] = [];
   readonly requests: Request[] = [];
+  readonly asked: Asked[] = [];
   /** By the numbers of their requests. */
   readonly scans = new Map<number, { prefix: string; cursor: string | undefined; limit: number }>();
   readonly lines: string[] = [];
@@ -141,29 +150,39 @@ export class Recorder implements Host {
 
   claim(request: number, name: string): void {
     this.requests.push({ kind: "claim", request, name });
+    this.asked.push({ kind: "claim", request, fields: { name } });
   }
 
   release(name: string): void {
     this.requests.push({ kind: "release", name });
+    this.asked.push({ kind: "release", fields: { name } });
   }
 
   read(request: number, playerId: string | undefined, collection: string, key: string): void {
     this.requests.push({ kind: "read", request, playerId, collection, key });
+    this.asked.push({ kind: "read", request, fields: { owner: playerId, collection, key } });
   }
 
   write(request: number, playerId: string | undefined, collection: string, key: string, value?: Payload, ifVersion?: string): void {
     const place = { request, playerId, collection, key, ifVersion };
     this.requests.push(value === undefined ? { kind: "delete", ...place } : { kind: "write", ...place, value: this.received(value) });
+    this.asked.push({ kind: "write", request, fields: { owner: playerId, collection, key, version: ifVersion, data: value?.slice() } });
   }
 
   scan(request: number, playerId: string | undefined, collection: string, from: string, limit: number): void {
     const [prefix = "", cursor] = from.split(SCAN.after);
     this.scans.set(request, { prefix, cursor, limit });
     this.requests.push({ kind: "scan", request, playerId, collection, prefix, limit, ...(cursor === undefined ? {} : { cursor }) });
+    this.asked.push({ kind: "scan", request, fields: { owner: playerId, collection, prefix, limit, cursor } });
   }
 
   readContent(request: number, collection: string, key: string): void {
     this.requests.push({ kind: "readContent", request, collection, key });
+    this.asked.push({ kind: "content", request, fields: { collection, key } });
+  }
+
+  ask(request: number, json: string): void {
+    this.asked.push({ kind: "ask", request, fields: JSON.parse(json) });
   }
 
   openBackfill(seats: number): void {

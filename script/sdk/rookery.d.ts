@@ -1,4 +1,9 @@
 // Match logic for Rookery. A script's default export is a class that implements `Match` and has a `static manifest: Manifest`.
+// Its other exports declare its backend, which services.d.ts describes.
+
+import type { MatchCommit, Services, Stored, Values } from "./services.d.ts";
+
+export type * from "./services.d.ts";
 
 /** A player's place in this match: a small number that is never reused. */
 export type Seat = number;
@@ -51,6 +56,11 @@ export interface Manifest {
   cpuMs?: number;
   /** The same for `start`, `save` and `load`. Default: 2,000. */
   stateCpuMs?: number;
+  /**
+   * Whether the module uses the backend, which nodes of 0.1.0 lack. Default: it does if it declares a part of one, or plainly calls
+   * `ctx.commit`, `ctx.counter` or their kin.
+   */
+  backend?: boolean;
   extra?: Record<string, string>;
 }
 
@@ -59,6 +69,8 @@ export interface Manifest {
  *
  * The state of a match is the fields of its object. They are carried over to each new version of the script, and a new field starts with
  * its initial value. Variables outside of the object are reset. A field that would not come back as it is makes saving refuse.
+ *
+ * A method may be `async`. The code after an awaited request runs as a call of its own, and other calls may come in between.
  */
 export interface Match<T extends MatchTypes = MatchTypes> {
   /** Called once, when the match is created. Throw a `Refusal` to reject the creation. */
@@ -98,8 +110,35 @@ export interface MatchClass<M = Match> {
   transient?: readonly string[];
 }
 
-/** Rejects a `start`, `join` or `load`; the requester gets its message. It undoes nothing, so throw it before changing state. */
+/**
+ * Rejects a `start`, `join`, `load` or the call of a function; the requester gets its message. A function commits nothing then. In a match
+ * it undoes nothing, so throw it before changing state. After an awaited request the player has joined already, and is kicked with the
+ * message; a match that has started is finished with `{ refused: message }`.
+ */
 export class Refusal extends Error {}
+
+/** An awaited request was refused or has failed. */
+export class RequestError extends Error {
+  constructor(code: string, message?: string, index?: number);
+  /** Such as `conflict`, `floor`, `ceiling`, `not_found`, `timeout`, `busy` or `invalid`. */
+  readonly code: string;
+  /** The operation of a commit that was refused, from 0. */
+  readonly index: number | undefined;
+}
+
+/** A player or a team in a game that is rated. */
+export interface Side {
+  /** A player's rating, or those of a team's members. */
+  ratings: number | readonly number[];
+  /** Lower is better, and equal ranks are a draw. */
+  rank: number;
+}
+
+/**
+ * Returns a whole number for each side: the change of the Elo rating of each of its members. Submit it to a board with `keep: "sum"` and an
+ * `initial`. `k` is the largest change.
+ */
+export function elo(sides: readonly Side[], k?: number): number[];
 
 export interface Setup {
   matchId: string;
@@ -116,7 +155,7 @@ export interface Invitee {
   playerId: string;
   team: number;
   party: string | undefined;
-  /** The properties of the player's ticket, as the client stated them. */
+  /** The properties of the player's ticket, as the client stated them. A queue with `skill.board` sets the rating itself. */
   properties: Record<string, unknown>;
 }
 
@@ -164,12 +203,13 @@ export type Signal =
   | { topic: "match.resumed"; reason: string }
   | { topic: "match.ending"; reason: EndReason }
   | { topic: "content.changed"; collection: string; key: string }
+  | { topic: "invitee.added"; player_id: string; team: number; party: string | null; properties: Record<string, unknown> }
   | { topic: "invitee.absent"; player_id: string; reason: string };
 
 export type Audience = "everyone" | "players" | "spectators" | Seat | readonly Seat[] | { except: Seat };
 
-/** The API of a match. Actions take effect when the call returns. Requests carry a number of your choice, which `answer` gets back. */
-export interface Context<T extends MatchTypes = MatchTypes> {
+/** The API of a match. Actions take effect when the call returns. Requests are awaited, or carry a number below 2^31 for `answer`. */
+export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   /** Sends a message. Each recipient gets it once and in order. */
   send(to: Audience, data: T["data"]): void;
   /** Publishes a state value. A slow client skips to the newest value of a key, and players who join get the current values. */
@@ -211,12 +251,19 @@ export interface Context<T extends MatchTypes = MatchTypes> {
   storageOf(playerId: string, collection: string): Storage;
   /** Reads a value of the shared content that operators write. The result arrives in `answer`. */
   readContent(request: number, collection: string, key: string): void;
+  /** Reads a value of the shared content that operators write. */
+  content<V = unknown>(collection: string, key: string): Promise<Stored<V> | null>;
   /**
-   * Has no effect yet: the node records the number of seats, but **the matchmaker does not act on backfill** and sends no players. To
-   * refill a running match, keep it joinable and let players use `game.quick` or `game.join`.
+   * Begins a commit, which is sent when this call ends. Its key counts once within the match, also if the match is restored from a save. A
+   * commit in the call that finishes the match shares the transaction that ends it.
+   */
+  commit(key: string): MatchCommit;
+  /**
+   * Asks the queue for so many more players, in place of an earlier request. The signal `invitee.added` announces each, and one who
+   * stays away is replaced. They get in also while the match is not joinable.
    */
   openBackfill(seats: number): void;
-  /** Withdraws the request of `openBackfill`. Has no effect yet: the matchmaker does not act on backfill. */
+  /** Withdraws the request of `openBackfill`. Players whose seats are reserved may still come. */
   closeBackfill(): void;
 }
 
@@ -243,6 +290,8 @@ export interface Mail {
   say(channel: string, text: string): void;
   /** Registers a name for this match. */
   claim(request: number, name: string): void;
+  /** Registers a name for this match, or fails with `taken`. */
+  claim(name: string): Promise<void>;
   release(name: string): void;
 }
 
@@ -250,10 +299,13 @@ export interface Mail {
  * A collection of durable values. With `ifVersion` a value is changed only if it has that version; with "" only if there is none.
  * Requests happen once and in order, also after `finish`. A database that is away only delays the answer.
  */
-export interface Storage {
+export interface Storage extends Values {
+  /** Writes a value, or fails with `conflict` if it has another `version` than the given one. */
+  put(key: string, value: unknown, options?: { version?: string }): Promise<{ version: string }>;
   read(request: number, key: string): void;
   write(request: number, key: string, value: unknown, ifVersion?: string): void;
   delete(request: number, key: string, ifVersion?: string): void;
+  delete(key: string, options?: { version?: string }): Promise<void>;
   /** Reads up to `limit` values whose keys begin with `prefix`, in key order, and 1,000 at most. The outcome has a `cursor` if more remain. */
   scan(request: number, prefix: string, limit: number, cursor?: string): void;
 }

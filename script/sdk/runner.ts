@@ -1,17 +1,21 @@
 // The exports of match.wit, as calls of the author's class. The engine calls a runner, and so does the mock host. Records are arrays.
 
-import { CODECS, type Codec } from "./codec.ts";
+import { type Answer, Awaited, FIRST_AWAITED } from "./awaited.ts";
+import type { Backend } from "./backend.ts";
+import { CODECS, type Codec, decodeForeign } from "./codec.ts";
 import { declare, listTopLevel } from "./constants.ts";
 import { contextOf } from "./context.ts";
 import { parseDeep } from "./deep-json.ts";
 import { addDefaults } from "./defaults.ts";
+import { AWAITS, BACKEND_USE } from "./facts.ts";
 import { type Constructed, construct, FIELDS, GameObject } from "./fields.ts";
 import { enter } from "./globals.ts";
-import { engine, type Host, LEAVE_REASONS, type Pairs, type Payload, ROLES, SCAN } from "./host.ts";
+import { engine, type Host, LEAVE_REASONS, LEVELS, type Pairs, type Payload, ROLES } from "./host.ts";
 import { manifestOf, manifestRow } from "./manifest.ts";
 import { Refusal } from "./refusal.ts";
 import type { Context, Manifest, Match, MatchClass, Setup } from "./rookery.d.ts";
 import type { Type } from "./schema.ts";
+import { takeCursor } from "./storage.ts";
 import { Synced } from "./synced.ts";
 import { Tables } from "./tables.ts";
 import { FIRST_TIMEOUT, Timeouts } from "./timeouts.ts";
@@ -19,13 +23,17 @@ import { FIRST_TIMEOUT, Timeouts } from "./timeouts.ts";
 type InviteeRow = [playerId: string, team: number, party: string | undefined, properties: string];
 export type SetupRow = [matchId: string, name: string | undefined, params: Payload, invited: InviteeRow[], extra: Pairs];
 type PlayerRow = [seat: number, id: string, name: string, role: number, team: number | undefined, extra: Pairs];
-type EntryRow = [key: string, data: Payload, version: string];
+
+export type BackendOf = (host: Host, awaited: Awaited) => Backend;
 
 export class Runner {
   readonly manifest: Required<Manifest>;
   readonly timeouts: Timeouts;
   /** None without a schema. The engine and the mock host tell it when a call has settled. */
   readonly synced: Synced | undefined;
+  readonly awaited: Awaited;
+  /** None unless the script uses the backend. The engine and the mock host tell it when a call has settled. */
+  readonly backend: Backend | undefined;
   private readonly codec: Codec;
   private readonly ctx: Context;
   /** Made when the match begins, so that initial values of fields may draw random numbers. */
@@ -37,10 +45,14 @@ export class Runner {
   constructor(
     private readonly logic: MatchClass,
     readonly host: Host,
+    backendOf?: BackendOf,
   ) {
     this.manifest = manifestOf(logic);
     this.codec = CODECS[this.manifest.codec];
-    this.ctx = contextOf(host, this.codec);
+    this.awaited = new Awaited(() => host.unit());
+    this.ctx = contextOf({ host, codec: this.codec, awaited: this.awaited });
+    this.backend = backendOf?.(host, this.awaited);
+    this.backend?.equip(this.ctx);
     if (logic.schema !== undefined) this.synced = new Synced(new Tables(logic.schema as unknown as Type), host, this.manifest.tickHz > 0);
     this.synced?.equip(this.ctx);
     this.timeouts = new Timeouts(host);
@@ -52,7 +64,8 @@ export class Runner {
 
   describe(): unknown[] {
     const schema = this.synced && { state: JSON.stringify({ tables: this.synced.tables.tables }) };
-    return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, scan: "cursor", ...schema } });
+    const backend = this.backend && { backend: this.backend.describe(this.logic) };
+    return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, scan: "cursor", ...schema, ...backend } });
   }
 
   start(setup: SetupRow): string | undefined {
@@ -64,7 +77,7 @@ export class Runner {
   join([seat, id, name, role, team, pairs]: PlayerRow, data: Payload): string | undefined {
     const extra = Object.fromEntries(pairs);
     const player = { seat, id, name, role: ROLES[role] ?? "player", team, transferredFrom: extra.from, extra };
-    return refusalOf(() => this.game.join?.(this.ctx, player, this.decodeForeign(data)));
+    return this.refusalOf(() => this.game.join?.(this.ctx, player, this.decodeForeign(data)), seat);
   }
 
   leave(seat: number, reason: number): void {
@@ -96,16 +109,31 @@ export class Runner {
     this.game.receive?.(this.ctx, sender, this.decodeForeign(data));
   }
 
-  answer(request: number, rows: EntryRow[] | string): void {
-    const more = typeof rows !== "string" && rows.length > 1 && rows.at(-1)?.[0] === SCAN.more ? rows.pop() : undefined;
+  answer(request: number, rows: Answer): void {
+    if (request >= FIRST_AWAITED) {
+      if (this.awaited.answer(request, rows)) return;
+      // A script that has awaited nothing may use such numbers itself.
+      if (this.awaited.count !== 0) {
+        this.host.log(
+          LEVELS.warn,
+          "the answer to a request from before the match was loaded is dropped, and the code that awaited it does not run",
+        );
+        return;
+      }
+    }
+    const cursor = typeof rows === "string" ? undefined : takeCursor(rows);
     const outcome =
       typeof rows === "string"
         ? { entries: [], error: rows }
         : { entries: rows.map(([key, data, version]) => ({ key, data: this.decodeForeign(data), version })) };
-    this.game.answer?.(this.ctx, request, more ? { ...outcome, cursor: more[2] } : outcome);
+    this.game.answer?.(this.ctx, request, cursor === undefined ? outcome : { ...outcome, cursor });
   }
 
   signal(topic: string, data: string): void {
+    if (topic === "rookery.call" && this.backend) {
+      this.backend.invocation.begin(data);
+      return;
+    }
     if (this.synced && topic === "match.ending") this.synced.isDue = true;
     this.game.signal?.(this.ctx, { ...JSON.parse(data), topic });
   }
@@ -131,6 +159,7 @@ export class Runner {
     } else {
       this.constructed = construct(this.logic);
       this.game = this.constructed.game;
+      if (AWAITS || BACKEND_USE || this.manifest.backend) this.awaited.count = undefined;
       if (!this.game.load) return `version ${by} has a \`save\` of its own, so this one needs \`load\``;
       state = this.decodeForeign(
         saved,
@@ -144,9 +173,36 @@ export class Runner {
   }
 
   /** Makes the first call of the match's object. */
-  private begin(call: () => void): string | undefined {
+  private begin(call: () => unknown): string | undefined {
     this.synced?.begin(this.game);
-    return refusalOf(call);
+    return this.refusalOf(call);
+  }
+
+  /** The reason of a `Refusal` that the call throws, also in an `async` method. `seat` is that of a `join`. */
+  private refusalOf(call: () => unknown, seat?: number): string | undefined {
+    try {
+      const result = call();
+      if (result === undefined) engine.settle();
+      else this.settleAsync(result, seat);
+      return undefined;
+    } catch (error) {
+      if (error instanceof Refusal) return error.message.toWellFormed();
+      throw error;
+    }
+  }
+
+  /** A `Refusal` after the call has ended comes too late to refuse: it kicks the player, or ends the match. */
+  private settleAsync(result: unknown, seat: number | undefined): void {
+    let isLate = false;
+    if (result instanceof Promise) {
+      result.catch((error: unknown) => {
+        if (!(isLate && error instanceof Refusal)) throw error;
+        if (seat !== undefined) this.ctx.kick(seat, error.message);
+        else this.ctx.finish(this.manifest.codec === "json" ? { refused: error.message } : error.message);
+      });
+    }
+    engine.settle();
+    isLate = true;
   }
 
   private setupOf([matchId, name, params, rows, extra]: SetupRow): Setup {
@@ -154,24 +210,7 @@ export class Runner {
     return { matchId, name, params: this.decodeForeign(params), invited, extra: Object.fromEntries(extra) };
   }
 
-  /** What another module wrote need not be JSON: then it stays text. */
   private decodeForeign(data: Payload, decode = this.codec.decode): unknown {
-    try {
-      return decode(data);
-    } catch {
-      return data;
-    }
-  }
-}
-
-/** The reason of a `Refusal` that the call throws, also in an `async` method. */
-function refusalOf(call: () => void): string | undefined {
-  try {
-    call();
-    engine.settle();
-    return undefined;
-  } catch (error) {
-    if (error instanceof Refusal) return error.message.toWellFormed();
-    throw error;
+    return decodeForeign(decode, data);
   }
 }

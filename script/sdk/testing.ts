@@ -4,6 +4,8 @@ import { engine, LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
 
 export { type JoinOptions, type MessageOptions, MockHost, type MockOptions } from "./mock.ts";
+export { type CallOptions, MockBackend, type MockBackendOptions } from "./mock-backend.ts";
+export type { MockEndpoint } from "./mock-store.ts";
 export type { Request } from "./recorder.ts";
 
 const tests: [name: string, body: () => unknown][] = [];

@@ -5,8 +5,9 @@
 
 use crate::facts::facts;
 use crate::files::quoted;
-use crate::graph::{BUILT_IN, PRODUCTION, Project, Target};
+use crate::graph::{BUILT_IN, Graph, PRODUCTION, Project, Target};
 use crate::link::{Linked, link};
+use crate::source::Source;
 use crate::{SDK, ScriptError};
 
 const PACKAGES: [(&str, &str); 2] = [("rookery", "index.ts"), ("rookery/testing", "testing.ts")];
@@ -14,17 +15,23 @@ const PACKAGES: [(&str, &str); 2] = [("rookery", "index.ts"), ("rookery/testing"
 /// All files of one script together. The engine keeps them in a match's memory.
 const SOURCE_BYTES_MAX: u64 = 4 << 20;
 
+/// The exports that declare a backend (`sdk/declarations.ts`).
+const DECLARATIONS: [&str; 6] = ["functions", "gates", "hooks", "jobs", "leaderboards", "schedules"];
+
+/// Of a module, by match.wit.
+const NAME_LEN_MAX: usize = 64;
+
 impl Project {
     /// The bundle of the match logic in this file.
     pub fn match_logic(&mut self, file: &str) -> Result<Vec<u8>, ScriptError> {
         // With `import()` the SDK runs before the engine parses the author's files, and so can explain a fault in them.
         let entry = format!(
-            r#"import {{ engine }} from "./host.ts"; import {{ Runner }} from "./runner.ts"; import {{ warnOfTopLevel }} from "./top-level.ts";
+            r#"import {{ prepare }} from "./script.ts"; import {{ warnOfTopLevel }} from "./top-level.ts";
             const script = await import({}); warnOfTopLevel();
-            export default () => new Runner(script.default, engine.host);"#,
+            export default await prepare(script);"#,
             quoted(file)
         );
-        self.bundle(&entry, &PACKAGES[..1])
+        self.bundle(&entry, &PACKAGES[..1], Some(file))
     }
 
     /// A bundle whose evaluation runs the tests in these files, logs their results, and fails unless they pass.
@@ -36,10 +43,23 @@ impl Project {
         self.bundle(
             &format!(r#"export {{ runTests as default }} from "./testing.ts"; {imports}"#),
             &PACKAGES,
+            None,
         )
     }
 
-    fn bundle(&mut self, entry: &str, packages: &[(&str, &str)]) -> Result<Vec<u8>, ScriptError> {
+    /// The name of a script that states none: that of its file, or for `match.ts` that of its directory.
+    fn name_of(&self, file: &str) -> String {
+        let path = self.path(file);
+        let stem = path.file_stem().filter(|stem| !stem.eq_ignore_ascii_case("match"));
+        let name = stem.or_else(|| path.parent()?.file_name()).unwrap_or_default();
+        let name = name.to_string_lossy().to_lowercase();
+        let words = name.split(|letter: char| !(letter.is_ascii_alphanumeric() || letter == '_'));
+        let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+        words.join("-").chars().take(NAME_LEN_MAX).collect()
+    }
+
+    /// `script` is the file of a module; tests have none.
+    fn bundle(&mut self, entry: &str, packages: &[(&str, &str)], script: Option<&str>) -> Result<Vec<u8>, ScriptError> {
         let graph = self.graph(&Target {
             built_in: [&[("entry.js", entry)], SDK].concat(),
             entries: 1,
@@ -52,7 +72,10 @@ impl Project {
         })?;
         let mut modules = link(&graph, str::to_owned)?;
         crate::constants::declare(&mut modules)?;
-        let facts = facts(&graph);
+        let name = script
+            .filter(|file| is_nameless(&graph, file))
+            .map(|file| self.name_of(file));
+        let facts = facts(&graph, &name.unwrap_or_default());
         if let Some(module) = modules
             .iter_mut()
             .find(|module| module.name == format!("{BUILT_IN}facts.ts"))
@@ -61,6 +84,14 @@ impl Project {
         }
         Ok(encode(&modules))
     }
+}
+
+/// Whether the script may have a backend, and has neither a class nor a manifest to name it.
+fn is_nameless(graph: &Graph, file: &str) -> bool {
+    let sources = || graph.modules.iter().map(|module| &module.source);
+    let exports = |source: &Source, names: &[&str]| names.iter().any(|name| source.stripped.exports.contains(*name));
+    sources().any(|source| exports(source, &DECLARATIONS))
+        && !sources().any(|source| source.name == file && exports(source, &["default", "manifest"]))
 }
 
 fn encode(modules: &[Linked]) -> Vec<u8> {

@@ -2,13 +2,15 @@
 
 use serde_json::{Map, Value, json};
 
+use crate::backend_use::{awaits, uses_backend};
 use crate::error::place;
 use crate::files::is_installed;
 use crate::graph::{BUILT_IN, Graph};
 
 const NODE_GLOBALS: [&str; 5] = ["Buffer", "__dirname", "__filename", "process", "setImmediate"];
 
-pub(crate) fn facts(graph: &Graph) -> String {
+/// `own_name` is for a script that states none.
+pub(crate) fn facts(graph: &Graph, own_name: &str) -> String {
     let (mut origins, mut globals, mut need_node) = (Map::new(), Map::new(), Map::new());
     let sources = graph.modules.iter().map(|module| &module.source).enumerate();
     let sources = sources.filter(|(_, source)| !source.name.starts_with(BUILT_IN));
@@ -28,13 +30,18 @@ pub(crate) fn facts(graph: &Graph) -> String {
             }
         }
     }
+    let own = sources.clone().filter(|(_, source)| !is_installed(&source.name));
+    let any_file = |holds: fn(&str) -> bool| own.clone().any(|(_, source)| holds(&source.stripped.code));
+    let (backend_use, awaits) = (any_file(uses_backend), any_file(awaits));
     let deepest = sources
         .map(|(_, source)| source)
         .max_by_key(|source| source.stripped.deepest);
     let deepest = deepest.map(|source| place(&source.name, &source.text, source.stripped.deepest.1));
     let [origins, globals, need_node] = [origins, globals, need_node].map(Value::from);
     format!(
-        "export const ORIGINS = {origins}, GLOBALS = {globals}, NEED_NODE = {need_node}, DEEPEST = {};",
-        json!(deepest)
+        "export const ORIGINS = {origins}, GLOBALS = {globals}, NEED_NODE = {need_node}, DEEPEST = {}, \
+         BACKEND_USE = {backend_use}, AWAITS = {awaits}, NAME = {};",
+        json!(deepest),
+        json!(own_name)
     )
 }

@@ -98,6 +98,10 @@ impl Project {
         self.files.look_for(&self.files.path(name)).map(|(_, len)| len)
     }
 
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.files.path(name)
+    }
+
     pub(crate) fn graph(&mut self, target: &Target<'_>) -> Result<Graph, ScriptError> {
         let conditions = [target.conditions, &[target.environment]].concat();
         let own_cache = Cache::new();

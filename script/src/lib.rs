@@ -5,8 +5,9 @@
 //! `rookery_runtime::wasm::preinit` makes an ordinary component of the two. So a node knows nothing of scripts, and a published module
 //! keeps the engine and the SDK that it was made with.
 //!
-//! Invariant: a bundle depends on the files' texts and relative paths alone.
+//! Invariant: a bundle depends on the files' texts and relative paths alone, and on the directory's name if the module has no other.
 
+mod backend_use;
 mod bundle;
 mod constants;
 mod error;

@@ -161,7 +161,14 @@ fn a_page_gets_schemas_from_rookery_and_nothing_of_the_engine() {
     let of_sdk = page.keys().filter_map(|name| name.strip_prefix("m~rookery_3a"));
     assert_eq!(
         of_sdk.collect::<Vec<_>>(),
-        ["index.ts.js", "refusal.ts.js", "schema.ts.js", "tables.ts.js"]
+        [
+            "elo.ts.js",
+            "index.ts.js",
+            "refusal.ts.js",
+            "request-error.ts.js",
+            "schema.ts.js",
+            "tables.ts.js"
+        ]
     );
 }
 

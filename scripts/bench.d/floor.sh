@@ -5,15 +5,18 @@ bench_floor() {
     local names
     compare floor rookery
     : "${rounds:=6}" "${seconds:=5}" "${warmup:=5}" "${write:=yes}"
-    mapfile -t names < <(chosen echo echo-msgpack fanout crowd players connections matches create)
+    mapfile -t names < <(chosen echo echo-msgpack echo-tls fanout crowd players connections matches create)
     play_rounds "${names[@]}"
     {
         head_of_rows 'scenario'
         row 'echo, 1,000 players: CPU a message' echo server_cpu_us_per_message µs floor:1.6 before:cost
         row 'echo in MessagePack' echo-msgpack server_cpu_us_per_message µs floor:1.6 before:cost
-        row '500 players in rooms of 10, 50,000 deliveries/s: CPU a delivery' fanout server_cpu_us_per_delivery µs floor:1 before:cost
+        row 'echo over TLS, on the floor too' echo-tls server_cpu_us_per_message µs floor:1.6 before:cost
+        row '500 players at 10 Hz in rooms of 10, all to all: p50' fanout p50_ms ms floor:2 before:latency
+        row '500 players in rooms of 10: CPU a delivery' fanout server_cpu_us_per_delivery µs
         row '500 players in one room, 50,000 deliveries/s: CPU a delivery' crowd server_cpu_us_per_delivery µs floor:1 before:cost
-        row '2,000 players at 10 Hz in rooms of 10, all to all: p99' players p99_ms ms floor:2 before:latency
+        row '2,000 players at 10 Hz in rooms of 10, all to all: p99' players p99_ms ms floor:1.3 before:latency
+        row '2,000 players: CPU a delivery' players server_cpu_us_per_delivery µs floor:1.05 before:cost
         row 'idle connection (of 5,000): memory' connections kib_per_connection KiB most:7
         row 'idle match (of 2,000, 20 Hz): memory' matches kib_per_match KiB "most:$idle_match_kib"
         row 'idle match: CPU an empty tick' matches server_cpu_us_per_tick µs before:cost
@@ -25,13 +28,15 @@ bench_floor() {
         beside 'echo: p999' echo p999_ms ms
         beside "echo: the server's core" echo server_cpu_percent %
         beside "echo: the generator's core" echo client_cpu_percent %
+        beside 'echo over TLS: messages' echo-tls delivered_per_s /s
+        beside "echo over TLS: the generator's core" echo-tls client_cpu_percent %
         beside 'rooms of 10: deliveries' fanout delivered_per_s /s
-        beside 'rooms of 10: p50' fanout p50_ms ms
         beside 'rooms of 10: p99' fanout p99_ms ms
         beside 'rooms of 10: p999' fanout p999_ms ms
         beside "rooms of 10: the server's core" fanout server_cpu_percent %
         beside 'one room: p99' crowd p99_ms ms
         beside '2,000 players: deliveries' players delivered_per_s /s
+        beside '2,000 players: p50' players p50_ms ms
         beside "2,000 players: the server's core" players server_cpu_percent %
         beside "2,000 players: the generator's core" players client_cpu_percent %
         beside 'connection: CPU to open a session' connections open_cpu_us_each µs

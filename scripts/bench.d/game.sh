@@ -2,28 +2,43 @@
 # Games with synced state in Rust, as scripts and on Colyseus. The games are tests/guests/{wanderers,swarm}; Colyseus' rooms and the players
 # are in scripts/peers/game, and players.ts there has the scenarios.
 
-# start_game WHO SCENARIO
+# start_game WHO SCENARIO: leaves the URLs and processes of all nodes in `urls` and `pids`, with commas.
 start_game() {
-    local guest=swarm file
-    [[ $2 != rooms ]] || guest=wanderers
-    if [[ $1 == colyseus ]]; then
-        start_peer colyseus scripts/peers/game/colyseus.ts
-        return
-    fi
-    start_node "$rookery" 60s
-    if [[ $1 == rust ]]; then file=$guest.wasm; else file=match.ts; fi
-    "$rookery" module publish "tests/guests/$guest/$file" --ops "$ops" >/dev/null || die "tests/guests/$guest/$file cannot be published"
+    local guest=swarm file=match.ts index
+    [[ $2 != rooms && $2 != many ]] || guest=wanderers
+    [[ $1 != rust ]] || file=$guest.wasm
+    options=() ops=''
+    case $1.$2 in
+        colyseus*) start_peer "$1" scripts/peers/game/colyseus.ts node ;;
+        *.hop | *.direct)
+            local -x ROOKERY_CLUSTER__REBALANCE=false ROOKERY_CLUSTER__DIRECT=false
+            [[ $2 == hop ]] || ROOKERY_CLUSTER__DIRECT=true
+            start_cluster "$rookery" tests/guests/wanderers/replicated.ts
+            ;;
+        *)
+            start_node "$rookery" 60s
+            "$rookery" module publish "tests/guests/$guest/$file" --ops "$ops" >/dev/null || die "tests/guests/$guest/$file cannot be published"
+            ;;
+    esac
+    urls=$url pids=$server
+    for index in "${!options[@]}"; do
+        case ${options[index]} in
+            --url) urls+=,${options[index + 1]} ;;
+            --server-pid) pids+=,${options[index + 1]} ;;
+        esac
+    done
 }
 
 # play_game WHO SCENARIO: keeps the line of figures as WHO.SCENARIO.ROUND.
 play_game() {
-    local line protocol=rookery busy own began
-    [[ $1 != colyseus ]] || protocol=colyseus
+    local line protocol=rookery busy own began urls pids
+    [[ $1 != colyseus* ]] || protocol=colyseus
     start_game "$1" "$2"
     busy=$(busy_ticks) own=$(server_ticks) began=$(date +%s%3N)
     line=$(taskset -c "$client_cores" "$peers_dir/node/node_modules/$peer_node/bin/node" "$peers_dir/node/scripts/peers/game/players.ts" \
-        $protocol "$2" "$url" "$server" "$warmup" "$seconds" 2>"$scratch/load.err") || {
-        complaints=$((complaints + 1))
+        $protocol "$2" "$urls" "$pids" "$warmup" "$seconds" "$ops" 2>"$scratch/load.err") || {
+        # 200 rooms may be more than a core carries. That is a result, and the table says so.
+        if [[ $2 == many ]]; then touch "$scratch/broke.$1"; else complaints=$((complaints + 1)); fi
         say "  $2 on $1 FAILED: $(head -n 30 "$scratch/load.err")"
         tail -n 5 "$scratch/server.err" >&2
     }
@@ -33,20 +48,24 @@ play_game() {
     printf '%s\n' "$line" >"$scratch/$1.$2.$round"
 }
 
+takes_part() { [[ " ${contenders[*]} " == *" $1 "* ]]; }
+
 # game_head TEXT
 game_head() {
-    printf '| %s | Rust | script | Colyseus | Rust × Colyseus | script × Colyseus | limit | held |\n' "$1"
-    echo '| --- | --- | --- | --- | --- | --- | --- | --- |'
+    local who line="| $1 |" rule='| --- |'
+    for who in "${contenders[@]}"; do line+=" ${heading[$who]} |" rule+=' --- |'; done
+    for who in "${ours[@]}"; do line+=" ${heading[$who]} × Colyseus |" rule+=' --- |'; done
+    printf '%s limit | held |\n%s --- | --- |\n' "$line" "$rule"
 }
-# game_row TEXT SCENARIO FIGURE UNIT [RUST_LIMIT SCRIPT_LIMIT]: the limits are multiples of Colyseus' figure.
+# game_row TEXT SCENARIO FIGURE UNIT [RUST_LIMIT SCRIPT_LIMIT]: the limits are multiples of the figure of Colyseus on Node.js.
 game_row() {
     local line="| $1 |" who wanted='—' held='—'
     local -A limit=([rust]=${5:-} [script]=${6:-})
     played "$2" || return 0
     for who in "${contenders[@]}"; do line+=" $(figures "$who" "$2" "$3" | spread | show "$4") |"; done
-    if (($# > 4)); then wanted="at most $5 ×" held=yes; fi
-    [[ ${5:-} == "${6:-}" ]] || wanted+=", script $6 ×"
-    for who in rust script; do
+    if (($# > 4)); then wanted="at most ${limit[${ours[0]}]} ×" held=yes; fi
+    [[ ${5:-} == "${6:-}" || ${#ours[@]} == 1 ]] || wanted+=", script $6 ×"
+    for who in "${ours[@]}"; do
         line+=" $(ratios "$who" "$2" colyseus "$2" "$3" | spread | show '') |"
         [[ -z ${limit[$who]} ]] || holds "$(ratios "$who" "$2" colyseus "$2" "$3" | median)" "${limit[$who]}" most || held='**no**'
     done
@@ -63,6 +82,49 @@ game_table() {
     game_row 'from an input to its frame, p50' "$2" input_p50_ms ms
     game_row 'from an input to its frame, p99' "$2" input_p99_ms ms
     game_row 'lateness of a frame, p99' "$2" late_p99_ms ms
+    echo
+}
+
+# The script on three nodes, beside one process of Colyseus with the same rooms.
+game_cluster() {
+    local name text wanted held line limit=1.2
+    played hop || played direct || return 0
+    echo '| the script on three nodes, with backups | CPU a tick of a room | × Colyseus | × Colyseus on Bun | players on the owner |' \
+        'from an input to its frame, p99 | the core | limit | held |'
+    echo '| --- | --- | --- | --- | --- | --- | --- | --- | --- |'
+    for name in hop direct; do
+        played $name || continue
+        text="sockets stay (\`cluster.direct = false\`)" wanted="at most $limit × Colyseus" held=yes
+        [[ $name == hop ]] || text='sockets move to the owner'
+        holds "$(ratios script $name colyseus rooms tick_us | median)" $limit most || held='**no**' failed=$((failed + 1))
+        line="| $text | $(figures script $name tick_us | spread | show µs) |"
+        line+=" $(ratios script $name colyseus rooms tick_us | spread | show '') |"
+        line+=" $(ratios script $name colyseus-bun rooms tick_us | spread | show '') |"
+        line+=" $(figures script $name at_owner_percent | median | show %) | $(figures script $name input_p99_ms | median | show ms) |"
+        echo "$line $(figures script $name server_cpu_percent | median | show %) | $wanted | $held |"
+    done
+    echo
+}
+
+# A server keeps up if its players get 19.5 of the 20 frames a second.
+game_many() {
+    local who keeps line
+    played many || return 0
+    echo "| CPU a tick of a room | 20 rooms | 200 rooms | 200 × 20 | frames a player | the server's core | the players' core | keeps up |"
+    echo '| --- | --- | --- | --- | --- | --- | --- | --- |'
+    for who in "${contenders[@]}"; do
+        keeps=yes
+        if [[ -f $scratch/broke.$who ]]; then
+            keeps='**no**: a run broke down'
+        elif ! holds "$(figures "$who" many frames_per_s | median)" 19.5 least; then
+            keeps="**no**: its core is full"
+            holds "$(figures "$who" many server_cpu_percent | median)" 90 least || keeps='unknown: its core is not full, but frames are missing'
+        fi
+        line="| ${heading[$who]} | $(figures "$who" rooms tick_us | spread | show µs) | $(figures "$who" many tick_us | spread | show µs) |"
+        line+=" $(ratios "$who" many "$who" rooms tick_us | spread | show '') | $(figures "$who" many frames_per_s | median | show /s) |"
+        line+=" $(figures "$who" many server_cpu_percent | median | show %) | $(figures "$who" many client_cpu_percent | median | show %) |"
+        echo "$line $keeps |"
+    done
     echo
 }
 
@@ -85,7 +147,7 @@ game_growth() {
     echo '| --- | --- | --- | --- | --- | --- |'
     for who in "${contenders[@]}"; do
         wanted="at most $limit ×" held=yes
-        if [[ $who == colyseus ]]; then
+        if [[ $who == colyseus* ]]; then
             wanted='—' held='—'
         elif ! holds "$(ratios "$who" rows-10000 "$who" rows-1000 row_ns | median)" $limit most; then
             held='**no**' failed=$((failed + 1))
@@ -131,15 +193,31 @@ END
 }
 
 bench_game() {
-    local runtimes=(node) names name who size
-    contenders=(rust script colyseus)
+    local runtimes=(node) ours=() names name who size
+    IFS=, read -ra contenders <<<"${with:-rust,script,colyseus,colyseus-bun}"
     heading+=([script]=script [colyseus]=Colyseus)
     : "${rounds:=6}" "${seconds:=4}" "${warmup:=4}" "${write:=yes}"
-    mapfile -t names < <(chosen rooms zone bytes rows)
-    for name in "${names[@]}"; do
-        [[ $name =~ ^(rooms|zone|bytes|rows)$ ]] || die "there is no scenario $name, only rooms, zone, bytes and rows"
+    for who in "${contenders[@]}"; do
+        case $who in
+            rust | script) ours+=("$who") ;;
+            colyseus) ;;
+            colyseus-bun) runtimes+=(bun) ;;
+            *) die "there is no server $who, only rust, script, colyseus and colyseus-bun" ;;
+        esac
     done
-    install_peers node
+    if ! takes_part colyseus || ((${#ours[@]} == 0)); then die "--with needs colyseus, and rust or script"; fi
+    mapfile -t names < <(chosen rooms hop direct many zone bytes rows)
+    for name in "${names[@]}"; do
+        case $name in
+            rooms | zone | bytes | rows) ;;
+            hop | direct | many)
+                [[ " ${names[*]} " == *" rooms "* ]] || die "$name is compared with rooms: add that to --only"
+                [[ $name == many ]] || takes_part script || die "$name is played by the script: add that to --with"
+                ;;
+            *) die "there is no scenario $name, only rooms, hop, direct, many, zone, bytes and rows" ;;
+        esac
+    done
+    install_peers "${runtimes[@]}"
     cp --parents scripts/peers/game/*.ts tests/guests/{wanderers,swarm}/rules.ts "$peers_dir/node/"
     local -x XDG_CACHE_HOME=$scratch
     for ((round = 1; round <= rounds; round++)); do
@@ -150,6 +228,8 @@ bench_game() {
                 case $name in
                     # The bytes are the same in every round, and the limit of growth is wide.
                     bytes) ((round > 1)) || play_game "$who" bytes ;;
+                    many) ((round % 3 != 1)) || play_game "$who" many ;;
+                    hop | direct) [[ $who != script ]] || play_game "$who" "$name" ;;
                     rows) ((round % 3 != 1)) || for size in 1000 10000; do play_game "$who" rows-$size; done ;;
                     *) play_game "$who" "$name" ;;
                 esac
@@ -157,14 +237,16 @@ bench_game() {
         done
     done
     {
-        game_table 'the reference game' rooms 0.55 1.1
+        game_table 'the reference game' rooms 0.55 0.6
+        game_cluster
+        game_many
         game_table 'the zone of 500' zone 0.4 0.6
         game_bytes
         game_growth
         game_loads
-        peer_versions
+        peers_used='/node/node_modules/|/node_modules/bun/' peer_versions
         machine
     } >"$scratch/table"
     publish game < <(cat -s "$scratch/table")
-    if played rooms && played zone; then publish game README.md < <(game_headline) >/dev/null; fi
+    if played rooms && played zone && ((${#ours[@]} == 2)); then publish game README.md < <(game_headline) >/dev/null; fi
 }

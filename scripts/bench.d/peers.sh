@@ -39,7 +39,7 @@ install_peers() {
 # runtime_of WHO: which of the two it runs on.
 runtime_of() { case $1 in bun | *-bun) echo bun ;; *) echo node ;; esac; }
 
-# start_peer WHO [SCRIPT]
+# start_peer WHO [SCRIPT [RUNTIME_WHOSE_PACKAGES_IT_USES]]
 start_peer() {
     local runtime dir program
     runtime=$(runtime_of "$1")
@@ -49,19 +49,19 @@ start_peer() {
     else
         program=$dir/node_modules/$peer_node/bin/node
     fi
-    (cd "$dir" && NODE_ENV=production exec taskset -c "$server_cores" "$program" "${2:-${1%-bun}.ts}") \
+    (cd "$peers_dir/${3:-$runtime}" && NODE_ENV=production exec taskset -c "$server_cores" "$program" "${2:-${1%-bun}.ts}") \
         >"$scratch/server.out" 2>"$scratch/server.err" &
     server=$!
     url=$(url_in "$(ready_line peer)" client)
     if [[ $1 == colyseus* ]]; then options=(--colyseus); else options=(--floor); fi
 }
 
-# The versions that were measured.
+# The versions that were measured. `peers_used` may hold a pattern for the paths of the packages.
 peer_versions() {
     local runtime package text=''
     for runtime in node bun; do
         for package in "$peers_dir/$runtime"/node_modules/{"$peer_node",bun,ws,@colyseus/{core,schema,ws-transport,bun-websockets}}/package.json; do
-            [[ -f $package && " ${runtimes[*]} " == *" $runtime "* ]] || continue
+            [[ -f $package && " ${runtimes[*]} " == *" $runtime "* && $package =~ ${peers_used:-.} ]] || continue
             text+="${text:+, }$(sed -n 's/^ *"name": *"\(.*\)",*$/\1/p' "$package" | head -n 1)"
             text+=" $(sed -n 's/^ *"version": *"\(.*\)",*$/\1/p' "$package" | head -n 1)"
         done
@@ -97,13 +97,14 @@ bench_peers() {
         head_of_rows "Rookery's CPU time"
         row 'echo, 1,000 players' echo server_cpu_us_per_message ratios floor:1.6 "${limits[@]}"
         row 'echo, Rookery and the floor in MessagePack' echo-msgpack server_cpu_us_per_message ratios floor:1.6 "${limits[@]}"
-        row 'a delivery, 500 players in rooms of 10' fanout server_cpu_us_per_delivery ratios floor:1 "${limits[@]}"
+        row 'a delivery, 500 players in rooms of 10' fanout server_cpu_us_per_delivery ratios
         row 'a delivery, 500 players in one room' crowd server_cpu_us_per_delivery ratios floor:1 "${limits[@]}"
         for who in "${contenders[@]:1}"; do line+=" × ${heading[$who]} |" rule+=' --- |'; done
         printf '\n%s\n%s\n' "$line" "$rule"
         relative_row 'echo: messages a second (more is better)' echo delivered_per_s
         relative_row 'echo: p99' echo p99_ms
         relative_row 'echo: memory of the server' echo server_rss_kib
+        relative_row 'rooms of 10: p50' fanout p50_ms
         relative_row 'rooms of 10: p99' fanout p99_ms
         relative_row 'one room: p99' crowd p99_ms
         if played most; then

@@ -5,6 +5,7 @@
 declare -A scenario=(
     [echo]='echo --connections 1000'
     [echo-msgpack]='echo --connections 1000 --encoding msgpack'
+    [echo-tls]='echo --connections 1000'
     [fanout]='fanout --connections 500 --room-size 10 --rate 10'
     [crowd]='fanout --connections 500 --room-size 500 --rate 0.2'
     [players]='fanout --connections 2000 --room-size 10 --rate 10'
@@ -29,12 +30,16 @@ prepare_servers() {
     case $mode in
         game) tools=(--bin machine) ;;
         hostile) tools+=(--bin hostile) ;;
+        calls) tools+=(--bin calls) ;;
+        boards) tools+=(--bin boards) ;;
+        console) tools+=(--bin console) ;;
         writes) tools+=(--bin writes) ;;
         scripts) tools+=(--bin runtime) ;;
+        speed) tools+=(--bin runtime --bin messages) ;;
     esac
     build -p rookery --bin rookery -p rookery-tests "${tools[@]}"
     rookery=$binaries/rookery floor=$binaries/floor
-    [[ $mode != game ]] || floor=
+    [[ $mode != game && $mode != console ]] || floor=
     for file in "$rookery" ${floor:+"$floor"} ${against:+"$against"} examples/echo/echo.wasm examples/ticker/ticker.wasm; do
         [[ -f $file ]] || die "$file is missing: build it first (scripts/build-modules makes the modules)"
     done
@@ -114,9 +119,16 @@ start() {
     [[ $2 != create* ]] || empty_after=1s
     [[ $2 != matches* ]] || empty_after=1h
     options=()
+    local floor_options=()
+    if [[ $2 == *-tls ]]; then
+        "$floor" --make-certificate "$scratch" || die "the floor makes no certificate"
+        local -x ROOKERY_TLS__CERT=$scratch/cert.pem ROOKERY_TLS__KEY=$scratch/key.pem
+        floor_options=(--tls "$scratch")
+    fi
     case $mode.$1 in
         replication.memory) start_cluster "$rookery" examples/echo/echo.wasm ;;
         replication.rookery | replication.before) start_cluster "$(binary_of "$1")" tests/guests/mirror/mirror.wasm ;;
+        hop.*) start_hop "$1" "$2" ;;
         scripts.rookery | scripts.before | scripts.rust)
             start_node "$(binary_of "$1")" "$empty_after"
             publish_movers "$1"
@@ -127,7 +139,7 @@ start() {
             [[ $2 != matches* ]] || options=(--ops "$ops")
             ;;
         *.floor)
-            taskset -c "$server_cores" "$floor" >"$scratch/server.out" 2>"$scratch/server.err" &
+            taskset -c "$server_cores" "$floor" "${floor_options[@]}" >"$scratch/server.out" 2>"$scratch/server.err" &
             server=$!
             url=$(url_in "$(ready_line floor)" client)
             options=(--floor)
@@ -160,6 +172,7 @@ load() {
     # Where the server has both cores, the generator shares them.
     [[ $name != *-two ]] || local server_cores=0,1 client_cores=0,1
     start "$who" "$name"
+    [[ $name != *-tls ]] || local -x url=https://${url##*://} SSL_CERT_FILE=$scratch/cert.pem
     busy=$(busy_ticks) own=$(server_ticks) began=$(date +%s%3N)
     line=$(taskset -c "$client_cores" "$rookery" load "$@" "${options[@]}" --url "$url" --server-pid "$server" --json \
         2>"$scratch/load.err") || code=$?

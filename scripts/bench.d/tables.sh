@@ -96,7 +96,7 @@ row() {
             holds "$(figures rookery "$name" "$figure" | median)" "$value" "$who" || held='**no**'
         elif [[ " ${contenders[*]} " == *" $who "* ]]; then
             [[ $value != rate ]] || kind=least
-            [[ $who != before ]] || value=$(tolerance "$value")
+            [[ $who != before || $value == [0-9]* ]] || value=$(tolerance "$value")
             wanted+="${wanted:+, }at $kind $value × ${heading[$who]}"
             holds "$(ratios rookery "$name" "$who" "$name" "$figure" | median)" "$value" "$kind" || held='**no**'
         fi

@@ -29,6 +29,8 @@ select_changed() {
     while read -r file; do
         case $file in
             '') ;;
+            # The step plays the example of this page.
+            docs/csharp.md) steps+=(csharp) ;;&
             # Pages: the tests of their links, and those that generate or read one.
             docs/* | *.md | llms.txt)
                 steps+=(unit cluster client table)
@@ -38,11 +40,15 @@ select_changed() {
             migrations/*) changed+=(rookery-store) ;;
             node/assets/*) changed+=(rookery-admin rookery-tools) ;;
             clients/typescript/*) steps+=(client) changed+=(rookery-tools) ;;
+            clients/csharp/*) steps+=(csharp) ;;
+            clients/transcripts/*) steps+=(client csharp) changed+=(rookery-client) ;;
+            scripts/csharp-test | scripts/unity-metas) steps+=(shell csharp) ;;
             examples/* | tests/guests/* | wasm-sdk/*) steps+=(guests rebuilt) changed+=(rookery-sdk rookery-runtime) ;;
             script/templates/* | script/view/*) steps+=(scripts) changed+=(rookery-tools) ;;
+            script/compiler/*) changed+=(rookery-compiler) ;;
             script/*) steps+=(scripts) changed+=(rookery-script) ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
-            tests/browser/*) steps+=(browser) ;;
+            tests/browser/*) steps+=(browser csharp) ;;
             scripts/bench*) steps+=(shell bench) ;;
             *)
                 crate=$(crate_of "$file")

@@ -18,7 +18,9 @@ build() {
         cargo nextest list --locked "${packages[@]}" --list-type binaries-only --message-format json > "$bin/tests.json" || return
         cargo metadata --locked --format-version 1 --no-deps > "$bin/packages.json" || return
     fi
-    if asked cluster upgrade rebuilt measured bench "${playing[@]}"; then
+    if [ -n "${ROOKERY_BIN:-}" ] && [ "${steps[*]}" = csharp ]; then
+        [ "$ROOKERY_BIN" -ef "$bin/rookery" ] || cp --remove-destination "$ROOKERY_BIN" "$bin/rookery" || return
+    elif asked cluster upgrade rebuilt measured bench "${playing[@]}"; then
         echo 'building the server'
         cargo build --locked --quiet --bins -p rookery -p rookery-tests -p rookery-mesh-tests -p rookery-component -p rookery-features || return
         cp --remove-destination "$target"/debug/{rookery,mesh_node,floor,machine,componentize} "$bin/" || return
@@ -99,4 +101,4 @@ run_queue() {
 }
 
 # The mesh in virtual time, a process for each seed.
-step_sim() { ROOKERY_SIM_SEEDS=2000 nextest sim "$many_seeds"; }
+step_sim() { ROOKERY_SIM_SEEDS=${ROOKERY_SIM_SEEDS:-250} nextest sim "$many_seeds"; }

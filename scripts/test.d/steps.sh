@@ -30,13 +30,14 @@ step_guests() {
     CARGO_TARGET_DIR=$target/guests counted cargo test --locked --quiet --manifest-path examples/Cargo.toml
 }
 
-# Linter and types of what scripts are made of, with the client's tools; and the committed engine is what its sources make. The types of
+# Linter and types of what scripts and the console are made of, with the client's tools; and the committed engine is what its sources make. The types of
 # the templates are checked where they are projects, in the steps `packages` and `browser`.
 step_scripts() {
     local tools=clients/typescript/node_modules/.bin
-    $tools/tsc -p script || return
+    $tools/tsc -p script && $tools/tsc -p node/assets/console || return
     $tools/biome ci --error-on-warnings --config-path script/lint.jsonc \
-        script examples/languages/typescript tests/guests/{movers,swarm,terrain,wanderers} scripts/peers/game tests/games tests/packages deploy/packages || return
+        script examples/languages/typescript tests/guests/{bank,movers,prize,swarm,terrain,wanderers} runtime/src/matches/machine/scripts/compiled \
+        scripts/peers/game tests/games tests/openapi tests/packages deploy/packages node/assets/console || return
     script/engine/build "$target/engine.wasm" || return
     cmp -s "$target/engine.wasm" script/engine/engine.wasm ||
         remark 'the engine of scripts differs when it is built here: by another compiler, or script/engine/build is due'
@@ -46,6 +47,9 @@ step_scripts() {
 step_client() {
     npm --prefix clients/typescript run check && ROOKERY_BIN=$bin/rookery counted npm --prefix clients/typescript test
 }
+
+# The C# client on .NET and Mono, and its packages.
+step_csharp() { counted scripts/csharp-test --binary "$bin/rookery"; }
 
 step_browser() { counted scripts/browser-test --binary "$bin/rookery"; }
 

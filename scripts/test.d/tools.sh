@@ -33,16 +33,18 @@ install_tools() {
     local wanted=()
     ! asked unit cluster || wanted+=(promtool:prometheus)
     ! asked cluster measured || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer ip:iproute2)
-    ! asked client scripts browser packages || wanted+=(npm:npm)
-    ! asked browser packages || wanted+=(chromium:chromium)
+    ! asked client csharp scripts browser packages || wanted+=(npm:npm)
+    ! asked csharp browser packages || wanted+=(chromium:chromium)
     ! asked browser || wanted+=(nginx:nginx-light)
     ! asked packages || wanted+=(systemd-analyze:systemd)
+    ! asked csharp || wanted+=(openssl:openssl)
     ! asked shell || wanted+=(shellcheck:shellcheck)
     from_debian "${wanted[@]}" || return
     ! asked unit cluster upgrade rebuilt sim measured || for_cargo cargo-nextest 0.9.143 || return
+    ! asked csharp || { install_dotnet && install_mono; } || return
     ! asked licences || for_cargo cargo-deny 0.19.0 || return
     # Once for all steps, some of which run side by side.
-    if asked client scripts browser packages && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
+    if asked client csharp scripts browser packages && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
         npm --prefix clients/typescript ci --no-audit --no-fund
     fi
 }

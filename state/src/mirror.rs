@@ -149,7 +149,11 @@ impl Mirror {
             step: self.step,
             has_viewers: false,
         };
-        decoder.apply(&mut self.tables, bits, observer)
+        decoder.apply(&mut self.tables, bits, observer)?;
+        match bits.rest() {
+            [] => Ok(()),
+            _ => Err(Damaged("it goes on after the last table")),
+        }
     }
 
     fn step(&mut self, kind: Kind, bits: &mut Reader<'_>) -> Result<Vec<Change>, Damaged> {

@@ -2,14 +2,18 @@
 // Usage: node cards.mjs BINARY EMPTY_DIR OUT_DIR
 
 import { readdirSync } from "node:fs";
+import { createServer } from "node:http";
 import path from "node:path";
+import { json } from "node:stream/consumers";
 import { Decoder } from "./decoder.mjs";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
-import { Workshop } from "./workshop.mjs";
+import { freePort, Workshop } from "./workshop.mjs";
 
 const ECHO = path.resolve("examples/echo/echo.wasm");
 const CARD = /\b(?:[2-9JQKA]|10)[SHCD]\b/g;
 const SIZE = { viewport: { width: 440, height: 520 } };
+/** Takes the place of the port in the template, which may be in use. */
+const studioPort = await freePort();
 
 function shows(within, selector, pattern) {
   const text = async () => (await within.locator(selector).allTextContents()).join("|");
@@ -91,12 +95,19 @@ async function online({ stage, shop, out }) {
   const { check } = stage;
   await check("the README's commands install, test, check and build it", async () => {
     await shop.run("rookery new eights --template cards && cd eights && npm install --no-audit --no-fund --prefer-offline");
+    shop.edit("eights/world.toml", ":7790", `:${studioPort}`);
     const said = await shop.run("cd eights && npm test && npm run check && npm run build");
-    expect(said.includes("6 passed"), said);
+    expect(said.includes("10 passed"), said);
     const assets = readdirSync(path.join(shop.dir, "eights/dist/assets"));
     expect(assets.length > 0 && assets.every((file) => /-[0-9a-f]{16}\.(js|css)$/.test(file)), String(assets));
   });
-  const { url, ops } = await shop.behindNginx("eights/dist");
+  const webhooks = [];
+  const studio = createServer(async (request, response) => {
+    webhooks.push(await json(request));
+    response.setHeader("connection", "close").end();
+  });
+  studio.listen(studioPort, "127.0.0.1").unref();
+  const { url, ops } = await shop.behindNginx("eights/dist", "--config eights/world.toml");
   await shop.run(`rookery module publish eights/eights.wasm --ops ${ops}`);
   await check("the production build plays under nginx's path, and its script is cached for good", async () => {
     const { page } = await stage.tab("production", SIZE);
@@ -104,7 +115,6 @@ async function online({ stage, shop, out }) {
     await page.goto(url.slice(0, -1));
     expect((await script).headers()["cache-control"].includes("immutable"), "the script is revalidated");
     await page.getByLabel("Room code").waitFor();
-    await page.screenshot({ path: path.join(out, "cards-lobby.png") });
     await page.getByLabel("Room code").fill("AAAA-AAAA");
     await press(page, "Join");
     await shows(page, "[role=status]", /no room with this code/);
@@ -201,6 +211,28 @@ async function online({ stage, shop, out }) {
     expect(searched > 50, `only ${searched} cards were found in frames`);
     console.log(`      ${searched} cards in frames, each of the pile or of the receiver's own hand`);
   });
+  await check("rounds change the ratings and the boards, pay gold for the shop, and send a webhook each", async () => {
+    await wren.page.getByRole("link", { name: "Leave" }).click();
+    await shows(seated.page, "[role=status]", /^Rook wins!/);
+    await eventually(() => `two webhooks: ${JSON.stringify(webhooks)}`, () => webhooks.length === 2, ARRIVE_MS);
+    expect(webhooks.every(({ type }) => type === "round.won") && webhooks[1].data.winner === rook.sessions[0].player, JSON.stringify(webhooks));
+    const [rating] = await shows(seated.page, "[title=Rating]", /^10\d\d$/);
+    await seated.page.getByRole("link", { name: "Leave" }).click();
+    await shows(seated.page, "[aria-label=Rating] li", new RegExp(`^1 Rook ${rating}\\|2 Wren ${2000 - rating}$`));
+    const [, wins] = await shows(seated.page, "[aria-label^=Wins] .own", /Rook (\d)/);
+    await press(seated.page, "night");
+    await shows(seated.page, "[role=alert]", /^Not enough gold/);
+    await press(seated.page, "blue");
+    await shows(seated.page, "[aria-label=Shop] h2", new RegExp(`^Shop ${10 * wins - 10} gold`));
+    await seated.page.screenshot({ path: path.join(out, "cards-lobby.png"), fullPage: true });
+  });
+  await check("the queue seats both for a ranked game, with their ratings and the back that was bought", async () => {
+    for (const page of players()) await page.getByRole("link", { name: "Ranked game" }).click();
+    for (const page of players()) await press(page, "Ready");
+    await wren.page.locator(".seat", { hasText: "Rook" }).locator(".back.blue").first().waitFor();
+    await shows(wren.page, "[title=Rating]", /^(10\d\d\|9\d\d|9\d\d\|10\d\d)$/);
+  });
+  studio.close();
   await check("every request and socket went through nginx's path", async () => {
     const astray = [...rooks, wren, owl].flatMap((tab) => tab.urls).filter((one) => !one.startsWith(url));
     expect(astray.length === 0, String(astray));
@@ -293,6 +325,10 @@ async function developing({ stage, shop, out }) {
     await shows(cards[1], ".value summary", /"of":90/);
     const { matches } = await (await fetch(`http://${ops}/v1/matches?module=eights`)).json();
     expect(matches.length === 1 && matches[0].players === 2, JSON.stringify(matches));
+  });
+  await check("the webhook of a round is printed", async () => {
+    await frames[1].getByRole("link", { name: "Leave" }).click();
+    await job.says(/^webhook .*"round.won"/m);
   });
   await check("the node's playground makes a match of the module that is chosen", async () => {
     await page.goto(`http://${client}/dev`);

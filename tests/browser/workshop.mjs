@@ -52,9 +52,9 @@ export class Workshop {
   }
 
   /** Starts a node that serves a folder, and nginx by deploy/load-balancers/nginx-path.conf. Returns the page's URL and the node's `ops`. */
-  async behindNginx(folder) {
+  async behindNginx(folder, options = "") {
     const listen = ["client", "peer", "ops"].map((name) => `--listen-${name} 127.0.0.1:0`).join(" ");
-    const [, client, ops] = await this.start(`exec rookery node --page-dir ${folder} ${listen}`).says(/client=(\S+) .* ops=(\S+)/);
+    const [, client, ops] = await this.start(`exec rookery node --page-dir ${folder} ${options} ${listen}`).says(/client=(\S+) .* ops=(\S+)/);
     const front = `127.0.0.1:${await freePort()}`;
     const files = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${this.dir}/nginx-${kind};`);
     const config = readFileSync(new URL("../../deploy/load-balancers/nginx-path.conf", import.meta.url), "utf8")
@@ -73,7 +73,7 @@ export class Workshop {
   }
 }
 
-async function freePort() {
+export async function freePort() {
   const server = createServer();
   await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address();

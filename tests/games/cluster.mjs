@@ -31,6 +31,8 @@ export async function eventually(what, ask) {
 export class Node {
   /** @type {import("node:child_process").ChildProcess | undefined} */
   process;
+  /** @type {Record<string, string>} Variables of this node alone. */
+  own = {};
 
   /**
    * @param {string} binary
@@ -48,6 +50,7 @@ export class Node {
     const env = {
       ...process.env,
       ...shared,
+      ...this.own,
       ROOKERY_NODE__NAME: this.name,
       ROOKERY_NODE__DATA_DIR: join(this.dir, this.name),
       ROOKERY_LISTEN__CLIENT: this.client,
@@ -72,8 +75,9 @@ export class Node {
    * @param {object} [body]
    */
   async ask(path, body) {
-    const post = body && { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
-    const answer = await fetch(`http://${this.ops}${path}`, post);
+    const token = this.own.ROOKERY_OPS__TOKEN;
+    const headers = { "content-type": "application/json", ...(token && { authorization: `Bearer ${token}` }) };
+    const answer = await fetch(`http://${this.ops}${path}`, { headers, ...(body && { method: "POST", body: JSON.stringify(body) }) });
     if (!answer.ok) throw new Error(`${path}: ${answer.status} ${await answer.text()}`);
     return path === "/metrics" ? answer.text() : answer.json();
   }
@@ -83,14 +87,16 @@ export class Cluster {
   /**
    * @param {string} binary
    * @param {string} dir
+   * @param {(name: string) => Record<string, string>} [variablesOf] More configuration of each node.
    */
-  static async start(binary, dir) {
+  static async start(binary, dir, variablesOf = () => ({})) {
     const servers = Array.from({ length: 9 }, () => createServer().listen(0, "127.0.0.1"));
     await Promise.all(servers.map((server) => once(server, "listening")));
     const ports = servers.map((server) => server.address().port);
     await Promise.all(servers.map((server) => once(server.close(), "close")));
     const cluster = new Cluster();
     cluster.nodes = [1, 2, 3].map((number) => new Node(binary, dir, `node-${number}`, ports.splice(0, 3)));
+    for (const node of cluster.nodes) node.own = variablesOf(node.name);
     cluster.shared = {
       ROOKERY_CLUSTER__SECRET: randomBytes(32).toString("hex"),
       ROOKERY_CLUSTER__SEEDS: cluster.nodes.map((node) => node.peer).join(","),

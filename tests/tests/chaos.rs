@@ -6,6 +6,7 @@ mod chaos {
     mod balance;
     mod crowd;
     mod faults;
+    mod prizes;
     mod random;
     mod report;
     mod store_line;

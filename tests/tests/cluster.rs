@@ -3,6 +3,7 @@
 mod cluster {
     mod accounts;
     mod addresses;
+    mod backend;
     mod bad_input;
     mod basics;
     mod call;
@@ -24,16 +25,21 @@ mod cluster {
     mod insight;
     mod intruders;
     mod issuer;
+    mod jobs;
+    mod leaderboards;
     mod leaving;
     mod lives;
     mod matchmaking;
     mod metrics;
     mod open_files;
+    mod operator_tokens;
     mod operators;
     mod partition;
     mod placed;
     mod placement;
+    mod players;
     mod presence;
+    mod providers;
     mod proxies;
     mod publishing;
     mod recordings;
@@ -47,14 +53,18 @@ mod cluster {
     mod saying;
     mod seats;
     mod seeing;
+    mod shortcuts;
     mod slow;
+    mod social;
     mod sockets;
+    mod sprint;
     mod starting;
     mod steps;
     mod storage;
     mod store_faults;
     mod stored;
     mod synced;
+    mod timelines;
     mod tls;
     mod torn;
     mod traces;

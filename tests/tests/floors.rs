@@ -13,9 +13,9 @@ use floors::graph::Graph;
 use toml::Table;
 
 /// The crates below `node/`, from the ground up. Cargo refuses a circle; this order also refuses a first step towards one.
-const FLOORS: [&str; 16] = [
-    "config", "base", "store", "cluster", "owner", "hosting", "auth", "gateway", "session", "services", "admin",
-    "server", "load", "tools", "cli", "fuzzing",
+const FLOORS: [&str; 17] = [
+    "config", "base", "store", "cluster", "owner", "hosting", "auth", "gateway", "session", "backend", "services",
+    "admin", "server", "load", "tools", "cli", "fuzzing",
 ];
 
 /// The most files that may import each other in a circle. A type and the few files that carry out its methods are one thing; more are a knot.

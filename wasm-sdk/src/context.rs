@@ -12,7 +12,7 @@ use crate::guest::Node as Host;
 #[cfg(not(target_arch = "wasm32"))]
 use crate::mock::Recorder as Host;
 
-/// The imports of `match.wit` and `state.wit`. Implemented by the node's side (`guest`) and by the mock (`mock`).
+/// The imports of `match.wit`, `state.wit` and `backend.wit`. Implemented by the node's side (`guest`) and by the mock (`mock`).
 pub(crate) trait Imports {
     fn send(&mut self, to: To, data: &[u8]);
     fn publish(&mut self, to: Option<Seat>, key: &str, data: Option<&[u8]>);
@@ -43,6 +43,7 @@ pub(crate) trait Imports {
     fn touch(&mut self, table: &str);
     fn seen_at(&self) -> f64;
     fn as_seen(&self, table: &str, key: RowKey<'_>) -> Option<Seen>;
+    fn ask(&mut self, request: u32, json: &str);
 }
 
 /// The severity of a line in the match's log.
@@ -325,15 +326,13 @@ impl Context {
         self.host.content_read(request, collection, key);
     }
 
-    /// Has no effect yet: the node records the number of seats, but **the matchmaker does not act on backfill** and
-    /// sends no players. To refill a running match, keep it [joinable](Context::set_joinable) and let players use quick
-    /// play or join it by id.
+    /// Asks that this many more players join from the queue, in place of an earlier request. Each is announced by a signal that
+    /// [`Signal::invitee`](crate::Signal::invitee) reads, and one who stays away is replaced.
     pub fn open_backfill(&mut self, seats: u32) {
         self.host.backfill_open(seats);
     }
 
-    /// Withdraws the request of [`open_backfill`](Context::open_backfill). Has no effect yet: the matchmaker does not
-    /// act on backfill.
+    /// Withdraws the request of [`open_backfill`](Context::open_backfill). Seats that are reserved stay so.
     pub fn close_backfill(&mut self) {
         self.host.backfill_close();
     }
@@ -460,7 +459,7 @@ pub enum If<'a> {
 }
 
 impl<'a> If<'a> {
-    fn version(self) -> Option<&'a str> {
+    pub(crate) fn version(self) -> Option<&'a str> {
         match self {
             Self::Any => None,
             Self::Absent => Some(""),

@@ -1,6 +1,8 @@
 //! The node's side of the SDK, compiled for wasm32 only: the generated bindings, the conversions between them and our types, and
 //! the place where a component keeps its one match. It holds no rules of a game.
 
+pub mod functions;
+mod requests;
 mod tables;
 
 use std::cell::RefCell;
@@ -46,7 +48,25 @@ pub trait Slot {
 
     /// Called after each call but `save`. `is_due` says that even a ticking match syncs now.
     fn end_call(_game: &Self::Game, _is_due: bool) {}
+
+    /// Adds the declarations of the backend to the manifest.
+    fn declare(manifest: Manifest) -> Manifest {
+        manifest
+    }
+
+    /// Begins a function, and returns `true`, if this signal calls one.
+    fn call(_topic: &str, _data: &str) -> bool {
+        false
+    }
+
+    /// Returns where answers go if this instance runs a function.
+    fn called() -> Option<Answer> {
+        None
+    }
 }
+
+/// Takes the answer to a request of a function.
+pub type Answer = fn(u32, Result<Vec<Entry>, Failure>);
 
 /// The methods of the [`Slot`] of a synced match.
 impl<M: Match> Root<M> {
@@ -113,7 +133,7 @@ fn tell_panics() {
 impl<S: Slot> bindings::Guest for S {
     fn describe() -> bindings::Manifest {
         tell_panics();
-        manifest(S::manifest().extra("scan", "cursor"))
+        manifest(S::declare(S::manifest()).extra("scan", "cursor"))
     }
 
     fn start(made: bindings::Setup) -> Result<(), String> {
@@ -172,6 +192,9 @@ impl<S: Slot> bindings::Guest for S {
             Ok(entries) => Ok(entries.into_iter().map(entry).collect()),
             Err(reason) => Err(Failure::from(reason.as_str())),
         };
+        if let Some(answer) = S::called() {
+            return answer(request, outcome);
+        }
         let context = Context {
             scan_cursor: take_cursor(&mut outcome),
             ..context()
@@ -180,6 +203,9 @@ impl<S: Slot> bindings::Guest for S {
     }
 
     fn signal(topic: String, data: String) {
+        if S::call(&topic, &data) {
+            return;
+        }
         let context = Context {
             is_sync_due: topic == "match.ending",
             ..context()
@@ -331,6 +357,10 @@ impl Imports for Node {
 
     fn as_seen(&self, table: &str, key: RowKey<'_>) -> Option<Seen> {
         tables::as_seen(table, key)
+    }
+
+    fn ask(&mut self, request: u32, json: &str) {
+        requests::ask(request, json);
     }
 }
 

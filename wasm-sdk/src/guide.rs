@@ -1,5 +1,5 @@
-//! Three worked examples: a turn-based match, a realtime one, and zones of a world. Each is whole, and each is played here by a test
-//! as you would write it. `rookery new --template turn-based|realtime|zone` makes a crate of each kind to begin with.
+//! Four worked examples: a turn-based match, a realtime one, zones of a world, and a match with a backend. Each is whole, and each is played
+//! here by a test as you would write it. `rookery new --template turn-based|realtime|zone` makes a crate of the first three kinds.
 //!
 //! # Turn-based, in JSON
 //!
@@ -251,4 +251,83 @@
 //! // No zone takes her in, so she is back, on a new seat.
 //! let back = host.turn_back("ana", "01MOCKMATCH", json!({ "gold": 1 }));
 //! assert!(back > ana);
+//! ```
+//!
+//! # Rewards and a shop
+//!
+//! The first player to shout wins gold and a place on a board, and a function spends that gold. The commit in the call that finishes the
+//! match is stored together with the match's end, once. The [`backend`](crate::backend) has more operations, jobs, hooks and gates.
+//!
+//! ```
+//! use std::collections::BTreeMap;
+//!
+//! use rookery_sdk::backend::{self, Backend, BoardPage, Call, Commit, Error, Leaderboard, Period};
+//! use rookery_sdk::prelude::*;
+//!
+//! const CHAMPION: u32 = 1;
+//! const REWARD: u32 = 2;
+//!
+//! struct Shout {
+//!     players: BTreeMap<Seat, String>,
+//! }
+//!
+//! impl Match for Shout {
+//!     fn manifest() -> Manifest {
+//!         Manifest::json("shout").durability(Durability::Replicated)
+//!     }
+//!
+//!     fn start(ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {
+//!         ctx.leaderboard(CHAMPION, "wins").limit(1).top();
+//!         Ok(Shout { players: BTreeMap::new() })
+//!     }
+//!
+//!     fn answer(&mut self, ctx: &mut Context, request: u32, outcome: Result<Vec<Entry>, Failure>) {
+//!         if let (CHAMPION, Ok(page)) = (request, backend::decode::<BoardPage>(outcome)) {
+//!             ctx.publish_json("champion", &page.entries.first().map(|first| &first.name));
+//!         }
+//!     }
+//!
+//!     fn join(&mut self, _ctx: &mut Context, player: &Player, _data: Payload) -> Result<(), Refusal> {
+//!         self.players.insert(player.seat, player.id.clone());
+//!         Ok(())
+//!     }
+//!
+//!     fn message(&mut self, ctx: &mut Context, from: Seat, _input: Payload) {
+//!         let winner = &self.players[&from];
+//!         let mut commit = Commit::new();
+//!         commit.add(winner, "gold", 10).reason("won").submit("wins", winner, 1);
+//!         commit.webhook("studio", "shout.won", &json!({ "winner": winner }));
+//!         ctx.commit(REWARD, "reward", commit);
+//!         ctx.finish_json(&json!({ "winner": from }));
+//!     }
+//! }
+//!
+//! async fn buy(ctx: &mut Call, item: String) -> Result<(), Error> {
+//!     let player = ctx.player()?;
+//!     let price = ctx.content::<i64>("prices", &item).await?.ok_or("no such item")?.value;
+//!     // A counter does not fall below 0, so a player who cannot pay gets nothing.
+//!     ctx.commit.add(&player.id, "gold", -price).add(&player.id, &format!("item/{item}"), 1);
+//!     Ok(())
+//! }
+//!
+//! fn backend() -> Backend {
+//!     Backend::new().leaderboard("wins", Leaderboard::sum().period(Period::Week)).function("buy", buy)
+//! }
+//!
+//! rookery_sdk::export!(Shout, backend = backend);
+//!
+//! let cluster = mock::Cluster::new(backend());
+//! cluster.set_content("prices", "hat", json!(10));
+//! let mut host = mock::Host::<Shout>::builder().on(&cluster).start().unwrap();
+//! let ana = host.join("ana").unwrap();
+//! host.message(ana, json!("me!"));
+//! assert_eq!(cluster.webhooks()[0].data, json!({ "winner": "ana" }));
+//!
+//! assert_eq!(cluster.call("ana", "buy", json!("hat")), Ok(json!(null)));
+//! let refused = mock::CallError::Refused("gold would fall below 0".into());
+//! assert_eq!(cluster.call("ana", "buy", json!("hat")), Err(refused));
+//! assert_eq!(cluster.counter("ana", "item/hat"), 1);
+//!
+//! let next = mock::Host::<Shout>::builder().on(&cluster).start().unwrap();
+//! assert_eq!(next.published_json("champion"), Some(json!("ana")));
 //! ```

@@ -51,13 +51,15 @@
 //! ```
 //!
 //! `rookery new NAME` makes a crate with a match like this one, `rookery build` compiles it (its `crate-type` must contain `cdylib`)
-//! and makes the component. [`synced`] gives clients a live copy of the state. Three worked examples are in [`guide`];
-//! what a match may rely on, its budgets and what each failure
+//! and makes the component. [`synced`] gives clients a live copy of the state, and [`backend`] has rewards, leaderboards and functions.
+//! Worked examples are in [`guide`]; what a match may rely on, its budgets and what each failure
 //! looks like are in `docs/modding.md` of Rookery.
 
 #![warn(missing_docs)]
 
+pub mod backend;
 pub mod context;
+pub mod elo;
 #[cfg(target_arch = "wasm32")]
 #[doc(hidden)]
 pub mod guest;
@@ -109,6 +111,14 @@ pub mod prelude {
 /// rookery_sdk::export!(Race, state = state);
 /// ```
 ///
+/// A module with functions, leaderboards or schedules names, last, the function that returns its [`Backend`](backend::Backend). A
+/// module without a match gives its manifest in place of the type:
+///
+/// ```text
+/// rookery_sdk::export!(Race, state = state, backend = backend);
+/// rookery_sdk::export!(manifest = Manifest::json("shop"), backend = backend);
+/// ```
+///
 /// A type that does not implement [`Match`] is a compile error, also in native builds:
 ///
 /// ```compile_fail,E0277
@@ -126,16 +136,33 @@ pub mod prelude {
 /// ```
 #[macro_export]
 macro_rules! export {
-    ($game:ty $(,)?) => {
-        $crate::export!(@ $game {});
+    (manifest = $manifest:expr, backend = $backend:expr $(,)?) => {
+        const _: () = {
+            enum WithoutMatch {}
+
+            impl $crate::Match for WithoutMatch {
+                fn manifest() -> $crate::Manifest {
+                    $manifest
+                }
+
+                fn start(_: &mut $crate::Context, _: &$crate::Setup) -> ::std::result::Result<Self, $crate::Refusal> {
+                    ::std::result::Result::Err($crate::Refusal::new("this module has functions and no match"))
+                }
+            }
+
+            $crate::export!(@ WithoutMatch {} $backend, false);
+        };
     };
-    ($game:ty, state = self $(,)?) => {
-        $crate::export!(@ $game, |game| game);
+    ($game:ty $(, backend = $backend:expr)? $(,)?) => {
+        $crate::export!(@ $game {} $($backend, true)?);
     };
-    ($game:ty, state = $($field:tt).+ $(,)?) => {
-        $crate::export!(@ $game, |game| &game.$($field).+);
+    ($game:ty, state = self $(, backend = $backend:expr)? $(,)?) => {
+        $crate::export!(@ $game, |game| game $(, $backend)?);
     };
-    (@ $game:ty, |$name:ident| $state:expr) => {
+    ($game:ty, state = $($field:tt).+ $(, backend = $backend:expr)? $(,)?) => {
+        $crate::export!(@ $game, |game| &game.$($field).+ $(, $backend)?);
+    };
+    (@ $game:ty, |$name:ident| $state:expr $(, $backend:expr)?) => {
         const _: () = {
             const ROOT: $crate::synced::Root<$game> = $crate::synced::Root {
                 shape: $crate::synced::shape_of(|$name: &$game| $state),
@@ -154,10 +181,36 @@ macro_rules! export {
                 fn end_call(game: &$game, is_due: bool) {
                     ROOT.end_call(game, is_due);
                 }
-            });
+            } $($backend, true)?);
 
             #[cfg(not(target_arch = "wasm32"))]
             $crate::mock::submit!($crate::mock::SyncedMatch(&ROOT));
+        };
+    };
+    (@ $game:ty { $($synced:tt)* } $backend:expr, $has_match:literal) => {
+        const _: () = {
+            #[allow(dead_code, reason = "natively only the type is checked")]
+            const DECLARED_BACKEND: fn() -> $crate::backend::Backend = $backend;
+
+            $crate::export!(@ $game {
+                $($synced)*
+
+                fn declare(manifest: $crate::Manifest) -> $crate::Manifest {
+                    $crate::guest::functions::declare(manifest, &DECLARED_BACKEND(), $has_match)
+                }
+
+                fn call(topic: &str, data: &str) -> bool {
+                    let is_call = topic == "rookery.call";
+                    if is_call {
+                        $crate::guest::functions::call(&DECLARED_BACKEND(), data);
+                    }
+                    is_call
+                }
+
+                fn called() -> ::std::option::Option<$crate::guest::Answer> {
+                    $crate::guest::functions::is_called().then_some($crate::guest::functions::answer)
+                }
+            });
         };
     };
     (@ $game:ty { $($synced:tt)* }) => {

@@ -6,6 +6,8 @@
 //! see docs/modding.md) panics with the node's message, so the test fails where the match would. It does not model CPU
 //! time, memory, or the delivery of outputs to clients. [`Host::view`] shows the synced state that a seat has.
 //!
+//! A match that uses the [backend](crate::backend) runs [on](Builder::on) a [`Cluster`], which also calls functions.
+//!
 //! A test that expects a call to fail (a panic, a budget) wraps it in [`Host::undone`]. The match is then rolled back
 //! to just before that call, and the test can continue.
 //!
@@ -43,6 +45,9 @@
 //! ```
 
 mod budget;
+mod cluster;
+mod link;
+mod outputs;
 mod recorder;
 mod tables;
 
@@ -53,95 +58,26 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::context::{Context, Level, SCAN_MORE, take_cursor};
+use crate::backend::{Committed, decode};
+use crate::context::{Context, Level, take_cursor};
 use crate::matches::Match;
 use crate::payload::Payload;
 use crate::synced::syncer::NOT_SYNCED;
-use crate::types::{Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, Saved, Seat, Setup, Signal, To};
+use crate::types::{Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, Saved, Seat, Setup, Signal};
 
-use recorder::{FollowUp, Occupant};
+use link::Link;
+use recorder::{EPOCH_MS, FollowUp, Occupant, Unserved};
 use tables::{Tables, root_of};
 
+pub use cluster::{CallError, Cluster, CreatedMatch, Job, LedgerLine, Notification, Outbound, Webhook};
+pub use outputs::{Output, Request};
 pub(crate) use recorder::Recorder;
 // For `export!`.
 #[doc(hidden)]
 pub use {inventory::submit, tables::SyncedMatch};
 
-/// Unix time at which a mock match starts unless the test says otherwise: the first second of 2024.
-const EPOCH_MS: u64 = 1_704_067_200_000;
-
-/// The most values that a node returns for one scan.
-const SCAN_MAX: u32 = 1_000;
-
-/// A message that the match sent.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Output {
-    /// The recipients, as the match named them.
-    pub to: To,
-    /// The payload.
-    pub data: Payload,
-    /// The seats that received the message.
-    pub heard_by: Vec<Seat>,
-}
-
-/// A request that the match made: mail, chat, storage, content or backfill.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the fields are the parameters of the calls of the same name")]
-pub enum Request {
-    Tell {
-        request: u32,
-        target: String,
-        data: Payload,
-    },
-    Transfer {
-        request: u32,
-        seat: Seat,
-        target: String,
-        ctx: Payload,
-    },
-    Say {
-        channel: String,
-        text: String,
-    },
-    Claim {
-        request: u32,
-        name: String,
-    },
-    Release {
-        name: String,
-    },
-    Read {
-        request: u32,
-        owner: Option<String>,
-        collection: String,
-        key: String,
-    },
-    Write {
-        request: u32,
-        owner: Option<String>,
-        collection: String,
-        key: String,
-        value: Option<Payload>,
-        version: Option<String>,
-    },
-    Scan {
-        request: u32,
-        owner: Option<String>,
-        collection: String,
-        prefix: String,
-        limit: u32,
-    },
-    Content {
-        request: u32,
-        collection: String,
-        key: String,
-    },
-    /// The match asked for backfill. A node records this, but its matchmaker does not act on it.
-    Backfill {
-        seats: u32,
-    },
-    EndBackfill,
-}
+/// More answers than this in a row are taken for a match that meets each answer with the next request.
+const ANSWERS_MAX: u32 = 100_000;
 
 /// Why a player did not get a seat.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -166,6 +102,9 @@ pub struct Host<M: Match> {
     steps: Vec<Step>,
     last_tick_ms: u64,
     ticks: u64,
+    link: Link,
+    /// The players whom the matchmaker invited after the start.
+    added: Vec<Invitee>,
 }
 
 /// Everything that a match begins from.
@@ -175,6 +114,7 @@ struct Beginning {
     scripted: Vec<u64>,
     unix_ms: u64,
     setup: Setup,
+    cluster: Option<Cluster>,
 }
 
 /// What a test did.
@@ -192,6 +132,7 @@ enum Step {
     Receive(String, Payload),
     Answer(u32, Result<Vec<Entry>, Failure>),
     Signal(Signal),
+    Invite(String, u32),
     Resync(Seat),
     End(String),
     Save,
@@ -260,12 +201,23 @@ impl<M: Match> Builder<M> {
         self
     }
 
+    /// Runs the match on a cluster, from the cluster's time on. The cluster answers the match's requests to the backend, to storage
+    /// and for content right after each call. The match gets an [id](Host::id) of its own.
+    pub fn on(mut self, cluster: &Cluster) -> Self {
+        self.beginning.unix_ms = cluster.unix_ms();
+        self.beginning.cluster = Some(cluster.clone());
+        self
+    }
+
     /// Starts the match.
     ///
     /// # Panics
     /// When the manifest has faults.
-    pub fn start(self) -> Result<Host<M>, Refusal> {
-        Host::begin(self.beginning)
+    pub fn start(mut self) -> Result<Host<M>, Refusal> {
+        if let Some(cluster) = &self.beginning.cluster {
+            self.beginning.setup.match_id = cluster.new_match_id();
+        }
+        Host::begin(self.beginning, Link::default())
     }
 }
 
@@ -283,6 +235,7 @@ impl<M: Match> Host<M> {
                 scripted: Vec::new(),
                 unix_ms: EPOCH_MS,
                 setup,
+                cluster: None,
             },
             rules: PhantomData,
         }
@@ -296,10 +249,11 @@ impl<M: Match> Host<M> {
         Self::builder().params(params).start()
     }
 
-    fn begin(beginning: Beginning) -> Result<Self, Refusal> {
+    fn begin(beginning: Beginning, link: Link) -> Result<Self, Refusal> {
         let mut recorder = Recorder::new(M::manifest(), beginning.seed);
         recorder.scripted.extend(&beginning.scripted);
         recorder.unix_start_ms = beginning.unix_ms;
+        recorder.has_cluster = beginning.cluster.is_some();
         recorder.tables = Self::empty_tables();
         let mut ctx = Context {
             host: recorder,
@@ -315,6 +269,8 @@ impl<M: Match> Host<M> {
             steps: Vec::new(),
             last_tick_ms: 0,
             ticks: 0,
+            link,
+            added: Vec::new(),
         };
         host.settle();
         Ok(host)
@@ -382,6 +338,7 @@ impl<M: Match> Host<M> {
         let invited = &self.beginning.setup.invited;
         let team = invited
             .iter()
+            .chain(&self.added)
             .find(|invitee| invitee.player_id == name)
             .map(|invitee| invitee.team);
         let player = Player {
@@ -404,6 +361,18 @@ impl<M: Match> Host<M> {
         }
         self.settle();
         Ok(seat)
+    }
+
+    /// Tells the match that the matchmaker has invited a further player, as after [`Context::open_backfill`]. The player still has to
+    /// [`join`](Host::join).
+    pub fn invite(&mut self, player_id: &str, team: u32) {
+        self.steps.push(Step::Invite(player_id.to_owned(), team));
+        let signal = Signal {
+            topic: "invitee.added".to_owned(),
+            data: serde_json::json!({ "player_id": player_id, "team": team, "properties": {} }).to_string(),
+        };
+        self.added.extend(signal.invitee());
+        self.hear(signal);
     }
 
     /// Frees a seat and calls `leave`.
@@ -458,8 +427,10 @@ impl<M: Match> Host<M> {
         self.settle();
     }
 
-    /// Advances the clock, and runs every timer and tick at its time. Timers run before a tick of the same moment.
+    /// Advances the clock, and runs every timer and tick at its time. Timers run before a tick of the same moment. A match on a
+    /// [`Cluster`] first gets the signals that commits have sent it.
     pub fn advance(&mut self, ms: u64) {
+        self.hear_committed_signals();
         self.steps.push(Step::Advance(ms));
         let until_ms = self.ctx.host.now_ms + ms;
         while !self.ctx.host.is_over {
@@ -489,6 +460,19 @@ impl<M: Match> Host<M> {
         self.ctx.host.now_ms = until_ms;
     }
 
+    fn hear_committed_signals(&mut self) {
+        let Beginning { cluster, setup, .. } = &self.beginning;
+        // When the match is played again, its signals are among the steps.
+        let Some(cluster) = cluster.as_ref().filter(|_| self.link.replay.is_none()) else {
+            return;
+        };
+        for data in cluster.take_signals(|target| target == setup.match_id || Some(target) == setup.name.as_deref()) {
+            if !self.ctx.host.is_over {
+                self.signal("operator", serde_json::json!({ "data": data }));
+            }
+        }
+    }
+
     /// Passes one tick's time.
     ///
     /// # Panics
@@ -508,13 +492,17 @@ impl<M: Match> Host<M> {
     }
 
     /// Answers a request.
-    pub fn answer(&mut self, request: u32, mut outcome: Result<Vec<Entry>, Failure>) {
+    pub fn answer(&mut self, request: u32, outcome: Result<Vec<Entry>, Failure>) {
         self.steps.push(Step::Answer(request, outcome.clone()));
+        self.call_answer(request, outcome);
+        self.settle();
+    }
+
+    fn call_answer(&mut self, request: u32, mut outcome: Result<Vec<Entry>, Failure>) {
         self.ctx.host.begin(0);
         self.ctx.scan_cursor = take_cursor(&mut outcome);
         self.game.answer(&mut self.ctx, request, outcome);
         self.ctx.scan_cursor = None;
-        self.settle();
     }
 
     /// Answers a scan as a node would if these were all values of the collection: with those that it asks for, and a
@@ -524,22 +512,7 @@ impl<M: Match> Host<M> {
     /// When the match has made no scan with this number.
     pub fn answer_scan(&mut self, request: u32, stored: &[Entry]) {
         let (prefix, cursor, limit) = self.ctx.host.scans.get(&request).expect("the request is no scan");
-        let found = stored
-            .iter()
-            .filter(|entry| entry.key.starts_with(prefix) && entry.key > *cursor);
-        let mut page: Vec<Entry> = found.cloned().collect();
-        page.sort_by(|one, other| one.key.cmp(&other.key));
-        let limit = SCAN_MAX.min(*limit) as usize;
-        if page.len() > limit {
-            page.truncate(limit);
-            let more = page.last().map(|last| Entry {
-                key: SCAN_MORE.to_owned(),
-                data: Payload::default(),
-                version: last.key.clone(),
-            });
-            page.extend(more);
-        }
-        self.answer(request, Ok(page));
+        self.answer(request, Ok(link::page(stored, prefix, cursor, *limit)));
     }
 
     /// Ends the match from outside, with the signal `match.ending` and a reason such as `operator` or `empty`. A match
@@ -571,6 +544,15 @@ impl<M: Match> Host<M> {
         let last = requests.split_off(before).into_iter();
         requests.extend(last.filter(|request| !matches!(request, Request::Transfer { .. })));
         follow_ups.clear();
+        // Requests count after the end too. Their answers reach nobody, so a refused commit is logged.
+        while let Some(request) = self.ctx.host.unserved.pop_front() {
+            let is_commit = request.is_commit();
+            let (_, outcome) = self.serve(request);
+            if is_commit && let Err(failed) = decode::<Committed>(outcome) {
+                let line = format!("a commit at the end of the match was refused: {failed}");
+                self.ctx.host.log.push((Level::Warn, line));
+            }
+        }
     }
 
     /// Sends a signal, such as `("seat.away", json!({"seat": seat}))`.
@@ -665,7 +647,7 @@ impl<M: Match> Host<M> {
     /// exceeded (`host_calls: ...`). An [`advance`](Host::advance) is undone as a whole.
     ///
     /// The undo replays the match from its start, so it exposes match logic that keeps state outside of itself (a
-    /// static, a file).
+    /// static, a file). A [`Cluster`] keeps what earlier calls have committed, also within the same `advance`.
     ///
     /// # Panics
     /// When nothing fails.
@@ -675,14 +657,17 @@ impl<M: Match> Host<M> {
         };
         let mut steps = std::mem::take(&mut self.steps);
         steps.pop();
-        let started = Self::begin(self.beginning.clone());
+        let link = Link {
+            replay: Some(std::mem::take(&mut self.link.answers).into()),
+            ..Link::default()
+        };
+        let started = Self::begin(self.beginning.clone(), link);
         *self = started.expect("the match started before, and match logic is deterministic");
         for step in steps {
             self.repeat(step);
         }
-        let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-        text.or_else(|| panic.downcast_ref::<String>().cloned())
-            .unwrap_or_default()
+        self.link.replay = None;
+        budget::words(&*panic)
     }
 
     /// Does again what went well before.
@@ -697,6 +682,7 @@ impl<M: Match> Host<M> {
             Step::Receive(sender, data) => self.receive(&sender, data),
             Step::Answer(request, outcome) => self.answer(request, outcome),
             Step::Signal(signal) => self.signal_text(signal),
+            Step::Invite(player_id, team) => self.invite(&player_id, team),
             Step::Resync(seat) => self.resync(seat),
             Step::End(reason) => self.end(&reason),
             Step::Save => {
@@ -721,6 +707,11 @@ impl<M: Match> Host<M> {
     /// Returns the match itself.
     pub fn game(&self) -> &M {
         &self.game
+    }
+
+    /// Returns the match's id.
+    pub fn id(&self) -> &str {
+        &self.beginning.setup.match_id
     }
 
     /// Returns the [synced state](crate::synced) as this seat's client has it after the last sync; in a ticking match, call
@@ -874,6 +865,27 @@ impl<M: Match> Host<M> {
 
     /// Plays what the last call brought about.
     fn settle(&mut self) {
+        for _ in 0..ANSWERS_MAX {
+            self.follow_call();
+            let Some(request) = self.ctx.host.unserved.pop_front() else {
+                return;
+            };
+            let (request, outcome) = self.serve(request);
+            self.call_answer(request, outcome);
+        }
+        panic!("the match meets each answer with another request, {ANSWERS_MAX} times in a row");
+    }
+
+    fn serve(&mut self, request: Unserved) -> (u32, Result<Vec<Entry>, Failure>) {
+        let Beginning { cluster, setup, .. } = &self.beginning;
+        let cluster = cluster
+            .as_ref()
+            .expect("only a match on a cluster has unserved requests");
+        self.link.serve(cluster, &setup.match_id, &self.ctx.host, request)
+    }
+
+    /// Plays the leavings, the refusals and the end that follow the last call at once.
+    fn follow_call(&mut self) {
         self.end_call();
         while let Some((depth, follow_up)) = self.ctx.host.follow_ups.pop_front() {
             self.follow(depth, follow_up);

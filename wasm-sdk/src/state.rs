@@ -63,5 +63,91 @@ fn check<const JSON: bool>(state: &impl Serialize) {
     }
 }
 
+/// Implements [`Match::save`](crate::Match::save) and [`Match::load`](crate::Match::load) for a state that is `serde::Serialize` and `serde::Deserialize`.
+/// Place it inside the `impl Match` block. The state is saved as JSON, so a newer version may add fields (with
+/// `#[serde(default)]`), drop some, and reorder them. Map keys must be strings or integers, and numbers must be finite;
+/// otherwise use `serde_state!(msgpack)` or write the two methods yourself. That form also makes a MessagePack module
+/// smaller. A state that would not load as it is makes `save` panic with the path.
+///
+/// This is not a derive macro, because both methods belong in the one `impl Match` block.
+///
+/// Give a new field a default, so that old states still load:
+///
+/// ```
+/// use rookery_sdk::prelude::*;
+/// use serde::{Deserialize, Serialize};
+///
+/// #[derive(Serialize, Deserialize)]
+/// struct Shop {
+///     gold: u32,
+///     #[serde(default)]
+///     customers: u32,
+/// }
+///
+/// impl Match for Shop {
+///     rookery_sdk::serde_state!();
+///
+///     fn manifest() -> Manifest {
+///         Manifest::json("shop").durability(Durability::Stored)
+///     }
+///
+///     fn start(_ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {
+///         Ok(Shop { gold: 10, customers: 0 })
+///     }
+/// }
+///
+/// let mut host = mock::Host::<Shop>::start(json!(null)).unwrap();
+/// host.load("0.1.0", r#"{"gold": 3}"#).unwrap();
+/// assert_eq!((host.game().gold, host.game().customers), (3, 0));
+/// assert!(host.load("0.1.0", "{}").is_err(), "a state without gold is no shop's");
+/// ```
+///
+/// A state that serde cannot write is told by the compiler:
+///
+/// ```compile_fail,E0277
+/// # use rookery_sdk::prelude::*;
+/// struct Shop {
+///     gold: u32,
+/// }
+///
+/// impl Match for Shop {
+///     rookery_sdk::serde_state!();
+/// #   fn manifest() -> Manifest {
+/// #       Manifest::json("shop")
+/// #   }
+/// #   fn start(_ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {
+/// #       Ok(Shop { gold: 10 })
+/// #   }
+/// }
+/// ```
+#[macro_export]
+macro_rules! serde_state {
+    () => {
+        $crate::serde_state!(@ write read);
+    };
+    (json) => {
+        $crate::serde_state!(@ write read);
+    };
+    (msgpack) => {
+        $crate::serde_state!(@ write_msgpack read_msgpack);
+    };
+    (@ $write:ident $read:ident) => {
+        fn save(&self) -> ::std::vec::Vec<u8> {
+            $crate::state::readable($crate::state::$write(self), $crate::state::$read::<Self>)
+        }
+
+        fn load(
+            _ctx: &mut $crate::Context,
+            _setup: &$crate::Setup,
+            saved: $crate::Saved,
+        ) -> ::core::result::Result<Self, $crate::Refusal> {
+            $crate::state::$read(&saved.state)
+        }
+    };
+    ($($other:tt)*) => {
+        ::core::compile_error!("`serde_state!` is written `serde_state!()`, `serde_state!(json)` or `serde_state!(msgpack)`");
+    };
+}
+
 #[cfg(test)]
 mod tests;

@@ -284,6 +284,26 @@ pub enum Notice {
 }
 
 impl Signal {
+    /// Returns the player whom the matchmaker has invited after [`open_backfill`](crate::Context::open_backfill), if this is the signal
+    /// `invitee.added`. It comes before that player's `join`.
+    pub fn invitee(&self) -> Option<Invitee> {
+        #[derive(Deserialize)]
+        struct Added {
+            player_id: String,
+            team: u32,
+            party: Option<String>,
+            properties: Box<serde_json::value::RawValue>,
+        }
+        let data = (self.topic == "invitee.added").then_some(&self.data)?;
+        let added: Added = serde_json::from_str(data).ok()?;
+        Some(Invitee {
+            player_id: added.player_id,
+            team: added.team,
+            party: added.party,
+            properties: added.properties.get().to_owned(),
+        })
+    }
+
     /// Decodes the signal. Decoding is on demand, because most match logic ignores signals.
     pub fn read(&self) -> Notice {
         #[derive(Deserialize)]

@@ -13,6 +13,9 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use crate::error::{Code, Error};
 
 const ANSWER: Duration = Duration::from_secs(8);
+/// An export has all that a player has stored, which the default limits let be 32 MB.
+const EXPORT: Duration = Duration::from_secs(120);
+const ANSWER_MAX: u64 = 128 << 20;
 
 /// A player's credentials. Store them to sign in as the same player later, and treat them as a secret.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,7 +110,7 @@ pub(crate) async fn revoke(places: Vec<String>, account: Account) -> Result<(), 
     Ok(())
 }
 
-fn read(account: &Value, guest: Option<String>) -> Account {
+pub(crate) fn read(account: &Value, guest: Option<String>) -> Account {
     let text = |field: &str| account[field].as_str().map(str::to_owned);
     Account {
         player: text("player").unwrap_or_default(),
@@ -117,12 +120,21 @@ fn read(account: &Value, guest: Option<String>) -> Account {
     }
 }
 
+pub(crate) async fn post(places: Vec<String>, call: &'static str, body: Value) -> Result<Value, Error> {
+    post_as(places, call, body, None).await
+}
+
 /// Asks the nodes one after the other until one answers.
-async fn post(places: Vec<String>, call: &'static str, body: Value) -> Result<Value, Error> {
+pub(crate) async fn post_as(
+    places: Vec<String>,
+    call: &'static str,
+    body: Value,
+    access_token: Option<String>,
+) -> Result<Value, Error> {
     let asking = tokio::task::spawn_blocking(move || {
         let mut failure = Error::new(Code::Network, "no node answers");
         for place in places {
-            match post_to(&format!("{place}/v1/auth/{call}"), &body) {
+            match post_to(&format!("{place}/v1/auth/{call}"), &body, access_token.as_deref()) {
                 Ok((200..300, answer)) => return Ok(answer),
                 Ok((status, answer)) => {
                     failure = refusal(status, &answer);
@@ -158,11 +170,17 @@ fn refusal(status: u16, answer: &Value) -> Error {
     )
 }
 
-fn post_to(url: &str, body: &Value) -> Result<(u16, Value), ureq::Error> {
+fn post_to(url: &str, body: &Value, access_token: Option<&str>) -> Result<(u16, Value), ureq::Error> {
     let agent = if url.starts_with("https:") { &HTTPS } else { &HTTP };
-    let mut response = agent.post(url).send_json(body)?;
+    let within = if url.ends_with("/export") { EXPORT } else { ANSWER };
+    let mut request = agent.post(url).config().timeout_global(Some(within)).build();
+    if let Some(token) = access_token {
+        request = request.header("authorization", format!("Bearer {token}"));
+    }
+    let mut response = request.send_json(body)?;
     let status = response.status().as_u16();
-    Ok((status, response.body_mut().read_json().unwrap_or_default()))
+    let answer = response.body_mut().with_config().limit(ANSWER_MAX).read_json();
+    Ok((status, answer.unwrap_or_default()))
 }
 
 static HTTP: LazyLock<ureq::Agent> = LazyLock::new(|| agent(TlsConfig::default()));
@@ -183,7 +201,6 @@ static HTTPS: LazyLock<ureq::Agent> = LazyLock::new(|| {
 fn agent(tls: TlsConfig) -> ureq::Agent {
     let config = ureq::Agent::config_builder()
         .tls_config(tls)
-        .timeout_global(Some(ANSWER))
         .http_status_as_error(false);
     config.build().new_agent()
 }

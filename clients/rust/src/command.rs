@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::account::Account;
+use crate::backend::notifications::News;
 use crate::error::{Code, Error};
 use crate::machine::{Input, LinkState, Message, SeatId, Ticket};
 use crate::mailbox::Mailbox;
@@ -20,6 +21,7 @@ pub(crate) struct Handle {
     pub(crate) commands: mpsc::Sender<Command>,
     pub(crate) status: watch::Receiver<Status>,
     pub(crate) pushes: Arc<Mailbox<Message>>,
+    pub(crate) news: watch::Receiver<News>,
 }
 
 /// Where the result of a command goes.
@@ -60,6 +62,8 @@ pub(crate) enum Command {
     },
     /// Replies when the server has heard it.
     Close(Reply<()>),
+    /// Replies when the status has a new access token.
+    Renew(Reply<()>),
     /// The application dropped the match.
     Dropped(SeatId),
     /// The session is wanted again, or another node, or the network may have changed.

@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::account::{self, Account, IfGone, Tokens};
+use crate::backend::notifications::News;
 use crate::command::{Answer, Breakage, COMMANDS_MAX, Command, Handle, Reply, Status};
 use crate::error::{Code, Error};
 use crate::machine::{
@@ -68,11 +69,14 @@ struct Driver {
     commands: mpsc::WeakSender<Command>,
     status: watch::Sender<Status>,
     pushes: Arc<Mailbox<Message>>,
+    news: watch::Sender<News>,
     holders: BTreeMap<SeatId, Vec<Holder>>,
     copies: BTreeMap<SeatId, Arc<SharedCopy>>,
     calls: BTreeMap<CallId, Waiting>,
     last_call: u64,
     socket: Option<(SocketId, Socket)>,
+    /// A second socket and its URL, while the session tries to move to the owner of its matches.
+    shortcut: Option<(SocketId, Socket, String)>,
     /// The largest frame that the server takes, as far as it is known, and the largest that was sent on this socket.
     frame_max: usize,
     largest_sent: usize,
@@ -86,6 +90,8 @@ struct Driver {
     tap: Option<Tap>,
     frames: SocketEvents,
     renewals: JoinSet<Result<Account, Error>>,
+    /// The account calls that wait for a renewal.
+    renewing: Vec<Reply<()>>,
     /// What is to be fed next, before anything else that happens.
     inputs: VecDeque<Input>,
 }
@@ -102,8 +108,13 @@ pub(crate) fn start(options: Options) -> Handle {
         url: options.places.current().to_owned(),
     });
     let pushes = Arc::new(Mailbox::new(crate::PUSHES_MAX));
+    let (news, inboxes) = watch::channel(News::default());
     let token = Some(options.account.access_token);
-    let session = Session::new(options.places, rand::random());
+    let mut session = Session::new(options.places, rand::random());
+    // A tool with a tap wants to see the frames of the node that it chose.
+    if options.tap.is_none() {
+        session = session.with_shortcuts();
+    }
     let driver = Driver {
         session: if options.wants_state {
             session.with_state()
@@ -116,11 +127,13 @@ pub(crate) fn start(options: Options) -> Handle {
         commands: commands.downgrade(),
         status,
         pushes: Arc::clone(&pushes),
+        news,
         holders: BTreeMap::new(),
         copies: BTreeMap::new(),
         calls: BTreeMap::new(),
         last_call: 0,
         socket: None,
+        shortcut: None,
         frame_max: usize::MAX,
         largest_sent: 0,
         if_gone: IfGone::NewGuest,
@@ -131,12 +144,14 @@ pub(crate) fn start(options: Options) -> Handle {
         tap: options.tap,
         frames,
         renewals: JoinSet::new(),
+        renewing: Vec::new(),
         inputs: VecDeque::from([Input::Token(token), Input::Start]),
     };
     tokio::spawn(driver.run(asked, heard));
     Handle {
         commands,
         status: watched,
+        news: inboxes,
         pushes,
     }
 }
@@ -231,6 +246,13 @@ impl Driver {
                 self.closing.push(reply);
                 Input::Stop
             }
+            Command::Renew(reply) => {
+                self.renewing.push(reply);
+                if self.renewals.is_empty() {
+                    self.renew(IfGone::Refuse);
+                }
+                return;
+            }
             Command::Dropped(seat) => return self.abandon(seat),
             Command::Feed(input) => {
                 if matches!(input, Input::Start) && self.status.borrow().link == LinkState::Offline {
@@ -251,7 +273,7 @@ impl Driver {
     }
 
     fn hear(&mut self, socket: SocketId, event: SocketEvent) {
-        if self.socket.as_ref().is_none_or(|(current, _)| *current != socket) {
+        if self.socket_of(socket).is_none() {
             return;
         }
         match &event {
@@ -295,6 +317,23 @@ impl Driver {
         self.inputs.push_back(input);
     }
 
+    fn socket_of(&self, id: SocketId) -> Option<&Socket> {
+        match (&self.socket, &self.shortcut) {
+            (Some((known, socket)), _) | (_, Some((known, socket, _))) if *known == id => Some(socket),
+            _ => None,
+        }
+    }
+
+    /// Closes the socket that the session has left for the other one, or the other one if it stays.
+    fn choose_socket(&mut self) {
+        self.shortcut.take_if(|(id, ..)| !self.session.has_socket(*id));
+        if let Some((id, socket, url)) = self.shortcut.take_if(|(id, ..)| *id == self.session.socket()) {
+            self.socket = Some((id, socket));
+            self.largest_sent = 0;
+            self.status.send_modify(|status| status.url = url);
+        }
+    }
+
     fn tap(&mut self, tapped: Tapped) {
         let has_room = self.tap.as_ref().is_none_or(|tap| tap.hear(tapped));
         if !has_room {
@@ -325,11 +364,17 @@ impl Driver {
         for effect in effects {
             self.perform(effect);
         }
+        self.choose_socket();
         self.probes.keep(self.session.probes(), self.encoding);
     }
 
     fn perform(&mut self, effect: Effect) {
         match effect {
+            Effect::Connect { socket, url } if self.socket.is_some() => {
+                let (frames, tasks) = (self.frames.clone(), &mut self.sockets);
+                let opened = Socket::open(socket, url.clone(), None, self.encoding, frames, tasks);
+                self.shortcut = Some((socket, opened, url));
+            }
             Effect::Connect { socket, url } => {
                 self.tap(Tapped::Opening);
                 self.status.send_modify(|status| status.url.clone_from(&url));
@@ -349,12 +394,7 @@ impl Driver {
             Effect::Close => self.socket = None,
             // A refresh token works once, so a renewal that is slow is waited for.
             Effect::Renew if matches!(self.tokens, Tokens::Account) && !self.renewals.is_empty() => {}
-            Effect::Renew => {
-                let (account, tokens) = (self.status.borrow().account.clone(), self.tokens.clone());
-                let places = self.session.places().all();
-                self.renewals
-                    .spawn(account::renew(places, account, tokens, self.if_gone));
-            }
+            Effect::Renew => self.renew(self.if_gone),
             Effect::Answered { call, answer } => self.answer(call, Answer::Message(answer)),
             Effect::Joined { call, .. } if matches!(self.calls.get(&call), Some(Waiting::Done(_))) => {
                 self.done(call, Ok(()))
@@ -378,6 +418,8 @@ impl Driver {
                 if state == LinkState::Offline {
                     self.tap(Tapped::Offline);
                 }
+                // After a move the status names the new URL together with its node.
+                self.choose_socket();
                 let opened = self.session.opened().cloned();
                 if state == LinkState::Online {
                     self.if_gone = IfGone::Refuse;
@@ -385,6 +427,8 @@ impl Driver {
                         .as_ref()
                         .and_then(|opened| usize::try_from(opened.frame_max?).ok());
                     self.frame_max = said.unwrap_or(self.frame_max);
+                    let player = opened.as_ref().map_or("", |opened| &opened.player);
+                    self.news.send_modify(|news| news.opened(player));
                 }
                 self.status.send_modify(|status| {
                     (status.link, status.why) = (state, why);
@@ -394,7 +438,10 @@ impl Driver {
                 });
             }
             Effect::Match { seat, event } => self.tell(seat, event),
-            Effect::Push(message) => self.pushes.push_over_oldest(message),
+            Effect::Push(message) => {
+                self.news.send_if_modified(|news| news.hear(&message));
+                self.pushes.push_over_oldest(message);
+            }
         }
     }
 
@@ -408,8 +455,7 @@ impl Driver {
             return self.inputs.push_back(Input::TooLarge(id));
         }
         self.largest_sent = self.largest_sent.max(frame.len());
-        let current = self.socket.as_ref().filter(|(id, _)| *id == socket);
-        if current.is_some_and(|(_, open)| !open.send(frame)) {
+        if self.socket_of(socket).is_some_and(|open| !open.send(frame)) {
             // Nobody takes what is sent there.
             self.break_socket(Breakage::Cut);
         }
@@ -524,7 +570,14 @@ impl Driver {
         }
     }
 
+    fn renew(&mut self, if_gone: IfGone) {
+        let (account, tokens) = (self.status.borrow().account.clone(), self.tokens.clone());
+        let places = self.session.places().all();
+        self.renewals.spawn(account::renew(places, account, tokens, if_gone));
+    }
+
     fn renewed(&mut self, renewed: Result<Account, Error>) {
+        let outcome = renewed.as_ref().map(drop).map_err(Error::clone);
         let input = match renewed {
             Ok(account) => {
                 let (token, previous) = (
@@ -548,6 +601,9 @@ impl Driver {
             Err(error) if error.is_temporary() => Input::Token(None),
             Err(error) => Input::SignedOut(error),
         };
+        self.renewing
+            .drain(..)
+            .for_each(|reply| drop(reply.send(outcome.clone())));
         self.inputs.push_back(input);
     }
 }

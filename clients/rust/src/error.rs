@@ -107,6 +107,11 @@ impl Error {
         self.details.get("retry_ms").and_then(Value::as_u64)
     }
 
+    /// Returns the explanation of a function, a gate or match logic that refused.
+    pub fn reason(&self) -> Option<&str> {
+        self.details.get("reason").and_then(Value::as_str)
+    }
+
     /// Returns whether the request may have been applied although no answer arrived.
     pub fn is_outcome_unknown(&self) -> bool {
         matches!(self.code, Code::ConnectionLost | Code::Timeout)

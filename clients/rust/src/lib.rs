@@ -20,20 +20,24 @@
 //! # }
 //! ```
 //!
-//! [`Match::sync`] gives a typed copy of a match's synced state, with interpolation and prediction.
+//! [`Match::sync`] gives a typed copy of a match's synced state, with interpolation and prediction. [`Rookery::call`] calls a module's
+//! functions.
 //!
 //! The session's logic is the pure state machine in [`machine`]. The rest of the crate drives it on tokio.
 
 #![warn(missing_docs)]
 
 mod account;
+mod backend;
 mod command;
 mod driver;
 mod error;
+mod linking;
 pub mod machine;
 mod mailbox;
 mod matches;
 mod payload;
+mod privacy;
 mod probes;
 mod rookery;
 mod shared_copy;
@@ -42,13 +46,19 @@ mod tap;
 mod world;
 
 pub use account::{Account, TokenSource};
+pub use backend::leaderboard::Leaderboard;
+pub use backend::notifications::Inbox;
 pub use command::Status;
 pub use error::{Code, Error};
+pub use linking::{Credential, Linked, Proof, ProviderSignIn};
 pub use machine::{LinkState, MatchEvent as Event, Over, PlayerInfo, PlayersChange, RowEvent, StateError};
 pub use matches::{Applied, Match};
 pub use payload::Payload;
 pub use rookery::{Connect, Rookery, Room, token_source};
-pub use rookery_protocol::client::{Encoding, PayloadCodec as Codec};
+pub use rookery_protocol::client::{
+    Encoding, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, Notification, NotificationPage,
+    PayloadCodec as Codec, Region, Relation, RelationKind, RelationPage, RelationState,
+};
 pub use rookery_state::Key;
 pub use tap::{Tap, Tapped};
 pub use world::{Prediction, Rows, World};

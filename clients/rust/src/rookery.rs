@@ -121,17 +121,20 @@ impl Connect {
     fn start(self, account: Account, tokens: Tokens) -> Result<Rookery, Error> {
         let (places, encoding) = (self.places()?, self.encoding);
         let handle = driver::start(Options {
-            places,
+            places: places.clone(),
             encoding,
             account,
             tokens,
             tap: self.tap,
             wants_state: self.wants_state,
         });
-        Ok(Rookery { handle })
+        Ok(Rookery {
+            handle,
+            places: Arc::new(places),
+        })
     }
 
-    fn places(&self) -> Result<Places, Error> {
+    pub(crate) fn places(&self) -> Result<Places, Error> {
         let places = Places::new(&self.url).map_err(|error| Error::new(Code::Network, error.to_string()))?;
         Ok(if self.learns_nodes {
             places
@@ -154,7 +157,9 @@ fn with_token(access_token: String) -> Account {
 /// share the session; it ends when the last clone and the last of its matches are dropped.
 #[derive(Debug, Clone)]
 pub struct Rookery {
-    handle: Handle,
+    pub(crate) handle: Handle,
+    /// As at the start. It says which of the nodes that the server names may be reached.
+    pub(crate) places: Arc<Places>,
 }
 
 impl Rookery {
@@ -243,10 +248,7 @@ impl Rookery {
     /// The server refuses.
     pub async fn request(&self, kind: &str, fields: Value) -> Result<Value, Error> {
         match self.ask(request(kind, fields)).await? {
-            Answer::Message(mut answer) => {
-                answer.fields.values_mut().for_each(read_bytes);
-                Ok(answer.into())
-            }
+            Answer::Message(answer) => Ok(read_answer(answer)),
             Answer::Match(_) => Ok(Value::Null),
         }
     }
@@ -272,7 +274,7 @@ impl Rookery {
     /// `None` when the runtime ends. Up to [`PUSHES_MAX`](crate::PUSHES_MAX) are buffered; beyond that the oldest are
     /// dropped.
     pub async fn next_push(&self) -> Option<Value> {
-        self.handle.pushes.next().await.map(Value::from)
+        self.handle.pushes.next().await.map(read_answer)
     }
 
     /// Returns the current status.
@@ -366,6 +368,12 @@ fn request(kind: &str, fields: Value) -> Message {
         message.fields = fields;
     }
     message
+}
+
+/// Returns an answer or a push as JSON, from either encoding.
+pub(crate) fn read_answer(mut answer: Message) -> Value {
+    answer.fields.values_mut().for_each(read_bytes);
+    answer.into()
 }
 
 /// Payloads of answers are bytes in MessagePack: JSON text, or what a `binary` module keeps, which is base64 in JSON.

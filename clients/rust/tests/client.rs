@@ -2,6 +2,8 @@
 
 mod client {
     mod accounts;
+    mod backend;
+    mod linking;
     mod loopback;
     mod overlap;
     mod playing;

@@ -2,13 +2,16 @@
 
 mod machine {
     mod conversation;
+    mod functions;
     mod golden;
     mod lookout;
     mod model_server;
     mod overlap;
     mod places;
     mod session;
+    mod shortcut;
     mod simulation;
     mod synced;
     mod synced_node;
+    mod transcripts;
 }

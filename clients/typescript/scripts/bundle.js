@@ -1,4 +1,5 @@
-// Makes the client and `/state` as one minified file each: `node scripts/bundle.js [--outfile=FILE] [--state=FILE] [--banner=TEXT]`.
+// Makes the client, `/state` and `/backend` as one minified file each:
+// `node scripts/bundle.js [--outfile=FILE] [--state=FILE] [--backend=FILE] [--banner=TEXT]`.
 
 import { parseArgs } from "node:util";
 import { buildSync } from "esbuild";
@@ -6,14 +7,15 @@ import { buildSync } from "esbuild";
 // Properties that the bundle shortens. None of them may be the name of anything in the public API, on the wire, in stored accounts, in
 // src/port.ts or in the platform. The tests that use test/window.ts run the bundle.
 const INTERNAL = `
-  account after answer ask asked away call callers cancel connecting current done driver dueAt end event feed first forget frame frameMax
-  hear heard heartbeatMs hint hooks host how isBusy isHeard isLeaving isOpen isRemoved isSent isWanted kept learn learns lookout lost
-  mayReplace named next nextWake openAgain opened phase pinged places prefer probes promote reached read receiver refusal release renew
+  account adopt after answer ask asked authorized away callers cancel connecting current done driver dueAt end event feed first forget frame frameMax
+  hear heard heartbeatMs hint hooks host how isBusy isHeard isLeaving isOpen isPaused isRemoved isSent isWanted kept learn learns lookout lost
+  mayReplace named next nextWake openAgain opened pauses phase pinged places prefer probes promote reachable reached read receiver refusal release renew
   renewing replaced report rest revoke run scheme sendLeave server session settle socket start step stop swap take tell unasked upcoming
   users wait wake wasSent what write`;
 
-const { values } = parseArgs({ options: { outfile: { type: "string" }, state: { type: "string" }, banner: { type: "string" } } });
-const { outfile = "dist/rookery.min.js", state = "dist/rookery-state.min.js", banner } = values;
+const text = { type: "string" };
+const { values } = parseArgs({ options: { outfile: text, state: text, backend: text, banner: text } });
+const { outfile = "dist/rookery.min.js", state = "dist/rookery-state.min.js", backend = "dist/rookery-backend.min.js", banner } = values;
 const options = {
   bundle: true,
   minify: true,
@@ -28,3 +30,4 @@ const options = {
 const mangleProps = new RegExp(`^(${INTERNAL.trim().split(/\s+/).join("|")})$`);
 buildSync({ ...options, entryPoints: ["src/index.ts"], outfile, mangleProps });
 buildSync({ ...options, entryPoints: ["src/state.ts"], outfile: state });
+buildSync({ ...options, entryPoints: ["src/backend.ts"], outfile: backend });

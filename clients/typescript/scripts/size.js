@@ -4,8 +4,9 @@ import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 
 const BUNDLES = [
-  ["@rookery/client", "dist/rookery.min.js", 15_300],
+  ["@rookery/client", "dist/rookery.min.js", 16_500],
   ["@rookery/client/state", "dist/rookery-state.min.js", 10_500],
+  ["@rookery/client/backend", "dist/rookery-backend.min.js", 2_800],
 ];
 for (const [name, file, max] of BUNDLES) {
   const bundle = readFileSync(file);

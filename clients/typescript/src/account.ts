@@ -13,7 +13,7 @@ export interface Account {
   name?: string;
   access_token: string;
   refresh_token?: string;
-  /** How the guest was made; absent for an account with a password. */
+  /** How the guest was made; absent after a sign-in with a password or a provider. */
   guest?: { name?: string; device?: string };
 }
 
@@ -23,12 +23,35 @@ export interface Account {
  */
 export type Keep = "memory" | "tab" | "browser";
 
+/** Proves to a sign-in provider of the server who the player is. docs/accounts.md says which fields each provider takes. */
+export interface Proof {
+  /** An ID token, a Steam ticket in hexadecimal, or Discord's access token. */
+  token?: string;
+  /** An authorization code of Apple or Discord. */
+  code?: string;
+  nonce?: string;
+  redirect_uri?: string;
+  code_verifier?: string;
+  /** The name that a new account gets if the server allows it. */
+  name?: string;
+}
+
+/** The result of a sign-in with a provider. */
+export interface ProviderSignIn {
+  /** Whether this sign-in has opened the account. */
+  created: boolean;
+  /** Discord's access token, if a code was given. An activity passes it to `authenticate`. */
+  providerToken: string | undefined;
+}
+
 /** Holds the newest tokens of one sign-in. */
 export interface Holder {
   account: Account;
 }
 
 const ANSWER_MS = 8000;
+/** An export has all that a player has stored, which the default limits let be 32 MB. */
+const EXPORT_MS = 120_000;
 // A window that the browser has frozen keeps its lock. The server accepts the same refresh token twice within 30 s.
 const LOCK_MS = 10_000;
 // The clients of one page take turns also where there are no Web Locks.
@@ -122,18 +145,24 @@ export class Accounts {
     });
   }
 
-  async named(call: "register" | "login", name: string, password: string): Promise<Account> {
-    return { ...(await this.#post(call, { name, password })), name };
+  async named(call: string, body: Proof & Record<string, unknown>): Promise<Account & { created: boolean; provider_token?: string }> {
+    return { name: body.name, ...(await this.#post<object>(call, body)) } as Account & { created: boolean };
+  }
+
+  /** Makes a call with the holder's access token, which is renewed once if it has expired. */
+  authorized<T>(holder: Holder, call: string, body: object): Promise<T> {
+    const ask = () => this.#post<T>(call, body, holder.account.access_token);
+    return ask().catch(async (error: RookeryError) => {
+      // With `provider` it is the provider's token that was refused.
+      if (!hasCode(error, "unauthenticated") || error.details.provider || !holder.account.refresh_token) throw error;
+      await this.renew(holder);
+      return ask();
+    });
   }
 
   /** Gives a guest a name and a password. */
   async promote(holder: Holder, name: string, password: string): Promise<void> {
-    const ask = () => this.#post("claim", { name, password }, holder.account.access_token);
-    const tokens = await ask().catch(async (error: unknown) => {
-      if (!hasCode(error, "unauthenticated")) throw error;
-      await this.renew(holder);
-      return ask();
-    });
+    const tokens = await this.authorized<Account>(holder, "claim", { name, password });
     await this.#locked(async () => {
       holder.account = { ...tokens, name };
       if (this.kept?.player === tokens.player) this.kept = holder.account;
@@ -176,13 +205,13 @@ export class Accounts {
   }
 
   /** Asks the nodes one after the other until one answers. No caller can abort it: an answer with new tokens must not be lost. */
-  async #post(call: string, body: object, token?: string): Promise<Account> {
+  async #post<T = Account>(call: string, body: object, token?: string): Promise<T> {
     let failure = new RookeryError(reason("network", "no node answers"));
     // A browser's `fetch` refuses any other object as `this`.
     const { fetch } = this;
     for (const place of this.places.all) {
       const inTime = new AbortController();
-      const timer = setTimeout(() => inTime.abort(), ANSWER_MS);
+      const timer = setTimeout(() => inTime.abort(), call === "export" ? EXPORT_MS : ANSWER_MS);
       try {
         const response = await fetch(`${place}/v1/auth/${call}`, {
           method: "POST",

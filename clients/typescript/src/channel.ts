@@ -127,6 +127,8 @@ export class Channels {
   /** Gives a push to the objects of its channel. Returns whether there are any. */
   hear(push: Message): boolean {
     const channels = this.#named(push.channel ?? push.details?.channel);
+    // The server has taken the session out, as it does when the player is removed from a group.
+    if (push.type === "channel.left") push = { type: "error" };
     for (const channel of channels) {
       if (push.type === "error") this.#open.delete(channel);
       channel.hear(push);

@@ -52,6 +52,8 @@ export class Driver {
   #calls = new Map<number, Waiting>();
   #lastCall = 0;
   #socket: SocketLike | null = null;
+  /** A second socket and its number, while the session tries to move to the owner of its matches. */
+  #branch: { number: number; socket: SocketLike | null } | null = null;
   /** The sockets of `session.probes` by their URLs. One that has failed stays, so that it is not opened again. */
   #probes = new Map<string, { socket: SocketLike | null; isOpen: boolean }>();
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -129,12 +131,21 @@ export class Driver {
     switch (effect.do) {
       case "connect":
         return this.#connect(effect.socket, effect.url);
+      case "branch":
+        return this.#connectBranch(effect.socket, effect.url);
+      case "switch": {
+        const socket = this.#branch?.socket;
+        this.#branch = null;
+        this.#close();
+        return socket ? this.#use(effect.socket, socket) : undefined;
+      }
       case "say":
-        return this.#say(effect.message);
+        if (effect.socket !== this.#branch?.number) return this.#say(effect.message);
+        return this.#branch.socket?.send(writeFrame(this.hooks.encoding, effect.message) as string);
       case "write":
         return this.#write(effect.frame);
       case "close":
-        return this.#close();
+        return effect.socket === this.#branch?.number ? close(this.#branch.socket) : this.#close();
       case "renew":
         return this.hooks.renew();
       case "answer": {
@@ -175,31 +186,49 @@ export class Driver {
 
   #connect(number: number, url: string): void {
     this.#close();
-    const closed = (code: number, reason: string) => this.feed({ type: "closed", socket: number, code, reason });
-    const connected = () => this.feed({ type: "connected", socket: number });
     // A probe that is open is used: behind a load balancer another socket might reach the silent node again.
     const probe = this.#probes.get(url);
-    let socket = probe?.isOpen ? probe.socket : null;
-    if (socket) {
+    const socket = probe?.isOpen ? probe.socket : this.#tryDial(number, url);
+    if (!socket) return;
+    if (probe?.isOpen) {
       this.#probes.delete(url);
-      connected();
+      this.feed({ type: "connected", socket: number });
     }
+    this.#use(number, socket);
+  }
+
+  #connectBranch(number: number, url: string): void {
+    const socket = this.#tryDial(number, url);
+    this.#branch = { number, socket };
+    if (socket) this.#listen(number, socket);
+  }
+
+  #tryDial(number: number, url: string): SocketLike | null {
     try {
-      socket ??= this.#open(url);
+      return this.dial(url);
     } catch (error) {
-      return closed(1006, String(error));
+      this.feed({ type: "closed", socket: number, code: 1006, reason: String(error) });
+      return null;
     }
+  }
+
+  #use(number: number, socket: SocketLike): void {
     this.#socket = socket;
-    socket.onopen = connected;
-    socket.onclose = (event: { code: number; reason: string }) => closed(event.code, event.reason);
+    this.#listen(number, socket, this.#receiver);
+  }
+
+  #listen(number: number, socket: SocketLike, receiver?: FrameReceiver): void {
+    socket.onopen = () => this.feed({ type: "connected", socket: number });
+    socket.onclose = ({ code, reason }: { code: number; reason: string }) => this.feed({ type: "closed", socket: number, code, reason });
     const hear = (message: unknown) => this.feed({ type: "heard", socket: number, message: message as Message });
-    const take = this.#receiver?.connection(this.#write, hear) ?? hear;
+    const take = receiver?.connection(this.#write, hear) ?? hear;
     socket.onmessage = (event: { data: string | ArrayBuffer }) => {
       try {
         const frame = typeof event.data === "string" ? event.data : new Uint8Array(event.data);
         take(frame[0] === STATE_FRAME ? (frame as Uint8Array) : readFrame(frame));
       } catch (error) {
-        this.feed({ type: "fault", error });
+        // Nonsense on a second socket costs only that one.
+        this.feed(socket === this.#socket ? { type: "fault", error } : { type: "closed", socket: number, code: 1006, reason: "" });
       }
     };
   }
@@ -217,7 +246,7 @@ export class Driver {
       const probe = { socket: null as SocketLike | null, isOpen: false };
       this.#probes.set(url, probe);
       try {
-        probe.socket = this.#open(url);
+        probe.socket = this.dial(url);
       } catch {
         // The page may not connect there, so that node is not reached.
         continue;
@@ -232,8 +261,8 @@ export class Driver {
     }
   }
 
-  #open(url: string): SocketLike {
-    const socket = new this.hooks.WebSocket(`${url.replace(/^http/, "ws")}/v1/ws`, `rookery.v1.${this.hooks.encoding}`);
+  dial(url: string, encoding: Encoding = this.hooks.encoding): SocketLike {
+    const socket = new this.hooks.WebSocket(`${url.replace(/^http/, "ws")}/v1/ws`, `rookery.v1.${encoding}`);
     socket.binaryType = "arraybuffer";
     // `ws` reports an error when a socket is closed that was never open.
     socket.onerror = IGNORE;

@@ -29,7 +29,15 @@ export class UnknownOutcome extends RookeryError {
   override name = "UnknownOutcome";
 }
 
+/** A function refused the call, and nothing was written. */
+export class CallRefused extends RookeryError {
+  override name = "CallRefused";
+  /** The explanation that the function gave. */
+  readonly reason = this.details.reason as string;
+}
+
 export function errorOf(why: Reason): RookeryError {
+  if (why.code === "function.refused") return new CallRefused(why);
   return why.code === "connection_lost" || why.code === "timeout" ? new UnknownOutcome(why) : new RookeryError(why);
 }
 

@@ -1,8 +1,9 @@
-export type { Keep } from "./account.js";
+export type { Keep, Proof, ProviderSignIn } from "./account.js";
 export type { Channel, ChannelEvents } from "./channel.js";
 export type { SocketClass } from "./driver.js";
-export { RookeryError, UnknownOutcome } from "./errors.js";
+export { CallRefused, RookeryError, UnknownOutcome } from "./errors.js";
 export type { Codec, Encoding } from "./frames.js";
+export type { CallArguments, CallOptions, CallResult } from "./functions.js";
 export type { Match, MatchEvents, MatchState, MatchTypes } from "./match.js";
 export type { PartyState } from "./party.js";
 export type * from "./protocol.js";

@@ -31,6 +31,7 @@ export class Link {
   heartbeatMs = 15_000;
   readonly lookout: Lookout;
   #dueAt = Number.POSITIVE_INFINITY;
+  #lastSocket = 0;
   #attempts = 0;
   #pings = 0;
   #everyMs = 0;
@@ -58,7 +59,7 @@ export class Link {
 
   stop(): void {
     this.#enter("stopped", Number.POSITIVE_INFINITY);
-    this.socket += 1;
+    this.socket = this.number();
   }
 
   /** What was in the way is gone: the same node is tried again at once. */
@@ -69,8 +70,20 @@ export class Link {
   /** The driver opens a socket. Returns its number. */
   connecting(now: number): number {
     this.#enter("connecting", now + CONNECT_MS);
-    this.socket += 1;
+    this.socket = this.number();
     return this.socket;
+  }
+
+  /** Returns a number that no socket has had. */
+  number(): number {
+    return ++this.#lastSocket;
+  }
+
+  /** The session goes on with a socket that was opened beside the current one. */
+  adopt(now: number, socket: number, url: string): void {
+    this.places.prefer(url);
+    this.connecting(now);
+    this.socket = socket;
   }
 
   renewing(now: number): void {
@@ -103,7 +116,7 @@ export class Link {
   /** The socket is no more, or is left. A session that was open is tried again where it was; an attempt that failed, elsewhere. */
   lost(now: number, atLeastMs = 0): void {
     const wasOpen = this.phase === "open";
-    this.socket += 1;
+    this.socket = this.number();
     if (!wasOpen) {
       this.places.next();
       this.#attempts += 1;

@@ -25,7 +25,7 @@ export class Places {
    */
   constructor(
     first: string,
-    private readonly learns = true,
+    readonly learns = true,
   ) {
     const given = parse(first);
     if (!given) throw new TypeError(`"${first}" is not the URL of a server, such as http://127.0.0.1:7700`);
@@ -55,7 +55,7 @@ export class Places {
   learn(nodes: string[], chance = 0): void {
     this.#failed = [];
     const here = this.current;
-    const others = this.#reachable(nodes).filter((node) => node !== here && node !== this.#first);
+    const others = this.reachable(nodes).filter((node) => node !== here && node !== this.#first);
     const next = Math.floor(chance * others.length);
     this.#line([here], [...others.slice(next), ...others.slice(0, next)]);
   }
@@ -66,15 +66,16 @@ export class Places {
     this.#at = (this.#at + 1) % this.#order.length;
   }
 
-  /** The next attempt is at this one of the known nodes. */
+  /** The next attempt is at this node, whether it was known or not. */
   prefer(node: string): void {
-    this.#at = Math.max(0, this.#order.indexOf(node));
+    if (!this.#order.includes(node)) this.#order.push(node);
+    this.#at = this.#order.indexOf(node);
   }
 
   /** The node `here` goes away, and `nodes` take its clients. Those that have failed come last, or a dead one would always be next. */
   leave(nodes: string[], here = this.current): void {
     this.#fail(here);
-    const others = [...new Set([...this.#reachable(nodes), ...this.all])].filter((node) => node !== here);
+    const others = [...new Set([...this.reachable(nodes), ...this.all])].filter((node) => node !== here);
     others.sort((a, b) => this.#failed.indexOf(a) - this.#failed.indexOf(b));
     this.#line([], others);
     this.#order.push(here);
@@ -95,7 +96,7 @@ export class Places {
   }
 
   /** The nodes' URLs as this client must write them, without those that cannot be reached from here. */
-  #reachable(nodes: string[]): string[] {
+  reachable(nodes: string[]): string[] {
     const first = this.#given;
     return nodes.flatMap((node) => {
       const url = this.learns && parse(node);

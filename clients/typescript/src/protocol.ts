@@ -14,7 +14,7 @@ export type ErrorCode =
   | "too_large"
   /** The token is missing, expired or revoked, or the name or password is wrong. Every request before `session.open` also gets this code. Refresh the access token or sign in again, then open the session. */
   | "unauthenticated"
-  /** The player is not allowed to do this. For example: the module does not allow `match.create` or `match.quick`, a module's storage is read-only for players, only the party's leader may do it, or a newer connection of the player has the seat. Do not retry. */
+  /** The player is not allowed to do this. For example: the module does not allow `match.create` or `match.quick`, a module's storage is read-only for players, only the party's leader may do it, or a newer connection of the player has the seat. If one of the game's gates refused, `details.reason` has its explanation. Do not retry. */
   | "forbidden"
   /** The session (for account calls: the IP address) exceeded a rate in `limits.*`. A limited chat message always gets this answer. Limited inputs without `id` may be dropped without one; `match.resend` then asks again for the numbered ones. Wait for `details.retry_ms`, then retry. */
   | "rate_limited"
@@ -50,7 +50,7 @@ export type ErrorCode =
   | "module.too_many"
   /** Operators only: the version cannot be removed, because live matches run it or it is the module's current version. End the matches, or publish a newer version. */
   | "module.in_use"
-  /** The name belongs to a live match (`details.match` is its id) or to an account. Join that match, or choose another name. */
+  /** The name belongs to a live match (`details.match` is its id), to an account, or to a group. Join that match, or choose another name. */
   | "name.taken"
   /** The queue does not exist, or the player has no such ticket: it was used or cancelled, or it expired and the player was notified. Join a queue again. */
   | "queue.unknown"
@@ -64,7 +64,7 @@ export type ErrorCode =
   | "party.full"
   /** The channel's name is malformed, or names a world or player that does not exist. Fix the name. */
   | "channel.invalid"
-  /** Only players with a seat in the match may use its channel. Join the match first. */
+  /** Only players with a seat in a match, or members of a group, may use its channel. Join the match or the group first. */
   | "channel.forbidden"
   /** The session has joined `limits.channels_per_session` channels. Leave a channel first. */
   | "channel.too_many"
@@ -79,7 +79,25 @@ export type ErrorCode =
   /** There is no such world, or it has no such zone. Call `world.list` for the worlds and zones that exist. */
   | "world.not_found"
   /** Operators only: no node has this name. Check the name with `rookery status`. */
-  | "node.not_found";
+  | "node.not_found"
+  /** The module has no function of this name that the caller may call. Check the name against the module's `functions`. */
+  | "function.not_found"
+  /** The function refused the call, and nothing was written. `details.reason` has its explanation. Show the reason to the player, or change the request. */
+  | "function.refused"
+  /** The function threw an error or exceeded a limit, and nothing was written. Report it to the module's author. */
+  | "function.failed"
+  /** The module declares no leaderboard of this name. Check the name against the module's `leaderboards`. */
+  | "leaderboard.not_found"
+  /** No player has this id. Check the id. */
+  | "player.not_found"
+  /** No group has this id. A group may have been dissolved. Look for another group with `group.list`. */
+  | "group.not_found"
+  /** A limit on friends, invitations, blocks, groups or a group's members is reached. Remove some first, or choose another group. */
+  | "relation.full"
+  /** Account calls only: the node has no sign-in provider of this name. `details.providers` has the names of those that it has. Check the name against the node's configuration. */
+  | "provider.unknown"
+  /** Account calls only: nothing was linked or unlinked, and `details.reason` says why. Tell the player, who may sign in to the other account instead. */
+  | "account.conflict";
 
 /** The request with this `id` was refused and had no effect, unless the code says otherwise. Without `id` the error concerns a request that had none, or the connection. */
 export interface Refusal {
@@ -237,9 +255,83 @@ export interface ZoneState {
   neighbours?: string[];
 }
 
+/** One score on a leaderboard. */
+export interface LeaderboardEntry {
+  /** The score's owner: a player's id, or any text that the module chose. */
+  owner: string;
+  /** The owner's display name, if it has one. */
+  name?: string;
+  /** The score. */
+  score: number;
+  /** The rank, from 1. */
+  rank: number;
+  /** `true` when the rank is an estimate. */
+  estimated?: boolean;
+  /** When the score was reached, in Unix milliseconds. */
+  at: number;
+  /** The JSON that was submitted with the score. */
+  data?: Payload;
+}
+
+/** A friendship, a block, or a membership in a group. */
+export interface Relation {
+  /** The kind of relation. */
+  kind: "friend" | "block" | "member";
+  /** The other player of a friendship or a block, or the member of a group. */
+  player: string;
+  /** The display name of `player`. */
+  name?: string;
+  /** For a membership: the group's id. */
+  group?: string;
+  /** For a membership: the group's name. */
+  group_name?: string;
+  /** Between friends, `asked` means that the receiver of this message asked, and `invited` that the other player did. In a group, `asked` means that `player` asked, and `invited` that the group did. */
+  state: "active" | "invited" | "asked" | "none";
+  /** For a membership: the member's role. */
+  role?: "owner" | "admin" | "member";
+  /** When the relation last changed, in Unix milliseconds. */
+  at: number;
+}
+
+/** A lasting group of players, such as a clan. */
+export interface Group {
+  /** The group's id. */
+  group: string;
+  /** The group's name. */
+  name: string;
+  /** Whether anybody may join without being accepted. */
+  open: boolean;
+  /** The number of members. */
+  members: number;
+  /** The largest number of members. */
+  max_members: number;
+}
+
+/** One notification. */
+export interface Notification {
+  /** The notification's number among the player's, from 1. */
+  number: number;
+  /** The kind that the sender gave it, such as `gift`. */
+  kind: string;
+  /** The JSON that the sender gave it. */
+  data?: Payload;
+  /** The module that sent it, if one did. */
+  module?: string;
+  /** When it was sent, in Unix milliseconds. */
+  at: number;
+}
+
+/** One region of the cluster. */
+export interface Region {
+  /** The region's name. */
+  region: string;
+  /** The client URLs of its nodes. */
+  nodes: string[];
+}
+
 /** The fields of each request. */
 export interface Requests {
-  /** Opens the session. It must be the first request of every connection, within 10 s. Refused with `unauthenticated`, `not_ready`, `draining`. */
+  /** Opens the session. It must be the first request of every connection, within 10 s. Refused with `unauthenticated`, `forbidden`, `not_ready`, `draining`. */
   "session.open": {
     /** An access token. A valid `resume.token` replaces one that has expired. Default: none. */
     token?: string;
@@ -247,6 +339,8 @@ export interface Requests {
     resume?: Resume;
     /** 1 asks for synced state in binary frames. Default: 0, with which its rows come as published values. */
     state?: number;
+    /** The URL by which the client has come. With it the node may offer the owner of its matches. Default: none. */
+    via?: string;
   };
   /** Returns the node's time, and tests the connection. WebSocket pings are answered too. */
   "session.ping": {
@@ -325,6 +419,8 @@ export interface Requests {
     query?: Record<string, unknown>;
     /** The id or code of the player's party. Its leader queues all members: each gets a ticket with the leader's properties and receives its pushes, and all play in one team. Default: the player alone. */
     party?: string;
+    /** The player's round trip to each region of `region.list`, in milliseconds, for at most 64 regions. Fractions are rounded. matchmaking.md says how queues use them. Default: none. */
+    rtt?: Record<string, number>;
   };
   /** Cancels a ticket, in any state. A seat that was reserved for it is freed at once. Refused with `queue.unknown`. */
   "queue.leave": {
@@ -352,7 +448,7 @@ export interface Requests {
   };
   /** Joins a channel. After the answer, every message above its `last` arrives as `channel.message`, once and in order, including the session's own. Refused with `channel.invalid`, `channel.forbidden`, `channel.too_many`. */
   "channel.join": {
-    /** `room:<name>` (1 to 64 characters) is open to everyone. `match:<id>` is for sessions with a seat in that match; they leave it when the seat is freed. `world:<name>` is open to everyone, for a configured world. `dm:<player>` is a direct conversation, which each side names by the other's id; it needs no join, because all sessions of both players receive it. */
+    /** `room:<name>` (1 to 64 characters) is open to everyone. `match:<id>` is for sessions with a seat in that match; they leave it when the seat is freed. `world:<name>` is open to everyone, for a configured world. `dm:<player>` is a direct conversation, which each side names by the other's id; it needs no join, because all sessions of both players receive it. `group:<id>` is for the members of a group. */
     channel: string;
     /** The last message that the client has. Stored messages above it are delivered first: the newest 500, up to 256 KiB. A number above `last` counts as `last`. In a `dm:`, missed messages arrive before later ones and are not repeated; a refused join does not interrupt delivery. Default: no old messages. */
     since?: number;
@@ -450,6 +546,161 @@ export interface Requests {
     /** As in `match.join`. Default: nothing. */
     ctx?: Payload;
   };
+  /** Calls one of a module's functions as this player. Its writes are committed together with its answer. A call with a `key` counts once: a repeat, on any node, gets the first answer. So draw a random key for each call and send it with `fresh`. After a reconnect or `unavailable`, send the call again with the same key and without `fresh`. A refusal is an answer too. A call that failed, or whose commit was refused, leaves its key free. Refused with `function.not_found`, `function.refused`, `function.failed`, `module.not_found`, `module.unsigned`, `module.invalid`, `too_large`, `unavailable`. */
+  "function.call": {
+    /** The module's name. */
+    module: string;
+    /** The function's name. */
+    function: string;
+    /** The argument: JSON, whatever the module's codec. Default: `null`. */
+    data?: Payload;
+    /** The key under which the call counts once, for this player and function, for 7 days. At most 256 bytes. Default: none, and every request is a call of its own. */
+    key?: string;
+    /** Whether this key was never sent before. The node then keeps no receipt of a call that wrote nothing. Default: `false`. */
+    fresh?: boolean;
+  };
+  /** Lists the player's own counters, such as currencies. Refused with `module.not_found`. */
+  "counter.list": {
+    /** The module in whose namespace the counters are. */
+    module: string;
+  };
+  /** Reads a leaderboard from its first rank on. Refused with `leaderboard.not_found`, `module.not_found`. */
+  "leaderboard.top": {
+    /** The module that declares the board. */
+    module: string;
+    /** The board's name. */
+    board: string;
+    /** A part of the board that is ranked by itself, such as a level or a league. Default: the scores without a bucket. */
+    bucket?: string;
+    /** For a board that starts anew: 0 is the current period, -1 the one before, and so on. Default: 0. */
+    period?: number;
+    /** The largest number of entries. Default: as leaderboards.md says. */
+    limit?: number;
+    /** The `cursor` of the previous page. Default: the first rank. */
+    cursor?: string;
+  };
+  /** Reads the player's own entry and its neighbours. Refused with `leaderboard.not_found`, `module.not_found`. */
+  "leaderboard.around": {
+    /** The module that declares the board. */
+    module: string;
+    /** The board's name. */
+    board: string;
+    /** A part of the board that is ranked by itself, such as a level or a league. Default: the scores without a bucket. */
+    bucket?: string;
+    /** For a board that starts anew: 0 is the current period, -1 the one before, and so on. Default: 0. */
+    period?: number;
+    /** The largest number of entries. Default: as leaderboards.md says. */
+    limit?: number;
+  };
+  /** Reads the entries of the player and the player's friends. Refused with `leaderboard.not_found`, `module.not_found`. */
+  "leaderboard.friends": {
+    /** The module that declares the board. */
+    module: string;
+    /** The board's name. */
+    board: string;
+    /** A part of the board that is ranked by itself, such as a level or a league. Default: the scores without a bucket. */
+    bucket?: string;
+    /** For a board that starts anew: 0 is the current period, -1 the one before, and so on. Default: 0. */
+    period?: number;
+    /** The largest number of entries. Default: as leaderboards.md says. */
+    limit?: number;
+  };
+  /** Lists the player's relations of one kind, invitations included, or the members of a group. Refused with `group.not_found`, `forbidden`. */
+  "relation.list": {
+    /** The kind of relation. */
+    kind: "friend" | "block" | "member";
+    /** With `member`: the group whose members are listed. Default: the player's own relations. */
+    group?: string;
+    /** The largest number of relations. Default: as social.md says. */
+    limit?: number;
+    /** The `cursor` of the previous page. Default: the first relation. */
+    cursor?: string;
+  };
+  /** Invites a player to be a friend, or accepts that player's invitation. Refused with `player.not_found`, `relation.full`, `forbidden`. */
+  "friend.add": {
+    /** The other player's id. */
+    player: string;
+  };
+  /** Ends a friendship, or withdraws or declines an invitation. Refused with `player.not_found`. */
+  "friend.remove": {
+    /** The other player's id. */
+    player: string;
+  };
+  /** Blocks a player. social.md says what a block prevents. Refused with `player.not_found`, `relation.full`, `forbidden`. */
+  "block.add": {
+    /** The other player's id. */
+    player: string;
+  };
+  /** Lifts a block. Refused with `player.not_found`. */
+  "block.remove": {
+    /** The other player's id. */
+    player: string;
+  };
+  /** Creates a group that the player owns. Its chat is the channel `group:<id>`. Refused with `name.taken`, `relation.full`, `forbidden`. */
+  "group.create": {
+    /** The group's name. No other group may have it. */
+    name: string;
+    /** Whether anybody may join without being accepted. Default: `false`. */
+    open?: boolean;
+    /** The largest number of members. Default: as social.md says. */
+    max_members?: number;
+  };
+  /** Lists groups. */
+  "group.list": {
+    /** Text to search for in the groups' names. Default: all groups. */
+    query?: string;
+    /** The largest number of groups. Default: as social.md says. */
+    limit?: number;
+    /** The `cursor` of the previous page. Default: the first group. */
+    cursor?: string;
+  };
+  /** Enters an open group, accepts an invitation, or else asks to be let in. Refused with `group.not_found`, `relation.full`, `forbidden`. */
+  "group.join": {
+    /** The group's id. */
+    group: string;
+  };
+  /** Leaves a group, declines its invitation, or stops asking to be let in. Refused with `group.not_found`, `forbidden`. */
+  "group.leave": {
+    /** The group's id. */
+    group: string;
+  };
+  /** Invites a player to a group, or accepts a player who asked. Refused with `group.not_found`, `player.not_found`, `relation.full`, `forbidden`. */
+  "group.add": {
+    /** The group's id. */
+    group: string;
+    /** The player's id. */
+    player: string;
+  };
+  /** Removes a member from a group, withdraws an invitation, or declines a player who asked. Refused with `group.not_found`, `player.not_found`, `forbidden`. */
+  "group.remove": {
+    /** The group's id. */
+    group: string;
+    /** The player's id. */
+    player: string;
+  };
+  /** Changes a member's role. Refused with `group.not_found`, `player.not_found`, `forbidden`. */
+  "group.set_role": {
+    /** The group's id. */
+    group: string;
+    /** The member's id. */
+    player: string;
+    /** The new role. */
+    role: "owner" | "admin" | "member";
+  };
+  /** Lists the player's notifications. */
+  "notification.list": {
+    /** Only notifications above this number; 0 lists all that are kept. Default: those not yet read. */
+    after?: number;
+    /** The largest number of notifications. Default: as social.md says. */
+    limit?: number;
+  };
+  /** Marks notifications as read, for all of the player's devices. */
+  "notification.read": {
+    /** The number up to which all are read. */
+    number: number;
+  };
+  /** Lists the regions and their nodes. Measure the round trip to a node of each, and pass the times as `rtt` of `queue.join`. */
+  "region.list": Record<never, never>;
 }
 
 /** Which answer each request has. */
@@ -483,6 +734,26 @@ export interface AnswerTo {
   "storage.list": "storage.listed";
   "world.list": "world.listed";
   "world.enter": "match.joined";
+  "function.call": "function.result";
+  "counter.list": "counter.listed";
+  "leaderboard.top": "leaderboard.entries";
+  "leaderboard.around": "leaderboard.entries";
+  "leaderboard.friends": "leaderboard.entries";
+  "relation.list": "relation.listed";
+  "friend.add": "relation.state";
+  "friend.remove": "relation.state";
+  "block.add": "relation.state";
+  "block.remove": "relation.state";
+  "group.create": "group.created";
+  "group.list": "group.listed";
+  "group.join": "relation.state";
+  "group.leave": "relation.state";
+  "group.add": "relation.state";
+  "group.remove": "relation.state";
+  "group.set_role": "relation.state";
+  "notification.list": "notification.listed";
+  "notification.read": "notification.marked";
+  "region.list": "region.listed";
 }
 
 /** The fields of each answer. */
@@ -679,15 +950,79 @@ export interface Answers {
     /** The worlds. */
     worlds: WorldState[];
   };
+  /** Answer to `function.call`. The function returned, and its writes are committed. */
+  "function.result": {
+    /** The value that the function returned: JSON, whatever the module's codec. */
+    data: Payload;
+  };
+  /** Answer to `counter.list`. The player's counters. */
+  "counter.listed": {
+    /** The values by name. A counter that was never changed is absent, and counts as 0. */
+    counters: Record<string, number>;
+  };
+  /** Answer to `leaderboard.top`, `leaderboard.around`, `leaderboard.friends`. One page of a leaderboard. */
+  "leaderboard.entries": {
+    /** The entries, the best first. */
+    entries: LeaderboardEntry[];
+    /** When the period begins, in Unix milliseconds. Absent for a board without periods. */
+    from?: number;
+    /** When the period ends, in Unix milliseconds. Absent for a board without periods. */
+    until?: number;
+    /** The cursor for the next page of `leaderboard.top`. Absent on the last page. */
+    cursor?: string;
+  };
+  /** Answer to `friend.add`, `friend.remove`, `block.add`, `block.remove`, `group.join`, `group.leave`, `group.add`, `group.remove`, `group.set_role`. The relation after the request. */
+  "relation.state": {
+    /** The relation. Its `state` is `none` if it has ended. */
+    relation: Relation;
+  };
+  /** Answer to `relation.list`. One page of relations. */
+  "relation.listed": {
+    /** The relations. */
+    relations: Relation[];
+    /** The cursor for the next page. Absent on the last page. */
+    cursor?: string;
+  };
+  /** Answer to `group.create`. The group exists, and the player owns it. */
+  "group.created": {
+    /** The new group. */
+    group: Group;
+  };
+  /** Answer to `group.list`. One page of groups. */
+  "group.listed": {
+    /** The groups. */
+    groups: Group[];
+    /** The cursor for the next page. Absent on the last page. */
+    cursor?: string;
+  };
+  /** Answer to `notification.list`. One page of notifications. */
+  "notification.listed": {
+    /** The notifications, in the order of their numbers. */
+    notifications: Notification[];
+    /** The number up to which all are read. */
+    read: number;
+    /** The number of the player's newest notification, or 0. */
+    last: number;
+  };
+  /** Answer to `notification.read`. The notifications are marked as read. */
+  "notification.marked": {
+    /** The number up to which all are read. It never decreases. */
+    read: number;
+  };
+  /** Answer to `region.list`. The cluster's regions. */
+  "region.listed": {
+    /** The regions. */
+    regions: Region[];
+  };
 }
 
 /** The fields of what the server says by itself. */
 export interface Pushes {
-  /** Push. The node sends its players on. Resume the session on one of `nodes` within `within_ms`; the socket is then closed with 1001, unless the reason is `rebalance`. */
+  /** Push. The node sends its players on. Resume the session on one of `nodes` within `within_ms`; the socket is then closed with 1001, unless the reason is `rebalance` or `direct`. */
   "session.going_away": {
-    /** `draining`: the node was told to leave. `shutdown`: it stops at once. `unreachable`: it is cut off from the other nodes. `rebalance`: another node has fewer players; a client that stays is served as before. */
+    /** `draining`: the node was told to leave. `shutdown`: it stops at once. `unreachable`: it is cut off from the other nodes. `rebalance`: another node has fewer players; a client that stays is served as before. `direct`, only after `via`: another node owns the player's matches; resume there on a second socket, and keep this one until that succeeds. */
     reason: string;
-    /** The time left until the socket is closed. */
+    /** The time left until the socket is closed. 0 with `direct`, which has no deadline. */
     within_ms: number;
     /** The client URLs of other nodes. */
     nodes: string[];
@@ -851,6 +1186,11 @@ export interface Pushes {
     /** The members in the order in which they joined, at most 16. */
     members: string[];
   };
+  /** Answer to `channel.leave`. The session is not in the channel. */
+  "channel.left": {
+    /** The channel, as the client named it. */
+    channel: string;
+  };
   /** Push. A message in a channel that the session has joined. It is sent after it is stored. */
   "channel.message": {
     /** The channel, as this player names it. */
@@ -881,5 +1221,23 @@ export interface Pushes {
     online: boolean;
     /** As in `presence.state`. */
     status: string | null;
+  };
+  /** Push. One of the player's relations has changed. Changes are not kept for a player who is not connected: list the relations after `session.open`. */
+  "relation.changed": {
+    /** The relation. Its `state` is `none` if it has ended. */
+    relation: Relation;
+  };
+  /** Push. A new notification. Those not yet read are pushed again after each `session.open`: skip the numbers that you have seen. */
+  "notification.received": {
+    /** The notification's number among the player's, from 1. */
+    number: number;
+    /** The kind that the sender gave it, such as `gift`. */
+    kind: string;
+    /** The JSON that the sender gave it. */
+    data?: Payload;
+    /** The module that sent it, if one did. */
+    module?: string;
+    /** When it was sent, in Unix milliseconds. */
+    at: number;
   };
 }

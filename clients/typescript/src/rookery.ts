@@ -1,11 +1,12 @@
 // The client: signs the player in, keeps one session, and gives the application its matches and channels.
 
-import { type Account, Accounts, type Holder, type Keep } from "./account.js";
+import { type Account, Accounts, type Holder, type Keep, type Proof, type ProviderSignIn } from "./account.js";
 import { type Channel, Channels } from "./channel.js";
-import { Driver, type SocketClass } from "./driver.js";
+import { Driver, type SocketClass, type SocketLike } from "./driver.js";
 import { errorOf, hasCode, RookeryError } from "./errors.js";
 import { Events } from "./events.js";
-import { copyMessage, type Encoding, type Message } from "./frames.js";
+import { copyMessage, type Encoding, type Message, readPayload } from "./frames.js";
+import type { AnyModules, CallArguments, CallResult } from "./functions.js";
 import { Match, type MatchTypes } from "./match.js";
 import { Party, type PartyState } from "./party.js";
 import { Places } from "./places.js";
@@ -44,6 +45,8 @@ export interface GameEvents {
   presence: (player: PlayerPresence) => void;
   /** A direct message from another player, in a channel that was not joined with `channel`. */
   message: (line: ChatLine & { channel: string }) => void;
+  /** A push that has no event of its own, as it came. `/backend` makes notifications and changes of relations of these. */
+  push: (message: Message) => void;
   /** An error that belongs to no pending promise, such as `account_replaced`. Without a handler it is written to the console. */
   error: (error: RookeryError) => void;
 }
@@ -67,7 +70,8 @@ type TokenSource = () => string | Promise<string>;
 // What tells that the connection may have changed, or that somebody looks at the page again.
 const HINTS = ["online", "offline", "pageshow"];
 
-export class Rookery extends Events<GameEvents> implements Requester {
+/** `Modules` gives `call` its types: `new Rookery<{ shop: typeof functions }>(url)`. */
+export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements Requester {
   readonly party = new Party(this);
   readonly presence = new Presence(this);
   readonly storage = new PlayerStorage(this);
@@ -129,8 +133,8 @@ export class Rookery extends Events<GameEvents> implements Requester {
   }
 
   /** Registers an account with a name and a password, and signs in. */
-  register(name: string, password: string, signal?: AbortSignal): Promise<void> {
-    return this.#signInNamed("register", name, password, signal);
+  async register(name: string, password: string, signal?: AbortSignal): Promise<void> {
+    await this.#signInNamed("register", { name, password }, signal);
   }
 
   /** Gives the current guest a name and a password. The player keeps their id and all their data. */
@@ -143,8 +147,22 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return this.#whenSignedIn((signedIn) => until(promote(signedIn), signal), signal);
   }
 
-  login(name: string, password: string, signal?: AbortSignal): Promise<void> {
-    return this.#signInNamed("login", name, password, signal);
+  async login(name: string, password: string, signal?: AbortSignal): Promise<void> {
+    await this.#signInNamed("login", { name, password }, signal);
+  }
+
+  /** Signs in with one of the server's providers, such as `steam`. To keep what a guest has, use `account.link` of `/backend` instead. */
+  signIn(provider: string, proof: Proof, signal?: AbortSignal): Promise<ProviderSignIn> {
+    return this.#signInNamed("provider", { ...proof, provider }, signal);
+  }
+
+  /** For `/backend`: posts to `/v1/auth/CALL` as the player who is signed in. */
+  accountCall<T>(call: string, body: object, signal?: AbortSignal): Promise<T> {
+    const ask = async (signedIn: SignedIn) => {
+      if (signedIn.token) signedIn.account.access_token = await signedIn.token();
+      return this.#accounts.authorized<T>(signedIn, call, body);
+    };
+    return this.#whenSignedIn((signedIn) => until(ask(signedIn), signal), signal);
   }
 
   /** Signs in with an external access token. `token` is called again whenever the server rejects the current one. */
@@ -228,7 +246,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
   async queue<T extends MatchTypes>(
     queue: string,
     properties: Record<string, unknown> = {},
-    { signal, ctx, ...options }: JoinOptions & { ctx?: unknown } & Pick<Requests["queue.join"], "query" | "party"> = {},
+    { signal, ctx, ...options }: JoinOptions & { ctx?: unknown } & Pick<Requests["queue.join"], "query" | "party" | "rtt"> = {},
   ): Promise<Match<T>> {
     const { ctx: copy, ...fields } = copyMessage({ type: "queue.join", queue, properties, ...options, ctx });
     const join = (match: string) => this.join<T>(match, copy, signal ? { signal } : {});
@@ -262,6 +280,27 @@ export class Rookery extends Events<GameEvents> implements Requester {
   /** Joins a chat channel, such as `room:lobby`. With `since`, stored messages above that number are delivered first. */
   channel(channel: string, { since, signal }: { since?: number; signal?: AbortSignal } = {}): Promise<Channel> {
     return this.#channels.join(channel, since, signal);
+  }
+
+  /**
+   * Calls one of a module's functions, and resolves to its result. The call counts once, although it is repeated after a lost connection.
+   * Rejects with `CallRefused` when the function refuses.
+   */
+  call<M extends keyof Modules & string, F extends keyof Modules[M] & string>(
+    module: M,
+    name: F,
+    ...[data, { key, signal } = {}]: CallArguments<Modules[M][F]>
+  ): Promise<CallResult<Modules[M][F]>> {
+    // Pages without TLS and React Native have no `randomUUID`.
+    const drawn = globalThis.crypto?.randomUUID?.() ?? `${Date.now()}${Math.random()}`;
+    const message = { type: "function.call", module, function: name, data, key: key ?? drawn, fresh: key == null };
+    return this.#ask(message, (answer) => readPayload("json", answer.data) as CallResult<Modules[M][F]>, signal);
+  }
+
+  /** For `/backend`: opens a socket without a session to a node that the server has named, if this client may connect there. */
+  dial(node: string): SocketLike | undefined {
+    const [url] = this.#places.reachable([node]);
+    return url ? this.#signedIn?.driver.dial(url, "json") : undefined;
   }
 
   /** Measures the round-trip time to the node, in milliseconds. */
@@ -318,14 +357,17 @@ export class Rookery extends Events<GameEvents> implements Requester {
     return this.#signIns.run(what, signIn, signal);
   }
 
-  #signInNamed(call: "register" | "login", name: string, password: string, signal?: AbortSignal): Promise<void> {
+  #signInNamed(call: string, body: Proof & Record<string, unknown>, signal?: AbortSignal): Promise<ProviderSignIn> {
     const signIn = async (isWanted: () => boolean) => {
-      const account = await this.#accounts.named(call, name, password);
-      if (!isWanted()) return this.#accounts.revoke(account).catch(IGNORE);
-      this.#accounts.kept = account;
-      this.#begin(account);
+      // The provider's token is not stored with the account.
+      const { created, provider_token, ...account } = await this.#accounts.named(call, body);
+      if (isWanted()) {
+        this.#accounts.kept = account;
+        this.#begin(account);
+      } else await this.#accounts.revoke(account).catch(IGNORE);
+      return { created, providerToken: provider_token };
     };
-    return this.#signIns.run(JSON.stringify([call, name, password]), signIn, signal);
+    return this.#signIns.run(JSON.stringify([call, body]), signIn, signal);
   }
 
   #begin(account: Account, token?: TokenSource): void {
@@ -402,6 +444,7 @@ export class Rookery extends Events<GameEvents> implements Requester {
     else if (push.type === "party.state") this.emit("party", push);
     else if (push.type === "presence.changed") this.emit("presence", push);
     else if (push.type === "error") this.#report(push as Message & Reason);
+    else this.emit("push", push);
   }
 
   #listen(isOn: boolean): void {

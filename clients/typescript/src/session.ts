@@ -6,8 +6,9 @@ import { Link } from "./link.js";
 import type { Places } from "./places.js";
 import type { SeatInput } from "./port.js";
 import type { Answers, GoneMatch, PlayerPresence } from "./protocol.js";
-import { type Reason, reason } from "./refusal.js";
+import { isTemporary, type Reason, reason } from "./refusal.js";
 import { type Joined, type MatchEvent, Seat, type SeatHost } from "./seat.js";
+import { OPEN_MS, REACH_MS, type Shortcut } from "./shortcut.js";
 
 /** `offline`: the session does not try to come back by itself. */
 export type LinkState = "online" | "retrying" | "offline";
@@ -37,6 +38,10 @@ export type Input =
 
 export type Effect =
   | { do: "connect"; socket: number; url: string }
+  /** Opens a second socket beside the current one. `close` and `say` may name it. */
+  | { do: "branch"; socket: number; url: string }
+  /** The second socket takes the place of the current one, which is closed. */
+  | { do: "switch"; socket: number }
   | { do: "say"; socket: number; message: Message }
   | { do: "write"; frame: Uint8Array }
   | { do: "close"; socket: number }
@@ -52,6 +57,11 @@ interface Call {
   call: number;
   message: Message;
   dueAt: number;
+  /** Whether the request was sent before, on any connection. */
+  wasSent?: boolean;
+  /** For a call of a function: how often it had to pause, and whether it does so now, until `dueAt`. */
+  pauses: number;
+  isPaused?: boolean;
 }
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -61,7 +71,11 @@ const OPEN_AGAIN_MS = 1000;
 // A token that is refused so soon after it was made will be refused again.
 const RENEWED_MS = 60_000;
 // Twice is not the same as once for these, so the application decides what to do when the answer was lost.
-const ONCE = new Set(["match.create", "channel.send", "storage.put", "storage.delete", "party.leave", "party.kick"]);
+const ONCE = /^(match.create|channel.send|storage.(put|delete)|party.(leave|kick)|group.create|function.call)$/;
+// A call of a function pauses for 250 ms, and then twice as long each time up to 4 s: about 40 s in all.
+const PAUSE_MS = 250;
+const PAUSE_MAX_MS = 4000;
+const PAUSES_MAX = 13;
 const JOINS = new Set(["match.join", "match.quick", "world.enter"]);
 // No node takes less than this (`limits.frame`).
 const FRAME_MIN = 1024;
@@ -75,7 +89,8 @@ export class Session implements SeatHost {
   readonly #link: Link;
   #token: string | null = null;
   #renewedAt = Number.NEGATIVE_INFINITY;
-  #state: LinkState = "offline";
+  /** The state that the application was told last; none if it is to be told the next one in any case. */
+  #state: LinkState | null = "offline";
   #effects: Effect[] = [];
   #lastId = 0;
   /** What hears the answers on this connection. */
@@ -92,6 +107,9 @@ export class Session implements SeatHost {
   #openAgainAt = NEVER;
   /** The abilities that the session states when it opens. */
   #abilities: { state?: 1 } = {};
+  #shortcut: Shortcut | null = null;
+  /** The previous connection delivered lines while this one was opened, so the client may be ahead of `channel.joined`. */
+  #hasOverlapped = false;
 
   constructor(places: Places, seed: number) {
     this.#link = new Link(places, seed);
@@ -102,7 +120,8 @@ export class Session implements SeatHost {
     this.#effects = [];
     try {
       this.#take(input);
-      this.#sendWaiting();
+      this.#advanceShortcut();
+      if (!this.#shortcut?.id) this.#sendWaiting();
     } catch (error) {
       // A fault costs the connection, and resuming puts the session into a known state again.
       this.report({ type: "error", ...reason("internal", String(error)) });
@@ -114,7 +133,7 @@ export class Session implements SeatHost {
   nextWake(): number {
     const seats = [...this.#seats.values()].map((seat) => seat.nextWake);
     const calls = [...this.#calls.values()].map((call) => call.dueAt);
-    return Math.min(this.#link.nextWake(seats.length > 0), this.#openAgainAt, ...seats, ...calls);
+    return Math.min(this.#link.nextWake(seats.length > 0), this.#openAgainAt, this.#shortcut?.dueAt ?? NEVER, ...seats, ...calls);
   }
 
   /** The URLs to which sockets are wanted beside the session's, while that one is silent. It changes only in `step`. */
@@ -157,6 +176,13 @@ export class Session implements SeatHost {
   }
 
   #take(input: Input): void {
+    const shortcut = this.#shortcut;
+    if (shortcut && (input as { socket?: number }).socket === shortcut.socket) {
+      if (input.type === "connected") shortcut.isOpen = true;
+      else if (input.type === "heard" && input.message.type === "session.opened" && this.#switch()) this.#hear(input.message);
+      else this.#dropShortcut();
+      return;
+    }
     switch (input.type) {
       case "start":
         this.#link.start(this.now);
@@ -164,6 +190,8 @@ export class Session implements SeatHost {
         return this.#wake();
       case "stop":
         if (this.#link.phase === "open") this.#say({ type: "session.close" });
+        // Either node may have the seats by now.
+        if (shortcut?.id) this.#effects.push({ do: "say", socket: shortcut.socket, message: { type: "session.close" } });
         this.#stop(reason("offline", "the session is closed"));
         return this.#forget();
       case "hint":
@@ -227,8 +255,9 @@ export class Session implements SeatHost {
     for (const seat of [...this.#seats.values()]) seat.wake();
     for (const waiting of this.#calls) {
       if (this.now < waiting.dueAt) continue;
+      if (waiting.isPaused) waiting.dueAt = NEVER;
       // After a sleep the answer may be among what is still to be read.
-      if (this.now > waiting.dueAt + SLEPT_MS) waiting.dueAt = this.now + SLEPT_MS;
+      else if (this.now > waiting.dueAt + SLEPT_MS) waiting.dueAt = this.now + SLEPT_MS;
       else this.#refuse(waiting, reason("timeout", "the server did not answer"));
     }
   }
@@ -241,16 +270,25 @@ export class Session implements SeatHost {
   }
 
   #open(): void {
+    this.#hasOverlapped = false;
+    this.ask(this.#openMessage(this.#link.places.current), this.#hearOpened);
+  }
+
+  #openMessage(via: string): Message {
     const matches = Object.fromEntries([...this.#seats.values()].map((seat) => [seat.match, seat.seq]));
     const resume = this.opened && { token: this.opened.resume_token, matches, channels: Object.fromEntries(this.#channels) };
     const fields = { ...this.#abilities, ...(this.#token ? { token: this.#token } : {}), ...(resume ? { resume } : {}) };
-    this.ask({ type: "session.open", ...fields }, (answer) => {
-      if (answer.type === "error") this.#notOpened(answer as Message & Reason);
-      else this.#begin(answer as Message & Answers["session.opened"]);
-    });
+    return { type: "session.open", ...fields, ...(this.#link.places.learns ? { via } : {}) };
   }
 
+  readonly #hearOpened = (answer: Message): void => {
+    if (answer.type === "error") this.#notOpened(answer as Message & Reason);
+    else this.#begin(answer as Message & Answers["session.opened"]);
+  };
+
   #notOpened({ code, message, details }: Reason): void {
+    // A ban or the game's gate refuses the player, on every node.
+    if (code === "forbidden") return this.#stop({ code, message, details });
     if (code !== "unauthenticated") {
       const { places } = this.#link;
       const here = places.current;
@@ -288,6 +326,8 @@ export class Session implements SeatHost {
   }
 
   #closed(code: number, why: string): void {
+    // The node closes this socket when the other one has the seats, which may be heard first.
+    if (this.#switch()) return;
     if (code === 1008 && why === "replaced") return this.#replaced();
     if (code === 1008 && why === "signed_out") {
       return this.#stop(reason("unauthenticated", "the player signed out", { reason: "signed_out" }));
@@ -298,6 +338,7 @@ export class Session implements SeatHost {
 
   /** The connection is over. What waits for an answer is asked again on the next one, unless it could then happen twice. */
   #lose(atLeastMs = 0): void {
+    this.#dropShortcut();
     this.#effects.push({ do: "close", socket: this.#link.socket });
     this.#link.lost(this.now, atLeastMs);
     this.#asked.clear();
@@ -306,7 +347,7 @@ export class Session implements SeatHost {
     for (const waiting of this.#calls) {
       const wasSent = waiting.dueAt !== NEVER;
       waiting.dueAt = NEVER;
-      if (!waiting.call || (wasSent && ONCE.has(waiting.message.type)))
+      if (!waiting.call || (wasSent && ONCE.test(waiting.message.type) && !isKeyed(waiting.message)))
         this.#refuse(waiting, reason("connection_lost", "the connection ended before the answer"));
     }
     this.#show("retrying");
@@ -325,6 +366,7 @@ export class Session implements SeatHost {
   }
 
   #stop(why: Reason): void {
+    this.#dropShortcut();
     this.#effects.push({ do: "close", socket: this.#link.socket });
     this.#link.stop();
     this.#asked.clear();
@@ -344,6 +386,51 @@ export class Session implements SeatHost {
     this.ask(message, () => {});
   }
 
+  // The move to the owner of the session's matches: see `shortcut.ts`.
+
+  #offerShortcut(nodes: string[]): void {
+    const { places, phase } = this.#link;
+    const [url] = places.reachable(nodes);
+    if (!url || url === places.current || this.#shortcut || phase !== "open") return;
+    const socket = this.#link.number();
+    this.#shortcut = { socket, url, dueAt: this.now + REACH_MS };
+    this.#effects.push({ do: "branch", socket, url });
+  }
+
+  /** Opens the session on the second socket once no request is under way, whose answer could be lost. Gives up when the time is over. */
+  #advanceShortcut(): void {
+    const shortcut = this.#shortcut;
+    if (!shortcut) return;
+    if (this.now >= shortcut.dueAt) return this.#dropShortcut();
+    const isBusy = [...this.#calls].some(({ dueAt }) => dueAt !== NEVER) || [...this.#seats.values()].some((seat) => seat.isLeaving);
+    if (!shortcut.isOpen || shortcut.id || isBusy) return;
+    shortcut.id = ++this.#lastId;
+    shortcut.dueAt = this.now + OPEN_MS;
+    this.#effects.push({ do: "say", socket: shortcut.socket, message: { ...this.#openMessage(shortcut.url), id: shortcut.id } });
+  }
+
+  /** Makes the second socket the session's, if the session is being opened on it. Returns whether it did. */
+  #switch(): boolean {
+    if (!this.#shortcut?.id) return false;
+    const { socket, url, id } = this.#shortcut;
+    this.#shortcut = null;
+    this.#effects.push({ do: "switch", socket });
+    this.#link.adopt(this.now, socket, url);
+    this.#asked.clear();
+    this.#asked.set(id, { message: { type: "session.open" }, hear: this.#hearOpened });
+    this.#openAgainAt = NEVER;
+    for (const seat of this.#seats.values()) seat.away();
+    this.#hasOverlapped = true;
+    // The application is not told of a break, only that the session is online on another node.
+    this.#state = null;
+    return true;
+  }
+
+  #dropShortcut(): void {
+    if (this.#shortcut) this.#effects.push({ do: "close", socket: this.#shortcut.socket });
+    this.#shortcut = null;
+  }
+
   // What the application asks for.
 
   #refusesCalls(call: number): boolean {
@@ -358,14 +445,14 @@ export class Session implements SeatHost {
     const isSame = (other: Call) => !other.call && JOINS.has(message.type) && JSON.stringify(other.message) === JSON.stringify(message);
     const aborted = [...this.#calls].find(isSame);
     if (aborted) aborted.call = call;
-    else this.#calls.add({ call, message, dueAt: NEVER });
+    else this.#calls.add({ call, message, dueAt: NEVER, pauses: 0 });
   }
 
   #cancel(call: number): void {
     for (const waiting of this.#calls) {
       if (waiting.call !== call) continue;
       waiting.call = 0;
-      if (waiting.dueAt === NEVER) this.#calls.delete(waiting);
+      if (waiting.dueAt === NEVER || waiting.isPaused) this.#calls.delete(waiting);
     }
   }
 
@@ -385,22 +472,39 @@ export class Session implements SeatHost {
   }
 
   #sendCall(waiting: Call): void {
+    const { message, wasSent } = waiting;
     waiting.dueAt = this.now + ANSWER_MS;
-    this.ask(waiting.message, (answer) => {
+    waiting.wasSent = true;
+    waiting.isPaused = false;
+    if (wasSent) delete message.fresh;
+    this.ask(message, (answer) => {
+      if (answer.type === "error" && isKeyed(message)) return this.#callFailed(waiting, answer as Message & Reason, wasSent);
       // The player waits already: an answer was lost, or the page was loaded again.
       const ticket = answer.code === "queue.already_waiting" && answer.details.ticket;
       if (ticket) answer = { type: "queue.joined", ticket };
       if (answer.type === "error") return this.#refuse(waiting, answer as Message & Reason);
       if (answer.type === "match.joined") this.#joined(waiting, answer as Message & Joined);
       else {
-        this.#follow(waiting.message, answer);
+        this.#follow(message, answer);
         if (waiting.call) this.#effects.push({ do: "answer", call: waiting.call, answer });
       }
       this.#calls.delete(waiting);
     });
   }
 
+  /** A call with a key got an error. Only the function's own errors say that an earlier attempt has not counted either. */
+  #callFailed(waiting: Call, why: Reason, isRepeat?: boolean): void {
+    const { code, message, details } = why;
+    if (code.startsWith("function.") || (!isRepeat && code !== "unavailable")) return this.#refuse(waiting, why);
+    if (!isTemporary(why)) return this.#refuse(waiting, reason("connection_lost", message));
+    if (!waiting.call || waiting.pauses >= PAUSES_MAX) return this.#refuse(waiting, reason("timeout", message));
+    waiting.isPaused = true;
+    waiting.dueAt = this.now + Math.max(Math.min(PAUSE_MS * 2 ** waiting.pauses++, PAUSE_MAX_MS), Number(details.retry_ms ?? 0));
+  }
+
   #refuse(waiting: Call, refusal: Reason): void {
+    // With the key the application can ask again without paying twice.
+    if (isKeyed(waiting.message)) refusal = { ...refusal, details: { ...refusal.details, key: waiting.message.key } };
     this.#calls.delete(waiting);
     if (waiting.call) this.settle(waiting.call, refusal);
     waiting.call = 0;
@@ -456,12 +560,14 @@ export class Session implements SeatHost {
     if (id !== undefined && id !== null) return this.#answered(id, message);
     switch (message.type) {
       case "session.going_away":
+        if (message.reason === "direct") return this.#offerShortcut(message.nodes ?? []);
         this.#link.places.leave(message.nodes ?? []);
         return this.#lose();
       case "session.replaced":
         return this.#replaced();
       case "channel.joined": {
         // The answer to what `resume` named: missed lines follow.
+        if (this.#hasOverlapped) break;
         const heard = this.#channels.get(message.channel) ?? message.last;
         this.#channels.set(message.channel, Math.min(heard, message.last));
         break;
@@ -471,8 +577,11 @@ export class Session implements SeatHost {
         if (message.message <= (this.#channels.get(message.channel) ?? 0)) return;
         this.#channels.set(message.channel, message.message);
         break;
+      case "channel.left":
       case "error":
-        if (message.details?.channel) this.#channels.delete(message.details.channel);
+        // An operator has ended the session.
+        if (message.details?.banned || message.details?.disconnected) return this.#stop(message as Message & Reason);
+        this.#channels.delete(message.channel ?? message.details?.channel);
         break;
       case "presence.changed":
         this.#watched.set(message.player, message as Message & PlayerPresence);
@@ -529,6 +638,11 @@ export class Session implements SeatHost {
     const max = this.frameMax;
     this.#answered(id, { type: "error", ...reason("too_large", `the server takes no frame above ${max} bytes`, { max }) });
   }
+}
+
+/** Returns whether the request is a call of a function that counts once however often it is sent. */
+function isKeyed({ type, key }: Message): boolean {
+  return type === "function.call" && key != null;
 }
 
 /** Returns whether the request may give the player this seat. Only a join by another match's id is known not to. */

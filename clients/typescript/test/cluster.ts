@@ -74,6 +74,17 @@ interface Seat {
   connection: Connection;
 }
 
+class Refused {
+  readonly message: string;
+
+  constructor(
+    readonly code: string,
+    readonly details: object = {},
+  ) {
+    this.message = code;
+  }
+}
+
 export class Cluster {
   /** Whether it answers as a node of the first release does: without `frame_max`, `rejoined` and `retry`. */
   isOld = false;
@@ -130,15 +141,24 @@ export class Cluster {
     if (this.hosts.get(new URL(url).host) === "dead") throw new TypeError("fetch failed");
     const answer = this.#account(url.split("/").at(-1) ?? "", JSON.parse(body), headers.authorization?.slice(7));
     await wait();
-    const isRefused = typeof answer === "string";
-    const json = async () => (isRefused ? { code: answer, message: answer, details: {} } : answer);
+    const said = typeof answer === "string" ? new Refused(answer) : answer;
+    const isRefused = said instanceof Refused;
+    const json = async () => said;
     return { ok: !isRefused, status: isRefused ? 400 : 200, json };
   };
 
   /** Returns tokens, or the code of a refusal. */
-  #account(call: string, { name, password, refresh_token }: Record<string, string>, bearer?: string): object | string {
+  #account(call: string, { name, password, refresh_token, ...rest }: Record<string, string>, bearer?: string): object | string {
     if (call === "guest") return this.#signIn(`guest-${++this.guests}`);
     if (call === "login" || call === "register") return password === "wrong" ? "unauthenticated" : this.#signIn(name as string);
+    if (call === "provider") {
+      return { ...this.#signIn(`${rest.provider}-${rest.code}`), name: "Of the provider", created: true, provider_token: "theirs" };
+    }
+    if (call === "link" || call === "unlink" || call === "credentials") {
+      if (!this.#verify(bearer)) return "unauthenticated";
+      if (rest.token === "forged") return new Refused("unauthenticated", { provider: rest.provider });
+      return rest.token === "taken" ? "account.conflict" : { credentials: [{ call, ...rest }], provider_token: rest.code };
+    }
     if (call === "claim") {
       const family = this.#verify(bearer);
       if (!family) return "unauthenticated";

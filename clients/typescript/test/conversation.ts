@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import type { Message } from "../src/frames.js";
-import { Places } from "../src/places.js";
-import { type Effect, type Input, Session } from "../src/session.js";
+import type { Effect, Input, Session } from "../src/session.js";
+import { Recorder } from "./transcript.js";
 
 export const JOINED = {
   type: "match.joined",
@@ -28,15 +28,17 @@ export class Conversation {
   readonly results = new Map<number, string>();
   /** What the application heard, in short. */
   heard: string[] = [];
+  /** The sockets that the client has closed. */
+  closed: number[] = [];
   renewals = 0;
   seat = 0;
   readonly session: Session;
+  readonly #recorder: Recorder;
   #calls = 0;
 
   constructor(nodes = ["http://one.test"]) {
-    const places = new Places("http://one.test");
-    places.learn(nodes);
-    this.session = new Session(places, 1);
+    this.#recorder = new Recorder(nodes, 1);
+    this.session = this.#recorder.session;
     this.step({ type: "token", token: "old" });
     this.step({ type: "start" });
   }
@@ -51,7 +53,7 @@ export class Conversation {
   }
 
   step(input: Input): void {
-    for (const effect of this.session.step(this.now, input)) this.#note(effect);
+    for (const effect of this.#recorder.step(this.now, input)) this.#note(effect);
   }
 
   /** The socket opens, and the server opens the session. */
@@ -109,18 +111,19 @@ export class Conversation {
     const until = this.now + ms;
     for (let wakes = 0; !isEnough() && this.session.nextWake() + lateMs <= until; wakes++) {
       assert.ok(wakes < 1000, "the client wakes up again and again");
-      this.now = Math.max(this.now, this.session.nextWake() + lateMs);
+      this.now = Math.max(this.now, Math.ceil(this.session.nextWake()) + lateMs);
       this.step({ type: "wake" });
     }
     if (!isEnough()) this.now = until;
   }
 
   #note(effect: Effect): void {
-    if (effect.do === "connect") {
+    if (effect.do === "connect" || effect.do === "branch") {
       this.socket = effect.socket;
       this.url = effect.url;
       this.said = [];
     } else if (effect.do === "say") this.said.push(effect.message);
+    else if (effect.do === "close") this.closed.push(effect.socket);
     else if (effect.do === "renew") this.renewals += 1;
     else if (effect.do === "answer") {
       this.results.set(effect.call, "done");

@@ -9,6 +9,8 @@ test("the examples of the documentation have the types that they should have", (
   assert.ok(examples.length >= 5);
   mkdirSync("build/examples", { recursive: true });
   for (const [index, example] of examples.entries()) writeFileSync(`build/examples/${index}.ts`, example);
+  // The module whose functions an example calls.
+  writeFileSync("build/match.ts", "export declare const functions: { buy(ctx: object, item: string): Promise<{ gold: number }> };");
   const options = {
     rootDir: "../..",
     types: ["node"],

@@ -3,6 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Conversation, JOINED } from "./conversation.js";
+import { exportSessions } from "./transcript.js";
+
+exportSessions("lookout", { sessionsMax: 3, stepsMax: 35 });
 
 const [ONE, TWO, THREE] = ["http://one.test", "http://two.test", "http://three.test"];
 const NEVER = Number.POSITIVE_INFINITY;
@@ -40,7 +43,7 @@ function play(talk: Conversation, ms: number, network: Network): { leftAfter: nu
       probes += 1;
       opening.set(url, network.opens(talk.now, url));
     }
-    const wakeAt = (network.timer ?? ((at) => at))(talk.session.nextWake());
+    const wakeAt = (network.timer ?? ((at) => at))(Math.ceil(talk.session.nextWake()));
     const [url, opensAt] = [...opening].sort((a, b) => a[1] - b[1])[0] ?? ["", NEVER];
     talk.now = Math.max(talk.now, Math.min(wakeAt, opensAt, pongs[0] ?? NEVER));
     if (talk.now > since + ms) return { leftAfter: null, pings, probes };

@@ -29,6 +29,7 @@ export class RealNode {
       QUEUES__PAIR__MODULE: "echo",
       // Tests choose where their matches and players are.
       CLUSTER__REBALANCE: "false",
+      CLUSTER__DIRECT: "false",
       ...more,
     };
     const env = { ...process.env, ...Object.fromEntries(Object.entries(settings).map(([key, value]) => [`ROOKERY_${key}`, value])) };

@@ -13,6 +13,7 @@ import { RealNode, temporaryFolder } from "./node.js";
 import { load, loadState } from "./window.js";
 
 const BINARY = process.env.ROOKERY_BIN ?? "";
+const DIRECT = { CLUSTER__DIRECT: "true" };
 
 interface Car {
   x: number;
@@ -55,9 +56,9 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
   const games: Rookery[] = [];
   const nodes: RealNode[] = [];
   before(async () => {
-    const first = await RealNode.start(BINARY, folder, "one");
+    const first = await RealNode.start(BINARY, folder, "one", undefined, DIRECT);
     nodes.push(first);
-    nodes.push(await RealNode.start(BINARY, folder, "two", first));
+    nodes.push(await RealNode.start(BINARY, folder, "two", first, DIRECT));
     await Promise.all([first.knows(nodes[1] as RealNode), nodes[1]?.knows(first)]);
     writeFileSync(join(folder, "match.js"), SCRIPT);
     first.publish(BINARY, join(folder, "match.js"));
@@ -111,6 +112,27 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
     await theirs.leave();
     await eventually(() => world.state.cars.size === 1 && again.state.cars.size === 1, "Ben's car is gone");
     assert.deepEqual([ana.errors, ben.errors], [[], []]);
+  });
+
+  test("a player moves to the node that runs the match, and predicts exactly all the while", async () => {
+    const id = await (await guest(nodes[0], "json")).game.create("race");
+    const owner = await nodes[0]?.ownerOf(id);
+    const other = nodes.find((node) => node.name !== owner);
+    const { game, sync, errors } = await guest(other, "msgpack");
+    const match = await game.join(id);
+    const world = await sync<Race>(match);
+    const heard: string[] = [];
+    game.on("link", (state) => heard.push(`${state} on ${game.node}`));
+    match.on("reset", () => heard.push("reset"));
+    const me = world.predict("cars", match.seat, drive, { hz: 60 });
+    let [made, left] = [0, 20];
+    const controls = () => (game.node === owner && left-- <= 0 ? undefined : { turn: Math.sin(++made) });
+    await eventually(() => {
+      me.advance(performance.now(), controls);
+      return left < 0 && world.state.cars.get(match.seat)?.steps === made;
+    }, "the player has moved, and every input has its effect once");
+    assert.deepEqual([me.row, me.mispredictions], [world.state.cars.get(match.seat), 0]);
+    assert.deepEqual([heard, errors], [[`online on ${owner}`], []]);
   });
 
   // The last one: it kills a node.

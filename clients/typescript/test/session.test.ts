@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { Conversation, JOINED } from "./conversation.js";
+import { exportSessions } from "./transcript.js";
+
+exportSessions("session", { sessionsMax: 2, stepsMax: 70 });
 
 const inputs = (talk: Conversation) => talk.said.filter(({ type }) => type === "match.send").map(({ n, data }) => `${n}:${data}`);
 
@@ -320,6 +323,16 @@ describe("the connection", () => {
     talk.step({ type: "start" });
     assert.deepEqual(talk.open().resume.matches, { m: 10 });
   });
+
+  for (const order of ["banned", "disconnected"]) {
+    test(`does not come back when the player is ${order}`, () => {
+      const talk = Conversation.seated();
+      const message = { type: "error", code: "forbidden", message: "", details: { [order]: true, reason: "spam" } };
+      talk.step({ type: "heard", socket: talk.socket, message });
+      talk.pass(100_000);
+      assert.deepEqual([talk.heard.at(-1), talk.renewals], ["offline", 0]);
+    });
+  }
 
   test("is over when the player signed out elsewhere", () => {
     const talk = Conversation.seated();

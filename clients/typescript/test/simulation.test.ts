@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Message } from "../src/frames.js";
-import { Places } from "../src/places.js";
-import { type Effect, type Input, Session } from "../src/session.js";
+import type { Effect, Input, Session } from "../src/session.js";
 import { ModelServer } from "./model_server.js";
+import { exportSessions, Recorder } from "./transcript.js";
+
+exportSessions("simulation", { sessionsMax: 3, stepsMax: 300 });
 
 const SEEDS = Number(process.env.ROOKERY_SEEDS ?? 400);
 const STEPS = 400;
@@ -13,6 +15,7 @@ class World {
   now = 0;
   readonly server = new ModelServer();
   readonly client: Session;
+  readonly #recorder: Recorder;
   #random: number;
   #socket = 0;
   /** What is on its way to the server. */
@@ -32,7 +35,8 @@ class World {
 
   constructor(seed: number) {
     this.#random = seed * 2654435761;
-    this.client = new Session(new Places("http://one.test"), seed);
+    this.#recorder = new Recorder([], seed);
+    this.client = this.#recorder.session;
     this.step({ type: "token", token: "t" });
     this.step({ type: "start" });
     this.#calls += 1;
@@ -54,7 +58,7 @@ class World {
   }
 
   step(input: Input): void {
-    for (const effect of this.client.step(this.now, input)) this.#perform(effect);
+    for (const effect of this.#recorder.step(this.now, input)) this.#perform(effect);
   }
 
   #perform(effect: Effect): void {
@@ -134,7 +138,7 @@ class World {
     const until = this.now + ms;
     for (let wakes = 0; this.client.nextWake() <= until; wakes++) {
       assert.ok(wakes < 1000, "the client wakes up again and again");
-      this.now = Math.max(this.now, this.client.nextWake());
+      this.now = Math.max(this.now, Math.ceil(this.client.nextWake()));
       this.step({ type: "wake" });
     }
     this.now = until;

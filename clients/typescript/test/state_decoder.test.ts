@@ -12,6 +12,7 @@ import { blanksOf, Tree } from "../src/state/tree.js";
 import type { FieldJson, SchemaJson, TableJson } from "../src/state.js";
 import { Clock } from "./cluster.js";
 import { Bits, Encoder, type Kind } from "./state_encoder.js";
+import { recordState, writeTranscripts } from "./transcript.js";
 
 const MATCH = "0".repeat(26);
 const SEEDS = Number(process.env.ROOKERY_SEEDS ?? 20);
@@ -60,6 +61,8 @@ test("the server's golden frames give the states that it expects", () => {
     for (const frame of frames) viewer.take(Uint8Array.from(Buffer.from(frame, "hex")));
     assert.deepEqual([viewer.time, viewer.n, asJson(viewer.tree.root)], [at, n, asJson(state)], `line ${index + 1}`);
   }
+  const frames = lines.flatMap((line) => JSON.parse(line).frames.map((frame: string) => Uint8Array.from(Buffer.from(frame, "hex"))));
+  writeTranscripts("state", "server", [recordState("the server's golden frames", "01ARZ3NDEKTSV4RRFFQ69G5FAV", frames)]);
 });
 
 type Maker = (before?: unknown) => unknown;
@@ -136,6 +139,9 @@ test("after every frame the objects equal the state, for schemas of every shape 
       assert.deepEqual(viewer.past.tree.root, state, `the past of seed ${seed}, frame ${index}`);
     }
   }
+  const framesOf = (seed: number) => play(new Clock(seed)).map(({ frame }) => frame);
+  const transcripts = [1, 2, 3].map((seed) => recordState(`invented schemas, seed ${seed}`, MATCH, framesOf(seed)));
+  writeTranscripts("state", "shapes", transcripts);
 });
 
 test("damaged bytes are refused or decoded, and the next view repairs the objects", () => {

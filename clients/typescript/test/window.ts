@@ -3,6 +3,7 @@
 
 import { readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
+import type * as Backend from "../src/backend.js";
 import type * as Client from "../src/index.js";
 import type * as State from "../src/state.js";
 import { Clock, Cluster, socketsTo } from "./cluster.js";
@@ -11,6 +12,7 @@ import { Clock, Cluster, socketsTo } from "./cluster.js";
 const BUNDLE = readFileSync(process.env.ROOKERY_CLIENT ?? "../../node/assets/client.js", "utf8");
 const SCRIPT = transformSync(BUNDLE, { format: "cjs" }).code;
 const STATE_SCRIPT = transformSync(readFileSync("../../node/assets/state.js", "utf8"), { format: "cjs" }).code;
+const BACKEND_SCRIPT = transformSync(readFileSync("../../node/assets/backend.js", "utf8"), { format: "cjs" }).code;
 
 export const PLACE = "http://play.test";
 
@@ -22,6 +24,11 @@ export function load(globals: Record<string, unknown>): typeof Client {
 /** Runs the bundle of `/state`. It shares a window with a client that was given the same object. */
 export function loadState(globals: Record<string, unknown>): typeof State {
   return run(STATE_SCRIPT, globals) as typeof State;
+}
+
+/** Runs the bundle of `/backend`. */
+export function loadBackend(globals: Record<string, unknown>): typeof Backend {
+  return run(BACKEND_SCRIPT, globals) as typeof Backend;
 }
 
 function run(script: string, globals: Record<string, unknown>): unknown {

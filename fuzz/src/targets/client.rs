@@ -1,7 +1,9 @@
 //! What players send: frames of the client protocol in both encodings, and the payloads in them.
 
 use bytes::Bytes;
-use rookery_protocol::client::{Encoding, Envelope, Payload, PayloadCodec, Request, Tree, decode, is_json_text};
+use rookery_protocol::client::{
+    Encoding, Envelope, FunctionRequest, Payload, PayloadCodec, Request, Tree, decode, is_json_text,
+};
 use rookery_protocol::{Digest, MatchId, NodeName};
 
 use super::FRAME_LEN_MAX;
@@ -134,10 +136,13 @@ fn check(envelope: &Envelope, frame: &Bytes) {
         Request::MatchQuick { params, ctx, .. } => within(params) && within(ctx),
         Request::MatchJoin { ctx, .. } => within(ctx),
         Request::MatchSend { data, n, .. } => within(data) && *n != Some(0),
+        Request::Function(FunctionRequest::Call { data, .. }) => within(data),
         Request::SessionOpen(_) | Request::SessionPing { .. } | Request::SessionClose => true,
         Request::MatchList { .. } | Request::MatchLeave { .. } => true,
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) => true,
         Request::Presence(_) | Request::Storage(_) | Request::World(_) => true,
+        Request::Counter(_) | Request::Leaderboard(_) | Request::Relation(_) => true,
+        Request::Notification(_) | Request::Region(_) => true,
     };
     assert!(all, "a payload is no piece of its frame: {envelope:?}");
 }
@@ -164,8 +169,10 @@ fn said(request: &Request) -> String {
 
 /// The same frame in MessagePack: payloads are the text of their values, in `bin`.
 fn as_msgpack(tree: Tree) -> Tree {
+    // The argument of a call is optional, so null means that it is absent.
+    let is_call = tree.get("type").and_then(Tree::as_text) == Some("function.call");
     change_payloads(tree, |key, value| match value {
-        Tree::Null if !NULLABLE.contains(&key) => Tree::Null,
+        Tree::Null if is_call || !NULLABLE.contains(&key) => Tree::Null,
         value => Tree::Bytes(value.write(Encoding::Json)),
     })
 }

@@ -7,8 +7,8 @@ use rookery_fuzz::target::{DECODED_WITHIN, Memory};
 use rookery_fuzz::{Shape, Target};
 use rookery_protocol::peer::replication::{Piece, Replication};
 use rookery_protocol::peer::{
-    self, ChatWord, ContentNews, Down, Handover, MailWord, PeerAnswer, PeerRequest, PlayersNews, PresenceFact, Up,
-    Whereabouts,
+    self, ChatWord, ContentNews, Down, Handover, MailWord, PeerAnswer, PeerRequest, PlayersNews, PresenceFact,
+    SocialNews, Up, Whereabouts,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -259,12 +259,16 @@ pub(super) fn news(input: &[u8]) {
     round_trip::<ContentNews>(input);
     round_trip::<PlayersNews>(input);
     round_trip::<PresenceFact>(input);
+    round_trip::<SocialNews>(input);
     round_trip::<Whereabouts>(input);
 }
 
 pub(super) fn news_seeds() -> Vec<Vec<u8>> {
     let mut seeds = written::<ContentNews>(vec![json!({"version": 7})]);
     seeds.extend(written::<PlayersNews>(vec![json!({"players": [PLAYER, PLAYER]})]));
+    seeds.extend(written::<SocialNews>(vec![
+        json!({"players": [PLAYER], "blocked": [[PLAYER, PLAYER]], "removed": [[PLAYER, MATCH]]}),
+    ]));
     seeds.extend(written::<PresenceFact>(vec![
         json!({"s": "away", "t": 1, "m": MATCH, "j": 2}),
         json!({}),

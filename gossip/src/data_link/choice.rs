@@ -36,6 +36,7 @@ impl Choice {
     }
 
     /// The number of the connection that was taken into use last; it may be lost already.
+    #[cfg(test)]
     pub(crate) fn number(&self) -> u64 {
         self.number
     }

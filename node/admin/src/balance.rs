@@ -3,7 +3,8 @@
 //!
 //! Invariants: nothing moves while the nodes are within a quarter of their share, or before they have been further apart for some time.
 //! Once begun it goes on until they are much closer than that, so it does not begin again at once. Nothing moves to a node that has
-//! more than its giver afterwards, and no backup moves into its owner's zone from another one.
+//! more than its giver afterwards, and no backup moves into its owner's zone from another one. Each region is evened out by itself:
+//! nothing moves from one to another.
 #![deny(clippy::disallowed_methods)]
 
 // The driver reads the clock.
@@ -78,26 +79,40 @@ pub struct Balance {
 impl Balance {
     /// Returns the next round. The caller begins with a new [`Balance`] whenever the members change.
     pub fn step(&mut self, now_ms: u64, survey: &Survey) -> Plan {
-        let mut due = Vec::new();
+        let (regions, mut due) = (by_region(survey), Vec::new());
         for kind in Kind::ALL {
             let since_ms = *self.since_ms.entry(kind).or_insert(now_ms);
             let is_due = now_ms >= since_ms + UNEVEN_FOR_MS;
-            if is_due && !round(survey, &[kind]).is_empty() {
+            if is_due && !round(&regions, &[kind]).is_empty() {
                 due.push(kind);
-            } else if is_due || !kind.is_uneven(survey) {
+            } else if is_due || !regions.iter().any(|region| kind.is_uneven(region)) {
                 self.since_ms.remove(&kind);
             }
         }
-        round(survey, &due)
+        round(&regions, &due)
     }
 }
 
 /// Returns the next round for an operator who does not want to wait. It is empty when the nodes are as even as they get.
 pub fn round_now(survey: &Survey) -> Plan {
-    round(survey, &Kind::ALL)
+    round(&by_region(survey), &Kind::ALL)
 }
 
-fn round(survey: &Survey, kinds: &[Kind]) -> Plan {
+/// Nodes without a region count as one.
+fn by_region(survey: &Survey) -> Vec<Survey> {
+    let mut regions: BTreeMap<_, Survey> = BTreeMap::new();
+    for (name, holdings) in survey {
+        let region = regions.entry(&holdings.region).or_default();
+        region.insert(name.clone(), holdings.clone());
+    }
+    regions.into_values().collect()
+}
+
+fn round(regions: &[Survey], kinds: &[Kind]) -> Plan {
+    regions.iter().flat_map(|region| round_within(region, kinds)).collect()
+}
+
+fn round_within(survey: &Survey, kinds: &[Kind]) -> Plan {
     let mut plan = Plan::new();
     let mut are_matches_moving = false;
     for &kind in kinds {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::body::Bytes;
+use rookery_backend::Backend;
 use rookery_cluster::channels::MODULES_GROUP;
 use rookery_cluster::clocks::Clocks;
 use rookery_cluster::context::NodeContext;
@@ -32,12 +33,14 @@ use rookery_protocol::{Digest, MatchId, NodeName, PlayerId};
 use rookery_runtime::wasm::Manifest;
 use rookery_services::content::Item;
 use rookery_services::dispatch::Services;
+use rookery_services::social::Social;
 use rookery_session::hub::Hub;
 use rookery_store::{ContentWrite, MatchRow, RecordQuery, RecordRow};
 
 use self::views::{
     in_ms, record_view, refused_view, saved_view, source_view, suspicion_view, view_of_peer, view_of_row,
 };
+use crate::audit::Audit;
 use crate::balance::task::Balancer;
 use crate::ops::Operations;
 use crate::ops::content::PutContent;
@@ -50,6 +53,9 @@ use crate::ops::view::{
     WorldsView,
 };
 use crate::ops::view::{CreateMatchRequest, CreatedMatch, RollbackRequest, RolledBack, SignalRequest};
+use crate::players::Players;
+use crate::timeline::Timelines;
+use crate::tokens::Tokens;
 
 /// The timeout of a request to the node concerned.
 const ASK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -77,11 +83,39 @@ pub struct OperatorParts {
 /// Carries out operators' requests.
 pub struct Operator {
     parts: OperatorParts,
+    timelines: Timelines,
+    tokens: Arc<Tokens>,
+    audit: Arc<Audit>,
+    players: Option<Arc<Players>>,
 }
 
 impl Operator {
     pub fn new(parts: OperatorParts) -> Self {
-        Self { parts }
+        let timelines = Timelines::new(Arc::clone(&parts.matches), parts.context.store().clone());
+        let (context, store) = (&parts.context, parts.context.store());
+        let tokens = Tokens::new(store.clone());
+        let audit = Audit::new(store.clone(), context.shared_metrics(), context.local().name.as_str());
+        Self {
+            parts,
+            timelines,
+            tokens,
+            audit,
+            players: None,
+        }
+    }
+
+    /// Spawns the tasks that read the named tokens and write the audit log.
+    pub fn spawn_upkeep(&self) {
+        let context = &self.parts.context;
+        context.spawn(Arc::clone(&self.tokens).run());
+        context.spawn(Arc::clone(&self.audit).run(context.config().ops.audit_for));
+    }
+
+    /// Serves the routes of players too.
+    #[must_use]
+    pub fn with_players(mut self, players: Arc<Players>) -> Self {
+        self.players = Some(players);
+        self
     }
 
     async fn row(&self, target: &str) -> Result<MatchRow, Refusal> {
@@ -157,6 +191,27 @@ pub fn read_record_cursor(cursor: &str) -> Option<(u64, MatchId)> {
 }
 
 impl Operations for Operator {
+    fn store(&self) -> Result<&rookery_store::Store, Refusal> {
+        Ok(self.parts.context.store())
+    }
+
+    fn timelines(&self) -> Result<&Timelines, Refusal> {
+        Ok(&self.timelines)
+    }
+
+    fn tokens(&self) -> Option<&Arc<Tokens>> {
+        Some(&self.tokens)
+    }
+
+    fn audit(&self) -> Option<&Arc<Audit>> {
+        Some(&self.audit)
+    }
+
+    fn players(&self) -> Result<&Players, Refusal> {
+        let absent = || Refusal::new(ErrorCode::Unavailable, "no players are served here");
+        self.players.as_deref().ok_or_else(absent)
+    }
+
     fn ready(&self) -> Result<Option<String>, String> {
         match self.parts.member.why_not_ready() {
             Some(why) => Err(why),
@@ -215,6 +270,7 @@ impl Operations for Operator {
                         .filter(|count| *count > 0),
                     others_lack: summary.and_then(|summary| summary.others_lack.clone()),
                     zone: member.facts.get(rookery_cluster::facts::ZONE).cloned(),
+                    region: rookery_cluster::facts::region_of(member).map(str::to_owned),
                     rtt_ms: member.rtt.map(|rtt| rtt.as_secs_f64() * 1_000.0),
                     clock_ahead_ms: name
                         .parse::<NodeName>()
@@ -473,6 +529,10 @@ impl Operations for Operator {
         self.parts.balancer.round().await
     }
 
+    fn social(&self) -> Option<&Social> {
+        Some(&self.parts.services.social)
+    }
+
     async fn forget_node(&self, name: &str) -> Result<(), Refusal> {
         self.forget(&node_name(name)?).await
     }
@@ -527,6 +587,10 @@ impl Operations for Operator {
             })
             .collect();
         Ok(ModulesView { modules })
+    }
+
+    fn backend(&self) -> Result<&Arc<Backend>, Refusal> {
+        Ok(&self.parts.services.backend)
     }
 
     async fn publish(&self, publication: Publication) -> Result<Published, Refusal> {

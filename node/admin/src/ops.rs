@@ -1,13 +1,33 @@
 //! The operators' HTTP interface: health, metrics, and requests about the whole cluster, which any node answers.
 //!
-//! This file defines paths, parameters and error responses. The requests are carried out by [`Operations`], which the node implements.
+//! Routes are declared by subject in `ops/`, and enter the router only through the table of [`api`], each behind its check of rights.
+//! The requests are carried out by [`Operations`], which the node implements.
 
 mod access;
+pub mod api;
+pub mod audit;
+mod cluster;
 pub mod content;
+pub mod counters;
+mod entry;
+mod failure;
+pub mod functions;
+mod guard;
+mod health;
+pub mod history;
 pub mod insight;
+pub mod jobs;
+pub mod leaderboards;
+mod matches;
 pub mod modules;
+mod openapi;
+pub mod operators;
 mod orders;
+pub mod players;
+mod request;
+pub mod social;
 pub mod state;
+pub mod timeline;
 pub mod view;
 
 #[cfg(test)]
@@ -18,41 +38,31 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Json;
 use axum::Router;
 use axum::body::Bytes;
-use axum::extract::rejection::{BytesRejection, PathRejection, QueryRejection};
-use axum::extract::{DefaultBodyLimit, FromRequestParts, Path, Query, Request, State};
-use axum::http::request::Parts;
-use axum::http::{StatusCode, header};
-use axum::middleware::{self, Next};
-use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
+use rookery_backend::Backend;
 use rookery_base::metrics::Metrics;
 use rookery_hosting::modules::Publication;
 use rookery_protocol::ErrorCode;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::insight::MatchProfile;
 use rookery_services::content::Item;
-use serde::de::DeserializeOwned;
-use serde_json::json;
+use rookery_services::social::Social;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
+use crate::audit::Audit;
+use crate::tokens::Tokens;
 use access::Access;
 use content::PutContent;
+use failure::{Answer, Failure, not_served};
+use guard::Guard;
+use request::{Node, PAGE_LEN, PAGE_LEN_MAX, Target, read};
 use view::{
-    ClusterView, ContentPage, ContentPageRequest, ContentSummary, DrainOrdered, DrainRequest, JoinPeerRequest,
-    KickRequest, MatchPage, MatchView, ModulesView, MoveRequest, Moved, PageRequest, Published, QueuesView, RecordPage,
-    RecordRequest, UpgradeRequest, Upgraded, WorldsView,
+    ClusterView, ContentPage, ContentPageRequest, ContentSummary, DrainOrdered, DrainRequest, KickRequest, MatchPage,
+    MatchView, ModulesView, MoveRequest, Moved, PageRequest, Published, QueuesView, RecordPage, RecordRequest,
+    UpgradeRequest, Upgraded, WorldsView,
 };
-
-/// The largest body of a request, apart from modules and content.
-const REQUEST_BYTES_MAX: usize = 64 << 10;
-
-/// The default and the maximum length of a page of matches.
-const PAGE_LEN: u32 = 100;
-const PAGE_LEN_MAX: u32 = 1_000;
 
 /// The requests of operators. Every method answers for the whole cluster, on whichever node it is called.
 pub trait Operations: Send + Sync + 'static {
@@ -125,6 +135,16 @@ pub trait Operations: Send + Sync + 'static {
         async { Ok(view::Rebalanced::default()) }
     }
 
+    /// The service for relations, groups and notifications.
+    fn social(&self) -> Option<&Social> {
+        None
+    }
+
+    /// Acts on players for their routes.
+    fn players(&self) -> Result<&crate::players::Players, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "no players are served here"))
+    }
+
     /// Declares a node dead that will not return.
     fn forget_node(&self, name: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     fn modules(&self) -> impl Future<Output = Result<ModulesView, Refusal>> + Send;
@@ -158,6 +178,26 @@ pub trait Operations: Send + Sync + 'static {
         key: &str,
         expect: Option<u64>,
     ) -> impl Future<Output = Result<u64, Refusal>> + Send;
+    /// The backend of games, which its routes ask directly.
+    fn backend(&self) -> Result<&Arc<Backend>, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "no backend is served here"))
+    }
+    /// The database, which routes ask directly where they need nothing else.
+    fn store(&self) -> Result<&rookery_store::Store, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "no database is served here"))
+    }
+    /// Replays recordings for the routes of timelines.
+    fn timelines(&self) -> Result<&crate::timeline::Timelines, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "no recordings are replayed here"))
+    }
+    /// The named tokens. Without them only `ops.token` is accepted.
+    fn tokens(&self) -> Option<&Arc<Tokens>> {
+        None
+    }
+    /// The audit log. Without it requests are not recorded.
+    fn audit(&self) -> Option<&Arc<Audit>> {
+        None
+    }
     fn queues(&self) -> impl Future<Output = Result<QueuesView, Refusal>> + Send {
         async { Ok(QueuesView::default()) }
     }
@@ -166,57 +206,39 @@ pub trait Operations: Send + Sync + 'static {
     }
 }
 
-/// The routes of the operators' listener. `/healthz` and `/readyz` need no token, because supervisors have none.
+/// The routes of the operators' listener. `token` is `ops.token`.
 pub fn router<O: Operations>(operations: Arc<O>, metrics: Arc<Metrics>, token: Option<&str>) -> Router {
-    let access = Access::new(token);
-    let guarded = Router::new()
-        .route("/v1/cluster", get(cluster::<O>))
-        .route("/v1/cluster/join", post(join_peer::<O>))
-        .route("/v1/cluster/rebalance", post(rebalance::<O>))
-        .route("/v1/matches", get(matches::<O>))
-        .route("/v1/matches/{target}", get(match_view::<O>))
-        .route("/v1/matches/{target}/recording", get(recording::<O>))
-        .route("/v1/matches/{target}/end", post(end_match::<O>))
-        .route("/v1/matches/{target}/kick", post(kick::<O>))
-        .route("/v1/matches/{target}/move", post(move_match::<O>))
-        .route("/v1/matches/{target}/upgrade", post(upgrade_match::<O>))
-        // A zone's name contains a slash, which not every client escapes as %2F.
-        .route("/v1/matches/{target}/{zone}", get(match_view::<O>))
-        .route("/v1/matches/{target}/{zone}/recording", get(recording::<O>))
-        .route("/v1/matches/{target}/{zone}/end", post(end_match::<O>))
-        .route("/v1/matches/{target}/{zone}/kick", post(kick::<O>))
-        .route("/v1/matches/{target}/{zone}/move", post(move_match::<O>))
-        .route("/v1/matches/{target}/{zone}/upgrade", post(upgrade_match::<O>))
-        .route("/v1/queues", get(queues::<O>))
-        .route("/v1/worlds", get(worlds::<O>))
-        .route("/v1/faults/cut-data-links", post(cut_data_links::<O>))
-        .route("/v1/nodes/{name}/forget", post(forget_node::<O>))
-        .route("/v1/nodes/{name}/drain", post(drain::<O>))
-        .route("/v1/records", get(records::<O>))
-        .merge(content::routes::<O>())
-        .merge(insight::routes::<O>())
-        .merge(modules::routes::<O>())
-        .merge(orders::routes::<O>())
-        .merge(state::routes::<O>())
-        .route("/console/", get(not_served))
-        .with_state(operations.clone())
-        .route("/metrics", get(move || async move { render(&metrics) }))
-        .fallback(async || Failure(Refusal::new(ErrorCode::UnknownType, "there is nothing at this path")))
-        .method_not_allowed_fallback(method_not_allowed)
-        .layer(DefaultBodyLimit::max(REQUEST_BYTES_MAX))
-        .layer(middleware::from_fn(move |request: Request, next: Next| {
-            let allowed = access.check(request.headers());
-            async move {
-                match allowed {
-                    Ok(()) => next.run(request).await,
-                    Err(refusal) => Failure(refusal).into_response(),
-                }
-            }
-        }));
-    let open = Router::new()
-        .route("/healthz", get(async || "alive\n"))
-        .route("/readyz", get(ready::<O>));
-    open.with_state(operations).merge(guarded)
+    let guard = Guard {
+        access: Access::new(token, operations.tokens().cloned()),
+        audit: operations.audit().cloned(),
+        metrics: Arc::clone(&metrics),
+    };
+    guard
+        .protect(declared(metrics))
+        .with_state(operations)
+        .merge(crate::pages::console::routes(token.is_some()))
+}
+
+fn declared<O: Operations>(metrics: Arc<Metrics>) -> api::Api<O> {
+    let api = health::api(metrics)
+        .merge(cluster::api())
+        .merge(history::api())
+        .merge(matches::api())
+        .merge(orders::api())
+        .merge(insight::api())
+        .merge(state::api())
+        .merge(timeline::api())
+        .merge(modules::api())
+        .merge(functions::api())
+        .merge(counters::api())
+        .merge(jobs::api())
+        .merge(content::api())
+        .merge(leaderboards::api())
+        .merge(players::api())
+        .merge(social::api())
+        .merge(operators::api())
+        .merge(audit::api());
+    openapi::with_document(api)
 }
 
 /// Serves the routes until the shutdown. Running requests are completed.
@@ -224,242 +246,4 @@ pub async fn serve(listener: TcpListener, router: Router, shutdown: Cancellation
     axum::serve(listener, router)
         .with_graceful_shutdown(shutdown.cancelled_owned())
         .await
-}
-
-/// A refusal as an HTTP response: `{"code", "message", "details", "retry"}`, with a status that fits the code.
-struct Failure(Refusal);
-
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Self {
-        Self(refusal)
-    }
-}
-
-impl From<BytesRejection> for Failure {
-    fn from(rejection: BytesRejection) -> Self {
-        Self::of_body(rejection.status(), rejection.body_text())
-    }
-}
-
-impl From<PathRejection> for Failure {
-    fn from(rejection: PathRejection) -> Self {
-        Self(Refusal::new(ErrorCode::BadMessage, rejection.body_text()))
-    }
-}
-
-impl From<QueryRejection> for Failure {
-    fn from(rejection: QueryRejection) -> Self {
-        Self(Refusal::new(ErrorCode::BadMessage, rejection.body_text()))
-    }
-}
-
-impl Failure {
-    fn of_body(status: StatusCode, message: String) -> Self {
-        let code = match status {
-            StatusCode::PAYLOAD_TOO_LARGE => ErrorCode::TooLarge,
-            _ => ErrorCode::BadMessage,
-        };
-        Self(Refusal::new(code, message))
-    }
-}
-
-impl IntoResponse for Failure {
-    fn into_response(self) -> Response {
-        (status_of(self.0.code), Json(self.0.for_clients())).into_response()
-    }
-}
-
-fn status_of(code: ErrorCode) -> StatusCode {
-    match code {
-        ErrorCode::BadMessage | ErrorCode::ModuleInvalid | ErrorCode::ChannelInvalid => StatusCode::BAD_REQUEST,
-        ErrorCode::Unauthenticated => StatusCode::UNAUTHORIZED,
-        ErrorCode::Forbidden | ErrorCode::ChannelForbidden | ErrorCode::ModuleUnsigned => StatusCode::FORBIDDEN,
-        ErrorCode::UnknownType
-        | ErrorCode::MatchNotFound
-        | ErrorCode::MatchNotJoined
-        | ErrorCode::ModuleNotFound
-        | ErrorCode::QueueUnknown
-        | ErrorCode::PartyNotFound
-        | ErrorCode::StorageNotFound
-        | ErrorCode::WorldNotFound
-        | ErrorCode::NodeNotFound => StatusCode::NOT_FOUND,
-        ErrorCode::MatchFull
-        | ErrorCode::MatchClosed
-        | ErrorCode::MatchRefused
-        | ErrorCode::MatchTooMany
-        | ErrorCode::MatchInputFailed
-        | ErrorCode::ModuleTooMany
-        | ErrorCode::ModuleInUse
-        | ErrorCode::NameTaken
-        | ErrorCode::QueueFull
-        | ErrorCode::QueueAlreadyWaiting
-        | ErrorCode::PartyFull
-        | ErrorCode::ChannelTooMany
-        | ErrorCode::StorageConflict => StatusCode::CONFLICT,
-        ErrorCode::TooLarge | ErrorCode::StorageTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
-        ErrorCode::RateLimited => StatusCode::TOO_MANY_REQUESTS,
-        ErrorCode::NotReady | ErrorCode::Draining | ErrorCode::Unavailable | ErrorCode::WorldNotOnline => {
-            StatusCode::SERVICE_UNAVAILABLE
-        }
-        ErrorCode::Internal => StatusCode::INTERNAL_SERVER_ERROR,
-    }
-}
-
-type Answer<T> = Result<Json<T>, Failure>;
-type Node<O> = State<Arc<O>>;
-
-/// The match in a path, by id or name: one segment, or two for a zone whose slash is not escaped.
-struct Target(String);
-
-impl<S: Send + Sync> FromRequestParts<S> for Target {
-    type Rejection = Failure;
-
-    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Failure> {
-        let Path(segments) = Path::<Vec<(String, String)>>::from_request_parts(parts, state).await?;
-        let segments: Vec<String> = segments.into_iter().map(|(_, segment)| segment).collect();
-        Ok(Self(segments.join("/")))
-    }
-}
-
-/// Parses the body of a request as JSON, whatever its content type: `curl -d` declares a form. An empty body counts as an empty object.
-fn read<T: DeserializeOwned>(body: Result<Bytes, BytesRejection>) -> Result<T, Failure> {
-    let body = body?;
-    let text: &[u8] = if body.is_empty() { b"{}" } else { &body };
-    let wrong = |error: serde_json::Error| Refusal::new(ErrorCode::BadMessage, error.to_string());
-    Ok(serde_json::from_slice(text).map_err(wrong)?)
-}
-
-async fn ready<O: Operations>(State(node): Node<O>) -> Response {
-    match node.ready() {
-        Ok(None) => "ready\n".into_response(),
-        Ok(Some(impairment)) => format!("ready\nnote: {impairment}\n").into_response(),
-        Err(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {why}\n")).into_response(),
-    }
-}
-
-fn render(metrics: &Metrics) -> Response {
-    (
-        [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")],
-        metrics.render(),
-    )
-        .into_response()
-}
-
-async fn cluster<O: Operations>(State(node): Node<O>) -> Answer<ClusterView> {
-    Ok(Json(node.cluster().await?))
-}
-
-async fn rebalance<O: Operations>(State(node): Node<O>) -> Answer<view::Rebalanced> {
-    Ok(Json(node.rebalance().await?))
-}
-
-async fn drain<O: Operations>(
-    State(node): Node<O>,
-    name: Result<Path<String>, PathRejection>,
-    body: Result<Bytes, BytesRejection>,
-) -> Answer<DrainOrdered> {
-    let Path(name) = name?;
-    let request: DrainRequest = read(body)?;
-    Ok(Json(node.drain(&name, request).await?))
-}
-
-async fn join_peer<O: Operations>(
-    State(node): Node<O>,
-    body: Result<Bytes, BytesRejection>,
-) -> Answer<serde_json::Value> {
-    let request: JoinPeerRequest = read(body)?;
-    node.join_peer(&request.peer).await?;
-    Ok(Json(json!({})))
-}
-
-async fn matches<O: Operations>(
-    State(node): Node<O>,
-    page: Result<Query<PageRequest>, QueryRejection>,
-) -> Answer<MatchPage> {
-    let Query(mut page) = page?;
-    page.limit = Some(page.limit.unwrap_or(PAGE_LEN).clamp(1, PAGE_LEN_MAX));
-    Ok(Json(node.matches(page).await?))
-}
-
-async fn match_view<O: Operations>(State(node): Node<O>, Target(target): Target) -> Answer<MatchView> {
-    Ok(Json(node.match_view(&target).await?))
-}
-
-async fn recording<O: Operations>(State(node): Node<O>, Target(target): Target) -> Result<Response, Failure> {
-    let file = node.recording(&target).await?;
-    Ok(([(header::CONTENT_TYPE, "application/octet-stream")], file).into_response())
-}
-
-async fn records<O: Operations>(
-    State(node): Node<O>,
-    request: Result<Query<RecordRequest>, QueryRejection>,
-) -> Answer<RecordPage> {
-    let Query(mut request) = request?;
-    request.limit = Some(request.limit.unwrap_or(PAGE_LEN).clamp(1, PAGE_LEN_MAX));
-    Ok(Json(node.records(request).await?))
-}
-
-async fn end_match<O: Operations>(State(node): Node<O>, Target(target): Target) -> Answer<serde_json::Value> {
-    node.end_match(&target).await?;
-    Ok(Json(json!({})))
-}
-
-async fn kick<O: Operations>(
-    State(node): Node<O>,
-    Target(target): Target,
-    body: Result<Bytes, BytesRejection>,
-) -> Answer<serde_json::Value> {
-    let request: KickRequest = read(body)?;
-    node.kick(&target, request).await?;
-    Ok(Json(json!({})))
-}
-
-async fn move_match<O: Operations>(
-    State(node): Node<O>,
-    Target(target): Target,
-    body: Result<Bytes, BytesRejection>,
-) -> Answer<Moved> {
-    let request: MoveRequest = read(body)?;
-    Ok(Json(node.move_match(&target, request).await?))
-}
-
-async fn upgrade_match<O: Operations>(
-    State(node): Node<O>,
-    Target(target): Target,
-    body: Result<Bytes, BytesRejection>,
-) -> Answer<Upgraded> {
-    let request: UpgradeRequest = read(body)?;
-    Ok(Json(node.upgrade_match(&target, request).await?))
-}
-
-async fn forget_node<O: Operations>(
-    State(node): Node<O>,
-    name: Result<Path<String>, PathRejection>,
-) -> Answer<serde_json::Value> {
-    let Path(name) = name?;
-    node.forget_node(&name).await?;
-    Ok(Json(json!({})))
-}
-
-async fn queues<O: Operations>(State(node): Node<O>) -> Answer<QueuesView> {
-    Ok(Json(node.queues().await?))
-}
-
-async fn worlds<O: Operations>(State(node): Node<O>) -> Answer<WorldsView> {
-    Ok(Json(node.worlds().await?))
-}
-
-async fn cut_data_links<O: Operations>(State(operations): State<Arc<O>>) -> Result<Json<serde_json::Value>, Failure> {
-    operations.cut_data_links()?;
-    Ok(Json(json!({})))
-}
-
-/// Answers paths that are reserved for a feature which this version does not have.
-async fn not_served() -> Failure {
-    Failure(Refusal::new(ErrorCode::Unavailable, "not served by this version"))
-}
-
-async fn method_not_allowed() -> Response {
-    let refusal = Refusal::new(ErrorCode::BadMessage, "this path has no such method");
-    (StatusCode::METHOD_NOT_ALLOWED, Json(refusal.for_clients())).into_response()
 }

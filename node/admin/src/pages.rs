@@ -1,7 +1,14 @@
-//! Serves the demo page and the playground: files that are embedded in the binary, with entity tags. Only files in a list of [`File`]s
+//! Serves the demo page, the playground and the [`console`]: files that are embedded in the binary, with entity tags. Only listed files
 //! are served. The pages get their data over the client protocol, from `/v1/demo/cluster` and from `/v1/dev`. A game's own page is
 //! served by [`folder`].
 
+macro_rules! files {
+    ($($path:literal, $kind:literal, $source:literal;)*) => {
+        &[$(File { path: $path, kind: $kind, text: include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../assets/", $source)) }),*]
+    };
+}
+
+pub mod console;
 pub mod folder;
 pub mod live;
 pub mod playground;
@@ -33,12 +40,6 @@ struct File {
     path: &'static str,
     kind: &'static str,
     text: &'static str,
-}
-
-macro_rules! files {
-    ($($path:literal, $kind:literal, $source:literal;)*) => {
-        &[$(File { path: $path, kind: $kind, text: include_str!(concat!("../../assets/", $source)) }),*]
-    };
 }
 
 /// These have their own paths, because a node may serve both pages.
@@ -83,21 +84,25 @@ pub fn routes() -> Router {
 }
 
 fn routes_of(files: &'static [File]) -> Router {
+    routes_under(POLICY, files)
+}
+
+fn routes_under(policy: HeaderValue, files: &'static [File]) -> Router {
     files.iter().fold(Router::new(), |router, file| {
-        let tag = entity_tag(file.text);
+        let (tag, policy) = (entity_tag(file.text), policy.clone());
         router.route(
             file.path,
-            get(move |headers: HeaderMap| async move { serve(file, &tag, &headers) }),
+            get(move |headers: HeaderMap| async move { serve(file, &tag, policy, &headers) }),
         )
     })
 }
 
-fn serve(file: &'static File, tag: &Arc<str>, headers: &HeaderMap) -> Response {
+fn serve(file: &'static File, tag: &Arc<str>, policy: HeaderValue, headers: &HeaderMap) -> Response {
     let tag_value = HeaderValue::from_str(tag).expect("a quoted base64 text is a header value");
     let common = [
         (ETAG, tag_value),
         (CACHE_CONTROL, CACHING),
-        (CONTENT_SECURITY_POLICY, POLICY),
+        (CONTENT_SECURITY_POLICY, policy),
         (X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
         (REFERRER_POLICY, HeaderValue::from_static("no-referrer")),
     ];

@@ -1,35 +1,43 @@
 //! Opens accounts, signs players in, and checks their tokens.
 //!
 //! Only account calls wait for the store. [`Accounts::authenticate`] waits at most once for each player of an external
-//! issuer, and never for a token of this cluster.
+//! issuer, and never for a token of this cluster. A new session also waits for the game's gate, if there is one.
 
 mod admission;
 mod claim;
+mod gates;
+mod linking;
+mod sanctions;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use governor::clock::{Clock, DefaultClock};
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use prometheus::IntCounter;
 use rookery_protocol::PlayerId;
+use rookery_protocol::peer::players::Access;
 use rookery_store::{
-    Account, AccountOutcome, CredentialKind, NewAccount, NewCredential, NewFamily, OnExisting, Player, Rotation,
-    ShownToken, Store, StoreError,
+    Account, AccountOutcome, Claimant, CredentialKind, NewAccount, NewCredential, NewFamily, OnExisting, Player,
+    Rotation, ShownToken, Store, StoreError,
 };
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 pub use self::admission::Admission;
+pub use self::gates::{Gates, Passed};
+pub use self::sanctions::banned;
+use super::barred::Barred;
 use super::error::{AuthError, KeyError, TokenError};
 use super::external::{ExternalOptions, Subject};
 use super::issuer::{Issuer, RefreshIntervals};
 use super::key::TokenKeys;
 use super::name;
 use super::password::Passwords;
+use super::providers::Providers;
 use super::revoked::Revoked;
 use super::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, REVOKED_FOR, RefreshToken, ResumeToken, Tokens, hash};
 
@@ -93,11 +101,16 @@ pub struct Accounts {
     store: Store,
     tokens: Tokens,
     revoked: Revoked,
+    barred: RwLock<Barred>,
+    /// The players whose sessions are not noted in the store yet.
+    seen: Mutex<HashSet<PlayerId>>,
     passwords: Passwords,
+    providers: OnceLock<Providers>,
     policy: OpenPolicy,
     limiter: DefaultKeyedRateLimiter<IpAddr>,
     rate_limited: IntCounter,
     clock: DefaultClock,
+    gates: OnceLock<Arc<dyn Gates>>,
 }
 
 enum OpenPolicy {
@@ -135,11 +148,15 @@ impl Accounts {
             store,
             tokens: Tokens::new(&options.keys),
             revoked: Revoked::new(REVOKED_FOR),
+            barred: RwLock::default(),
+            seen: Mutex::default(),
             passwords: Passwords::new(),
+            providers: OnceLock::new(),
             policy,
             limiter: RateLimiter::keyed(options.quota),
             rate_limited: options.rate_limited,
             clock: DefaultClock::default(),
+            gates: OnceLock::new(),
         };
         accounts.read_revocations(0).await?;
         Ok(Arc::new(accounts))
@@ -174,6 +191,7 @@ impl Accounts {
             if swept_at.elapsed() > SWEEP_EVERY {
                 swept_at = Instant::now();
                 self.revoked.forget_old(swept_at);
+                self.forget_barred(swept_at);
                 self.limiter.retain_recent();
                 let keep_ms = u64::try_from(REVOKED_FOR.as_millis()).expect("a day is short");
                 if let Err(error) = self.store.sweep_tokens(keep_ms).await {
@@ -185,6 +203,10 @@ impl Accounts {
 
     async fn read_revocations(&self, since_ms: u64) -> Result<u64, StoreError> {
         let revocations = self.store.revocations_since(since_ms).await?;
+        // An erasure revokes too. It comes first, because it ends a session in another way.
+        let relevant_ms = revocations.as_of_ms.saturating_sub(REVOKED_FOR.as_millis() as u64);
+        let since_ms = if since_ms == 0 { relevant_ms } else { since_ms };
+        self.learn(self.store.access_changed_since(since_ms).await?);
         self.revoked.add(revocations.families, Instant::now());
         Ok(revocations.as_of_ms)
     }
@@ -192,10 +214,11 @@ impl Accounts {
     /// Checks an access token, of this cluster or of the external issuer if there is one. Returns its player.
     pub async fn authenticate(&self, token: &str) -> Result<Identity, AuthError> {
         match &self.policy {
-            OpenPolicy::Open | OpenPolicy::Closed => Ok(self.verify(token)?),
+            OpenPolicy::Open | OpenPolicy::Closed => self.identify(token),
             OpenPolicy::External { issuer, known } => {
                 let subject = issuer.check(token).await?;
                 let player = self.player_of(subject, known).await?;
+                self.unless_barred(player.id)?;
                 Ok(Identity {
                     player: player.id,
                     name: player.name,
@@ -205,7 +228,7 @@ impl Accounts {
         }
     }
 
-    /// Checks an access token of this cluster. Never waits.
+    /// Checks an access token of this cluster. Never waits. A banned player's counts as revoked.
     pub fn verify(&self, token: &str) -> Result<Identity, TokenError> {
         self.unless_revoked(self.tokens.check_access(token, unix_s())?)
     }
@@ -235,13 +258,13 @@ impl Accounts {
         self.revoked.contains(family)
     }
 
-    /// Changes whenever this node hears of another revoked sign-in.
+    /// Changes whenever this node hears of another revoked sign-in, ban or erasure.
     pub fn revocations(&self) -> watch::Receiver<u64> {
         self.revoked.count()
     }
 
     fn unless_revoked(&self, identity: Identity) -> Result<Identity, TokenError> {
-        if self.is_revoked(&identity) {
+        if self.is_revoked(&identity) || self.barred(identity.player).is_some() {
             return Err(TokenError::Revoked);
         }
         Ok(identity)
@@ -265,12 +288,7 @@ impl Accounts {
     /// Signs a guest in. The same device is the same player.
     pub async fn guest(&self, device: Option<&str>, name: Option<&str>) -> Result<IssuedTokens, AuthError> {
         let name = name.map(checked_name).transpose()?;
-        if device.is_some_and(|device| device.is_empty() || device.chars().count() > DEVICE_LEN_MAX) {
-            return Err(AuthError::BadRequest(format!(
-                "device must have 1 to {DEVICE_LEN_MAX} characters"
-            )));
-        }
-        let device = device.map(|device| hash(b"device", device.as_bytes()));
+        let device = device.map(device_key).transpose()?;
         match &self.policy {
             OpenPolicy::Open => {}
             OpenPolicy::External { .. } => return Err(EXTERNAL),
@@ -280,6 +298,7 @@ impl Accounts {
                     None => None,
                 };
                 let known = known.ok_or(CLOSED)?;
+                self.gate_sign_in(&known.player, "guest").await?;
                 return self.sign_in(known.player).await;
             }
         }
@@ -354,6 +373,7 @@ impl Accounts {
         }
         for account in accounts {
             if self.verify_password(password, account.secret).await? {
+                self.gate_sign_in(&account.player, "login").await?;
                 return self.sign_in(account.player).await;
             }
         }
@@ -374,6 +394,9 @@ impl Accounts {
     pub async fn refresh(&self, refresh_token: &str) -> Result<IssuedTokens, AuthError> {
         let presented = RefreshToken::parse(refresh_token)?;
         let hash = presented.hash();
+        let family = &presented.family;
+        self.unless_banned(Claimant::RefreshToken { family, hash: &hash })
+            .await?;
         let successor = self.tokens.successor(&presented);
         let other = self.tokens.other_successor(&presented);
         let other_hash = other.as_ref().map(RefreshToken::hash);
@@ -405,7 +428,7 @@ impl Accounts {
 
     /// Revokes the sign-in to which an access token belongs.
     pub async fn logout_access(&self, access_token: &str) -> Result<(), AuthError> {
-        match self.verify(access_token)?.family {
+        match self.identify(access_token)?.family {
             Some(family) => self.end_family(&family).await,
             None => Ok(()),
         }
@@ -418,6 +441,10 @@ impl Accounts {
     }
 
     async fn open_account(&self, opening: Opening) -> Result<IssuedTokens, AuthError> {
+        if opening.on_existing == OnExisting::Adopt {
+            self.unless_holder_banned(opening.credential.as_ref()).await?;
+        }
+        self.gate_opening(&opening).await?;
         let token = RefreshToken::first().map_err(|_| AuthError::Hashing)?;
         let outcome = self
             .store
@@ -430,6 +457,7 @@ impl Accounts {
     }
 
     async fn sign_in(&self, player: Player) -> Result<IssuedTokens, AuthError> {
+        self.unless_banned(Claimant::Player(player.id)).await?;
         let token = RefreshToken::first().map_err(|_| AuthError::Hashing)?;
         self.store.start_family(player.id, &new_family(&token)).await?;
         Ok(self.issue_tokens(player, &token))
@@ -452,9 +480,13 @@ impl Accounts {
     /// The player of an external issuer's subject. The account is opened when the subject is seen for the first time.
     async fn player_of(&self, subject: Subject, known: &Mutex<HashMap<String, Player>>) -> Result<Player, AuthError> {
         let key = format!("{} {}", subject.issuer, subject.subject);
-        if let Some(player) = known.lock().get(&key) {
-            return Ok(player.clone());
+        // The subject of an erased player begins anew.
+        let cached = known.lock().get(&key).cloned();
+        if let Some(player) = cached.filter(|player| self.barred(player.id) != Some(Access::Erased)) {
+            return Ok(player);
         }
+        self.unless_banned(Claimant::Credential(CredentialKind::External, &key))
+            .await?;
         let player = new_player()?;
         // The external issuer has rules of its own for names. A name that does not fit ours is left out, and the player
         // is not refused.
@@ -532,6 +564,15 @@ fn unix_s() -> u64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .map_or(0, |since| since.as_secs())
+}
+
+fn device_key(device: &str) -> Result<String, AuthError> {
+    if device.is_empty() || device.chars().count() > DEVICE_LEN_MAX {
+        return Err(AuthError::BadRequest(format!(
+            "device must have 1 to {DEVICE_LEN_MAX} characters"
+        )));
+    }
+    Ok(hash(b"device", device.as_bytes()))
 }
 
 fn checked_name(name: &str) -> Result<String, AuthError> {

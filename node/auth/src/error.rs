@@ -35,6 +35,8 @@ pub enum AuthError {
     WrongCredentials,
     #[error("{0}")]
     Forbidden(&'static str),
+    #[error(transparent)]
+    Banned(Refusal),
     #[error("the name is taken")]
     NameTaken,
     #[error("too many account calls")]
@@ -45,6 +47,12 @@ pub enum AuthError {
     Hashing,
     #[error("the keys by which players' tokens are checked cannot be had now, try again")]
     NoIssuerKeys,
+    /// A sign-in provider has refused or cannot be asked, or a link conflicts.
+    #[error(transparent)]
+    Linking(Refusal),
+    /// A gate of the game has refused, or has no answer.
+    #[error(transparent)]
+    Gate(#[from] Refusal),
 }
 
 impl AuthError {
@@ -55,6 +63,7 @@ impl AuthError {
             Self::TooLarge { .. } => ErrorCode::TooLarge,
             Self::Token(_) | Self::WrongCredentials => ErrorCode::Unauthenticated,
             Self::Forbidden(_) => ErrorCode::Forbidden,
+            Self::Gate(refusal) | Self::Banned(refusal) | Self::Linking(refusal) => return refusal.clone(),
             Self::NameTaken => ErrorCode::NameTaken,
             Self::NoIssuerKeys => ErrorCode::Unavailable,
             Self::RateLimited { retry } => {

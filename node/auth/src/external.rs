@@ -12,6 +12,7 @@ use rookery_config::{KeySource, text};
 use rustls_pki_types::SubjectPublicKeyInfoDer;
 use rustls_pki_types::pem::PemObject;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::error::TokenError;
@@ -85,6 +86,23 @@ impl KeySet {
     /// # Errors
     /// It has no key that can be used.
     pub(super) fn read(published: &[u8], options: &ExternalOptions) -> Result<Self, String> {
+        let mut set = Self::read_for_any_issuer(published)?;
+        set.issuer.clone_from(&options.issuer);
+        for Key { validation, .. } in &mut set.keys {
+            validation.set_issuer(&[&options.issuer]);
+            // Claims that are checked must also be present.
+            validation.set_required_spec_claims(&["exp", "iss", "sub"]);
+            if let Some(audience) = &options.audience {
+                validation.set_required_spec_claims(&["exp", "iss", "sub", "aud"]);
+                validation.set_audience(&[audience]);
+                validation.validate_aud = true;
+            }
+        }
+        Ok(set)
+    }
+
+    /// Reads keys that check a token's signature and times, but neither `iss` nor `aud`.
+    pub(super) fn read_for_any_issuer(published: &[u8]) -> Result<Self, String> {
         let json = text::decode(published.to_vec()).ok();
         let json = json.and_then(|text| serde_json::from_str::<Value>(&text).ok());
         let found = match json {
@@ -96,22 +114,11 @@ impl KeySet {
             validation.algorithms = algorithms.to_vec();
             validation.leeway = LEEWAY_S;
             validation.validate_nbf = true;
-            validation.set_issuer(&[&options.issuer]);
-            // Claims that are checked must also be present.
-            match &options.audience {
-                Some(audience) => {
-                    validation.set_required_spec_claims(&["exp", "iss", "sub", "aud"]);
-                    validation.set_audience(&[audience]);
-                }
-                None => {
-                    validation.set_required_spec_claims(&["exp", "iss", "sub"]);
-                    validation.validate_aud = false;
-                }
-            }
+            validation.validate_aud = false;
             Key { id, key, validation }
         });
         Ok(Self {
-            issuer: options.issuer.clone(),
+            issuer: String::new(),
             keys: keys.collect(),
         })
     }
@@ -122,6 +129,19 @@ impl KeySet {
 
     /// Checks a token and returns whom it stands for.
     pub(super) fn check(&self, token: &str) -> Result<Subject, CheckError> {
+        let claims: Claims = self.claims(token)?;
+        if !is_subject(&claims.sub) {
+            return Err(CheckError::Invalid(TokenError::Malformed));
+        }
+        Ok(Subject {
+            issuer: self.issuer.clone(),
+            subject: claims.sub,
+            name: claims.name.or(claims.preferred_username),
+        })
+    }
+
+    /// Checks a token and returns its claims.
+    pub(super) fn claims<C: DeserializeOwned>(&self, token: &str) -> Result<C, CheckError> {
         if token.len() > TOKEN_LEN_MAX {
             return Err(CheckError::Invalid(TokenError::Malformed));
         }
@@ -134,7 +154,7 @@ impl KeySet {
             false => header.kid.is_none() || key.id.is_none(),
         };
         for key in self.keys.iter().filter(is_candidate) {
-            if let Some(checked) = self.check_by(key, token) {
+            if let Some(checked) = check_by(key, token) {
                 return checked.map_err(CheckError::Invalid);
             }
         }
@@ -143,36 +163,25 @@ impl KeySet {
             false => Err(CheckError::UnknownKey),
         }
     }
+}
 
-    /// Checks a token with one key. None if the key has not signed it.
-    fn check_by(&self, key: &Key, token: &str) -> Option<Result<Subject, TokenError>> {
-        use jsonwebtoken::errors::ErrorKind;
-        let claims = match jsonwebtoken::decode::<Claims>(token, &key.key, &key.validation) {
-            Ok(token) => token.claims,
-            Err(error) => {
-                return match error.kind() {
-                    ErrorKind::InvalidSignature | ErrorKind::InvalidAlgorithm => None,
-                    ErrorKind::ExpiredSignature => Some(Err(TokenError::Expired)),
-                    ErrorKind::InvalidIssuer | ErrorKind::InvalidAudience => Some(Err(TokenError::Forged)),
-                    _ => Some(Err(TokenError::Malformed)),
-                };
-            }
-        };
-        let Claims {
-            sub,
-            name,
-            preferred_username,
-        } = claims;
-        // PostgreSQL cannot store U+0000 in a text.
-        if sub.is_empty() || sub.len() > SUBJECT_LEN_MAX || sub.contains('\0') {
-            return Some(Err(TokenError::Malformed));
-        }
-        Some(Ok(Subject {
-            issuer: self.issuer.clone(),
-            subject: sub,
-            name: name.or(preferred_username),
-        }))
+/// Checks a token with one key. None if the key has not signed it.
+fn check_by<C: DeserializeOwned>(key: &Key, token: &str) -> Option<Result<C, TokenError>> {
+    use jsonwebtoken::errors::ErrorKind;
+    match jsonwebtoken::decode::<C>(token, &key.key, &key.validation) {
+        Ok(token) => Some(Ok(token.claims)),
+        Err(error) => match error.kind() {
+            ErrorKind::InvalidSignature | ErrorKind::InvalidAlgorithm => None,
+            ErrorKind::ExpiredSignature => Some(Err(TokenError::Expired)),
+            ErrorKind::InvalidIssuer | ErrorKind::InvalidAudience => Some(Err(TokenError::Forged)),
+            _ => Some(Err(TokenError::Malformed)),
+        },
     }
+}
+
+/// Whether a subject can be part of a key in the store. PostgreSQL cannot store U+0000 in a text.
+pub(super) fn is_subject(subject: &str) -> bool {
+    !subject.is_empty() && subject.len() <= SUBJECT_LEN_MAX && !subject.contains('\0')
 }
 
 type ParsedKey = (Option<String>, DecodingKey, &'static [Algorithm]);

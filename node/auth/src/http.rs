@@ -3,6 +3,8 @@
 //!
 //! The listener adds the cross-origin headers for all its routes.
 
+mod linking;
+
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
@@ -34,6 +36,13 @@ pub fn routes(accounts: Arc<Accounts>) -> Router {
         .route("/v1/auth/register", post(register).fallback(wrong_method))
         .route("/v1/auth/claim", post(claim).fallback(wrong_method))
         .route("/v1/auth/login", post(login).fallback(wrong_method))
+        .route("/v1/auth/provider", post(linking::sign_in).fallback(wrong_method))
+        .route("/v1/auth/link", post(linking::link).fallback(wrong_method))
+        .route("/v1/auth/unlink", post(linking::unlink).fallback(wrong_method))
+        .route(
+            "/v1/auth/credentials",
+            post(linking::credentials).fallback(wrong_method),
+        )
         .route("/v1/auth/refresh", post(refresh).fallback(wrong_method))
         .route("/v1/auth/logout", post(logout).fallback(wrong_method))
         .layer(DefaultBodyLimit::max(BODY_LEN_MAX))
@@ -164,12 +173,19 @@ pub(super) fn read_object<T: DeserializeOwned>(body: &[u8]) -> Result<T, AuthErr
 }
 
 fn answer(tokens: IssuedTokens) -> Response {
-    let body = json!({
+    uncached(tokens_json(&tokens))
+}
+
+fn tokens_json(tokens: &IssuedTokens) -> serde_json::Value {
+    json!({
         "player": tokens.player.id,
         "access_token": tokens.access_token,
         "refresh_token": tokens.refresh_token,
         "expires_in": tokens.expires_in.as_secs(),
-    });
+    })
+}
+
+fn uncached(body: serde_json::Value) -> Response {
     let mut response = Json(body).into_response();
     response
         .headers_mut()
@@ -189,10 +205,10 @@ impl IntoResponse for AuthError {
 
 fn status(code: ErrorCode) -> StatusCode {
     match code {
-        ErrorCode::BadMessage => StatusCode::BAD_REQUEST,
+        ErrorCode::BadMessage | ErrorCode::ProviderUnknown => StatusCode::BAD_REQUEST,
         ErrorCode::Unauthenticated => StatusCode::UNAUTHORIZED,
         ErrorCode::Forbidden => StatusCode::FORBIDDEN,
-        ErrorCode::NameTaken => StatusCode::CONFLICT,
+        ErrorCode::NameTaken | ErrorCode::AccountConflict => StatusCode::CONFLICT,
         ErrorCode::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
         ErrorCode::RateLimited => StatusCode::TOO_MANY_REQUESTS,
         ErrorCode::Unavailable => StatusCode::SERVICE_UNAVAILABLE,

@@ -24,11 +24,11 @@ const WAIT_FOR_KEYS: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RefreshIntervals {
     file: Duration,
-    url: Duration,
+    pub(super) url: Duration,
     /// The pause after a failed fetch. It doubles each time, up to `url`.
-    after_failure: Duration,
+    pub(super) after_failure: Duration,
     /// The shortest interval between reads that unknown keys cause, because any client can send a token that names one.
-    unknown_key: Duration,
+    pub(super) unknown_key: Duration,
 }
 
 impl Default for RefreshIntervals {

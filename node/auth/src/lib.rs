@@ -7,6 +7,7 @@
 //! Sessions are not here, and neither is what a player may do in a match.
 
 mod accounts;
+mod barred;
 mod error;
 mod external;
 #[doc(hidden)]
@@ -16,12 +17,14 @@ mod issuer;
 mod key;
 mod name;
 mod password;
+mod providers;
 mod revoked;
 mod token;
 
-pub use self::accounts::{Accounts, Admission, AuthOptions, IssuedTokens, OpenError, Policy};
+pub use self::accounts::{Accounts, Admission, AuthOptions, Gates, IssuedTokens, OpenError, Passed, Policy, banned};
 pub use self::error::{AuthError, KeyError, TokenError};
 pub use self::external::ExternalOptions;
 pub use self::http::routes;
 pub use self::key::TokenKeys;
-pub use self::token::{ACCESS_LIFETIME, Identity, ResumeToken, Tokens};
+pub use self::providers::Providers;
+pub use self::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, ResumeToken, Tokens};

@@ -35,6 +35,11 @@ impl Revoked {
         }
         let added = (known.len() - before) as u64;
         drop(known);
+        self.announce(added);
+    }
+
+    /// Wakes those who watch the count, if anything was added.
+    pub(super) fn announce(&self, added: u64) {
         if added > 0 {
             self.added.send_modify(|count| *count += added);
         }

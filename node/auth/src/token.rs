@@ -24,7 +24,7 @@ pub const ACCESS_LIFETIME: Duration = Duration::from_secs(60 * 60);
 pub(super) const RESUME_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// How long a refresh token is valid if it is not used.
-pub(super) const REFRESH_LIFETIME: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+pub const REFRESH_LIFETIME: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// How far the clocks of two nodes may differ. A token counts on every node for at least as long as its client was
 /// told, and for up to five minutes longer. `rookery status` warns when clocks differ by seconds.

@@ -18,16 +18,20 @@ use prometheus::core::Desc;
 use prometheus::{
     Encoder, Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry, TextEncoder,
 };
+use rookery_config::ProviderKind;
 use rookery_gossip::DirectoryStats;
 use rookery_runtime::matches::event::TrapKind;
 
-use families::{CALL_SECONDS, Families, LATE_SECONDS, TRIP_SECONDS, WAIT_SECONDS};
-use labels::{DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, ZONE_STATES};
+use families::{CALL_SECONDS, Families, GATHER_SECONDS, LATE_SECONDS, TRIP_SECONDS, WAIT_SECONDS};
 pub use labels::{
-    DiscoverySource, MeshLimit, ModuleFault, ModuleWork, MoveReason, PauseReason, Publishing, RateClass, ResumedFrom,
-    SaveOutcome, UpgradeOutcome,
+    CallOutcome, CommitOutcome, DiscoverySource, MeshLimit, ModuleFault, ModuleWork, MoveReason, PauseReason,
+    Publishing, RateClass, ResumedFrom, SaveOutcome, UpgradeOutcome,
 };
+use labels::{DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, ZONE_STATES};
+pub use labels::{EndpointOutcome, HookOutcome, JobOutcome, OpsRefusal, ProviderOutcome};
 pub use mesh::MeshFigures;
+
+pub use self::labels::{BoardView, ScoreRemoval};
 
 type Collect = Box<dyn Fn(&Metrics) + Send + Sync>;
 
@@ -143,9 +147,30 @@ metrics! {
         "rookery_issuer_key_failures_total",
         "Times that another issuer's keys (auth.key) could not be had.",
     );
+    provider_checks: IntCounterVec = counters_of_pairs(
+        "rookery_provider_checks_total",
+        "Sign-ins and links with a provider, by its kind and by what came of checking the player's proof.",
+        [("kind", &ProviderKind::ALL.map(ProviderKind::as_str)), ("outcome", ProviderOutcome::LABELS)],
+    );
+    provider_revocations: IntCounterVec = counters_from(
+        "rookery_provider_revocations_total",
+        "Attempts to revoke Apple's token of a player who has left, by what came of them.",
+        "outcome",
+        JobOutcome::LABELS,
+    );
     pub sign_ins_expired: IntCounter = counter(
         "rookery_sign_ins_expired_total",
         "Connections closed because their player had to show a valid token again (auth.reauthenticate_after).",
+    );
+    pub bans: IntCounter = counter("rookery_bans_total", "Bans that operators imposed through this node.");
+    pub mutes: IntCounter = counter("rookery_mutes_total", "Mutes that operators imposed through this node.");
+    pub players_erased: IntCounter = counter(
+        "rookery_players_erased_total",
+        "Erasures that operators and players began through this node.",
+    );
+    pub guests_expired: IntCounter = counter(
+        "rookery_guests_expired_total",
+        "Guests whom this node erased because they stayed away (auth.guests_expire_after).",
     );
     pub tls_certificate_expiry: IntGauge = gauge(
         "rookery_tls_certificate_expiry_timestamp_seconds",
@@ -222,6 +247,11 @@ metrics! {
     pub state_views: IntCounter = counter("rookery_state_views_total", "Whole views of synced state sent to clients: after joins, resumes, upgrades and missed steps.");
     pub state_catch_ups: IntCounter = counter("rookery_state_catch_ups_total", "Catch-ups of synced state sent to clients that had fallen behind.");
     pub client_gathered: IntCounter = counter("rookery_client_gathered_total", "Intervals for which inputs of clients were gathered.");
+    pub client_gather_pause: Histogram = histogram(
+        "rookery_client_gather_pause_seconds",
+        "Lengths of the intervals for which inputs of clients were gathered.",
+        GATHER_SECONDS,
+    );
     rate_limited: IntCounterVec = counters_from(
         "rookery_rate_limited_total",
         "Requests refused for their rate.",
@@ -345,6 +375,7 @@ metrics! {
         "The memory that this node uses, and would need on top to take over the matches of the owner of which it has most.",
     );
     pub irreplaceable: IntGauge = gauge("rookery_irreplaceable", "1 while the other nodes together lack the room to take over this node's matches.");
+    pub shortcuts_offered: IntCounter = counter("rookery_shortcuts_offered_total", "Offers to clients to move to the node that owns their matches (cluster.direct).");
     pub sessions_sent_on: IntCounter = counter("rookery_sessions_sent_on_total", "Sessions that were asked to move to a node that has fewer.");
     pub replication_bytes: IntCounter = counter("rookery_replication_bytes_total", "Snapshots and records that were sent to backups.");
     pub ownership_conflicts: IntCounter = counter(
@@ -360,6 +391,23 @@ metrics! {
         WAIT_SECONDS,
         "queue",
     );
+    ticket_rtt_seconds: HistogramVec = histograms(
+        "rookery_ticket_rtt_seconds",
+        "The round trips that matched tickets stated for the region of their match.",
+        TRIP_SECONDS,
+        "queue",
+    );
+    tickets_backfilled: IntCounterVec = counters(
+        "rookery_tickets_backfilled_total",
+        "Tickets that were sent to a running match.",
+        &["queue"],
+    );
+    backfills_failed: IntCounterVec = counters(
+        "rookery_backfills_failed_total",
+        "Times that a running match refused to reserve seats, or did not answer. The tickets wait on.",
+        &["queue"],
+    );
+    pub backfill_seats: IntGauge = gauge("rookery_backfill_seats", "Seats for which the matches on this node ask a queue for players.");
     publications: IntCounterVec = counters_from(
         "rookery_publications_total",
         "Modules that operators published through this node, by what came of it.",
@@ -385,6 +433,23 @@ metrics! {
     pub zone_moves: IntCounter = counter("rookery_zone_moves_total", "Zones that came to this node from another one, alive.");
     pub leader: IntGauge = gauge("rookery_leader", "1 while this node leads.");
 
+    leaderboard_reads: IntCounterVec = counters_from(
+        "rookery_leaderboard_reads_total",
+        "Reads of leaderboards by clients, modules and operators.",
+        "view",
+        BoardView::LABELS,
+    );
+    pub leaderboard_changes: IntCounter = counter(
+        "rookery_leaderboard_changes_total",
+        "Changes of scores that this node has added to the counts behind ranks: one for a new score, and two for one that has moved.",
+    );
+    scores_removed: IntCounterVec = counters_from(
+        "rookery_leaderboard_scores_removed_total",
+        "Scores that this node has removed from leaderboards.",
+        "reason",
+        ScoreRemoval::LABELS,
+    );
+
     pub content_version: IntGauge = gauge("rookery_content_version", "The version of this node's copy of shared content.");
     pub content_values: IntGauge = gauge("rookery_content_values", "Values of shared content on this node.");
     pub content_bytes: IntGauge = gauge("rookery_content_bytes", "What shared content counts against its limit, content.total.");
@@ -404,9 +469,57 @@ metrics! {
         "rookery_effects_repeated_total",
         "Times that a request of a match got no definite answer from the store, and was queued again.",
     );
+    commits: IntCounterVec = counters_from(
+        "rookery_commits_total",
+        "Commits of matches, functions and operators. A `stale` one has its function run again.",
+        "outcome",
+        CommitOutcome::LABELS,
+    );
+    function_calls: IntCounterVec = counters_from(
+        "rookery_function_calls_total",
+        "Calls of functions, jobs, hooks and gates.",
+        "outcome",
+        CallOutcome::LABELS,
+    );
+    pub function_seconds: Histogram = histogram(
+        "rookery_function_seconds",
+        "The time from a call of a function to its answer, with all waiting and all runs.",
+        TRIP_SECONDS,
+    );
+    pub function_calls_waiting: IntGauge = gauge("rookery_function_calls_waiting", "Calls of functions that have no answer yet.");
     pub matches_ending: IntGauge = gauge(
         "rookery_matches_ending",
         "Matches that are over, and whose record waits for their last writes, their last mail or the store.",
+    );
+
+    job_attempts: IntCounterVec = counters_from(
+        "rookery_job_attempts_total",
+        "Attempts of jobs, webhooks and signals on this node, by what came of them.",
+        "outcome",
+        JobOutcome::LABELS,
+    );
+    pub jobs_running: IntGauge = gauge("rookery_jobs_running", "Jobs that this node is running.");
+    pub jobs_failed: IntGauge = gauge("rookery_jobs_failed", "Failed jobs of the whole cluster that wait for an operator.");
+    pub jobs_late_s: IntGauge = gauge(
+        "rookery_jobs_late_seconds",
+        "For how long the oldest job of the whole cluster has been due without being begun.",
+    );
+    pub schedule_jobs: IntCounter = counter("rookery_schedule_jobs_total", "Jobs that this node made for due times of schedules.");
+    endpoint_requests: IntCounterVec = counters_from(
+        "rookery_endpoint_requests_total",
+        "Requests and webhooks to endpoints, by what came of them.",
+        "outcome",
+        EndpointOutcome::LABELS,
+    );
+    pub endpoint_requests_open: IntGauge = gauge(
+        "rookery_endpoint_requests_open",
+        "Requests of modules to endpoints that wait for their turn or their answer.",
+    );
+    hook_requests: IntCounterVec = counters_from(
+        "rookery_hook_requests_total",
+        "Requests of other services to hooks, by what came of them.",
+        "outcome",
+        HookOutcome::LABELS,
     );
 
     pub chat_lines: IntCounter = counter("rookery_chat_lines_total", "Chat lines that this node wrote.");
@@ -419,6 +532,37 @@ metrics! {
         "Chat lines that this node read from the store because they did not come from the node that wrote them.",
     );
     pub chat_channels: IntGauge = gauge("rookery_chat_channels", "Chat channels that are open on this node.");
+
+    pub relation_requests: IntCounter = counter(
+        "rookery_relation_requests_total",
+        "Changes of friends, blocks and groups that players and operators asked of this node.",
+    );
+    pub relation_refusals: IntCounter = counter(
+        "rookery_relation_refusals_total",
+        "Changes of friends, blocks and groups that a rule or a limit refused.",
+    );
+    pub relation_pushes: IntCounter = counter("rookery_relation_pushes_total", "Changes of relations that were pushed to sessions here.");
+    pub blocks_enforced: IntCounter = counter(
+        "rookery_blocks_enforced_total",
+        "Direct messages that were refused, and players who were taken out of a party, because of a block.",
+    );
+    pub notifications: IntCounter = counter("rookery_notifications_total", "Notifications that this node wrote.");
+    pub notification_pushes: IntCounter = counter(
+        "rookery_notification_pushes_total",
+        "Notifications that were pushed to sessions here. An unread one is pushed to each new session.",
+    );
+
+    ops_refused: IntCounterVec = counters_from(
+        "rookery_ops_refused_total",
+        "Requests to the operators' listener that were refused: for their token, its classes, their origin, or while the store is away.",
+        "reason",
+        OpsRefusal::LABELS,
+    );
+    pub audit_waiting: IntGauge = gauge("rookery_audit_waiting", "Writes of the audit log that wait for the database. A request has two.");
+    pub audit_dropped: IntCounter = counter(
+        "rookery_audit_dropped_total",
+        "Writes of the audit log that were given up. The node's log has their entries.",
+    );
 
     store_seconds: HistogramVec = histograms(
         "rookery_store_seconds",
@@ -473,6 +617,9 @@ impl ModuleMetrics {
 pub struct QueueMetrics {
     pub tickets: IntGauge,
     pub wait_seconds: Histogram,
+    pub rtt_seconds: Histogram,
+    pub backfilled: IntCounter,
+    pub backfills_failed: IntCounter,
 }
 
 impl Metrics {
@@ -514,6 +661,9 @@ impl Metrics {
         QueueMetrics {
             tickets: self.tickets.with_label_values(&[queue]),
             wait_seconds: self.ticket_wait_seconds.with_label_values(&[queue]),
+            rtt_seconds: self.ticket_rtt_seconds.with_label_values(&[queue]),
+            backfilled: self.tickets_backfilled.with_label_values(&[queue]),
+            backfills_failed: self.backfills_failed.with_label_values(&[queue]),
         }
     }
 
@@ -530,12 +680,28 @@ impl Metrics {
         self.match_upgrades.with_label_values(&[outcome.label()]).inc();
     }
 
+    pub fn committed(&self, outcome: CommitOutcome) {
+        self.commits.with_label_values(&[outcome.label()]).inc();
+    }
+
+    pub fn function_called(&self, outcome: CallOutcome) {
+        self.function_calls.with_label_values(&[outcome.label()]).inc();
+    }
+
     pub fn match_moved(&self, reason: MoveReason) {
         self.matches_moved.with_label_values(&[reason.label()]).inc();
     }
 
     pub fn publishing(&self, outcome: Publishing) {
         self.publications.with_label_values(&[outcome.label()]).inc();
+    }
+
+    pub fn leaderboard_read(&self, view: BoardView) {
+        self.leaderboard_reads.with_label_values(&[view.label()]).inc();
+    }
+
+    pub fn scores_removed(&self, reason: ScoreRemoval, count: u64) {
+        self.scores_removed.with_label_values(&[reason.label()]).inc_by(count);
     }
 
     pub fn module_fault(&self, fault: ModuleFault) {
@@ -571,6 +737,38 @@ impl Metrics {
             .observe(took.as_secs_f64());
     }
 
+    /// Counts an attempt of a job.
+    pub fn job_attempt(&self, outcome: JobOutcome) {
+        self.job_attempts.with_label_values(&[outcome.label()]).inc();
+    }
+
+    /// Counts a request or webhook to an endpoint.
+    pub fn endpoint_request(&self, outcome: EndpointOutcome) {
+        self.endpoint_requests.with_label_values(&[outcome.label()]).inc();
+    }
+
+    /// Counts a request that the operators' listener has refused.
+    pub fn ops_refused(&self, reason: OpsRefusal) {
+        self.ops_refused.with_label_values(&[reason.label()]).inc();
+    }
+
+    /// Counts a check of a player's proof with a sign-in provider.
+    pub fn provider_check(&self, kind: ProviderKind, outcome: ProviderOutcome) {
+        self.provider_checks
+            .with_label_values(&[kind.as_str(), outcome.label()])
+            .inc();
+    }
+
+    /// Counts an attempt to revoke a provider's token.
+    pub fn provider_revocation(&self, outcome: JobOutcome) {
+        self.provider_revocations.with_label_values(&[outcome.label()]).inc();
+    }
+
+    /// Counts a request to a hook.
+    pub fn hook_request(&self, outcome: HookOutcome) {
+        self.hook_requests.with_label_values(&[outcome.label()]).inc();
+    }
+
     /// The counter of directory look-ups, by whether the directory knew the match.
     pub fn directory_lookup(&self, known: bool) -> IntCounter {
         self.directory_lookups
@@ -603,6 +801,21 @@ impl Metrics {
     /// Sets how many zones are in each state.
     pub fn zones(&self, by_state: &BTreeMap<&'static str, u64>) {
         set_states(&self.zones, ZONE_STATES, by_state);
+    }
+
+    /// The present values of these counters and gauges, each summed over its labels.
+    pub fn totals<const N: usize>(&self, names: [&str; N]) -> [f64; N] {
+        for collect in self.collect.lock().iter() {
+            collect(self);
+        }
+        let gathered = self.registry.gather();
+        names.map(|name| {
+            let family = gathered.iter().filter(|family| family.name() == name);
+            let samples = family.flat_map(|family| family.get_metric());
+            samples.fold(0.0, |sum, sample| {
+                sum + sample.get_counter().get_value() + sample.get_gauge().get_value()
+            })
+        })
     }
 
     /// The Prometheus text format, including families without samples.

@@ -8,6 +8,7 @@ use anyhow::Context;
 use rookery_tools::script::site::{MAIN, Site, own_server};
 use rookery_tools::script::{self, Script};
 
+use super::compiling::{CompileOption, with_progress};
 use super::new::BadArgument;
 
 /// Make the component of a Rust crate or a script, and check it. A project's web page goes to dist/.
@@ -27,6 +28,8 @@ pub(super) struct Build {
     /// Put source maps into the page's scripts. They hold your files as you wrote them.
     #[arg(long)]
     sources: bool,
+    #[command(flatten)]
+    compile: CompileOption,
 }
 
 impl Build {
@@ -35,14 +38,17 @@ impl Build {
             Some(script) => self.build_script(&script),
             None if self.server.is_some() => Err(BadArgument::OnlyFor("--server", "a project in TypeScript").into()),
             None if self.sources => Err(BadArgument::OnlyFor("--sources", "a project in TypeScript").into()),
+            None if self.compile.no_compile => {
+                Err(BadArgument::OnlyFor("--no-compile", "a project in TypeScript").into())
+            }
             None => self.build_crate(),
         }
     }
 
     fn build_script(self, script: &Script) -> anyhow::Result<ExitCode> {
         let engine = script::engine()?;
-        let component = script.component(&engine, &mut script.sources())?;
-        let report = engine.check(&component);
+        let component = script.component_in(self.compile.mode(), &engine, &mut script.sources())?;
+        let report = with_progress(&component, || script::check(&engine, &component));
         super::say(&report);
         let manifest = report.manifest.as_ref().filter(|_| report.is_ok());
         let name = &manifest
@@ -78,7 +84,7 @@ impl Build {
         let path = built.component.display();
         super::say(format!("{path} ({} KiB)", built.size_bytes.div_ceil(1024)));
         let component = std::fs::read(&built.component).with_context(|| format!("cannot read {path}"))?;
-        let report = script::engine()?.check(&component);
+        let report = script::check(&script::engine()?, &component);
         super::say(&report);
         if !report.is_ok() {
             anyhow::bail!("{path} was built, but it would be refused or fail its first player: see the errors above");

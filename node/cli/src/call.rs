@@ -47,6 +47,7 @@ const KEPT_MAX: usize = 10_000;
 /// Ends with 1 when a request was refused or something waited for did not come; steps behind it are not done.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery call world.list\n  \
+    rookery call 'function.call module=shop function=buy data=sword' 'counter.list module=shop'\n  \
     rookery call --url :7700 --url :7710 'channel.join channel=room:lobby' '2:channel.join channel=room:lobby' \\\n      \
     '2:channel.send channel=room:lobby text=\"good day\"' 'wait:good day'")]
 pub(super) struct Call {
@@ -364,7 +365,11 @@ impl Session {
             (self.is_open, self.closed) = (true, None);
         }
         for (key, value) in frame.as_object().into_iter().flatten() {
-            self.last_values.insert(key.clone(), value.clone());
+            // `group.created` has the whole group under the name of its id.
+            self.last_values.insert(
+                key.clone(),
+                value.get(key).filter(|_| key == "group").unwrap_or(value).clone(),
+            );
         }
         if frame.get("id").is_some_and(|id| !id.is_null()) {
             self.answer = Some(frame);

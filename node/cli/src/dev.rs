@@ -11,7 +11,7 @@ use rookery_config::{Config, Sources};
 use rookery_tools::demo::NODES_MAX;
 use rookery_tools::dev;
 use rookery_tools::dev::outside::OutsidePage;
-use rookery_tools::script::Script;
+use rookery_tools::script::{Mode, Script};
 
 use super::LogOptions;
 use super::config::FileOption;
@@ -35,6 +35,9 @@ pub(super) struct Dev {
     /// Put each new version of a component under the running matches. A script is always watched.
     #[arg(long)]
     watch: bool,
+    /// Compile scripts as publishing does. They run several times as fast, and each change takes seconds.
+    #[arg(long)]
+    compile: bool,
     /// How many nodes run the modules. The ports of each are 10 above those of the one before.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=i64::from(NODES_MAX)))]
     nodes: u16,
@@ -68,6 +71,11 @@ impl Dev {
         block_on(dev::project::run(dev::project::Options {
             modules: self.modules,
             watch: self.watch,
+            mode: if self.compile {
+                Mode::Compiled
+            } else {
+                Mode::Interpreted
+            },
             page: self.page,
             nodes: self.nodes,
             port: self.port,

@@ -3,14 +3,20 @@
 //! A command prints its result on stdout. Errors go to stderr and say what to do. The exit code is 0 for success, 64
 //! for wrong usage or configuration, and 1 for all other errors.
 
+mod audit;
 mod building;
 mod call;
+mod compiling;
 mod config;
 mod content;
+mod counters;
 mod demo;
 mod dev;
 mod drain;
+mod functions;
 mod health;
+mod jobs;
+mod leaderboard;
 mod load;
 mod logs;
 mod matches;
@@ -18,11 +24,14 @@ mod mesh;
 mod module;
 mod new;
 mod node;
+mod operators;
+mod players;
 mod profile;
 mod rebalance;
 mod records;
 mod replay;
 mod secret;
+mod social;
 mod state_types;
 mod store;
 mod table;
@@ -65,10 +74,20 @@ enum Command {
     Rebalance(rebalance::Rebalance),
     Health(health::Health),
     Join(mesh::Join),
+    Operator(operators::Operator),
+    Audit(audit::Audit),
     Module(module::Module),
     Match(matches::Match),
     Records(records::Records),
+    Function(functions::Function),
+    Counter(counters::Counter),
     Content(content::Content),
+    Leaderboard(leaderboard::Leaderboard),
+    Job(jobs::Job),
+    Player(players::Player),
+    Relations(social::Relations),
+    Group(social::Groups),
+    Notification(social::Notifications),
     New(new::New),
     Build(building::Build),
     Sdk(new::Sdk),
@@ -91,10 +110,20 @@ impl Command {
             Self::Rebalance(command) => command.run(),
             Self::Health(command) => command.run(),
             Self::Join(command) => command.run(),
+            Self::Operator(command) => command.run(),
+            Self::Audit(command) => command.run(),
             Self::Module(command) => command.run(),
             Self::Match(command) => command.run(),
             Self::Records(command) => command.run(),
+            Self::Function(command) => command.run(),
+            Self::Counter(command) => command.run(),
             Self::Content(command) => command.run(),
+            Self::Leaderboard(command) => command.run(),
+            Self::Job(command) => command.run(),
+            Self::Player(command) => command.run(),
+            Self::Relations(command) => command.run(),
+            Self::Group(command) => command.run(),
+            Self::Notification(command) => command.run(),
             Self::New(command) => command.run(),
             Self::Build(command) => command.run(),
             Self::Sdk(command) => command.run(),

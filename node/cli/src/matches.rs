@@ -1,6 +1,6 @@
 //! `rookery match …`: works with any match through any node.
 
-mod orders;
+pub(super) mod orders;
 pub(crate) mod state;
 mod upgrade;
 

@@ -162,9 +162,11 @@ fn silent_lines(silent: &[SilentView]) -> Vec<String> {
     silent.iter().map(line).chain(remedy).collect()
 }
 
-/// The table of nodes. Without `verbose` it has 80 columns, as long as names have at most 24 characters.
+/// The table of nodes. Without `verbose` and regions it has 80 columns, as long as names have at most 24 characters.
 fn nodes_table(nodes: &[NodeView], verbose: bool) -> String {
     let mut header = vec!["NODE", "STATE", "FOR", "VERSION", "SESSIONS", "MATCHES", "RTT MS"];
+    let has_regions = nodes.iter().any(|node| node.region.is_some());
+    header.extend(has_regions.then_some("REGION"));
     if verbose {
         header.extend([
             "HEARD",
@@ -189,6 +191,7 @@ fn nodes_table(nodes: &[NodeView], verbose: bool) -> String {
             reported(node.matches),
             or_dash(node.rtt_ms.map(|rtt_ms| format!("{rtt_ms:.2}"))),
         ];
+        row.extend(has_regions.then(|| or_dash(node.region.as_deref())));
         if verbose {
             row.extend([
                 or_dash(node.heard_ms.map(short)),

@@ -15,10 +15,11 @@ use rookery_config::signature::SigningKey;
 use rookery_runtime::wasm::Severity;
 use rookery_runtime::wasm::module::digest_of;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
-use rookery_tools::script::{self, read_module};
+use rookery_tools::script;
 use serde_json::{Value, json};
 
 use self::rollback::Rollback;
+use super::compiling::{CompileOption, with_progress};
 use super::say;
 use super::table::table;
 
@@ -69,11 +70,14 @@ struct Check {
     /// Print the findings as JSON.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    compile: CompileOption,
 }
 
 impl Check {
     fn run(self) -> anyhow::Result<ExitCode> {
-        let report = script::engine()?.check(&read_module(&self.file)?);
+        let (engine, component) = (script::engine()?, self.compile.read(&self.file)?);
+        let report = with_progress(&component, || script::check(&engine, &component));
         if self.json {
             let findings = report.findings.iter().map(|finding| {
                 let severity = match finding.severity {
@@ -141,17 +145,20 @@ struct Publish {
     #[arg(long, value_name = "BASE64")]
     signature: Option<String>,
     #[command(flatten)]
+    compile: CompileOption,
+    #[command(flatten)]
     ops: OpsOptions,
 }
 
 impl Publish {
     fn run(self) -> anyhow::Result<ExitCode> {
-        let component = read_module(&self.file)?;
+        let component = self.compile.read(&self.file)?;
         let signature = match (&self.key, self.signature) {
             (Some(key), _) => Some(signing_key(key)?.sign(&digest_of(&component)).to_string()),
             (None, signature) => signature.map(|signature| signature.trim().to_owned()),
         };
-        let published: Published = self.ops.client()?.publish(&component, signature.as_deref())?;
+        let client = self.ops.client()?;
+        let published: Published = with_progress(&component, || client.publish(&component, signature.as_deref()))?;
         if let Some(warning) = &published.warning {
             eprintln!("warning: {warning}");
         }
@@ -299,12 +306,14 @@ struct Sign {
     /// The private key, as `rookery module keygen` or `openssl genpkey -algorithm ed25519` writes it.
     #[arg(long, value_name = "FILE", default_value = "module.key")]
     key: PathBuf,
+    #[command(flatten)]
+    compile: CompileOption,
 }
 
 impl Sign {
     fn run(self) -> anyhow::Result<ExitCode> {
         let key = signing_key(&self.key)?;
-        say(key.sign(&digest_of(&read_module(&self.file)?)));
+        say(key.sign(&digest_of(&self.compile.read(&self.file)?)));
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -80,7 +80,7 @@ enum Language {
 /// the types for clients, into .rookery/state.ts and .rookery/state.rs.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  rookery sdk chess\n  rookery sdk chess.wasm --out page/state.ts\n  rookery sdk --module chess --out bot/src/state.rs"
+    after_help = "Example:\n  rookery sdk chess\n  rookery sdk chess.wasm --out page/state.ts\n  rookery sdk --module chess --out bot/src/state.rs\n  rookery sdk chess --out Assets/State.cs --namespace Chess"
 )]
 pub(super) struct Sdk {
     /// The directory of the crate or project, the script, or a component.
@@ -169,8 +169,8 @@ impl Sdk {
         }
         if let Some(script) = Script::at(&self.dir) {
             // A script that is not finished needs its types most. `rookery dev` fills in the name.
-            let module =
-                script::read_module(&self.dir).and_then(|component| Ok(script::engine()?.compile(&component)?));
+            let module = script::read_module_in(script::Mode::Interpreted, &self.dir)
+                .and_then(|component| Ok(script::engine()?.compile(&component)?));
             let name = module.map(|module| module.manifest().name.clone()).unwrap_or_default();
             types::write_for(&script, &name, types::LOCAL_SERVER)?;
             say(format!(

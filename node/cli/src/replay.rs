@@ -7,14 +7,12 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::Context;
-use base64::prelude::{BASE64_STANDARD, Engine as _};
-use bytes::Bytes;
 use clap::Args;
 use serde_json::{Value, json};
 
-use rookery_runtime::matches::effect::Effect;
+use rookery_admin::timeline::shown::{effect_view, output_view};
 use rookery_runtime::matches::machine::{Applied, Diverged};
-use rookery_runtime::matches::output::{Body, Output};
+use rookery_runtime::matches::output::Output;
 use rookery_runtime::matches::recording::{Playback, Recording};
 use rookery_runtime::wasm::{Engine, EngineConfig};
 
@@ -170,51 +168,4 @@ fn print_differences(player: &mut Playback, out: &mut impl Write) -> std::io::Re
 
 fn numbered<'a>(outputs: impl Iterator<Item = &'a Arc<Output>>) -> BTreeMap<u64, Arc<Output>> {
     outputs.map(|output| (output.seq, Arc::clone(output))).collect()
-}
-
-/// An output for people.
-fn output_view(output: &Output) -> Value {
-    let body = match &output.body {
-        Body::Data { data } => json!({"data": payload(data)}),
-        Body::Published { key, data } => json!({"key": key, "data": data.as_ref().map(payload)}),
-        Body::Players { .. } | Body::Kicked { .. } | Body::Transferring => json!(output.body),
-        Body::Joined(joined) => json!({"joined": joined.seat, "n": joined.n}),
-    };
-    json!({"seq": output.seq, "at_ms": output.at_ms, "to": output.audience, "said": body})
-}
-
-fn effect_view(effect: &Effect) -> Value {
-    match effect {
-        Effect::Tell { request, target, data } => json!({"tell": target, "request": request, "data": payload(data)}),
-        Effect::Transfer {
-            request,
-            seat,
-            player,
-            target,
-            ctx,
-            ..
-        } => json!({"transfer": target, "request": request, "seat": seat, "player": player, "ctx": payload(ctx)}),
-        Effect::StorageWrite {
-            request,
-            owner,
-            collection,
-            key,
-            value,
-            version,
-        } => json!({
-            "write": format!("{collection}/{key}"), "request": request, "owner": owner,
-            "value": value.as_ref().map(payload), "version": version,
-        }),
-        Effect::Say { .. }
-        | Effect::Claim { .. }
-        | Effect::Release { .. }
-        | Effect::StorageRead { .. }
-        | Effect::StorageScan { .. }
-        | Effect::ContentRead { .. } => json!(effect),
-    }
-}
-
-/// The data as JSON if it is JSON, else in base64.
-fn payload(data: &Bytes) -> Value {
-    serde_json::from_slice(data).unwrap_or_else(|_| BASE64_STANDARD.encode(data).into())
 }

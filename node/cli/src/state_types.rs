@@ -8,7 +8,7 @@ use rookery_state::Schema;
 use rookery_state::schema::MANIFEST_KEY;
 use rookery_tools::operator::{OpsOptions, segment};
 use rookery_tools::script::{self, Script, types};
-use rookery_tools::state_types::{Language, source};
+use rookery_tools::state_types::{Language, Namespace, source};
 use serde_json::Value;
 
 use super::say;
@@ -18,26 +18,34 @@ pub(super) struct StateTypes {
     /// Write only the types of the synced state, in this language.
     #[arg(long, value_enum, ignore_case = true)]
     lang: Option<Language>,
-    /// Write only the types of the synced state, into this file; without --lang its name ends in .ts or .rs.
+    /// Write only the types of the synced state, into this file; without --lang its name ends in .ts, .rs or .cs.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Write only the types of this published module's synced state: NAME, or NAME@DIGEST.
     #[arg(long, value_name = "NAME")]
     module: Option<String>,
+    /// The namespace of the types in C#; without it they are in the global one.
+    #[arg(long, value_name = "NAME")]
+    namespace: Option<Namespace>,
     #[command(flatten)]
     ops: OpsOptions,
 }
 
-/// The file's name does not say its language. Nothing was written.
+/// The arguments do not say the language. Nothing was written.
 #[derive(Debug, thiserror::Error)]
-#[error("the name of {0} ends neither in .ts nor in .rs: give --lang")]
-pub(super) struct NoLanguage(String);
+pub(super) enum NoLanguage {
+    #[error("the name of {0} does not end in .ts, .rs or .cs: give --lang")]
+    Ending(String),
+    #[error("--namespace is for C# only: give --lang csharp, or a file whose name ends in .cs")]
+    Namespace,
+}
 
 impl StateTypes {
     /// Whether the types are all that the command is to write. A component has no SDK beside it.
     pub(super) fn are_all(&self, given: &Path) -> bool {
         let is_component = given.extension().is_some_and(|extension| extension == "wasm");
-        self.lang.is_some() || self.out.is_some() || self.module.is_some() || self.ops.json || is_component
+        let is_chosen = self.lang.is_some() || self.out.is_some() || self.namespace.is_some();
+        is_chosen || self.module.is_some() || self.ops.json || is_component
     }
 
     /// Writes the types of the published module, or else of the crate, project, script or component at `given`.
@@ -82,23 +90,34 @@ impl StateTypes {
     }
 
     fn files(&self, dir: &Path) -> Result<Vec<(PathBuf, Language)>, NoLanguage> {
-        let all = Language::value_variants().iter().copied();
-        let mut languages = all.filter(|language| self.lang.is_none_or(|lang| lang == *language));
-        let Some(out) = &self.out else {
-            let file = |language: Language| dir.join(types::DIR).join("state").with_extension(language.extension());
-            return Ok(languages.map(|language| (file(language), language)).collect());
+        let file = |language: Language| {
+            let file = dir.join(types::DIR).join("state").with_extension(language.extension());
+            (file, language)
         };
-        let named = || languages.find(|language| out.extension().is_some_and(|end| end == language.extension()));
-        let language = self
-            .lang
-            .or_else(named)
-            .ok_or_else(|| NoLanguage(out.display().to_string()))?;
-        Ok(vec![(out.clone(), language)])
+        let files = match (&self.out, self.lang) {
+            (None, None) => vec![file(Language::Ts), file(Language::Rust)],
+            (None, Some(language)) => vec![file(language)],
+            (Some(out), Some(language)) => vec![(out.clone(), language)],
+            (Some(out), None) => {
+                let end = out.extension().unwrap_or_default();
+                let named = Language::value_variants()
+                    .iter()
+                    .find(|language| end.eq_ignore_ascii_case(language.extension()));
+                vec![(
+                    out.clone(),
+                    *named.ok_or_else(|| NoLanguage::Ending(out.display().to_string()))?,
+                )]
+            }
+        };
+        if self.namespace.is_some() && files.iter().any(|(_, language)| *language != Language::Csharp) {
+            return Err(NoLanguage::Namespace);
+        }
+        Ok(files)
     }
 
     fn write_files(&self, schema: &Schema, origin: &str, files: Vec<(PathBuf, Language)>) -> anyhow::Result<()> {
         for (file, language) in files {
-            script::write(&file, source(schema, language))?;
+            script::write(&file, source(schema, language, self.namespace.as_ref()))?;
             if !self.ops.json {
                 say(format!("{} has the types of the state of {origin}", file.display()));
             }
@@ -132,8 +151,44 @@ fn component_of(dir: &Path) -> anyhow::Result<PathBuf> {
 }
 
 fn schema_of(file: &Path) -> anyhow::Result<Option<Schema>> {
-    let module = script::engine()?.compile(&script::read_module(file)?);
+    let module = script::engine()?.compile(&script::read_module_in(script::Mode::Interpreted, file)?);
     let module = module.with_context(|| file.display().to_string())?;
     let text = module.manifest().extra.iter().rfind(|(key, _)| key == MANIFEST_KEY);
     Ok(text.map(|(_, text)| Schema::parse(text)).transpose()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        types: StateTypes,
+    }
+
+    #[test]
+    fn the_arguments_choose_the_files_and_their_languages() {
+        for (line, expected) in [
+            ("", r#"[(".rookery/state.ts", Ts), (".rookery/state.rs", Rust)]"#),
+            ("--lang csharp", r#"[(".rookery/state.cs", Csharp)]"#),
+            ("--lang C# --out a.txt", r#"[("a.txt", Csharp)]"#),
+            ("--lang CS --namespace My.game", r#"[(".rookery/state.cs", Csharp)]"#),
+            ("--out State.CS", r#"[("State.CS", Csharp)]"#),
+            ("--out a.txt", "give --lang"),
+            ("--out a.ts --namespace Game", "for C# only"),
+            ("--namespace Game", "for C# only"),
+            ("--lang cs --namespace my-game", "a namespace is"),
+        ] {
+            let outcome = match Line::try_parse_from(["sdk"].into_iter().chain(line.split_whitespace())) {
+                Ok(Line { types }) => types
+                    .files(Path::new(""))
+                    .map_or_else(|error| error.to_string(), |files| format!("{files:?}")),
+                Err(error) => error.to_string(),
+            };
+            assert!(outcome.contains(expected), "{line}: {outcome}");
+        }
+    }
 }

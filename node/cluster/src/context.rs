@@ -60,6 +60,11 @@ impl NodeContext {
         &self.parts.metrics
     }
 
+    /// The metrics, for a part that keeps them without the context.
+    pub fn shared_metrics(&self) -> Arc<Metrics> {
+        Arc::clone(&self.parts.metrics)
+    }
+
     /// Milliseconds since the node started. Monotonic.
     pub fn now_ms(&self) -> u64 {
         self.started.elapsed().as_millis() as u64

@@ -16,6 +16,8 @@ pub const NO_COPIES: &str = "nocopy";
 pub const HEADROOM: &str = "head";
 /// Its `node.zone`, by [`zone_fact`].
 pub const ZONE: &str = "zone";
+/// Its `node.region`, by [`zone_fact`].
+pub const REGION: &str = "region";
 /// The modules that it has compiled, by [`modules_fact`].
 pub const MODULES: &str = "mods";
 
@@ -90,11 +92,16 @@ pub fn has_room_for_copies(member: &Member) -> bool {
     !member.facts.contains_key(refusal)
 }
 
-/// A zone as nodes compare it: letter case and the space around it do not matter.
+/// A zone or a region as nodes compare it: letter case and the space around it do not matter.
 pub fn zone_fact(configured: Option<&str>) -> Option<String> {
     configured
         .map(|zone| zone.trim().to_lowercase())
         .filter(|zone| !zone.is_empty())
+}
+
+/// The region that a member states.
+pub fn region_of(member: &Member) -> Option<&str> {
+    member.facts.get(REGION).map(String::as_str)
 }
 
 pub fn modules_fact(mut digests: Vec<Digest>) -> String {

@@ -4,6 +4,7 @@
 //! All answers come from the mesh's current view of the members. Nothing here sends a request to another node;
 //! [`Peers`](super::peers::Peers) does that.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -13,6 +14,7 @@ use rookery_gossip::{Member, MemberState, NodeId, Peer};
 use rookery_protocol::{NodeLife, NodeName};
 
 use super::draining::Draining;
+use super::facts::{region_of, zone_fact};
 use super::roll::{Roll, Standing};
 use crate::context::NodeContext;
 
@@ -23,6 +25,7 @@ const TRUSTED_POLL: Duration = Duration::from_millis(50);
 pub struct LocalMember {
     pub(super) context: Arc<NodeContext>,
     joined: AtomicBool,
+    region: Option<String>,
     draining: Draining,
     pub(super) roll: Roll,
     /// The step of its start that keeps the node from being ready, as `/readyz` reports it.
@@ -34,6 +37,7 @@ impl LocalMember {
         Self {
             roll: Roll::new(&context.config().timing()),
             preparing: Mutex::default(),
+            region: zone_fact(context.config().node.region.as_deref()),
             context,
             joined: AtomicBool::new(false),
             draining: Draining::default(),
@@ -59,16 +63,47 @@ impl LocalMember {
         &self.draining
     }
 
-    /// The URLs of all nodes that accept clients, this node's first.
+    /// The URLs of all nodes that accept clients: this node's first, then those of its region.
     pub fn urls(&self) -> Vec<String> {
         let members = self.context.cluster().members().borrow().clone();
         let local = self.context.local();
         let url = |member: &Member| member.facts.get("ep").cloned();
         let here = node_id(&local.name).and_then(|node| members.get(&node).and_then(url));
-        let others = members
+        let mut others: Vec<&Member> = members
             .ready()
-            .filter(|member| member.peer.node.as_str() != local.name.as_str());
-        here.into_iter().chain(others.filter_map(url)).collect()
+            .filter(|member| member.peer.node.as_str() != local.name.as_str())
+            .collect();
+        others.sort_by_key(|member| region_of(member) != self.region());
+        here.into_iter().chain(others.into_iter().filter_map(url)).collect()
+    }
+
+    /// This node's region.
+    pub fn region(&self) -> Option<&str> {
+        self.region.as_deref()
+    }
+
+    /// The region of a member.
+    pub fn region_of(&self, name: &NodeName) -> Option<String> {
+        self.find(name).as_ref().and_then(region_of).map(str::to_owned)
+    }
+
+    /// The regions that have a ready node, each with the URLs of those nodes.
+    pub fn regions(&self) -> BTreeMap<String, Vec<String>> {
+        let members = self.context.cluster().members().borrow().clone();
+        let mut regions: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for member in members.ready() {
+            if let Some(region) = region_of(member) {
+                let urls = regions.entry(region.to_owned()).or_default();
+                urls.extend(member.facts.get("ep").cloned());
+            }
+        }
+        regions
+    }
+
+    /// Whether any member is in this region, in whichever state it is.
+    pub fn has_region(&self, region: &str) -> bool {
+        let members = self.context.cluster().members().borrow().clone();
+        members.iter().any(|member| region_of(member) == Some(region))
     }
 
     /// The URLs of the other nodes that accept clients.

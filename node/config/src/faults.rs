@@ -35,9 +35,22 @@ pub enum Problem {
 pub struct Faults {
     faults: Vec<Fault>,
     warnings: Vec<Fault>,
+    /// The paths of all keys, of which the nearest is suggested for an unknown one.
+    known_keys: Vec<String>,
 }
 
 impl Faults {
+    pub(super) fn among(known_keys: Vec<String>) -> Self {
+        Self {
+            known_keys,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn known_keys(&self) -> &[String] {
+        &self.known_keys
+    }
+
     pub fn is_empty(&self) -> bool {
         self.faults.is_empty()
     }
@@ -71,12 +84,12 @@ impl Faults {
         self.value(&Source::Rule, key, problem);
     }
 
-    pub(super) fn unknown(&mut self, source: &Source, key: &str, known: &[String]) {
+    pub(super) fn unknown(&mut self, source: &Source, key: &str) {
         self.faults.push(Fault {
             source: source.clone(),
             key: key.into(),
             problem: Problem::UnknownKey {
-                nearest: nearest(key, known),
+                nearest: nearest(key, &self.known_keys),
             },
         });
     }

@@ -5,6 +5,8 @@
 
 mod faults;
 mod key_source;
+mod outside;
+mod providers;
 mod raw;
 mod reachable;
 mod reference;
@@ -13,6 +15,7 @@ mod secrets;
 mod sections;
 mod setting;
 pub mod signature;
+mod social;
 mod tables;
 pub mod text;
 mod timing;
@@ -31,14 +34,20 @@ use rookery_protocol::NodeName;
 
 pub use faults::{Fault, Faults, Problem, Source};
 pub use key_source::KeySource;
+pub use outside::{
+    Endpoint, EndpointEvent, EndpointsSection, Headers, Hook, HookCheck, HooksSection, JobsSection, NODE_HEADERS,
+    signing_key,
+};
+pub use providers::{Provider, ProviderKind, ProvidersSection, SteamRefusal};
 pub use rules::{CONTENT_BYTES_MAX, MODULE_BYTES_MAX, SECRET_BYTES_MIN};
 pub use sections::{
-    AdvertiseSection, AuthSection, ClusterSection, Config, DrainSection, LimitsSection, ListenSection, MatchesSection,
-    ModulesSection, NodeSection, OpsSection, Profile, QueuesSection, Registration, Service, StoreSection,
-    TelemetrySection, Timers, TlsSection, WorldsSection,
+    AdvertiseSection, AuthSection, BackendSection, ClusterSection, Config, DrainSection, LimitsSection, ListenSection,
+    MatchesSection, ModulesSection, NodeSection, OpsSection, Profile, QueuesSection, Registration, Service,
+    StoreSection, TelemetrySection, Timers, TlsSection, WorldsSection,
 };
 pub use setting::KeyDoc;
-pub use tables::{Create, Module, Queue, Skill, World, Zone};
+pub use social::{GroupChanges, SocialSection};
+pub use tables::{Create, Module, Queue, Rtt, Skill, World, Zone};
 pub use timing::{LeaseTimes, Timing};
 pub use units::{Rate, Secret, Size, parse_duration, print_duration};
 pub use urls::{mask, parse_store_url};
@@ -75,7 +84,7 @@ impl Config {
 
     /// Like [`Config::load`], but also returns warnings: settings with which a node can start, but which are probably mistakes.
     pub fn load_with_warnings(sources: Sources) -> Result<(Self, Vec<Fault>), Faults> {
-        let mut faults = Faults::default();
+        let mut faults = Faults::among(known_keys());
         let mut raw = match &sources.file {
             Some(path) => Raw::from_file(path, &mut faults),
             None => Raw::empty(),
@@ -87,7 +96,11 @@ impl Config {
         let mut config = Self::read(raw, "", &mut faults).unwrap_or_default();
         rules::normalize(&mut config);
         rules::read_secret_files(&mut config, &mut faults);
+        outside::read_files(&mut config, &mut faults);
+        providers::complete(&mut config, &mut faults);
         rules::check(&config, &mut faults);
+        outside::check(&config, &mut faults);
+        providers::check(&config, &mut faults);
         if faults.is_empty() {
             Ok((config, faults.warnings().to_vec()))
         } else {
@@ -98,7 +111,7 @@ impl Config {
     /// Parses the text of a configuration file without checking rules. Files that it names are not read.
     #[doc(hidden)]
     pub fn of_text(text: &str) -> Result<Self, Faults> {
-        let mut faults = Faults::default();
+        let mut faults = Faults::among(known_keys());
         let raw = Raw::from_text(text, &Source::File(None), &mut faults);
         let config = Self::read(raw, "", &mut faults).unwrap_or_default();
         if faults.is_empty() { Ok(config) } else { Err(faults) }
@@ -131,6 +144,12 @@ impl Config {
     pub fn node_name(&self) -> NodeName {
         let configured = self.node.name.clone().or_else(host_name);
         configured.unwrap_or_else(|| "node".parse().expect("four letters are a node name"))
+    }
+
+    /// The namespace in which a module keeps its values, counters and leaderboards.
+    pub fn namespace<'a>(&'a self, module: &'a str) -> &'a str {
+        let rules = self.modules.by_name.get(module);
+        rules.and_then(|rules| rules.namespace.as_deref()).unwrap_or(module)
     }
 
     /// The files of `cluster.ca`, `cluster.cert` and `cluster.key`, if all are set.

@@ -84,7 +84,7 @@ impl Raw {
         variables: impl IntoIterator<Item = (OsString, OsString)>,
         faults: &mut Faults,
     ) {
-        let known = super::known_keys();
+        let known = faults.known_keys().to_vec();
         for (name, value) in variables {
             let Some(name) = name.to_str() else { continue };
             let Some(key) = variables::key_of(name) else {

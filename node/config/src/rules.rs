@@ -70,7 +70,7 @@ fn warn_of_whitespace(key: &str, secret: &Secret, faults: &mut Faults) {
     }
 }
 
-fn read_secret_file(key: &str, secret: &mut Option<Secret>, file: &Option<PathBuf>, faults: &mut Faults) {
+pub(super) fn read_secret_file(key: &str, secret: &mut Option<Secret>, file: &Option<PathBuf>, faults: &mut Faults) {
     let Some(path) = file else { return };
     let file_key = format!("{key}_file");
     if secret.is_some() {
@@ -96,6 +96,7 @@ pub(super) fn check(config: &Config, faults: &mut Faults) {
     check_page_dir(config, faults);
     check_limits(config, faults);
     check_module_keys(config, faults);
+    check_backend(config, faults);
     if config.queues.reserve.is_zero() {
         faults.rule("queues.reserve", "must be longer than 0");
     }
@@ -163,6 +164,11 @@ fn check_cluster(config: &Config, faults: &mut Faults) {
         && (zone.len() > 128 || zone.trim().chars().any(char::is_control))
     {
         faults.rule("node.zone", "a zone is one line of at most 128 bytes");
+    }
+    if let Some(region) = &config.node.region
+        && (region.len() > 64 || region.trim().chars().any(char::is_control))
+    {
+        faults.rule("node.region", "a region is one line of at most 64 bytes");
     }
     let name = &cluster.name;
     if name.is_empty() || name.len() > 64 || !name.chars().all(|c| c.is_ascii_graphic()) {
@@ -326,6 +332,11 @@ fn check_files(config: &Config, faults: &mut Faults) {
     if !(Duration::from_secs(2)..=WAIT_MAX).contains(&config.auth.reauthenticate_after) {
         faults.rule("auth.reauthenticate_after", "must be 2s to 30d");
     }
+    // A resume token is valid for a day.
+    let guests_for = Duration::from_secs(2 * 86_400)..=Duration::from_secs(36_500 * 86_400);
+    if (config.auth.guests_expire_after).is_some_and(|after| !guests_for.contains(&after)) {
+        faults.rule("auth.guests_expire_after", "must be 2d to 36500d");
+    }
     for (key, _) in only_external.iter().filter(|(_, is_set)| *is_set && !is_external) {
         faults.rule(key, "has an effect only when `auth.registration` is `external`");
     }
@@ -395,6 +406,7 @@ fn check_limits(config: &Config, faults: &mut Faults) {
         ("limits.channels_per_session", limits.channels_per_session),
         ("limits.created_per_player", limits.created_per_player),
         ("chat.keep_lines", config.chat.keep_lines),
+        ("social.notifications", config.social.notifications),
         ("limits.storage_values", limits.storage_values),
         ("limits.modules", limits.modules),
         ("limits.module_versions", limits.module_versions),
@@ -459,7 +471,9 @@ fn check_limits(config: &Config, faults: &mut Faults) {
         ("matches.empty_after", config.matches.empty_after),
         ("matches.store_every", config.matches.store_every),
         ("matches.records_for", config.matches.records_for),
+        ("ops.audit_for", config.ops.audit_for),
         ("chat.keep", config.chat.keep),
+        ("social.notifications_for", config.social.notifications_for),
     ];
     for (key, _) in durations.iter().filter(|(_, duration)| duration.as_millis() == 0) {
         faults.rule(key, "must be at least 1ms");
@@ -473,6 +487,29 @@ fn check_module_keys(config: &Config, faults: &mut Faults) {
         if keys[..place].contains(key) {
             faults.rule("modules.keys", format!("`{key}` stands there twice"));
         }
+    }
+}
+
+fn check_backend(config: &Config, faults: &mut Faults) {
+    let allowed = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, b'-' | b'_');
+    let mut check_name = |key: &str, name: Option<&String>| {
+        if let Some(name) = name.filter(|name| !(1..=64).contains(&name.len()) || !name.bytes().all(allowed)) {
+            faults.rule(
+                key,
+                format!("{name:?} must be 1 to 64 of a-z, 0-9, '-' and '_', as a module's name is"),
+            );
+        }
+    };
+    check_name("backend.gates", config.backend.gates.as_ref());
+    for (name, module) in &config.modules.by_name {
+        check_name(&format!("modules.{name}.namespace"), module.namespace.as_ref());
+    }
+    // A commit is repeated for as long as an outage lasts, and the lease of a pair of nodes is a quarter of an hour.
+    if config.backend.keys_for < std::time::Duration::from_secs(3_600) {
+        faults.rule(
+            "backend.keys_for",
+            "must be at least 1h: a commit whose key is forgotten counts again",
+        );
     }
 }
 
@@ -499,13 +536,13 @@ fn check_queue(at: &str, queue: &Queue, faults: &mut Faults) {
     }
     let skill = &queue.skill;
     let has_rule = skill.window.is_some() || skill.widen.is_some() || skill.every.is_some();
-    if skill.property.is_none() && has_rule {
+    if skill.holder().is_none() && has_rule {
         faults.rule(
             &format!("{at}.skill.property"),
-            "needed: the property that holds the number",
+            "needed: the property that holds the number, or `board` in its place",
         );
     }
-    if skill.property.is_some() && skill.window.is_none() {
+    if skill.holder().is_some() && skill.window.is_none() {
         faults.rule(
             &format!("{at}.skill.window"),
             "needed: how far apart two players may be at first",
@@ -524,6 +561,12 @@ fn check_queue(at: &str, queue: &Queue, faults: &mut Faults) {
     }
     if skill.every.is_some_and(|every| every.as_millis() == 0) {
         faults.rule(&format!("{at}.skill.every"), "must be at least 1ms");
+    }
+    if skill.board.as_ref().is_some_and(|board| board.trim().is_empty()) {
+        faults.rule(&format!("{at}.skill.board"), "must be the name of a leaderboard");
+    }
+    if queue.rtt.every.as_millis() == 0 {
+        faults.rule(&format!("{at}.rtt.every"), "must be at least 1ms");
     }
     if queue.max_waiting == 0 {
         faults.rule(&format!("{at}.max_waiting"), "must be at least 1");

@@ -10,7 +10,10 @@ use std::time::Duration;
 use ipnet::IpNet;
 use rookery_protocol::NodeName;
 
+use super::outside::{EndpointsSection, HooksSection, JobsSection};
+use super::providers::ProvidersSection;
 use super::setting::{section, words};
+use super::social::SocialSection;
 use super::tables::{Module, Queue, World};
 use super::units::{Rate, Secret, Size};
 use crate::signature::PublicKey;
@@ -26,13 +29,19 @@ section! {
         tls: TlsSection = TlsSection::default(),
         ops: OpsSection = OpsSection::default(),
         auth: AuthSection = AuthSection::default(),
+        providers: ProvidersSection = ProvidersSection::default(),
         limits: LimitsSection = LimitsSection::default(),
         matches: MatchesSection = MatchesSection::default(),
         modules: ModulesSection = ModulesSection::default(),
+        backend: BackendSection = BackendSection::default(),
         queues: QueuesSection = QueuesSection::default(),
         worlds: WorldsSection = WorldsSection::default(),
         content: ContentSection = ContentSection::default(),
         chat: ChatSection = ChatSection::default(),
+        jobs: JobsSection = JobsSection::default(),
+        endpoints: EndpointsSection = EndpointsSection::default(),
+        hooks: HooksSection = HooksSection::default(),
+        social: SocialSection = SocialSection::default(),
         drain: DrainSection = DrainSection::default(),
         telemetry: TelemetrySection = TelemetrySection::default(),
     }
@@ -49,6 +58,9 @@ section! {
         /// The availability zone, rack or host of this node, as free text. A match's backup is in another one than its owner wherever that is
         /// possible. Set it where several nodes can fail together.
         zone: Option<String> = None,
+        /// The region of this node, as free text, such as `eu`. Matches are placed in the region of their players, and stay there with
+        /// their backups. Set it on all nodes of a cluster whose nodes are far apart.
+        region: Option<String> = None,
         /// Whether the client listener serves the demo page, and the picture of the cluster that it draws. `rookery demo` sets
         /// it; leave it off where strangers reach the listener.
         demo_page: bool = false,
@@ -121,6 +133,9 @@ section! {
         /// Whether matches, backups and sessions even out between the nodes by themselves. Turn it off where nodes differ much in size, or
         /// where you place matches by hand; `rookery rebalance` still works. One node with `false` turns it off for the cluster.
         rebalance: bool = true,
+        /// Whether clients that can reach each node move their socket to the node that owns their match, which saves a hop. Turn it off, on
+        /// all nodes, where players must stay on the node that they connected to.
+        direct: bool = true,
     }
 }
 
@@ -155,8 +170,8 @@ section! {
         /// The name of the cookie by which a load balancer can send a browser back to the node it was on; its value is the node's name.
         /// `off` sets none. Nothing depends on it: any node serves any player.
         affinity_cookie: String = "rookery_node".into(),
-        /// With more than some 200 active players for each processor, their inputs are read together after a pause of this length. That
-        /// saves processor time, and delays an input by about the pause. `0ms` reads each at once.
+        /// The longest pause after which inputs are read together, which saves processor time and delays an input by about the pause. A
+        /// node pauses only while its processors are full, and only as long as it needs to. `0ms` always reads each input at once.
         gather: Duration = Duration::from_millis(4),
         /// The load balancers and other proxies in front of the client listener, as addresses or networks such as `10.0.0.0/8`. Where
         /// their clients are is taken from `X-Forwarded-For`; without this all players behind a proxy share one `limits.accounts`. Name
@@ -206,10 +221,12 @@ section! {
 section! {
     /// The operators' listener.
     OpsSection {
-        /// The bearer token that operators present. Without it the listener must be on loopback.
+        /// The bearer token that has all rights, and makes named tokens with fewer. Without it the listener must be on loopback.
         token: Option<Secret> = None,
         /// A file that holds the token.
         token_file: Option<PathBuf> = None,
+        /// How long the entries of the audit log are kept. Give all nodes the same value: the shortest one counts.
+        audit_for: Duration = Duration::from_secs(365 * 86_400),
         /// Whether operators may break things on purpose (`POST /v1/faults/cut-data-links`), to see them heal. For tests and game
         /// days.
         faults: bool = false,
@@ -232,6 +249,9 @@ section! {
         /// How long a player may play and resume after last showing a valid token of the other issuer. Then the connection is closed, and
         /// the client needs a valid token again; it keeps its seats. Lower it to lock out sooner those whom the issuer refuses. For `external`.
         reauthenticate_after: Duration = Duration::from_secs(86_400),
+        /// Erases guests who have had no session for this long, with all their data; at least `2d`. Players with a password or a provider
+        /// never expire. Set it on all nodes where many try the game once. Without it guests stay.
+        guests_expire_after: Option<Duration> = None,
     }
 }
 
@@ -333,6 +353,20 @@ section! {
         /// the operators' token is less trusted than your build machine; two keys while one replaces the other.
         keys: Vec<PublicKey> = Vec::new(),
         .. by_name: Module,
+    }
+}
+
+section! {
+    /// Commits and functions.
+    BackendSection {
+        /// How long the key of a commit, a job or a hook's message is remembered. After that it would count again. Raise it if receipts
+        /// can come back later.
+        keys_for: Duration = Duration::from_secs(90 * 86_400),
+        /// How long a line of the ledger is kept. Counters stay.
+        ledger_for: Duration = Duration::from_secs(400 * 86_400),
+        /// The module whose gates judge sign-ins, names and lines of chat. While it is not published, all these are refused. The gate of
+        /// tickets is that of each queue's module, and needs no key.
+        gates: Option<String> = None,
     }
 }
 

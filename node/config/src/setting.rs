@@ -200,7 +200,7 @@ pub(super) fn unknown_leaves(raw: &Raw, at: &str, faults: &mut Faults) {
                 unknown_leaves(raw, &child(at, key), faults);
             }
         }
-        Node::Table(_) | Node::Toml(_) | Node::Text(_) => faults.unknown(&raw.source, at, &super::known_keys()),
+        Node::Table(_) | Node::Toml(_) | Node::Text(_) => faults.unknown(&raw.source, at),
     }
 }
 

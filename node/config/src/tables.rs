@@ -12,6 +12,9 @@ section! {
     Module {
         /// Who may create matches of the module: `clients` (anybody), or `server` (queues, worlds and operators only).
         create: Create = Create::Clients,
+        /// Where the module keeps its values, counters, leaderboards and the keys of its commits; its own name when it is not set. Give
+        /// modules the same one if a shop shall spend what a duel awards. What was stored under another stays there.
+        namespace: Option<String> = None,
     }
 }
 
@@ -38,6 +41,8 @@ section! {
         match_on: Vec<String> = Vec::new(),
         /// Forms matches of players of like skill.
         skill: Skill = Skill::default(),
+        /// Forms matches of players who are near the same region.
+        rtt: Rtt = Rtt::default(),
         /// How long a match of fewer than `max_players` waits for more. Raise it where full matches matter more than short waits.
         fill_for: Duration = Duration::from_secs(5),
         /// Tickets that may wait; further ones are refused with `queue.full`.
@@ -50,14 +55,36 @@ section! {
 section! {
     /// How far apart players of one match may be.
     Skill {
-        /// The property that holds the number. Without it skill does not count.
+        /// The property that holds the number. Without it and without `board`, skill does not count.
         property: Option<String> = None,
+        /// A leaderboard of the queue's module. The player's score there replaces what the client states for `property`, which then is
+        /// the board's name unless it is set.
+        board: Option<String> = None,
         /// How far apart two players may be at first.
         window: Option<f64> = None,
         /// By how much the window grows.
         widen: Option<f64> = None,
         /// How often it grows.
         every: Option<Duration> = None,
+    }
+}
+
+impl Skill {
+    /// The name of the property that holds the skill; none if skill does not count.
+    pub fn holder(&self) -> Option<&str> {
+        self.property.as_deref().or(self.board.as_deref())
+    }
+}
+
+section! {
+    /// How far from a match's region its players may be.
+    Rtt {
+        /// The longest round trip to a region in which a player plays at once. Their nearest region counts in any case.
+        limit: Duration = Duration::from_millis(50),
+        /// By how much the limit grows while a ticket waits. 0 keeps players in their near regions for good.
+        widen: Duration = Duration::from_millis(25),
+        /// How often it grows.
+        every: Duration = Duration::from_secs(1),
     }
 }
 
@@ -125,7 +152,7 @@ impl Setting for Zone {
             match key.as_str() {
                 "module" => module = Some(String::read(raw, &path, faults)?),
                 "params" => params = json(raw),
-                _ => faults.unknown(&raw.source, &path, &super::known_keys()),
+                _ => faults.unknown(&raw.source, &path),
             }
         }
         if module.is_none() {

@@ -281,6 +281,10 @@ fn rules_over_several_keys_name_the_key_to_change() {
             "[auth]\nreauthenticate_after = \"1h\"",
             "auth.reauthenticate_after: has an effect only when",
         ),
+        (
+            "[auth]\nguests_expire_after = \"6m\"",
+            "auth.guests_expire_after: must be 2d",
+        ),
         ("[limits]\nmodule = \"1GiB\"", "limits.module: must be at most 256 MiB"),
         (
             "[limits]\nmodule_versions = 0",
@@ -295,6 +299,15 @@ fn rules_over_several_keys_name_the_key_to_change() {
             "[queues.duel]\nmodule = \"duel\"\nteams = 3",
             "queues.duel.teams: 2 players do not split evenly into 3 teams",
         ),
+        (
+            "[queues.duel]\nmodule = \"duel\"\nskill = { board = \"rating\" }",
+            "queues.duel.skill.window: needed",
+        ),
+        (
+            "[queues.duel]\nmodule = \"duel\"\nrtt = { every = \"0s\" }",
+            "queues.duel.rtt.every: must be at least 1ms",
+        ),
+        ("[node]\nregion = \"eu\\nus\"", "node.region: a region is one line"),
         (
             "[queues.duel]\nmodule = \"duel\"\nskill = { property = \"elo\" }",
             "queues.duel.skill.window: needed",

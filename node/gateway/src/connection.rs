@@ -1,7 +1,7 @@
-//! The task of one socket. It reads frames for the `intake`, writes the frames of its outbox, and sends heartbeats. On a
-//! socket without TLS it sleeps through ordinary messages: `direct_read` reads them, and `writers` write the answers.
+//! The task of one socket. It reads frames for the `intake`, writes the frames of its outbox, and sends heartbeats. It
+//! sleeps through ordinary messages: `direct_read` reads them, and `writers` write the answers.
 //!
-//! In one turn it reads all frames that have arrived, up to a limit, then writes all that wait and flushes once: on a
+//! In one turn it reads all frames that have arrived, up to a limit, then writes all that wait: on a
 //! busy socket one write call carries many frames. While too much waits for a client that does not read, nothing is
 //! read from it either. An idle socket keeps small buffers and one timer, and nothing of HTTP.
 
@@ -14,20 +14,19 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{Sink, SinkExt, Stream};
 use rookery_protocol::client::SessionOpen;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::error::Error as SocketError;
-use tokio_tungstenite::tungstenite::protocol::frame::coding::OpCode;
-use tokio_tungstenite::tungstenite::protocol::frame::{CloseFrame, Frame};
+use tokio_tungstenite::tungstenite::protocol::frame::CloseFrame;
 use tokio_tungstenite::tungstenite::protocol::{Message, Role, WebSocketConfig};
 
 use super::direct_read::SharedIntake;
 use super::host::{SessionHandle, SessionHost, SocketInfo};
 use super::intake::{Ending, FRAMES_PER_TURN, Intake, Turn};
-use super::outbox::{Close, Next, Written};
-use super::plain_socket::SharedSocket;
+use super::outbox::{Close, Written};
 use super::settings::Settings;
+use super::shared_socket::LibrarySocket;
 
 /// Small enough for 100,000 idle sockets. A burst of frames is still read by half dozens, and a large frame has room as a whole once its
 /// header is there.
@@ -37,10 +36,7 @@ const WRITE_BUFFER_BYTES: usize = 4 * 1024;
 const CLOSE_WITHIN: Duration = Duration::from_secs(2);
 
 /// Makes a WebSocket of an upgraded stream. `read` has the bytes that arrived after the upgrade request.
-pub(super) async fn socket<IO>(io: IO, read: &Bytes, settings: &Settings) -> WebSocketStream<IO>
-where
-    IO: AsyncRead + AsyncWrite + Unpin,
-{
+pub(super) async fn socket(io: LibrarySocket, read: &Bytes, settings: &Settings) -> WebSocketStream<LibrarySocket> {
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BUFFER_BYTES)
         .write_buffer_size(WRITE_BUFFER_BYTES)
@@ -49,26 +45,20 @@ where
     WebSocketStream::from_partially_read(io, read.to_vec(), Role::Server, Some(config)).await
 }
 
-/// Serves one socket until it ends. `writer`: the stream, if it is shared.
+/// Serves one socket until it ends.
 ///
 /// No `async fn`, whose future would keep room for the arguments beside the connection.
-pub(super) fn run<IO, H>(
-    socket: WebSocketStream<IO>,
-    writer: Option<Arc<SharedSocket>>,
+pub(super) fn run<H: SessionHost>(
+    socket: WebSocketStream<LibrarySocket>,
     host: Arc<H>,
     settings: Arc<Settings>,
     info: SocketInfo,
-) -> impl Future<Output = ()>
-where
-    IO: AsyncRead + AsyncWrite + Unpin,
-    H: SessionHost,
-{
+) -> impl Future<Output = ()> {
     let intake = Intake::new(host, Arc::clone(&settings), info.clone());
     let mut connection = Connection {
-        socket,
         wake_at: intake.received_at + settings.open_within,
-        intake: SharedIntake::new(intake, writer.clone()),
-        writer,
+        intake: SharedIntake::new(intake, Arc::clone(&socket.get_ref().shared)),
+        socket,
         settings,
         info,
         session: None,
@@ -83,19 +73,18 @@ where
         } = connection;
         info.outbox.disconnect();
         drop(session);
-        if let Ending::Close(close) = ending {
-            // A client that does not take the close frame in time only sees the connection end.
-            let _ = timeout(CLOSE_WITHIN, Box::pin(close_socket(socket, close))).await;
-        }
+        // A client that does not take the last bytes in time only sees the connection end.
+        let _ = timeout(CLOSE_WITHIN, Box::pin(close_socket(socket, ending))).await;
     }
 }
 
 /// Sends the close frame, then reads and discards until the client hangs up. Closing a socket that has unread bytes
 /// would reset the connection, and the client would lose the frame with the reason.
-async fn close_socket<IO>(mut socket: WebSocketStream<IO>, close: Close) -> Result<(), SocketError>
-where
-    IO: AsyncRead + AsyncWrite + Unpin,
-{
+async fn close_socket(mut socket: WebSocketStream<LibrarySocket>, ending: Ending) -> Result<(), SocketError> {
+    let Ending::Close(close) = ending else {
+        // The answer to the client's own close frame may wait for room, and TLS has a last record.
+        return Ok(socket.get_mut().shutdown().await?);
+    };
     socket
         .send(Message::Close(Some(CloseFrame {
             code: close.code.into(),
@@ -109,10 +98,9 @@ where
     Ok(())
 }
 
-struct Connection<IO, H: SessionHost> {
-    socket: WebSocketStream<IO>,
-    /// With it messages are written past the WebSocket library, by this task or a writer.
-    writer: Option<Arc<SharedSocket>>,
+struct Connection<H: SessionHost> {
+    /// For reading and for control frames. Messages are written past it, by this task or a writer.
+    socket: WebSocketStream<LibrarySocket>,
     intake: Arc<SharedIntake<H>>,
     settings: Arc<Settings>,
     info: SocketInfo,
@@ -121,7 +109,7 @@ struct Connection<IO, H: SessionHost> {
     opened: Option<Bytes>,
     /// When the timer is due: at the deadline for `session.open`, later at the next heartbeat.
     wake_at: Instant,
-    /// Something was written and not flushed yet.
+    /// A ping waits in the library.
     unflushed: bool,
     /// The socket accepted no more bytes in the last turn. The task is woken when it does.
     blocked: bool,
@@ -141,11 +129,7 @@ impl<H: SessionHost> Drop for SessionGuard<H> {
     }
 }
 
-impl<IO, H> Connection<IO, H>
-where
-    IO: AsyncRead + AsyncWrite + Unpin,
-    H: SessionHost,
-{
+impl<H: SessionHost> Connection<H> {
     async fn serve(&mut self) -> Ending {
         let mut timer = pin!(sleep_until(self.wake_at));
         loop {
@@ -209,7 +193,7 @@ where
             // Nothing was read, so nothing would wake the task for what has arrived.
             (Turn::Idle, None) if is_congested && !self.blocked => Turn::Yield,
             (Turn::Idle, None) => {
-                let is_between_messages = self.writer.as_ref().is_some_and(|socket| socket.is_between_messages());
+                let is_between_messages = self.socket.get_ref().shared.is_between_messages();
                 intake.is_read_directly = is_between_messages && !is_congested && intake.session.is_some();
                 Turn::Idle
             }
@@ -267,67 +251,17 @@ where
         turn
     }
 
-    /// Writes frames from the outbox until it is empty or the socket is full, and flushes once.
+    /// Writes frames from the outbox until it is empty or the socket is full.
     fn write(&mut self, cx: &mut Context<'_>) -> Option<Ending> {
-        if let Some(writer) = &self.writer {
-            let writer = Arc::clone(writer);
-            return self.write_directly(cx, &writer);
-        }
-        let mut written: u64 = 0;
-        let ending = loop {
-            match Pin::new(&mut self.socket).poll_ready(cx) {
-                Poll::Ready(Ok(())) => {}
-                Poll::Ready(Err(_)) => break Some(Ending::Gone),
-                Poll::Pending => {
-                    self.blocked = true;
-                    break self.poll_close(cx);
-                }
-            }
-            self.blocked = false;
-            let frame = match self.opened.take() {
-                Some(opened) => opened,
-                None => match self.info.outbox.poll_next(cx) {
-                    Poll::Ready(Next::Frame(frame)) => frame,
-                    Poll::Ready(Next::Close(close)) => break Some(Ending::Close(close)),
-                    Poll::Pending => break None,
-                },
-            };
-            // As a raw frame: a text message would be checked for valid UTF-8 again for every receiver of a broadcast.
-            let kind = super::framing::kind_of(self.info.encoding, &frame);
-            let message = Message::Frame(Frame::message(frame, OpCode::Data(kind), true));
-            if Pin::new(&mut self.socket).start_send(message).is_err() {
-                break Some(Ending::Gone);
-            }
-            self.unflushed = true;
-            written += 1;
-        };
-        if written > 0 {
-            self.settings.counters.messages_out.inc_by(written);
-        }
-        if ending.is_some() || !self.unflushed {
-            return ending;
-        }
-        match Pin::new(&mut self.socket).poll_flush(cx) {
-            Poll::Ready(Ok(())) => {
-                self.unflushed = false;
-                None
-            }
-            Poll::Ready(Err(_)) => Some(Ending::Gone),
-            Poll::Pending => None,
-        }
-    }
-
-    /// The same through the shared write half.
-    fn write_directly(&mut self, cx: &mut Context<'_>, writer: &SharedSocket) -> Option<Ending> {
         if let Some(opened) = self.opened.take() {
             self.info.outbox.push_first(opened);
         }
         loop {
-            // The heartbeat's ping, or the rest of a pong.
-            if self.unflushed || writer.is_control_cut() {
+            // The heartbeat's ping.
+            if self.unflushed {
                 match Pin::new(&mut self.socket).poll_flush(cx) {
-                    Poll::Ready(Ok(())) if !writer.is_control_cut() => self.unflushed = false,
-                    Poll::Ready(_) => return Some(Ending::Gone),
+                    Poll::Ready(Ok(())) => self.unflushed = false,
+                    Poll::Ready(Err(_)) => return Some(Ending::Gone),
                     Poll::Pending => {
                         self.blocked = true;
                         return self.poll_close(cx);
@@ -343,7 +277,7 @@ where
                 Ok(Written::Full) => {}
                 Err(_) => return Some(Ending::Gone),
             }
-            match writer.poll_finish(cx) {
+            match self.socket.get_ref().shared.poll_finish(cx) {
                 Poll::Ready(Ok(())) => {}
                 Poll::Ready(Err(_)) => return Some(Ending::Gone),
                 Poll::Pending => {

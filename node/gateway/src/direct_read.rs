@@ -17,24 +17,22 @@ use super::framing::whole_message;
 use super::host::SessionHost;
 use super::intake::{FRAMES_PER_TURN, Intake};
 use super::outbox::Close;
-use super::plain_socket::SharedSocket;
 use super::poller::DirectReader;
+use super::shared_socket::SharedSocket;
+use super::stream::Received;
 
 /// An intake. Whoever reads its socket holds the lock meanwhile, so requests keep their order.
 pub(super) struct SharedIntake<H: SessionHost> {
     intake: Mutex<Intake<H>>,
-    /// None with TLS.
-    socket: Option<Arc<SharedSocket>>,
+    socket: Arc<SharedSocket>,
 }
 
 impl<H: SessionHost> SharedIntake<H> {
-    pub(super) fn new(intake: Intake<H>, socket: Option<Arc<SharedSocket>>) -> Arc<Self> {
+    pub(super) fn new(intake: Intake<H>, socket: Arc<SharedSocket>) -> Arc<Self> {
         let intake = Mutex::new(intake);
         let shared = Arc::new(Self { intake, socket });
-        if let Some(socket) = &shared.socket {
-            let reader: Weak<Self> = Arc::downgrade(&shared);
-            socket.stream.registration.read_directly(reader);
-        }
+        let reader: Weak<Self> = Arc::downgrade(&shared);
+        shared.socket.stream.registration.read_directly(reader);
         shared
     }
 
@@ -43,19 +41,18 @@ impl<H: SessionHost> SharedIntake<H> {
     }
 
     /// Returns whether all that has arrived is handled.
-    fn read_all(&self, socket: &SharedSocket, now: Instant, buffer: &mut [u8]) -> bool {
+    fn read_all(&self, now: Instant, buffer: &mut [u8]) -> bool {
         let Some(mut intake) = self.intake.try_lock().filter(|intake| intake.is_read_directly) else {
             return false;
         };
         intake.is_read_directly = !intake.info.outbox.is_congested()
-            && match socket.stream.try_read(buffer) {
-                Ok(len) => {
+            && match self.socket.try_read(buffer) {
+                Ok(Received { len, has_all }) => {
                     let rest = take_requests(&mut intake, now, &buffer[..len]);
                     if !rest.is_empty() {
-                        socket.put_back(rest);
+                        self.socket.put_back(rest);
                     }
-                    // A read that leaves room has taken all. One of nothing is the end.
-                    rest.is_empty() && (1..buffer.len()).contains(&len)
+                    rest.is_empty() && has_all
                 }
                 // After any other error the task reads the end.
                 Err(error) => error.kind() == io::ErrorKind::WouldBlock,
@@ -66,22 +63,21 @@ impl<H: SessionHost> SharedIntake<H> {
 
 impl<H: SessionHost> DirectReader for SharedIntake<H> {
     fn read(&self, now: Instant, buffer: &mut [u8]) {
-        let Some(socket) = &self.socket else { return };
         // A panic ends this connection, as it would in its own task. The poller has thousands of others.
-        let has_all = catch_unwind(AssertUnwindSafe(|| self.read_all(socket, now, buffer))).unwrap_or_else(|_| {
+        let has_all = catch_unwind(AssertUnwindSafe(|| self.read_all(now, buffer))).unwrap_or_else(|_| {
             let mut intake = self.lock();
             intake.is_read_directly = false;
             intake.info.outbox.close(Close::INTERNAL);
             false
         });
         if !has_all {
-            socket.stream.registration.wake_reader();
+            self.socket.stream.registration.wake_reader();
         }
     }
 
     fn prefetch(&self) {
-        if let (Some(intake), Some(socket)) = (self.intake.try_lock(), &self.socket) {
-            Region::of(&**socket).prefetch();
+        if let Some(intake) = self.intake.try_lock() {
+            Region::of(&*self.socket).prefetch();
             Region::of(&*intake.info.outbox).prefetch();
             intake
                 .session

@@ -30,7 +30,8 @@ pub(super) fn whole_message(bytes: &[u8], encoding: Encoding, len_max: usize) ->
         *word = (u32::from_ne_bytes(*word) ^ u32::from_ne_bytes(mask)).to_ne_bytes();
     }
     last.iter_mut().zip(mask).for_each(|(byte, mask)| *byte ^= mask);
-    (header.opcode == OpCode::Data(kind_of(encoding, &message))).then(|| (message.into(), rest))
+    // Clients send no synced state, so the first byte says nothing about the kind.
+    (header.opcode == OpCode::Data(kind_of(encoding, &[]))).then(|| (message.into(), rest))
 }
 
 /// The kind of frame for a message: that of its encoding, but binary for synced state.
@@ -128,6 +129,9 @@ mod tests {
         assert_eq!(taken(&good, 5).unwrap(), "hello");
         assert_eq!(taken(&good, 4), None);
         assert_eq!(whole_message(&good, Encoding::MsgPack, 5), None);
+        let like_state = [rookery_state::wire::MARK];
+        assert!(taken(&frame(TEXT, true, &like_state), 5).is_some());
+        assert_eq!(taken(&frame(OpCode::Data(Data::Binary), true, &like_state), 5), None);
         assert!((0..good.len()).all(|len| taken(&good[..len], 5).is_none()));
         // The bits of the first byte are the last frame's, three reserved ones and the kind; the next is the mask's.
         for bit in 0..9 {

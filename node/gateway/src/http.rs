@@ -37,10 +37,10 @@ use super::handshake;
 use super::host::{SessionHost, SocketInfo};
 use super::idle::IdleTimer;
 use super::outbox::{Close, Outbox};
-use super::plain_socket::Transport;
 use super::poller::Pollers;
 use super::proxies::is_forwarded;
 use super::settings::Settings;
+use super::shared_socket::Transport;
 use super::stream::{ClientStream, limit_unsent};
 use super::writers::Writers;
 
@@ -80,7 +80,7 @@ pub async fn serve<H: SessionHost>(
             .into_iter()
             .chain([listener.local_addr()?.port()])
             .collect(),
-        pollers: Pollers::start(settings.gather, &settings.counters.gathered)?,
+        pollers: Pollers::start(settings.gather, &settings.counters)?,
         settings: Arc::new(settings),
         routes: TowerToHyperService::new(routes.fallback(not_found)),
         sockets,
@@ -269,15 +269,14 @@ impl<H: SessionHost> Server<H> {
             let Ok(Ok(upgraded)) = timeout(HEADER_WITHIN, upgrade).await else {
                 return;
             };
-            let (socket, writer) = {
+            let socket = {
                 let Ok(parts) = upgraded.downcast::<TokioIo<IO>>() else {
                     unreachable!("the stream comes back as what hyper was given")
                 };
                 // `read_buf` keeps hyper's whole buffer allocated, even if it is empty. It must not live as long as the
                 // socket.
-                let (io, writer) = parts.io.into_inner().into_socket(&parts.read_buf);
-                let socket = connection::socket(io, &parts.read_buf, &server.settings).await;
-                (socket, writer)
+                let io = parts.io.into_inner().into_socket(&parts.read_buf);
+                connection::socket(io, &parts.read_buf, &server.settings).await
             };
             let Server { host, settings, .. } = &*server;
             let outbox = Arc::new(Outbox::new(
@@ -286,10 +285,8 @@ impl<H: SessionHost> Server<H> {
                 settings.counters.slow_closed.clone(),
             ));
             let open_socket = server.sockets.add(&outbox);
-            if let Some(writer) = &writer {
-                let queue = server.writers.queue(open_socket.number);
-                outbox.write_directly(writer, queue, &settings.counters.messages_out);
-            }
+            let queue = server.writers.queue(open_socket.number);
+            outbox.write_directly(&socket.get_ref().shared, queue, &settings.counters.messages_out);
             if server.stop.is_cancelled() {
                 outbox.close(Close::GOING_AWAY);
             }
@@ -298,7 +295,7 @@ impl<H: SessionHost> Server<H> {
                 encoding: accepted.encoding,
                 outbox,
             };
-            connection::run(socket, writer, Arc::clone(host), Arc::clone(settings), info).await;
+            connection::run(socket, Arc::clone(host), Arc::clone(settings), info).await;
             drop((open_socket, client));
         });
         let mut response = Response::builder()

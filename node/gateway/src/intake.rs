@@ -209,7 +209,13 @@ impl<H: SessionHost> Intake<H> {
             | Request::Channel(_)
             | Request::Presence(_)
             | Request::Storage(_)
-            | Request::World(_)) => session.request(id, request),
+            | Request::World(_)
+            | Request::Function(_)
+            | Request::Counter(_)
+            | Request::Leaderboard(_)
+            | Request::Relation(_)
+            | Request::Notification(_)
+            | Request::Region(_)) => session.request(id, request),
         }
         Turn::Idle
     }
@@ -274,5 +280,7 @@ fn class_of(request: &Request) -> Class {
         Request::Channel(ChannelRequest::Send { .. }) => Class::Chat,
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) => Class::Control,
         Request::Presence(_) | Request::Storage(_) | Request::World(_) => Class::Control,
+        Request::Function(_) | Request::Counter(_) | Request::Leaderboard(_) => Class::Control,
+        Request::Relation(_) | Request::Notification(_) | Request::Region(_) => Class::Control,
     }
 }

@@ -1,5 +1,5 @@
 //! The queue of frames for one socket. Any thread may push, under a short lock. While the connection's task sleeps a
-//! writer (`writers`) writes the frames; for a socket with TLS the task does, and is woken once for many pushes.
+//! writer (`writers`) writes the frames.
 //!
 //! Frames leave in order, with one exception: a newer value of a published key replaces one that is still in the queue,
 //! and goes to the end. So a value never overtakes a frame that was pushed before it, and a slow client skips outdated
@@ -21,7 +21,7 @@ use rookery_protocol::client::{Encoding, ServerMessage};
 use tokio_tungstenite::tungstenite::protocol::frame::coding::OpCode;
 
 use super::framing::{is_state, kind_of};
-use super::plain_socket::{Room, SharedSocket};
+use super::shared_socket::{Room, SharedSocket};
 use super::writers::WriteQueue;
 use rookery_runtime::matches::ring;
 
@@ -99,6 +99,14 @@ impl Close {
         code: 1008,
         reason: "signed_out",
     };
+    pub const BANNED: Self = Self {
+        code: 1008,
+        reason: "banned",
+    };
+    pub const DISCONNECTED: Self = Self {
+        code: 1008,
+        reason: "disconnected",
+    };
     pub const SIGN_IN_EXPIRED: Self = Self {
         code: 1008,
         reason: "sign_in_expired",
@@ -143,7 +151,7 @@ struct State {
     /// Whether a new frame is to be written by somebody else than the task, or wakes it. While the socket is full only a
     /// close does.
     wants_frames: bool,
-    /// How to write without waking the task; none for sockets with TLS.
+    /// How to write without waking the task; none until there is a socket.
     direct: Option<Direct>,
     /// It is in the queue of its writer.
     is_scheduled: bool,
@@ -172,13 +180,6 @@ pub(super) enum Written {
     /// The socket is full: the task must wait until it has room.
     Full,
     /// All of it, and the socket is to be closed.
-    Close(Close),
-}
-
-/// What the connection's task must write next.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Next {
-    Frame(Bytes),
     Close(Close),
 }
 
@@ -296,24 +297,14 @@ impl Outbox {
         self.lock().close == Some(Close::NORMAL)
     }
 
+    /// Whether an operator has ended the session.
+    pub fn is_closed_by_operator(&self) -> bool {
+        [Some(Close::BANNED), Some(Close::DISCONNECTED)].contains(&self.lock().close)
+    }
+
     /// The number of frames in the queue.
     pub fn waiting(&self) -> usize {
         self.lock().queue.len()
-    }
-
-    /// Takes the next frame to write. If there is none, the next push wakes the task.
-    pub(super) fn poll_next(&self, cx: &mut Context<'_>) -> Poll<Next> {
-        let mut state = self.lock();
-        if let Some(Waiting { frame, key }) = state.queue.pop_front() {
-            state.subtract(&frame, key.is_some());
-            return Poll::Ready(Next::Frame(frame));
-        }
-        if let Some(close) = state.close {
-            return Poll::Ready(Next::Close(close));
-        }
-        state.wants_frames = true;
-        state.keep_waker(cx);
-        Poll::Pending
     }
 
     /// Queues a frame before all others.

@@ -9,13 +9,14 @@ use std::time::Duration;
 
 use mio::{Events, Interest, Registry, Token};
 use parking_lot::Mutex;
-use prometheus::IntCounter;
 use rookery_runtime::prefetch::Region;
 use tokio::io::unix::AsyncFd;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::counters::Counters;
 use super::gather::{Gather, LastSeen};
+use super::load_meter::load_meter;
 
 /// Sockets that are served before other tasks run. Their tasks fit into the queue of a thread (256), whose overflow waits behind newer ones.
 const EVENTS_PER_TURN: usize = 192;
@@ -84,14 +85,23 @@ pub(super) struct Registration {
 }
 
 impl Pollers {
-    /// With an `interval` of zero every event is handled at once. `gathered` counts the intervals.
-    pub(super) fn start(interval: Duration, gathered: &IntCounter) -> io::Result<Self> {
+    /// With a `pause_max` of zero every event is handled at once, whatever the load.
+    pub(super) fn start(pause_max: Duration, counters: &Counters) -> io::Result<Self> {
+        Self::with_load(pause_max, counters, load_meter())
+    }
+
+    /// Starts pollers that each ask a clone of `load` how full the processors are.
+    pub(super) fn with_load(
+        pause_max: Duration,
+        counters: &Counters,
+        load: impl FnMut() -> u32 + Clone + Send + 'static,
+    ) -> io::Result<Self> {
         let (mut sets, mut tasks) = (Vec::new(), JoinSet::new());
         for _ in 0..tokio::runtime::Handle::current().metrics().num_workers() {
             let poll = mio::Poll::new()?;
             let (registry, slots) = (Arc::new(poll.registry().try_clone()?), Mutex::default());
             let set = Arc::new(SocketSet { registry, slots });
-            tasks.spawn(Arc::clone(&set).run(poll, interval, gathered.clone()));
+            tasks.spawn(Arc::clone(&set).run(poll, Gather::new(pause_max), load.clone(), counters.clone()));
             sets.push(set);
         }
         Ok(Self {
@@ -122,16 +132,18 @@ impl Pollers {
 }
 
 impl SocketSet {
-    async fn run(self: Arc<Self>, mut poll: mio::Poll, interval: Duration, gathered: IntCounter) {
-        let (mut events, mut due, mut gather) = (
-            Events::with_capacity(EVENTS_PER_TURN),
-            Due::default(),
-            Gather::default(),
-        );
+    async fn run(
+        self: Arc<Self>,
+        mut poll: mio::Poll,
+        mut gather: Gather,
+        mut load: impl FnMut() -> u32,
+        counters: Counters,
+    ) {
+        let (mut events, mut due) = (Events::with_capacity(EVENTS_PER_TURN), Due::default());
         let (began, mut alarm, mut buffer) = (Instant::now(), None, vec![0; READ_BYTES]);
         loop {
             let polled = Instant::now();
-            let is_gathering = gather.is_on(polled - began) && !interval.is_zero();
+            let pause = gather.pause(polled - began, &mut load);
             if poll.poll(&mut events, Some(Duration::ZERO)).is_err() {
                 tokio::time::sleep(RETRY_AFTER).await;
                 continue;
@@ -141,12 +153,13 @@ impl SocketSet {
             due.read(polled, &mut buffer);
             if events.iter().count() == EVENTS_PER_TURN {
                 tokio::task::yield_now().await;
-            } else if is_gathering {
+            } else if !pause.is_zero() {
                 // While the runtime watches the set, each event wakes a thread.
                 alarm = None;
-                gathered.inc();
+                counters.gathered.inc();
+                counters.gather_pauses.observe(pause.as_secs_f64());
                 // Timers round up to a whole millisecond.
-                tokio::time::sleep_until(polled + interval).await;
+                tokio::time::sleep_until(polled + pause).await;
             } else if next_event(&mut alarm, &self.registry).await.is_err() {
                 tokio::time::sleep(RETRY_AFTER).await;
             }

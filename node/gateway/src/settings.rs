@@ -4,9 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use prometheus::{IntCounter, IntGauge};
-
 use super::affinity::Affinity;
+pub use super::counters::Counters;
 use super::handshake::Origins;
 use super::limits::Rate;
 use super::outbox::OutboxLimits;
@@ -33,7 +32,7 @@ pub struct Settings {
     pub heartbeat: Duration,
     /// How long a new socket may take to send `session.open`.
     pub open_within: Duration,
-    /// The interval at which sockets are polled under load (`listen.gather`).
+    /// The longest pause between two polls of the sockets, for a node whose processors are full (`listen.gather`).
     pub gather: Duration,
     pub outbox: OutboxLimits,
     /// The most open connections, HTTP ones included. Further ones are closed at once.
@@ -72,47 +71,6 @@ impl Default for Settings {
             tls: None,
             counters: Counters::default(),
             affinity: None,
-        }
-    }
-}
-
-/// The gateway's counters. Clones share their values, so the caller passes in those that it exports.
-#[derive(Debug, Clone)]
-pub struct Counters {
-    /// `rookery_client_messages_total{direction="in"}`
-    pub messages_in: IntCounter,
-    /// `rookery_client_messages_total{direction="out"}`
-    pub messages_out: IntCounter,
-    /// `rookery_client_slow_closed_total`
-    pub slow_closed: IntCounter,
-    /// `rookery_client_gathered_total`
-    pub gathered: IntCounter,
-    /// `rookery_rate_limited_total{class="inputs"}`
-    pub rate_limited_inputs: IntCounter,
-    /// `rookery_rate_limited_total{class="control"}`
-    pub rate_limited_control: IntCounter,
-    /// `rookery_rate_limited_total{class="chat"}`
-    pub rate_limited_chat: IntCounter,
-    /// `rookery_connections`
-    pub connections: IntGauge,
-    /// `rookery_connections_refused_total`
-    pub connections_refused: IntCounter,
-}
-
-impl Default for Counters {
-    /// Counters that are not exported.
-    fn default() -> Self {
-        let counter = |name| IntCounter::new(name, "not exported").expect("the name is a metric name");
-        Self {
-            messages_in: counter("messages_in"),
-            messages_out: counter("messages_out"),
-            slow_closed: counter("slow_closed"),
-            gathered: counter("gathered"),
-            rate_limited_inputs: counter("rate_limited_inputs"),
-            rate_limited_control: counter("rate_limited_control"),
-            rate_limited_chat: counter("rate_limited_chat"),
-            connections: IntGauge::new("connections", "not exported").expect("the name is a metric name"),
-            connections_refused: counter("connections_refused"),
         }
     }
 }

@@ -16,6 +16,15 @@ pub(super) struct ClientStream {
     pub(super) registration: Registration,
 }
 
+/// The outcome of a read.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Received {
+    /// Zero at the end of the stream.
+    pub(super) len: usize,
+    /// Whether another read would find nothing before the next event.
+    pub(super) has_all: bool,
+}
+
 impl ClientStream {
     /// Takes a connection from the runtime.
     pub(super) fn new(stream: tokio::net::TcpStream, pollers: &Pollers) -> io::Result<Self> {
@@ -24,29 +33,37 @@ impl ClientStream {
         Ok(Self { socket, registration })
     }
 
-    pub(super) fn poll_receive(&self, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    /// Waits until `try_read`, which reads from this stream, has something.
+    pub(super) fn poll_receive(
+        &self,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+        try_read: impl Fn(&mut [u8]) -> io::Result<Received>,
+    ) -> Poll<io::Result<()>> {
         // A client that never stops sending does not keep the thread.
         let budget = ready!(coop::poll_proceed(cx));
         loop {
             ready!(self.registration.poll_readable(cx));
-            let read = self.try_read(buffer.initialize_unfilled());
+            let read = try_read(buffer.initialize_unfilled());
             if read
                 .as_ref()
                 .is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
             {
                 continue;
             }
-            // A read that leaves room has taken all, which saves the call that would say so.
-            let has_all = read.as_ref().is_ok_and(|len| (1..buffer.remaining()).contains(len));
-            self.registration.note_read(!has_all);
+            self.registration
+                .note_read(!read.as_ref().is_ok_and(|read| read.has_all));
             budget.made_progress();
-            return Poll::Ready(read.map(|len| buffer.advance(len)));
+            return Poll::Ready(read.map(|read| buffer.advance(read.len)));
         }
     }
 
     /// Reads what has arrived, without waiting.
-    pub(super) fn try_read(&self, buffer: &mut [u8]) -> io::Result<usize> {
-        (&self.socket).read(buffer)
+    pub(super) fn try_read(&self, buffer: &mut [u8]) -> io::Result<Received> {
+        let len = (&self.socket).read(buffer)?;
+        // A read that leaves room has taken all, which saves the call that would say so.
+        let has_all = (1..buffer.len()).contains(&len);
+        Ok(Received { len, has_all })
     }
 
     /// How many bytes the socket accepts now.
@@ -72,7 +89,7 @@ pub(super) fn limit_unsent(stream: &tokio::net::TcpStream) {
 
 impl AsyncRead for ClientStream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.poll_receive(cx, buffer)
+        self.poll_receive(cx, buffer, |buffer| self.try_read(buffer))
     }
 }
 
@@ -116,7 +133,7 @@ pub(super) mod tests {
 
     #[tokio::test]
     async fn an_end_that_comes_with_the_last_bytes_is_read() {
-        let pollers = Pollers::start(Duration::ZERO, &Counters::default().gathered).unwrap();
+        let pollers = Pollers::start(Duration::ZERO, &Counters::default()).unwrap();
         let (client, mut stream) = pair(&pollers).await;
         client.into_std().unwrap().write_all(b"bye").unwrap();
         let mut read = Vec::new();
@@ -129,8 +146,9 @@ pub(super) mod tests {
 
     #[tokio::test]
     async fn nothing_is_missed_when_gathering_begins_and_ends() {
-        let gathered = Counters::default().gathered;
-        let pollers = Pollers::start(Duration::from_millis(2), &gathered).unwrap();
+        let counters = Counters::default();
+        let gathered = &counters.gathered;
+        let pollers = Pollers::with_load(Duration::from_millis(2), &counters, || 100).unwrap();
         let mut pairs = Vec::new();
         for _ in 0..250 {
             pairs.push(pair(&pollers).await);
@@ -147,12 +165,21 @@ pub(super) mod tests {
                     }
                     tokio::time::sleep(Duration::from_millis(30)).await;
                 }
-                tokio::time::sleep(Duration::from_millis(300)).await;
+                tokio::time::sleep(Duration::from_millis(600)).await;
                 let ended = gathered.get();
                 tokio::time::sleep(Duration::from_millis(20)).await;
                 assert_eq!(gathered.get(), ended);
             }
         };
         tokio::time::timeout(Duration::from_secs(60), play).await.unwrap();
+        let (count, seconds) = (
+            counters.gather_pauses.get_sample_count(),
+            counters.gather_pauses.get_sample_sum(),
+        );
+        assert_eq!(count, gathered.get());
+        assert!(
+            (0.000_9..0.002_1).contains(&(seconds / count as f64)),
+            "{seconds} s in {count}"
+        );
     }
 }

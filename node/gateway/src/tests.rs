@@ -28,10 +28,11 @@ use tokio_util::sync::CancellationToken;
 use super::handshake::Origins;
 use super::limits::Rate;
 use super::outbox::OutboxLimits;
-use super::plain_socket::Transport;
+use super::shared_socket::Transport;
 use super::*;
 
 mod direct;
+mod encrypted;
 
 /// Longer than anything here takes, so that a lost wake-up fails a test and does not hang it.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -887,49 +888,14 @@ async fn connections_beyond_the_bound_are_turned_away_until_there_is_room() {
     }
 }
 
-#[tokio::test]
-async fn clients_are_served_over_tls() {
-    let made = rcgen::generate_simple_self_signed(vec!["localhost".to_string()]).unwrap();
-    let (cert, key) = (made.cert.pem(), made.signing_key.serialize_pem());
-    let pair = tls::Pair::read(cert.as_bytes(), key.as_bytes()).unwrap();
-    let tls = tls::server_config(tls::CertificateResolver::new(&pair)).unwrap();
-    let gateway = Gateway::start(Settings {
-        tls: Some(tls),
-        ..Settings::default()
-    })
-    .await;
-
-    let mut roots = rustls::RootCertStore::empty();
-    roots.add(made.cert.der().clone()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = rustls::ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    let stream = TcpStream::connect(gateway.address).await.unwrap();
-    let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
-    let stream = connector
-        .connect("localhost".try_into().unwrap(), stream)
-        .await
-        .unwrap();
-    let mut client = Client::upgrade(stream, &[]).await.unwrap();
-    client.open().await;
-
-    let plain = gateway.dial(&[]).await;
-    assert!(plain.is_err());
-    assert!(matches!(tls::Pair::read(b"", b""), Err(tls::TlsError::NoCertificate)));
-    assert!(tls::Pair::read(cert.as_bytes(), b"no key").is_err());
-}
-
 /// An idle connection may use 10 KiB in all, with the session's part and 4 KiB of read buffer.
 #[tokio::test]
 async fn a_connections_task_is_small() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     let settings = Arc::new(Settings::default());
-    let pollers = super::poller::Pollers::start(settings.gather, &settings.counters.gathered).unwrap();
-    let (io, writer) = super::stream::ClientStream::new(stream, &pollers)
+    let pollers = super::poller::Pollers::start(settings.gather, &settings.counters).unwrap();
+    let io = super::stream::ClientStream::new(stream, &pollers)
         .unwrap()
         .into_socket(&[]);
     let socket = connection::socket(io, &Bytes::new(), &settings).await;
@@ -948,7 +914,6 @@ async fn a_connections_task_is_small() {
     let peer = listener.local_addr().unwrap();
     let task = connection::run(
         socket,
-        writer,
         host,
         settings,
         SocketInfo {

@@ -16,6 +16,7 @@ use bytes::Bytes;
 use rookery_cluster::facts::{self, FULL, Headroom, LOAD};
 use rookery_cluster::placement::{self, Candidate};
 use rookery_config::Create;
+use rookery_gossip::Member;
 use rookery_protocol::client::Payload;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
@@ -41,7 +42,7 @@ pub struct CreateRequest {
 }
 
 impl Matches {
-    /// Creates a match for a player, on the less loaded of two random ready nodes.
+    /// Creates a match for a player, on the less loaded of two random ready nodes of this region.
     ///
     /// # Errors
     /// `module.not_found`, `forbidden`, `bad_message`, `name.taken`, `match.too_many`, `match.refused`,
@@ -97,6 +98,10 @@ impl Matches {
         request: CreateRequest,
         code: Option<String>,
     ) -> Result<MatchId, Refusal> {
+        if !published.manifest.has_match() {
+            let message = "the module has functions alone, and no match";
+            return Err(Refusal::new(ErrorCode::ModuleInvalid, message));
+        }
         if let Some(name) = &request.name
             && !is_match_name(name)
         {
@@ -228,7 +233,13 @@ impl Matches {
         let Some(row) = read else {
             return Err(Refusal::new(ErrorCode::Unavailable, "the match was not started"));
         };
+        let is_alone = row.configuration.owner == *chosen && row.configuration.backup.is_none();
         match row.status {
+            // It would be lost with that node.
+            MatchStatus::Running if is_alone && row.is_replicated() && !row.is_saved() => {
+                let message = "the match's node does not answer, and the match has no backup yet";
+                return Err(Refusal::new(ErrorCode::Unavailable, message));
+            }
             MatchStatus::Running => return Ok(match_id),
             MatchStatus::Ended | MatchStatus::Failed | MatchStatus::Lost => {
                 return Err(Refusal::new(ErrorCode::MatchClosed, "the match is over"));
@@ -285,11 +296,17 @@ impl Matches {
         Err(Refusal::new(ErrorCode::Unavailable, message))
     }
 
-    /// The less loaded of two random ready nodes; this node if it knows no other.
+    /// The less loaded of two random ready nodes, of this node's region if one there has room.
     fn place(&self) -> NodeLife {
-        let candidates = self.candidates();
-        let chosen = placement::choose(&candidates, (rand::random(), rand::random()));
-        chosen.map_or_else(|| self.context.local().clone(), |candidate| candidate.node.clone())
+        self.place_in(self.member.region().as_slice())
+    }
+
+    /// The less loaded of two random ready nodes of the first of these regions that has one with room, or else of the whole cluster.
+    /// This node if it knows no other.
+    pub fn place_in(&self, regions: &[&str]) -> NodeLife {
+        let near = regions.iter().find_map(|region| self.place_within(region, |_| true));
+        near.or_else(|| choose(&self.candidates()))
+            .unwrap_or_else(|| self.context.local().clone())
     }
 
     /// The less loaded of two random ready nodes other than this one.
@@ -297,27 +314,45 @@ impl Matches {
         self.place_among(|name| name != node)
     }
 
-    /// Where a match of this module goes that leaves a node: to one that has compiled the module, if there is one.
-    pub(super) fn place_moving(&self, from: &NodeName, module: &Digest) -> Option<NodeName> {
+    /// Where a match of this module goes that leaves a node: to the same region if that has room, and there to its backup, or else to a
+    /// node that has compiled the module.
+    pub(super) fn place_moving(&self, from: &NodeName, backup: Option<NodeName>, module: &Digest) -> Option<NodeName> {
         let is_warm = |name: &NodeName| {
             self.member
                 .find(name)
                 .is_some_and(|member| facts::has_module(&member, module) && !member.facts.contains_key(FULL))
         };
-        self.place_among(|name| name != from && is_warm(name))
+        let near = self.member.region_of(from).and_then(|region| {
+            self.place_within(&region, |name| Some(name) == backup.as_ref())
+                .or_else(|| self.place_within(&region, |name| name != from && is_warm(name)))
+                .or_else(|| self.place_within(&region, |name| name != from))
+        });
+        near.map(|node| node.name)
+            .or(backup)
+            .or_else(|| self.place_among(|name| name != from && is_warm(name)))
             .or_else(|| self.place_beside(from))
     }
 
     fn place_among(&self, fits: impl Fn(&NodeName) -> bool) -> Option<NodeName> {
         let mut candidates = self.candidates();
         candidates.retain(|candidate| fits(&candidate.node.name));
-        let chosen = placement::choose(&candidates, (rand::random(), rand::random()));
-        chosen.map(|candidate| candidate.node.name.clone())
+        choose(&candidates).map(|node| node.name)
+    }
+
+    /// Chooses among the nodes of a region that have room.
+    fn place_within(&self, region: &str, fits: impl Fn(&NodeName) -> bool) -> Option<NodeLife> {
+        let mut candidates = self.candidates_where(|member| facts::region_of(member) == Some(region));
+        candidates.retain(|candidate| candidate.has_room && fits(&candidate.node.name));
+        choose(&candidates)
     }
 
     fn candidates(&self) -> Vec<Candidate> {
+        self.candidates_where(|_| true)
+    }
+
+    fn candidates_where(&self, fits: impl Fn(&Member) -> bool) -> Vec<Candidate> {
         let members = self.context.cluster().members().borrow().clone();
-        let candidates = members.ready().filter_map(|member| {
+        let candidates = members.ready().filter(|member| fits(member)).filter_map(|member| {
             let name: NodeName = member.peer.node.as_str().parse().ok()?;
             let (load, has_room) = if name == self.context.local().name {
                 let owned = self.executor().owned();
@@ -338,6 +373,11 @@ impl Matches {
         });
         candidates.collect()
     }
+}
+
+fn choose(candidates: &[Candidate]) -> Option<NodeLife> {
+    let chosen = placement::choose(candidates, (rand::random(), rand::random()));
+    chosen.map(|candidate| candidate.node.clone())
 }
 
 fn not_created(error: CreateMatchError) -> Refusal {

@@ -19,13 +19,14 @@ use rookery_owner::room::MatchEnd;
 use rookery_owner::saver::Saver;
 use rookery_protocol::peer::{self, Down, MailMessage, MailWord, MatchFailure, Receipt};
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
-use rookery_runtime::matches::effect::EffectId;
+use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::TrapKind;
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::recording::MatchCapture;
-use rookery_store::{Cas, FinalStatus, Finish, Save, StoreError};
+use rookery_store::{Cas, Commit, Committed, FinalStatus, Finish, Save, StoreError};
 use tokio::sync::mpsc;
 
+use super::commits;
 use super::forgetting::Forgetting;
 use super::logs::Logs;
 use super::mail::MailRouter;
@@ -51,6 +52,8 @@ struct End {
     match_end: MatchEnd,
     /// Its last state, if the first attempt to write that has failed.
     save: Option<Save>,
+    /// Its last commits, which share the transaction.
+    commits: Vec<EffectOf>,
 }
 
 /// The parts of the node that the callbacks use.
@@ -196,7 +199,14 @@ impl Callbacks for ExecutorHost {
         self.parts.records.seated(match_id, player);
     }
 
-    fn match_over(&self, match_id: MatchId, epoch: u64, match_end: MatchEnd, save: Option<Save>) {
+    fn match_over(
+        &self,
+        match_id: MatchId,
+        epoch: u64,
+        match_end: MatchEnd,
+        save: Option<Save>,
+        commits: Vec<EffectOf>,
+    ) {
         if self
             .ends
             .try_send(End {
@@ -204,6 +214,7 @@ impl Callbacks for ExecutorHost {
                 epoch,
                 match_end,
                 save,
+                commits,
             })
             .is_err()
         {
@@ -314,7 +325,7 @@ async fn write_ends(
                 writing.spawn(async move {
                     let (match_id, epoch) = (end.match_id, end.epoch);
                     logs.write_of(match_id).await;
-                    write_end(&context, &records, end).await;
+                    write_end(&context, &records, &logs, end).await;
                     executor.end_written(match_id, epoch);
                 });
             }
@@ -324,12 +335,13 @@ async fn write_ends(
     }
 }
 
-async fn write_end(context: &NodeContext, records: &Records, end: End) {
+async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: End) {
     let End {
         match_id,
         epoch,
         match_end,
         save,
+        commits: last,
     } = end;
     let (status, outcome, reason) = match match_end {
         MatchEnd::Ended { outcome } => (FinalStatus::Ended, Some(outcome), None),
@@ -357,9 +369,19 @@ async fn write_end(context: &NodeContext, records: &Records, end: End) {
         let error = &error as &dyn std::error::Error;
         tracing::error!(target = %match_id, error, "who played a match cannot be written");
     }
-    match retry::until_answered(|| context.store().finish_match(finish.clone()), waits).await {
-        Ok(Cas::Done) => {}
-        Ok(Cas::Superseded(_)) => {
+    let note = |committed: &Committed| commits::note(context.metrics(), logs, match_id, committed);
+    let read = |EffectOf { module, effect, .. }: &EffectOf| {
+        let Effect::Backend { json, at_ms, .. } = effect else {
+            return None;
+        };
+        let commit = commits::read(context.config(), (match_id, module), json, *at_ms);
+        commit.map_err(|why| note(&Committed::Refused(why))).ok()
+    };
+    let last: Vec<Commit> = last.iter().filter_map(read).collect();
+    let ending = || context.store().finish_match_with(finish.clone(), last.clone());
+    match retry::until_answered(ending, waits).await {
+        Ok((Cas::Done, committed)) => committed.iter().for_each(note),
+        Ok((Cas::Superseded(_), _)) => {
             // Another node owns the match, or has marked it as lost: the row is right, and this node is wrong.
             context.metrics().ownership_conflicts.inc();
             tracing::warn!(target = %match_id, epoch, "the end of a match came too late");

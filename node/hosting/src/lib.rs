@@ -4,7 +4,9 @@
 //! It knows no sessions: they call it.
 
 mod audit;
+pub mod commits;
 pub mod create;
+pub mod declared;
 pub mod executor_host;
 mod forgetting;
 pub mod list;

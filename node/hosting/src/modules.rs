@@ -7,6 +7,7 @@
 //! Invariant: a compiled component has the digest that was asked for, and, where keys are configured, a signature by
 //! one of them. Both are checked here, on the bytes that were read, whatever the store says of them.
 
+mod boards;
 pub mod precompile;
 pub mod task;
 mod versions;
@@ -28,6 +29,8 @@ use rookery_runtime::wasm::module::digest_of;
 use rookery_runtime::wasm::{Engine, Manifest, Module, ModuleError};
 use rookery_store::{ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, Store, StoreError};
 use tokio::sync::{Notify, OnceCell};
+
+use crate::declared::Declared;
 
 /// How long the newest digest of a name is cached, in case an announcement is lost.
 const HEAD_TTL: Duration = Duration::from_secs(2);
@@ -77,6 +80,8 @@ pub struct Rules {
     pub limits: ModuleLimits,
     /// The total size of components that are compiled ahead of their use.
     pub ahead_bytes_max: u64,
+    /// The namespaces of the modules whose namespace is not their name.
+    pub namespaces: HashMap<String, String>,
 }
 
 type Cell = Arc<OnceCell<Module>>;
@@ -305,10 +310,10 @@ impl Modules {
         self.publish_among(publication, &[]).await
     }
 
-    /// Publishes a component in a cluster in which these nodes cannot run synced state.
+    /// Publishes a component in a cluster in which these nodes can run neither synced state nor a backend.
     ///
     /// # Errors
-    /// As [`Modules::publish`]; `module.invalid` also for a module with synced state while there are such nodes.
+    /// As [`Modules::publish`]; `module.invalid` also for a module with either while there are such nodes.
     pub async fn publish_among(&self, publication: Publication, older: &[String]) -> Result<Module, Refusal> {
         let published = self.take_in(publication, older).await;
         let outcome = match &published {
@@ -357,9 +362,18 @@ impl Modules {
         if let Some(reason) = module.lacks_images() {
             return Err(Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", reason.remedy()));
         }
-        if module.schema().is_some() && !older.is_empty() {
+        let faults = Declared::faults_of(module.manifest());
+        if module.has_backend() && !faults.is_empty() {
+            return Err(Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", faults.join("; ")));
+        }
+        if (module.schema().is_some() || module.has_backend()) && !older.is_empty() {
+            let what = if module.schema().is_some() {
+                "synced state"
+            } else {
+                "a backend"
+            };
             let reason = format!(
-                "it has synced state, which these nodes cannot run: {}. Upgrade them, and publish it again",
+                "it has {what}, which these nodes cannot run: {}. Upgrade them, and publish it again",
                 older.join(", ")
             );
             return Err(Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", reason));
@@ -376,7 +390,9 @@ impl Modules {
                 key_id: key.map(|key| key.to_string()),
             }),
         };
-        let put = self.inner.store.put_module(&new, *limits).await;
+        let declared = self.boards_in(manifest);
+        let put = self.inner.store.put_module_with(&new, *limits, &declared).await;
+        let put = put.map_err(|error| unavailable(&error))?;
         let too_many = |what: &str, key: &str, limit: u32| {
             let message = format!(
                 "there are {limit} {what} already, the most (limits.{key}): remove one that no match uses with \
@@ -384,7 +400,7 @@ impl Modules {
             );
             Err(Refusal::new(ErrorCode::ModuleTooMany, message).with("limit", limit))
         };
-        match put.map_err(|error| unavailable(&error))? {
+        match put.map_err(|why| boards::refusal(&declared, why))? {
             ModulePut::New | ModulePut::Again => {}
             ModulePut::TooManyNames => return too_many("modules", "modules", limits.names_max),
             ModulePut::TooManyVersions => {

@@ -103,10 +103,11 @@ impl Matches {
                 .find(name)
                 .is_some_and(|member| !member.facts.contains_key(FULL))
         };
-        let to = match to.or(backup.filter(|backup| ready_life(self, backup).is_ok() && has_room(backup))) {
+        let backup = backup.filter(|backup| ready_life(self, backup).is_ok() && has_room(backup));
+        let to = match to {
             Some(to) => to,
             None => self
-                .place_moving(&owner, &row.digest)
+                .place_moving(&owner, backup, &row.digest)
                 .ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "there is no other node that takes matches"))?,
         };
         if to == owner {

@@ -360,7 +360,7 @@ impl Replicator {
         loop {
             tokio::time::sleep(COMPARE_EVERY).await;
             self.parts.capacity.set_reserve(self.copies.lock().reserve());
-            self.leave_own_zone();
+            self.improve_backups();
             if !self.copies.lock().is_empty()
                 && let Ok(named) = context.store().backed_up_by(context.local()).await
             {

@@ -30,6 +30,9 @@ use crate::modules::{Published, Purpose, unavailable};
 /// How often a node looks for matches that it has to start. The request to start one is only a hint, and may be lost.
 const STARTING_EVERY: Duration = Duration::from_secs(1);
 
+/// How long the creator of a replicated match waits for it to begin. With a database that answers, it does within 4 s.
+const BEGUN_WITHIN: Duration = Duration::from_secs(6);
+
 /// Rows read in one pass. The next pass continues behind them, so that many matches that cannot start do not hide
 /// others.
 const STARTING_AT_ONCE: u32 = 256;
@@ -90,6 +93,7 @@ impl Matches {
             MatchStatus::Starting if row.configuration.owner == *self.context.local() => {
                 self.start(row, None).await.map(|()| true)
             }
+            MatchStatus::Running if row.is_replicated() => self.await_first_backup(match_id).await.map(|()| true),
             MatchStatus::Running => Ok(true),
             MatchStatus::Starting | MatchStatus::Ended | MatchStatus::Failed | MatchStatus::Lost => Ok(false),
         }
@@ -123,7 +127,7 @@ impl Matches {
             Ok(cas) => {
                 self.settle_start(&row, saved_at_ms, cas)?;
                 if row.is_replicated() {
-                    self.executor().await_backup(match_id).await;
+                    self.await_first_backup(match_id).await?;
                 } else {
                     // The creator joins next, and would have to look for the match in the store.
                     self.executor().listed(match_id).await;
@@ -138,6 +142,13 @@ impl Matches {
                 Err(unavailable(&error))
             }
         }
+    }
+
+    /// Returns when a new replicated match has its first backup, or begins without one. Only then does its creator hear of it.
+    async fn await_first_backup(&self, match_id: MatchId) -> Result<(), Refusal> {
+        let begun = tokio::time::timeout(BEGUN_WITHIN, self.executor().await_backup(match_id)).await;
+        let message = "the store does not answer, and the match begins when it has a backup";
+        begun.map_err(|_| Refusal::new(ErrorCode::Unavailable, message))
     }
 
     /// Finds out whether a match that is on its thread may be released.

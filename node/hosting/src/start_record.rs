@@ -9,6 +9,11 @@ use rookery_store::{self as store, Configuration, MatchRow, NewMatch};
 
 /// The limits for a match that is created now, as text for its row. The match keeps them for its whole life.
 pub fn limits_text(config: &Config) -> String {
+    serde_json::to_string(&limits(config)).expect("limits are plain numbers")
+}
+
+/// The limits for a match that is created now, and for functions.
+pub fn limits(config: &Config) -> Limits {
     let mut limits = Limits {
         memory_bytes: config.limits.match_memory.bytes(),
         traps_max: config.limits.match_failures,
@@ -22,7 +27,7 @@ pub fn limits_text(config: &Config) -> String {
         limits.state_cpu_us = limits.state_cpu_us.map(|state_us| state_us.min(max_us));
         limits.cpu_max_us = Some(max_us);
     }
-    serde_json::to_string(&limits).expect("limits are plain numbers")
+    limits
 }
 
 /// The row that is in the store for a match that was just created.

@@ -27,6 +27,10 @@ use crate::moving::prepare_on;
 /// How long a node that asks for an upgrade waits for the owner, which may have to fetch and compile the component.
 const UPGRADE_WITHIN: Duration = Duration::from_secs(30);
 
+/// How long an upgrade waits for a moment in which the match awaits no request, and how often it looks.
+const AWAITED_FOR: Duration = Duration::from_secs(15);
+const AWAITED_LOOK_EVERY: Duration = Duration::from_millis(10);
+
 /// How long the ticks and timers of a trial may take.
 const TRIAL_FOR: Duration = Duration::from_millis(500);
 
@@ -138,16 +142,25 @@ async fn try_upgrade(matches: &Arc<Matches>, match_id: MatchId, digest: Digest, 
     if row.digest == digest {
         return Ok(());
     }
-    let how = match care {
-        Care::Tried => try_on_a_copy(matches, match_id, module.clone())
-            .await
-            .map(|()| Switch::Watched)?,
-        Care::Forced => Switch::Forced,
-    };
+    if care == Care::Tried {
+        try_on_a_copy(matches, match_id, module.clone()).await?;
+    }
     if let Some(backup) = &row.configuration.backup {
         prepare_on(matches, &backup.name, digest).await?;
     }
-    switch(matches, match_id, module, how).await?;
+    let until = Instant::now() + AWAITED_FOR;
+    loop {
+        let how = match care {
+            Care::Tried => Switch::Watched,
+            Care::Forced => Switch::Forced,
+        };
+        match switch(matches, match_id, module.clone(), how).await {
+            Err(refusal) if refusal.details.get("awaits").is_some() && Instant::now() < until => {
+                tokio::time::sleep(AWAITED_LOOK_EVERY).await;
+            }
+            switched => break switched?,
+        }
+    }
     matches.context.metrics().match_upgraded(UpgradeOutcome::Done);
     Ok(())
 }

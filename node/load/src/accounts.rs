@@ -1,4 +1,4 @@
-//! Guest accounts for a run, created over plain HTTP before anything is measured. Several connections are used, because
+//! Guest accounts for a run, created over HTTP before anything is measured. Several connections are used, because
 //! the server groups writes that arrive together. Their threads have ended when the run begins.
 
 use std::thread;

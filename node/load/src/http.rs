@@ -1,12 +1,13 @@
-//! Plain HTTP requests, made one after the other over a kept connection while a run is prepared.
+//! HTTP requests, made one after the other over a kept connection while a run is prepared.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
 
 use super::swarm::Target;
+use super::tls;
 
 /// The largest expected response.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
@@ -16,19 +17,26 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 /// A kept connection to a server.
 pub(crate) struct Http {
     host: String,
-    writer: TcpStream,
-    reader: BufReader<TcpStream>,
+    stream: BufReader<Box<dyn Stream>>,
 }
+
+/// A connection with or without TLS.
+trait Stream: Read + Write {}
+
+impl<S: Read + Write> Stream for S {}
 
 impl Http {
     pub(crate) fn connect(target: &Target) -> anyhow::Result<Self> {
         let stream = TcpStream::connect(target.addr).with_context(|| format!("no server at {}", target.host))?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
+        let stream: Box<dyn Stream> = match &target.tls {
+            Some(name) => Box::new(rustls::StreamOwned::new(tls::connection(name)?, stream)),
+            None => Box::new(stream),
+        };
         Ok(Self {
             host: target.host.clone(),
-            writer: stream.try_clone()?,
-            reader: BufReader::new(stream),
+            stream: BufReader::new(stream),
         })
     }
 
@@ -39,8 +47,11 @@ impl Http {
             self.host,
             json.len()
         );
-        self.writer.write_all(request.as_bytes())?;
-        read_answer(&mut self.reader)
+        self.stream
+            .get_mut()
+            .write_all(request.as_bytes())
+            .map_err(tls::explain)?;
+        read_answer(&mut self.stream)
     }
 }
 

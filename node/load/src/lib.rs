@@ -18,6 +18,7 @@ mod report;
 mod rooms;
 mod socket;
 mod swarm;
+mod tls;
 mod traffic;
 mod websocket;
 mod wire;

@@ -17,7 +17,8 @@ pub(crate) enum Server {
 /// Options of every scenario.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Common {
-    /// A node's client address; repeat it to spread the sessions over several nodes.
+    /// A node's client address; repeat it to spread the sessions over several nodes. With `https://`, `SSL_CERT_FILE` may name
+    /// the certificates to trust.
     #[arg(long = "url", value_name = "URL", default_value = "http://127.0.0.1:7700")]
     pub urls: Vec<String>,
 

@@ -2,11 +2,12 @@
 //! It answers pings itself and passes all other messages on.
 
 use std::io::{ErrorKind, Read, Write};
-use std::net::SocketAddr;
 
 use anyhow::{Context, bail};
 use mio::net::TcpStream;
 
+use super::swarm::Target;
+use super::tls::{self, Tls};
 use super::websocket::{self, Opcode};
 
 /// If more than this is unwritten, the server has stopped reading. The generator fails instead of using more memory.
@@ -29,6 +30,8 @@ pub(crate) struct Socket {
     /// The start of a frame that has not completely arrived.
     partial: Vec<u8>,
     out: Outgoing,
+    /// With TLS: its state, and the records that are not written yet.
+    tls: Option<Box<(Tls, Vec<u8>)>>,
 }
 
 /// Frames that wait to be written.
@@ -46,7 +49,8 @@ impl Outgoing {
 
 impl Socket {
     /// Starts to connect, with the upgrade request already queued.
-    pub(crate) fn connect(addr: SocketAddr, upgrade_request: &str) -> anyhow::Result<Self> {
+    pub(crate) fn connect(target: &Target, upgrade_request: &str) -> anyhow::Result<Self> {
+        let (addr, tls) = (target.addr, target.tls.as_ref().map(Tls::new).transpose()?);
         let stream = TcpStream::connect(addr).with_context(|| format!("cannot open a connection to {addr}"))?;
         let out = Outgoing {
             bytes: upgrade_request.as_bytes().to_vec(),
@@ -56,6 +60,7 @@ impl Socket {
             stage: Stage::Connecting,
             partial: Vec::new(),
             out,
+            tls: tls.map(|tls| Box::new((tls, Vec::new()))),
         })
     }
 
@@ -89,17 +94,24 @@ impl Socket {
         if matches!(self.stage, Stage::Connecting | Stage::Closed) {
             return Ok(());
         }
-        while !self.out.bytes.is_empty() {
-            match self.stream.write(&self.out.bytes) {
-                Ok(written) if written == self.out.bytes.len() => self.out.bytes.clear(),
+        let unwritten = match self.tls.as_deref_mut() {
+            Some((tls, records)) => {
+                tls.encrypt(&mut self.out.bytes, records)?;
+                records
+            }
+            None => &mut self.out.bytes,
+        };
+        while !unwritten.is_empty() {
+            match self.stream.write(unwritten) {
+                Ok(written) if written == unwritten.len() => unwritten.clear(),
                 // Moving the rest has a cost only if the server is too slow.
-                Ok(written) => drop(self.out.bytes.drain(..written)),
+                Ok(written) => drop(unwritten.drain(..written)),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => return Err(error).context("the connection broke"),
             }
         }
-        if self.out.bytes.len() > UNWRITTEN_BYTES_MAX {
+        if unwritten.len() > UNWRITTEN_BYTES_MAX {
             bail!("the server has stopped reading");
         }
         Ok(())
@@ -118,12 +130,16 @@ impl Socket {
                 scratch.resize(kept * 2, 0);
             }
             scratch[..kept].copy_from_slice(&self.partial);
-            let count = match self.stream.read(&mut scratch[kept..]) {
+            let read = match self.tls.as_deref_mut() {
+                Some((tls, _)) => tls.read(&mut self.stream, &mut scratch[kept..]),
+                None => self.stream.read(&mut scratch[kept..]),
+            };
+            let count = match read {
                 Ok(0) => bail!("the server closed the connection"),
                 Ok(count) => count,
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                Err(error) => return Err(error).context("the connection broke"),
+                Err(error) => return Err(tls::explain(error)).context("the connection broke"),
             };
             let whole = kept + count;
             let used = self.consume(&scratch[..whole], &mut on_message)?;

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use mio::{Events, Interest, Poll, Token};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustls::pki_types::ServerName;
 
 use super::socket::{Outgoing, Socket};
 use super::wire::{Message, Request, Wire};
@@ -28,7 +29,7 @@ const SCRATCH_BYTES: usize = 256 * 1024;
 
 /// The generator cannot speak to this URL. Nothing was sent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{url} is not an http:// URL; the generator does not speak TLS")]
+#[error("{url} is not an http:// or https:// URL")]
 pub struct BadUrl {
     url: String,
 }
@@ -38,20 +39,27 @@ pub struct BadUrl {
 pub(crate) struct Target {
     pub(crate) host: String,
     pub(crate) addr: SocketAddr,
+    /// The name that its certificate must have, if it speaks TLS.
+    pub(crate) tls: Option<ServerName<'static>>,
 }
 
 impl Target {
-    /// Parses `http://host:port`.
+    /// Parses `http://host:port` or `https://host:port`.
     pub(crate) fn parse(url: &str) -> anyhow::Result<Self> {
-        let Some(rest) = url.strip_prefix("http://") else {
-            return Err(BadUrl { url: url.into() }.into());
+        let bad = || BadUrl { url: url.into() };
+        let (is_tls, rest) = match url.split_once("://") {
+            Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => (false, rest),
+            Some((scheme, rest)) if scheme.eq_ignore_ascii_case("https") => (true, rest),
+            _ => return Err(bad().into()),
         };
         let host = rest.trim_end_matches('/');
-        let with_port = if host.contains(':') {
-            host.to_owned()
-        } else {
-            format!("{host}:80")
-        };
+        let (name, port) = host
+            .rsplit_once(':')
+            .filter(|_| !host.ends_with(']'))
+            .unwrap_or((host, if is_tls { "443" } else { "80" }));
+        let with_port = format!("{name}:{port}");
+        let tls = is_tls.then(|| ServerName::try_from(name.trim_matches(['[', ']']).to_owned()));
+        let tls = tls.transpose().map_err(|_| bad())?;
         let mut addrs = with_port
             .to_socket_addrs()
             .with_context(|| format!("cannot look up {host}"))?;
@@ -59,6 +67,7 @@ impl Target {
         Ok(Self {
             host: host.to_owned(),
             addr,
+            tls,
         })
     }
 }
@@ -124,7 +133,7 @@ impl Swarm {
                 let index = self.sockets.len();
                 let target = &targets[index % targets.len()];
                 let request = super::websocket::upgrade_request(&target.host, &path(index), subprotocol);
-                let mut socket = Socket::connect(target.addr, &request)?;
+                let mut socket = Socket::connect(target, &request)?;
                 let both = Interest::READABLE | Interest::WRITABLE;
                 self.poll.registry().register(socket.stream_mut(), Token(index), both)?;
                 self.sockets.push(socket);

@@ -404,6 +404,13 @@ fn wrong_options_are_refused_with_a_reason() {
         let error = format!("{:#}", load(Behaviour::Good, args).unwrap_err());
         assert!(error.contains(part), "{args}: {error}");
     }
-    assert!(Target::parse("https://x").unwrap_err().to_string().contains("TLS"));
+    assert!(Target::parse("ftp://x").unwrap_err().to_string().contains("https://"));
+    for (url, port, name) in [
+        ("HTTPS://127.0.0.1/", 443, "127.0.0.1"),
+        ("https://[::1]:7700", 7700, "::1"),
+    ] {
+        let target = Target::parse(url).unwrap();
+        assert_eq!((target.addr.port(), &*target.tls.unwrap().to_str()), (port, name));
+    }
     assert_eq!(Target::parse("http://127.0.0.1:7700/").unwrap().host, "127.0.0.1:7700");
 }

@@ -26,6 +26,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::backfill::{Reservation, Vacancy};
 use rookery_protocol::peer::insight::HeldState;
 use rookery_protocol::peer::{MailMessage, MatchView, MoveCause, Receipt, Standing, Up};
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
@@ -474,6 +475,33 @@ impl Executor {
     pub async fn standing(&self, match_id: MatchId, player: PlayerId) -> Option<Standing> {
         let standing = self.ask(match_id, |reply| ControlCommand::Standing { player, reply });
         standing.await.flatten()
+    }
+
+    /// A match as the matchmaker sees it; none if it is not here, is paused, or asks for no players.
+    pub async fn vacancy(&self, match_id: MatchId) -> Option<Vacancy> {
+        let vacancy = self.ask(match_id, |reply| ControlCommand::Vacancy { reply });
+        vacancy.await.flatten()
+    }
+
+    /// Reserves seats in a match, and returns when its backup knows of them. None if the match is not here, or not any more.
+    pub async fn reserve(&self, reservation: Reservation) -> Option<Result<(), Refusal>> {
+        let (reply, answer) = oneshot::channel();
+        let (match_id, reservation) = (reservation.target, Box::new(reservation));
+        self.send(match_id, RoomCommand::Reserve { reservation, reply });
+        answer.await.ok()
+    }
+
+    /// For each module with matches here that ask for players or await them, how many seats may be reserved.
+    pub fn backfill_seats(&self) -> BTreeMap<String, u64> {
+        let mut by_module = BTreeMap::new();
+        for shard in self.threads.homes() {
+            for listing in shard.listings().values() {
+                if let Some(seats) = listing.backfill_seats {
+                    *by_module.entry(listing.module.clone()).or_default() += u64::from(seats);
+                }
+            }
+        }
+        by_module
     }
 
     /// Ends a match; false if it is not here.

@@ -29,8 +29,10 @@ use super::room::{BackupRule, CapturedRoom, Room, RoomEffect};
 /// answered without an event, so the bound on events does not cover them.
 const HELD_MAX: usize = 4_096;
 
-/// How long a new match waits for its first backup, which may have to compile the module. Then it begins without one.
+/// How long a new match waits for its first backup, which may have to compile the module. Then it begins without one, but only
+/// if the database answers promptly: otherwise the outage is the cause, and the match would play through it on one node.
 const FIRST_BACKUP_WITHIN_MS: u64 = 3_000;
+const PROMPTLY_MS: u64 = 1_000;
 
 /// How long a match stands still before its players are told. A dead backup is replaced sooner.
 const TELL_AFTER_MS: u64 = 1_500;
@@ -40,6 +42,10 @@ const MOVE_WITHIN_MS: u64 = 25_000;
 
 /// After a call of this length or more, time-outs that fell into it wait as long again: the backup's answer has not been looked at yet.
 const HEARS_WITHIN_MS: u64 = 50;
+
+/// Records of which nothing has come go to the backup with the next tick, if that is this near. In a game with synced state those are
+/// nearly all inputs, and a round trip for each cost more than the rest of the match.
+const TICK_WITHIN_MS: u64 = 100;
 
 /// What the machine of an owner takes.
 pub type OwnerInput = Input<NodeLife, Changes>;
@@ -131,12 +137,16 @@ pub struct Primary {
     /// A swap that waits for writes.
     swap: Option<Swap<NodeLife>>,
     first_backup_by_ms: Option<u64>,
+    /// If its row comes before this, a new match begins without a backup.
+    begins_alone_by_ms: u64,
     moving: Option<Move>,
     refresh: RefreshSchedule,
     /// The time that events have taken since the last pass.
     busy: Duration,
     /// From the beginning of the last long call until a moment after its end. An answer that came then may still wait in an inbox.
     deaf_ms: Range<u64>,
+    /// The tick that was next when changes were last sent.
+    next_tick_ms: Option<u64>,
     is_stopped: bool,
 }
 
@@ -165,10 +175,12 @@ impl Primary {
             writes: Vec::new(),
             swap: None,
             first_backup_by_ms: None,
+            begins_alone_by_ms: 0,
             moving: None,
             refresh: RefreshSchedule::default(),
             busy: Duration::ZERO,
             deaf_ms: 0..0,
+            next_tick_ms: None,
             is_stopped: false,
         }
     }
@@ -279,6 +291,7 @@ impl Primary {
             | RoomEffect::Receipt { .. }
             | RoomEffect::Arrived { .. }
             | RoomEffect::Seated { .. }
+            | RoomEffect::Reserved(_)
             | RoomEffect::Over(_) => true,
             // A match that continues from a save is a new incarnation, whatever the save includes. The last one is the result.
             RoomEffect::Save(_) => room.match_end().is_some(),
@@ -291,6 +304,10 @@ impl Primary {
     /// Sends the room's changes to the backup, and takes the inputs. [`Primary::release`] follows.
     pub fn replicate(&mut self, pass: Pass, room: &mut Room, io: &dyn PrimaryIo) {
         let (moment, now_ms) = (pass.moment, pass.moment.now_ms);
+        if self.may_wait_for_tick(now_ms, room) {
+            return;
+        }
+        self.next_tick_ms = room.game().part().next_tick_ms();
         if let Some((events, records)) = room.take_changes(now_ms) {
             let (events, bytes) = (events.max(1) as u32, size_of_changes(&records));
             self.executed += u64::from(events);
@@ -299,6 +316,9 @@ impl Primary {
         }
         let mut inputs = std::mem::take(&mut self.inputs);
         for input in inputs.drain(..) {
+            if matches!(input, Input::Row(_)) && now_ms < self.begins_alone_by_ms {
+                self.first_backup_by_ms = None;
+            }
             if !(pass.is_frozen && matches!(input, Input::Row(_))) {
                 self.step(moment, input, room, io);
             }
@@ -318,6 +338,25 @@ impl Primary {
             held.push_back((place, Held::Frame(gateway.clone(), frame)));
             true
         });
+    }
+
+    /// Whether this pass would only send records for which nobody waits, shortly before a tick that sends them too. No input among them
+    /// is acknowledged, so gateways still have them.
+    fn may_wait_for_tick(&self, now_ms: u64, room: &Room) -> bool {
+        let tick_ms = room.game().part().next_tick_ms();
+        let is_near = tick_ms.is_some_and(|tick_ms| (now_ms + 1..=now_ms + TICK_WITHIN_MS).contains(&tick_ms));
+        let are_few = room.game().uncopied().is_some_and(|records| {
+            (1..AHEAD_EVENTS_MAX / 4).contains(&records.events()) && (records.len() as u64) < AHEAD_BYTES_MAX / 4
+        });
+        is_near
+            && tick_ms == self.next_tick_ms
+            && are_few
+            && self.inputs.is_empty()
+            && self.caused.is_empty()
+            && self.swap.is_none()
+            && self.next_wake_ms(now_ms).is_none_or(|wake_ms| wake_ms > now_ms)
+            && self.busy < Duration::from_millis(HEARS_WITHIN_MS)
+            && room.is_quiet()
     }
 
     fn wake(&mut self, moment: Moment, room: &mut Room, io: &dyn PrimaryIo) {
@@ -344,7 +383,11 @@ impl Primary {
         if has_backup && self.refresh.is_due() {
             self.step(moment, Input::Refresh, room, io);
         }
-        self.first_backup_by_ms.take_if(|by_ms| has_backup || now_ms >= *by_ms);
+        self.first_backup_by_ms.take_if(|_| has_backup);
+        if let Some(by_ms) = self.first_backup_by_ms.as_mut().filter(|by_ms| now_ms >= **by_ms) {
+            (*by_ms, self.begins_alone_by_ms) = (now_ms + FIRST_BACKUP_WITHIN_MS, now_ms + PROMPTLY_MS);
+            io.ask_row(room.id(), None);
+        }
     }
 
     fn step(&mut self, moment: Moment, input: OwnerInput, room: &mut Room, io: &dyn PrimaryIo) {

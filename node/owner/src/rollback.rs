@@ -213,6 +213,7 @@ fn is_repeated(recorded: &Recorded, old: &Module) -> bool {
         | Event::Signal { .. }
         | Event::Resync { .. }
         | Event::Rejoin { .. }
+        | Event::Reserve(_)
         | Event::Unreserve { .. }
         | Event::Kick { .. }
         | Event::End { .. } => true,

@@ -13,10 +13,12 @@
 #![deny(clippy::disallowed_methods)]
 
 mod apply;
+mod backfill;
 mod config;
 mod copy;
 mod effect;
 mod gateways;
+mod last_commits;
 mod mail;
 mod missed;
 mod repeats;
@@ -40,6 +42,7 @@ use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
 pub use self::config::{BackupRule, Resumption, RoomConfig};
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState};
+pub(crate) use self::last_commits::is_commit;
 pub use self::mail::Absence;
 use self::mail::Mailbox;
 use self::repeats::Repeats;
@@ -105,6 +108,8 @@ pub struct Room {
     match_end: Option<MatchEnd>,
     /// [`RoomEffect::Over`] was returned.
     is_end_reported: bool,
+    /// Set while the players are not told of the end yet.
+    end_held_until_ms: Option<u64>,
     streams: Vec<Stream>,
     follow_ups: VecDeque<Event>,
     /// Events that came from outside before the match was released.
@@ -125,6 +130,8 @@ pub struct Room {
     reclaim_by_ms: Option<u64>,
     /// Until when seats are reserved for invited players; none before the match runs.
     reserved_until_ms: Option<u64>,
+    /// Until when the seats are reserved that the match asked for since.
+    backfilled_until_ms: BTreeMap<PlayerId, u64>,
     counts: Counts,
     applied: Applied,
     log_limiter: LogLimiter,
@@ -171,6 +178,7 @@ impl Room {
             phase: Phase::Starting,
             match_end: None,
             is_end_reported: false,
+            end_held_until_ms: None,
             streams: Vec::new(),
             follow_ups: VecDeque::new(),
             before_release: Vec::new(),
@@ -185,6 +193,7 @@ impl Room {
             resumption: None,
             reclaim_by_ms: None,
             reserved_until_ms: None,
+            backfilled_until_ms: BTreeMap::new(),
             counts: Counts::default(),
             applied: Applied::default(),
             log_limiter: LogLimiter::default(),

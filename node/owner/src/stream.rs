@@ -153,6 +153,12 @@ impl Stream {
         std::mem::take(&mut self.is_changed)
     }
 
+    /// Whether neither the gateway nor the backup has anything to hear of the stream.
+    pub fn is_quiet(&self, state: Option<&Replica>) -> bool {
+        let lacks_state = state.is_some_and(|state| self.lacks(state));
+        !self.has_frame() && !lacks_state && !self.is_changed
+    }
+
     /// The stream for the next owner.
     pub fn hand_over(&self) -> HandedStream {
         let seats = self.seats.iter().map(|(seat, state)| HandedSeat {
@@ -312,12 +318,21 @@ impl Stream {
 
     /// Puts a snapshot before all waiting items unless the gateway has this state after them. `snapshot` is shared by the match's streams.
     pub fn complete_state(&mut self, state: &Replica, snapshot: &mut Option<Bytes>) {
-        if self.state_seq != Some(state.seq()) && !self.stalled && !self.seats.is_empty() {
+        if self.lacks(state) {
             self.state_seq = Some(state.seq());
             self.items.retain(|item| !matches!(item, Item::Step(_)));
             let snapshot = snapshot.get_or_insert_with(|| state.snapshot().into());
             self.items.insert(0, Item::Snapshot(snapshot.clone()));
         }
+    }
+
+    fn lacks(&self, state: &Replica) -> bool {
+        self.state_seq != Some(state.seq()) && !self.stalled && !self.seats.is_empty()
+    }
+
+    fn has_frame(&self) -> bool {
+        !self.stalled
+            && (!self.items.is_empty() || !self.acks.is_empty() || !self.before_acks.is_empty() || self.check_due)
     }
 
     /// The match's head has changed, which the next frame says.
@@ -429,9 +444,7 @@ impl Stream {
     /// The next frame, if there is anything to send. If the transport refuses it, the caller must call
     /// [`Stream::refused`].
     pub fn take_frame(&mut self, match_id: MatchId, epoch: u64, head: &Arc<MatchHead>) -> Option<DownFrame> {
-        if self.stalled
-            || (self.items.is_empty() && self.acks.is_empty() && self.before_acks.is_empty() && !self.check_due)
-        {
+        if !self.has_frame() {
             return None;
         }
         let items = if self.acks.is_empty() && self.before_acks.is_empty() {

@@ -25,6 +25,7 @@ fn counters(metrics: &Metrics) -> Counters {
         messages_out: metrics.client_messages_out().clone(),
         slow_closed: metrics.client_slow_closed.clone(),
         gathered: metrics.client_gathered.clone(),
+        gather_pauses: metrics.client_gather_pause.clone(),
         rate_limited_inputs: metrics.rate_limited(RateClass::Inputs),
         rate_limited_control: metrics.rate_limited(RateClass::Control),
         rate_limited_chat: metrics.rate_limited(RateClass::Chat),

@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use rookery_admin::cut_off::next_order;
-use rookery_cluster::facts::{ZONE, zone_fact};
+use rookery_cluster::facts::{REGION, ZONE, zone_fact};
 use rookery_gossip::{Cluster, MemberState};
 
 use tokio::net::TcpListener;
@@ -36,7 +36,8 @@ use self::parts::Parts;
 use self::peer_handler::PeerHandler;
 pub use self::registration::NameTaken;
 use rookery_admin::operations::{Operator, OperatorParts};
-use rookery_auth::Accounts;
+use rookery_admin::players::{self, Players};
+use rookery_auth::{Accounts, Providers};
 use rookery_base::metrics::Metrics;
 use rookery_cluster::channels::MODULES_GROUP;
 use rookery_cluster::context::{ContextParts, NodeContext};
@@ -143,6 +144,8 @@ pub async fn run(config: Config, ready: impl FnOnce(&Addresses), orders: Orders)
         .with_context(|| format!("cannot create {} (node.data_dir)", config.node.data_dir.display()))?;
     let metrics = Metrics::new();
     let store = database::open(&config, &metrics, &listeners.ops).await?;
+    // Before anything ends a match: registering loses those of this node's earlier life.
+    store.announce_ends_to(rookery_backend::jobs::end_listeners(&config));
     let node = Node::start(config, listeners, &addresses, store, metrics, &orders).await;
     let node = match node {
         Ok(node) => node,
@@ -201,6 +204,10 @@ impl Node {
             shared_cache_dir: Some(config.node.data_dir.join(SHARED_CODE_DIR)),
         })?;
         let modules = Modules::new(engine, store.clone(), module_rules(&config), Arc::clone(&metrics));
+        database::patiently(&config, &orders.end, || async {
+            Ok(modules.add_missing_boards().await?)
+        })
+        .await?;
         let Listeners { client, peer, ops } = listeners;
         let mesh = mesh::config(&config, &local, peer, addresses)?;
         let inbound = Arc::new(PeerHandler::new(Arc::clone(&metrics)));
@@ -236,11 +243,24 @@ impl Node {
         if let Some(zone) = zone_fact(config.node.zone.as_deref()) {
             publish(&cluster, ZONE, &zone)?;
         }
+        if let Some(region) = zone_fact(config.node.region.as_deref()) {
+            publish(&cluster, REGION, &region)?;
+        }
         let open = || async { Ok(Accounts::open(store.clone(), accounts::auth_options(&config, &metrics)?).await?) };
         let accounts = database::patiently(&config, &orders.end, open).await?;
+        accounts.set_providers(Providers::new(&config.providers, Arc::clone(&metrics)));
+        if parts.services.backend.has_gates() {
+            accounts.set_gates(Arc::clone(&parts.services.backend) as _);
+        }
         figures::collect(&parts, &metrics);
         node.spawn_upkeep(&fault, accounts.clone(), asked_ms);
-        let operator = Arc::new(Operator::new(operator_parts(&parts)));
+        inbound.tell_of_access(Arc::clone(&accounts));
+        let players = Players::new(Arc::clone(&context), parts.peers.clone(), Arc::clone(&accounts));
+        let (hub, leader) = (Arc::clone(&parts.hub), Arc::clone(&parts.leader));
+        context.spawn(players::upkeep::run(Arc::clone(&players), hub, leader));
+        let operator = Operator::new(operator_parts(&parts));
+        let operator = Arc::new(operator.with_players(Arc::clone(&players)));
+        operator.spawn_upkeep();
         let routes = rookery_admin::ops::router(Arc::clone(&operator), Arc::clone(&metrics), ops_token(&config));
         node.supervise(
             &fault,
@@ -255,7 +275,8 @@ impl Node {
         let host = Arc::new(Host::new(Arc::clone(&parts.hub), accounts.clone(), settings.heartbeat));
         context.spawn(Arc::clone(&host).close_signed_out());
         context.spawn(Arc::clone(&host).close_expired());
-        let mut routes = rookery_auth::routes(accounts);
+        let mut routes = rookery_auth::routes(accounts).merge(players::http::routes(players));
+        routes = routes.merge(rookery_backend::hooks::routes(&parts.services.backend));
         if config.node.demo_page {
             routes = routes
                 .merge(rookery_admin::pages::routes())
@@ -263,6 +284,9 @@ impl Node {
         }
         if config.node.playground {
             routes = routes.merge(rookery_admin::pages::playground::routes(&operator));
+        }
+        if config.node.demo_page || config.node.playground {
+            routes = routes.merge(rookery_admin::pages::console::link("/dev/console", addresses.ops));
         }
         if let Some(dir) = &config.node.page_dir {
             routes = routes.merge(rookery_admin::pages::folder::routes(dir));
@@ -311,6 +335,8 @@ impl Node {
         lease_asked_ms: u64,
     ) {
         let Parts { context, matches, .. } = &self.parts;
+        self.tasks
+            .spawn(Arc::clone(&accounts).revoke_provider_tokens(self.stopping.clone()));
         self.tasks.spawn(accounts.run(self.stopping.clone()));
         let (lapsed, went_back, name) = (fault.clone(), fault.clone(), context.local().name.clone());
         context.spawn(takeover::keep_lease(
@@ -327,6 +353,7 @@ impl Node {
         ));
         context.spawn(Arc::clone(matches).audit(move || drop(went_back.try_send(DatabaseWentBack.into()))));
         context.spawn(takeover::adopt(Arc::clone(matches)));
+        context.spawn(rookery_admin::history::keep(Arc::clone(context), Arc::clone(matches)));
         context.spawn(rookery_hosting::modules::task::run(matches.modules().clone()));
         context.spawn(Arc::clone(matches).start_what_waits());
         context.spawn(facts::keep_stating(Arc::clone(context), Arc::clone(matches)));
@@ -524,6 +551,9 @@ fn module_rules(config: &Config) -> Rules {
             versions_max: config.limits.module_versions,
         },
         ahead_bytes_max: config.limits.modules_ahead.bytes(),
+        namespaces: (config.modules.by_name.keys())
+            .map(|name| (name.clone(), config.namespace(name).to_owned()))
+            .collect(),
     }
 }
 

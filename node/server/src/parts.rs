@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use rookery_admin::balance::task::Balancer;
+use rookery_backend::{Backend, BackendParts};
 use rookery_cluster::clocks::Clocks;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::ClusterDirectory;
@@ -36,6 +37,7 @@ use rookery_services::effects::Effects;
 use rookery_services::matchmaker::{Matchmaker, MatchmakerParts};
 use rookery_services::party::Parties;
 use rookery_services::presence::Presence;
+use rookery_services::social::{Social, SocialParts};
 use rookery_services::storage::PlayerStorage;
 use rookery_services::worlds::Worlds;
 use rookery_session::hub::{Hub, HubParts};
@@ -144,6 +146,20 @@ pub(super) fn build(
     });
     let callbacks: Arc<dyn Callbacks> = callbacks;
 
+    // The backend. It reads shared content, which is a service.
+    let content = Content::start(context, &executor);
+    let items = Arc::clone(&content);
+    let backend = Backend::start(BackendParts {
+        context: Arc::clone(context),
+        matches: Arc::clone(&matches),
+        content: Box::new(move |collection, key| {
+            Ok(items.get(collection, key)?.map(|item| (item.value, item.version)))
+        }),
+    });
+
+    rookery_backend::jobs::start(&backend, &member, &peers);
+    rookery_backend::schedules::start(context);
+
     // Services, on the registry of this node's sessions, which is still empty.
     let sessions = Arc::new(Sessions::default());
     let matchmaker = Matchmaker::start(MatchmakerParts {
@@ -159,22 +175,37 @@ pub(super) fn build(
         peers: peers.clone(),
         directory: Arc::clone(&directory),
         sessions: Arc::clone(&sessions),
+        backend: Arc::clone(&backend),
+    });
+    let presence = Presence::start(context, &directory, &sessions);
+    let parties = Parties::start(context, &sessions, &matchmaker);
+    let social = Social::start(SocialParts {
+        context: Arc::clone(context),
+        sessions: Arc::clone(&sessions),
+        backend: Arc::clone(&backend),
+        presence: Arc::clone(&presence),
+        chat: Arc::clone(&chat),
+        parties: Arc::clone(&parties),
     });
     let services = Arc::new(Services {
         context: Arc::clone(context),
-        presence: Presence::start(context, &directory, &sessions),
+        presence,
         chat,
         worlds: Worlds::start(context, &peers, &matches, &leader),
-        parties: Parties::start(context, &sessions, &matchmaker),
+        parties,
+        social,
         matchmaker,
-        content: Content::start(context, &executor),
+        content,
         storage: PlayerStorage::new(context, matches.modules()),
+        backend: Arc::clone(&backend),
     });
     let effects = Arc::new(Effects {
         context: Arc::clone(context),
         executor: executor.clone(),
         content: Arc::clone(&services.content),
         chat: Arc::clone(&services.chat),
+        backend,
+        logs: Arc::clone(&logs),
     });
     context.spawn(effects.perform(requests.effects));
     context.spawn(rookery_hosting::rolling_back::run(

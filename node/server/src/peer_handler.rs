@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_admin::balance::task::Balancer;
+use rookery_auth::Accounts;
 use rookery_base::metrics::Metrics;
 use rookery_cluster::channels::{CHAT, DIRECTORY, DOWN, MAIL, MODULES_GROUP, REPLICATION, SNAPSHOTS, UP};
 use rookery_cluster::context::NodeContext;
@@ -54,6 +55,7 @@ pub(super) struct Receivers {
 pub(super) struct PeerHandler {
     metrics: Arc<Metrics>,
     node: OnceLock<Arc<Receivers>>,
+    accounts: OnceLock<Arc<Accounts>>,
 }
 
 impl PeerHandler {
@@ -61,12 +63,18 @@ impl PeerHandler {
         Self {
             metrics,
             node: OnceLock::new(),
+            accounts: OnceLock::new(),
         }
     }
 
     /// Connects the mesh to the node's parts. Only the first call has an effect.
     pub(super) fn open(&self, node: Receivers) {
         self.node.get_or_init(|| Arc::new(node));
+    }
+
+    /// Passes bans and erasures on to the accounts from now on. They read earlier ones from the store.
+    pub(super) fn tell_of_access(&self, accounts: Arc<Accounts>) {
+        self.accounts.get_or_init(|| accounts);
     }
 
     fn undecodable(&self, from: &Peer, what: &str) {
@@ -78,7 +86,7 @@ impl PeerHandler {
 impl AnswerPeers for PeerHandler {
     fn answer(&self, request: PeerRequest) -> BoxFuture<'static, PeerAnswer> {
         match self.node.get() {
-            Some(node) => Box::pin(answer(Arc::clone(node), request)),
+            Some(node) => Box::pin(answer(Arc::clone(node), self.accounts.get().cloned(), request)),
             None => {
                 let refusal = Refusal::new(ErrorCode::NotReady, "the node is starting");
                 Box::pin(std::future::ready(PeerAnswer::Refused(refusal)))
@@ -201,25 +209,39 @@ fn channel_name(channel: Channel) -> &'static str {
     }
 }
 
+fn summary(node: &Receivers) -> NodeSummary {
+    let mut summary = NodeSummary {
+        sessions: node.hub.sessions().count() as u64,
+        matches: node.matches.executor().owned(),
+        players: node.services.presence.players() as u64,
+        players_counted: node.directory.players_counted(),
+        version: env!("CARGO_PKG_VERSION").into(),
+        why: node.member.why_not_ready().or_else(|| node.member.impairment()),
+        unix_ms: Some(node.context.unix_ms()),
+        others_lack: node.matches.others_lack().map(str::to_owned),
+        awaiting_room: Some(node.matches.replicator().awaiting_room() as u64),
+        without_backup: Some(0),
+        unsaved: Vec::new(),
+        saved_as_images: Vec::new(),
+    };
+    // Consoles ask every two seconds, and one pass over the matches usually shows that there is nothing to report.
+    let is_troubled = |listing: &Listing| {
+        listing.lacks_backup || listing.saves.unsaved.is_some() || listing.saves.as_images.is_some()
+    };
+    if node.matches.executor().count(is_troubled) > 0 {
+        summary.without_backup = Some(node.matches.without_backup() as u64);
+        summary.unsaved = node.matches.unsaved();
+        summary.saved_as_images = node.matches.saved_as_images();
+    }
+    summary
+}
+
 /// Answers a request from another node, or from an operator through this one.
-async fn answer(node: Arc<Receivers>, request: PeerRequest) -> PeerAnswer {
+async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: PeerRequest) -> PeerAnswer {
     match request {
         PeerRequest::Start { target: match_id } => start(&node.matches, match_id).await,
         PeerRequest::List(query) => PeerAnswer::Listed(node.matches.list_here(&query)),
-        PeerRequest::Summary => PeerAnswer::Summary(NodeSummary {
-            sessions: node.hub.sessions().count() as u64,
-            matches: node.matches.executor().owned(),
-            without_backup: Some(node.matches.without_backup() as u64),
-            unsaved: node.matches.unsaved(),
-            saved_as_images: node.matches.saved_as_images(),
-            players: node.services.presence.players() as u64,
-            players_counted: node.directory.players_counted(),
-            version: env!("CARGO_PKG_VERSION").into(),
-            why: node.member.why_not_ready().or_else(|| node.member.impairment()),
-            unix_ms: Some(node.context.unix_ms()),
-            others_lack: node.matches.others_lack().map(str::to_owned),
-            awaiting_room: Some(node.matches.replicator().awaiting_room() as u64),
-        }),
+        PeerRequest::Summary => PeerAnswer::Summary(summary(&node)),
         PeerRequest::View { target: match_id } => match node.matches.executor().view(match_id).await {
             Some(view) => PeerAnswer::View(Box::new(view)),
             None => PeerAnswer::NotHere,
@@ -273,6 +295,19 @@ async fn answer(node: Arc<Receivers>, request: PeerRequest) -> PeerAnswer {
         PeerRequest::End { target: match_id } => {
             found(node.matches.executor().end(match_id, EndReason::Operator).await)
         }
+        PeerRequest::Sessions { player } => {
+            let sessions = node.hub.sessions().of_player(player);
+            PeerAnswer::Sessions(sessions.iter().map(|session| session.describe()).collect())
+        }
+        PeerRequest::Disconnect { player, reason } => {
+            let mut ended = Vec::new();
+            for session in node.hub.sessions().of_player(player) {
+                ended.push(session.describe());
+                session.disconnect(&reason);
+            }
+            PeerAnswer::Sessions(ended)
+        }
+        PeerRequest::Access(change) => found(accounts.inspect(|accounts| accounts.learn([change])).is_some()),
         PeerRequest::Drain { deadline_ms } => {
             node.member.draining().order(Duration::from_millis(deadline_ms));
             PeerAnswer::Done
@@ -307,6 +342,10 @@ async fn answer(node: Arc<Receivers>, request: PeerRequest) -> PeerAnswer {
             None => PeerAnswer::NotHere,
         },
         PeerRequest::Vouch { life, renewal } => found(node.member.vouch(&life, renewal)),
+        PeerRequest::Vacancies { module, after } => {
+            PeerAnswer::Vacancies(node.services.matchmaker.vacancies_here(&module, after).await)
+        }
+        PeerRequest::Reserve(reservation) => node.services.matchmaker.reserve_here(reservation).await,
         PeerRequest::Holdings => PeerAnswer::Holdings(node.balancer.holdings()),
         PeerRequest::Shed { orders } => node.balancer.shed(orders).await,
         PeerRequest::Compiled => PeerAnswer::Compiled(node.matches.modules().compiled_digests()),

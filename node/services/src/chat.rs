@@ -10,10 +10,11 @@
 //!
 //! Parts: `name`* what channels are called, `order`* lines in order, `members`* who is in a channel, `channels`* what is open here and
 //! which nodes subscribe to it, `conversations`* where the lines of a `dm:` go, `history`* how many past lines an answer has, `requests`
-//! what clients ask for, `task` what happens by the clock.
+//! what clients ask for, `groups` who may stay in a `group:`, `task` what happens by the clock.
 
 mod channels;
 mod conversations;
+mod groups;
 mod history;
 mod members;
 #[doc(hidden)]
@@ -28,6 +29,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use rookery_backend::Backend;
 use rookery_base::metrics::RateClass;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::ClusterDirectory;
@@ -46,6 +48,7 @@ use tokio::sync::Notify;
 use self::channels::{LocalSession, PendingRequest, SharedChannels};
 use self::conversations::Routes;
 use self::name::ChannelName;
+use crate::changes::Changes;
 
 /// Requests of one session that may wait. They are served one after the other.
 const WAITING_MAX: usize = 64;
@@ -66,10 +69,12 @@ pub struct ChatParts {
     pub peers: Peers,
     pub directory: Arc<ClusterDirectory>,
     pub sessions: Arc<Sessions>,
+    pub backend: Arc<Backend>,
 }
 
 /// Chat on this node.
 pub struct Chat {
+    backend: Arc<Backend>,
     context: Arc<NodeContext>,
     member: Arc<LocalMember>,
     peers: Peers,
@@ -80,6 +85,8 @@ pub struct Chat {
     acknowledged: Notify,
     /// Lines may have been missed: compare with the store at once.
     compare_now: AtomicBool,
+    /// Players who may be in the channel of a group that they are no member of.
+    unchecked: Changes,
 }
 
 impl Chat {
@@ -90,9 +97,11 @@ impl Chat {
             peers,
             directory,
             sessions,
+            backend,
         } = parts;
         let channels = SharedChannels::new(&context, &sessions);
         let chat = Arc::new(Self {
+            backend,
             context,
             member,
             peers,
@@ -101,6 +110,7 @@ impl Chat {
             routes: Mutex::default(),
             acknowledged: Notify::new(),
             compare_now: AtomicBool::new(false),
+            unchecked: Changes::default(),
         });
         task::start(&chat);
         chat.directory.listen(&chat);
@@ -183,7 +193,7 @@ impl Chat {
             ChannelName::Room(_) => true,
             ChannelName::World(world) => self.context.config().worlds.by_name.contains_key(world),
             ChannelName::Match(of) => *of == match_id,
-            ChannelName::Dm(..) => false,
+            ChannelName::Dm(..) | ChannelName::Group(_) => false,
         };
         if !may {
             return Err(SayError::Channel);

@@ -6,11 +6,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use rookery_backend::{Backend, Player};
 use rookery_cluster::channels::CHAT;
 use rookery_cluster::context::NodeContext;
 use rookery_config::Service;
 use rookery_gossip::Channel;
-use rookery_protocol::client::Request;
+use rookery_protocol::client::{RelationRequest, Request};
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_session::Session;
 use rookery_session::listener::Listener;
@@ -21,6 +22,7 @@ use super::content::Content;
 use super::matchmaker::Matchmaker;
 use super::party::Parties;
 use super::presence::Presence;
+use super::social::Social;
 use super::storage::PlayerStorage;
 use super::worlds::Worlds;
 
@@ -32,8 +34,10 @@ pub struct Services {
     pub worlds: Arc<Worlds>,
     pub matchmaker: Arc<Matchmaker>,
     pub parties: Arc<Parties>,
+    pub social: Arc<Social>,
     pub content: Arc<Content>,
     pub storage: Arc<PlayerStorage>,
+    pub backend: Arc<Backend>,
 }
 
 impl Services {
@@ -61,7 +65,9 @@ impl Services {
         match group {
             super::content::GROUP => self.content.announced(bytes),
             super::matchmaker::GROUP => self.matchmaker.announced(bytes),
+            super::matchmaker::vacancies::GROUP => self.matchmaker.vacancies_announced(bytes),
             super::party::GROUP => self.parties.announced(bytes),
+            super::social::GROUP => self.social.announced(bytes),
             _ => {}
         }
         self.worlds.broadcast(group);
@@ -80,6 +86,7 @@ impl SessionServices for Services {
         self.parties.session_opened(session);
         self.chat.session_opened(session);
         self.presence.session_opened(session);
+        self.social.session_opened(session);
     }
 
     fn closed(&self, session: &Session) {
@@ -87,6 +94,7 @@ impl SessionServices for Services {
         self.parties.session_closed(session);
         self.chat.session_closed(session);
         self.presence.session_closed(session);
+        self.social.session_closed(session);
     }
 
     fn seated(&self, session: &Session, match_id: MatchId) {
@@ -108,9 +116,12 @@ impl SessionServices for Services {
             return session.refuse(id, refusal);
         }
         match request {
-            Request::Queue(request) => {
-                let service = Arc::clone(&self.matchmaker);
-                session.run_in_background(id, |_, session| service.request(session, id, request));
+            Request::Queue(mut request) => {
+                let (service, backend) = (Arc::clone(&self.matchmaker), Arc::clone(&self.backend));
+                session.run_in_background(id, |_, session| async move {
+                    backend.gate_ticket(&session, &mut request).await?;
+                    service.request(session, id, request).await
+                });
             }
             Request::Party(request) => {
                 let service = Arc::clone(&self.parties);
@@ -129,6 +140,35 @@ impl SessionServices for Services {
                 let service = Arc::clone(&self.worlds);
                 session.run_in_background(id, |_, session| service.request(session, id, request));
             }
+            Request::Function(request) => {
+                session.run_in_background(id, |_, session| self.backend.serve_function(&session, request));
+            }
+            Request::Counter(request) => {
+                let service = Arc::clone(&self.backend);
+                session.run_in_background(id, |_, session| service.serve_counters(session, request));
+            }
+            Request::Leaderboard(request) => {
+                let (backend, player) = (Arc::clone(&self.backend), session.player());
+                session.run_in_background(id, |_, _| async move {
+                    backend.leaderboards.serve(player, request).await.map(Some)
+                });
+            }
+
+            Request::Relation(request) => {
+                let (service, backend) = (Arc::clone(&self.social), Arc::clone(&self.backend));
+                session.run_in_background(id, |_, session| async move {
+                    if let RelationRequest::GroupCreate { name, .. } = &request {
+                        backend.gate_name(Some(Player::of(&session)), "group", name).await?;
+                    }
+                    service.relation_request(session, request).await
+                });
+            }
+            Request::Notification(request) => {
+                let service = Arc::clone(&self.social);
+                session.run_in_background(id, |_, session| service.notification_request(session, request));
+            }
+
+            Request::Region(_) => session.send(id, &self.matchmaker.regions()),
             Request::SessionOpen(_)
             | Request::SessionPing { .. }
             | Request::SessionClose
@@ -151,7 +191,13 @@ fn service_of(request: &Request) -> Option<Service> {
         Request::Presence(_) => Some(Service::Presence),
         Request::Storage(_) => Some(Service::Storage),
         Request::World(_) => Some(Service::Worlds),
-        Request::SessionOpen(_)
+        Request::Function(_)
+        | Request::Counter(_)
+        | Request::Leaderboard(_)
+        | Request::Relation(_)
+        | Request::Notification(_)
+        | Request::Region(_)
+        | Request::SessionOpen(_)
         | Request::SessionPing { .. }
         | Request::SessionClose
         | Request::MatchCreate { .. }

@@ -1,5 +1,5 @@
-//! Performs the effects that matches request of services: durable values of their module, claims of names, reads of shared content, and
-//! lines of chat. Each is repeated under its id until its answer is definite, and the store applies it once. This is the driver;
+//! Performs the effects that matches request of services: durable values of their module, claims of names, reads of shared content,
+//! lines of chat, and requests of the backend. Each is repeated under its id until its answer is definite, and the store applies it once. This is the driver;
 //! `effects/queue.rs` decides what is attempted when.
 //!
 //! Not here: mail and transfers, which `hosting::mail` sends. An effect for a service that this node runs without (`node.without`) is
@@ -14,13 +14,23 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use rookery_backend::Backend;
+use rookery_backend::requests::{Fault, answer_json};
 use rookery_cluster::context::NodeContext;
+use rookery_hosting::commits;
 use rookery_hosting::executor_host::stored_id;
+use rookery_hosting::logs::Logs;
 use rookery_owner::Executor;
 use rookery_owner::executor::EffectOf;
+use rookery_protocol::MatchId;
+use rookery_runtime::matches::effect::Effect;
 use rookery_runtime::matches::event::Entry;
 use rookery_runtime::matches::scan::{self, SCAN_MAX};
-use rookery_store::{Change, Changed, ClaimError, EffectWrite, Fenced, Scan, StoreError, ValueRow, WriteOutcome};
+use rookery_store::{
+    Change, Changed, ClaimError, Committed, EffectWrite, Fenced, Receipt, Rejection, Scan, StoreError, ValueRow,
+    WriteOutcome, op,
+};
+use serde_json::{Value, json};
 use tokio::sync::{Semaphore, mpsc};
 
 use self::queue::{Attempt, Failure, Item, Queue, Run, Way};
@@ -47,6 +57,8 @@ pub struct Effects {
     pub executor: Executor,
     pub content: Arc<Content>,
     pub chat: Arc<Chat>,
+    pub backend: Arc<Backend>,
+    pub logs: Arc<Logs>,
 }
 
 impl Effects {
@@ -59,7 +71,7 @@ impl Effects {
             while let Some(attempt) = queue.next_attempt(self.context.now_ms()) {
                 attempts.push(async move {
                     let _connection = match attempt.way {
-                        Way::Write | Way::Read | Way::Single => connections.acquire().await.ok(),
+                        Way::Write | Way::Commit | Way::Read | Way::Single => connections.acquire().await.ok(),
                         Way::Local => None,
                     };
                     (this.attempt(&attempt).await, attempt)
@@ -75,7 +87,10 @@ impl Effects {
                         return;
                     }
                     for wanted in received.drain(..) {
-                        queue.push(wanted.match_id, wanted.epoch, self.item(wanted));
+                        match is_http(&wanted.effect) {
+                            true => self.context.spawn(Arc::clone(&self).ask_endpoint(wanted)),
+                            false => queue.push(wanted.match_id, wanted.epoch, self.item(wanted)),
+                        }
                     }
                 }
                 Some((answers, attempt)) = attempts.next() => match answers {
@@ -85,6 +100,18 @@ impl Effects {
                 () = tokio::time::sleep(Duration::from_millis(pause_ms.unwrap_or_default())), if pause_ms.is_some() => {}
             }
         }
+    }
+
+    /// Performs a request to an endpoint. It passes the match's other effects, and they do not wait for it.
+    async fn ask_endpoint(self: Arc<Self>, wanted: EffectOf) {
+        let (match_id, id) = (wanted.match_id, wanted.id);
+        let Effect::Backend { request, json, .. } = wanted.effect else {
+            return;
+        };
+        let name = format!("{match_id}-{}-{}-{}", id.incarnation, id.event, id.index);
+        let answer = backend_answer(self.backend.act(&wanted.module, &name, &json).await);
+        self.executor
+            .answer(match_id, wanted.epoch, id, Some((request, Ok(answer))));
     }
 
     fn succeeded(&self, queue: &mut Queue<Work>, attempt: Attempt<Work>, answers: Answers) {
@@ -134,7 +161,7 @@ impl Effects {
     async fn attempt(&self, attempt: &Attempt<Work>) -> Result<Answers, StoreError> {
         let effects: Vec<_> = effects_of(attempt).collect();
         match attempt.way {
-            Way::Write => self.write(&effects).await,
+            Way::Write | Way::Commit => self.write(&effects).await,
             Way::Read => self.read(&effects).await,
             Way::Single | Way::Local => {
                 let mut answers = Vec::new();
@@ -161,12 +188,12 @@ impl Effects {
         let changed = self.context.store().apply_effects(&writes).await?;
         let answers = writes.into_iter().zip(changed);
         Ok(answers
-            .map(|(write, changed)| Ok(self.written(write.change, changed?)))
+            .map(|(write, changed)| Ok(self.written(write.id.match_id, write.change, changed?)))
             .collect())
     }
 
     /// Returns the answer to a write. A line is sent to those who listen.
-    fn written(&self, change: Change, changed: Changed) -> Answer {
+    fn written(&self, match_id: MatchId, change: Change, changed: Changed) -> Answer {
         match (change, changed) {
             (Change::Value(change), Changed::Value(outcome)) => match outcome {
                 WriteOutcome::Stored { version } => Ok(vec![Entry {
@@ -183,10 +210,25 @@ impl Effects {
                 self.chat.said(&line, written);
                 Ok(Vec::new())
             }
-            (Change::Value(_), Changed::Line(_)) | (Change::Line(_), Changed::Value(_)) => {
+            (Change::Commit(_), Changed::Commit(committed)) => {
+                self.note(match_id, &committed);
+                let result = |results: &[Value], repeat| json!({ "results": results, "repeat": repeat }).to_string();
+                Ok(backend_answer(match committed {
+                    Committed::Applied(results) => Ok(result(&results, false)),
+                    Committed::Repeat(Receipt::Results(results)) => Ok(result(&results, true)),
+                    Committed::Repeat(Receipt::Data(_) | Receipt::Refused(_)) => Ok(result(&[], true)),
+                    Committed::Refused(rejection) => Err(rejection),
+                    Committed::Stale(_) => unreachable!("a match's commit depends on no reads"),
+                }))
+            }
+            (Change::Value(_) | Change::Line(_) | Change::Commit(_), _) => {
                 unreachable!("the store answers a change by its kind")
             }
         }
+    }
+
+    fn note(&self, match_id: MatchId, committed: &Committed) {
+        commits::note(self.context.metrics(), &self.logs, match_id, committed);
     }
 
     async fn read(&self, effects: &[(&Run<Work>, &Item<Work>)]) -> Result<Answers, StoreError> {
@@ -235,6 +277,14 @@ impl Effects {
                 }))),
                 Err(_) => Err("unavailable"),
             },
+            Job::Ask { module, json } => Ok(backend_answer(
+                match self.backend.read(module, json, &mut Vec::new()).await {
+                    Ok(result) => Ok(result),
+                    Err(Fault::Rejected(rejection)) => Err(rejection),
+                    Err(Fault::Store(error)) => return Err(error),
+                },
+            )),
+            Job::Reject(rejection) => Ok(backend_answer(Err(rejection.clone()))),
             Job::Refuse(error) => Err(*error),
             Job::Write(_) | Job::Read(_) => unreachable!("an attempt has effects of one way"),
         }))
@@ -244,6 +294,19 @@ impl Effects {
 fn effects_of(attempt: &Attempt<Work>) -> impl Iterator<Item = (&Run<Work>, &Item<Work>)> {
     let runs = attempt.runs.iter();
     runs.flat_map(|run| run.items.iter().map(move |item| (run, item)))
+}
+
+fn is_http(effect: &Effect) -> bool {
+    matches!(effect, Effect::Backend { json, .. } if op::op_of(json).is_ok_and(|op| op == "http"))
+}
+
+/// The answer to a request of backend.wit.
+fn backend_answer(answer: Result<String, Rejection>) -> Vec<Entry> {
+    vec![Entry {
+        key: String::new(),
+        data: answer_json(answer).into(),
+        version: String::new(),
+    }]
 }
 
 fn entries(rows: impl IntoIterator<Item = ValueRow>) -> Vec<Entry> {

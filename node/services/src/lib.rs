@@ -1,4 +1,4 @@
-//! The services of a node: what players use besides playing a match. Chat, presence, parties, matchmaking queues, worlds, players' storage
+//! The services of a node: what players use besides playing a match. Chat, presence, parties, relations, matchmaking queues, worlds, players' storage
 //! and shared content; and the effects by which matches use them.
 //!
 //! `dispatch` passes events and requests to them. Services call sessions and everything below them, and one another in one direction only.
@@ -12,5 +12,6 @@ pub mod keys;
 pub mod matchmaker;
 pub mod party;
 pub mod presence;
+pub mod social;
 pub mod storage;
 pub mod worlds;

@@ -7,12 +7,18 @@
 //! This file serves clients' requests. `form`* finds matches in a pool of tickets, and `worker` runs it
 //! for one queue and claims the tickets. `watch` reads the rows of the players here, and
 //! `notifications`* decides what their sessions are sent. `absent` and `seat` handle players who leave.
+//! `pool` adds ratings and blocks to tickets, and `regions`* says where they may play. `vacancies` and `backfill` are the two sides of
+//! sending players to a running match.
 
 mod absent;
+mod backfill;
 pub mod form;
 pub mod notifications;
+mod pool;
 pub mod property;
+pub mod regions;
 mod seat;
+pub mod vacancies;
 pub mod view;
 mod watch;
 mod worker;
@@ -30,7 +36,7 @@ use rookery_config::Timing;
 use rookery_gossip::Membership;
 use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::unavailable;
-use rookery_protocol::client::{QueueMessage, QueueRequest, ServerMessage};
+use rookery_protocol::client::{QueueMessage, QueueRequest, Region, RegionMessage, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{self, PlayersNews};
 use rookery_protocol::{MatchId, PlayerId, TicketId};
@@ -42,6 +48,8 @@ use rookery_store::{NewTicket, NewTickets, PartyRow, QueueOutcome};
 use self::form::{Rules, Skill};
 use self::notifications::Notifications;
 use self::property::{Properties, PropertyError, Query};
+use self::regions::{Position, RttRule};
+use self::vacancies::Announced;
 use self::view::{QueueView, QueuesView};
 use crate::changes::Changes;
 
@@ -75,8 +83,9 @@ pub struct Matchmaker {
     used_tickets: Mutex<Vec<(PlayerId, MatchId)>>,
     /// Players who closed their last session here, until that is written.
     absent: Mutex<Vec<PlayerId>>,
-    /// Keeps this node in the group. None if the mesh refused the group: changes are then found by reading the rows periodically.
-    _group: Option<Membership>,
+    announced: Mutex<Announced>,
+    /// Keep this node in the groups. If the mesh refuses that of tickets, changes are found by reading the rows periodically.
+    _groups: Vec<Membership>,
 }
 
 /// A configured queue.
@@ -84,6 +93,9 @@ struct Queue {
     name: String,
     module: String,
     rules: Rules,
+    /// The leaderboard that has the skills.
+    board: Option<String>,
+    rtt: RttRule,
     waiting_max: u64,
     expires_ms: u64,
     reserve_ms: u64,
@@ -101,13 +113,19 @@ impl Queue {
                 max_players: queue.max_players as usize,
                 teams: queue.teams as usize,
                 match_on: queue.match_on.clone(),
-                skill: skill.property.as_ref().map(|property| Skill {
-                    property: property.clone(),
+                skill: skill.holder().map(|property| Skill {
+                    property: property.to_owned(),
                     window: skill.window.unwrap_or(0.0),
                     widen: skill.widen.unwrap_or(0.0),
                     every_ms: skill.every.map_or(0, |every| every.as_millis() as u64),
                 }),
                 fill_for_ms: queue.fill_for.as_millis() as u64,
+            },
+            board: skill.board.clone(),
+            rtt: RttRule {
+                limit_ms: queue.rtt.limit.as_millis() as u64,
+                widen_ms: queue.rtt.widen.as_millis() as u64,
+                every_ms: queue.rtt.every.as_millis() as u64,
             },
             waiting_max: u64::from(queue.max_waiting),
             expires_ms: queue.expires.as_millis() as u64,
@@ -137,10 +155,12 @@ impl Matchmaker {
             .iter()
             .map(|(name, queue)| (name.clone(), Arc::new(Queue::of(&context, name, queue))));
         let queues: BTreeMap<String, Arc<Queue>> = queues.collect();
-        let group = (!queues.is_empty()).then(|| context.cluster().join(GROUP));
-        let group = group.transpose().map_err(|error| {
-            tracing::warn!(%error, "news of tickets will be noticed late");
-        });
+        let join = |group: &str| {
+            let joined = context.cluster().join(group);
+            joined.inspect_err(|error| tracing::warn!(%error, group, "news of queues will be missed or noticed late"))
+        };
+        let groups = [GROUP, vacancies::GROUP].into_iter().filter(|_| !queues.is_empty());
+        let groups = groups.flat_map(join).collect();
         let matchmaker = Arc::new(Self {
             context,
             member,
@@ -152,11 +172,13 @@ impl Matchmaker {
             changes: Changes::default(),
             used_tickets: Mutex::default(),
             absent: Mutex::default(),
-            _group: group.ok().flatten(),
+            announced: Mutex::default(),
+            _groups: groups,
         });
         if !matchmaker.queues.is_empty() {
             let context = &matchmaker.context;
             context.spawn(Arc::clone(&matchmaker).watch());
+            context.spawn(Arc::clone(&matchmaker).announce_vacancies());
             for queue in matchmaker.queues.values() {
                 context.spawn(Arc::clone(&matchmaker).serve_queue(Arc::clone(queue)));
             }
@@ -189,7 +211,7 @@ impl Matchmaker {
     pub fn session_closed(self: &Arc<Self>, session: &Session) {
         if !self.queues.is_empty() {
             self.notifications().closed(session.player(), session.id());
-            if session.outbox().is_closed_by_client() {
+            if session.outbox().is_closed_by_client() || session.outbox().is_closed_by_operator() {
                 self.mark_absent(session.player());
             }
         }
@@ -251,12 +273,14 @@ impl Matchmaker {
                 properties,
                 query,
                 party,
+                rtt,
             } => {
                 let fields = JoinFields {
                     queue,
                     properties,
                     query,
                     party,
+                    rtt,
                 };
                 self.join(&session, id, fields).await.map(|()| None)
             }
@@ -307,6 +331,7 @@ impl Matchmaker {
                 Refusal::new(ErrorCode::ModuleInvalid, message).with("max_players", published.manifest.max_players)
             );
         }
+        let properties = self.own_properties(queue, session.player(), &fields.properties).await?;
         let ticket_of = |player, name: &str| NewTicket {
             id: TicketId::from_parts(self.context.unix_ms(), rand::random()),
             player,
@@ -326,11 +351,15 @@ impl Matchmaker {
             }
         };
         let ids: Vec<(PlayerId, TicketId)> = players.iter().map(|ticket| (ticket.player, ticket.id)).collect();
+        let position = Position::stated(self.member.region(), &fields.rtt, |region| {
+            self.member.has_region(region)
+        });
         let new = NewTickets {
             queue: queue.name.clone(),
             party,
-            properties: fields.properties,
+            properties,
             query: fields.query,
+            regions: position.stored(),
             players,
             waiting_max: queue.waiting_max,
             expires_ms: queue.expires_ms,
@@ -373,6 +402,21 @@ impl Matchmaker {
         }
     }
 
+    /// A player's properties with their rating, if the queue has a board. The node that forms the matches reads the rating of each
+    /// member again. One of 0.1.0 does not, and gets this number in place of the client's.
+    async fn own_properties(&self, queue: &Queue, player: PlayerId, stated: &str) -> Result<String, Refusal> {
+        let rated = self.with_ratings(queue, &[(player, stated)]).await;
+        let rated = rated.map_err(|error| unavailable(&error))?;
+        rated.and_then(|mut rated| rated.pop()).ok_or_else(|| {
+            let board = queue.board.as_deref().unwrap_or_default();
+            let message = format!(
+                "the queue reads the leaderboard {board}, which {} does not declare",
+                queue.module
+            );
+            Refusal::new(ErrorCode::ModuleInvalid, message)
+        })
+    }
+
     async fn leave(&self, player: PlayerId, ticket: &str) -> Result<ServerMessage, Refusal> {
         let ticket: TicketId = ticket.parse().map_err(|_| no_ticket())?;
         let left = self.context.store().leave_queue(ticket, player).await;
@@ -395,6 +439,13 @@ impl Matchmaker {
         let row = self.context.store().read_ticket(ticket, player).await;
         let row = row.map_err(|error| unavailable(&error))?.ok_or_else(no_ticket)?;
         Ok(ServerMessage::Queue(notifications::state_of(&row)))
+    }
+
+    /// The answer to `region.list`.
+    pub fn regions(&self) -> ServerMessage {
+        let regions = self.member.regions().into_iter();
+        let regions = regions.map(|(region, nodes)| Region { region, nodes }).collect();
+        ServerMessage::Region(RegionMessage::Listed { regions })
     }
 
     /// The configured queues, for operators.
@@ -437,6 +488,7 @@ struct JoinFields {
     properties: String,
     query: String,
     party: Option<String>,
+    rtt: Vec<(String, u32)>,
 }
 
 impl Queue {
@@ -449,6 +501,7 @@ impl Queue {
         let properties = Properties::read(&fields.properties).map_err(|error| bad("properties", error))?;
         Query::read(&fields.query).map_err(|error| bad("query", error))?;
         if let Some(skill) = &self.rules.skill
+            && self.board.is_none()
             && properties.has(&skill.property)
             && properties.number(&skill.property).is_none()
         {

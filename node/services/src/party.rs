@@ -5,7 +5,8 @@
 //! case that an announcement was lost. A session is sent each version of its party at most once, and none older than the last.
 //!
 //! Rules: a player is in one party. When the leader leaves, the member who joined next leads. A player without a session for five minutes
-//! has left. When a player leaves, the party's waiting tickets leave their queues.
+//! has left. When a player leaves, the party's waiting tickets leave their queues. Two players between whom there is a block are not
+//! in one party: see `must_leave`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -127,7 +128,8 @@ impl Parties {
         }
     }
 
-    fn reread(&self, players: &[PlayerId]) {
+    /// Has the parties of these players read, as far as they are here.
+    pub(crate) fn reread(&self, players: &[PlayerId]) {
         let here: Vec<PlayerId> = {
             let known = self.players();
             players
@@ -236,6 +238,10 @@ impl Parties {
             && let Some(sent) = known.sessions.get_mut(&session.id())
         {
             *sent = Some((party.id, party.version));
+            // A player who is taken out again before the next reading must still be sent that.
+            if party.has(session.player()) {
+                known.party = Some(party.clone());
+            }
         }
     }
 
@@ -329,6 +335,25 @@ impl Parties {
             };
             self.update(*player, party);
         }
+        self.part_blocked(&parties).await
+    }
+
+    /// Removes one player from each of these parties in which there is a block. The party is then read again.
+    async fn part_blocked(&self, parties: &[PartyRow]) -> Result<(), StoreError> {
+        let members = parties
+            .iter()
+            .filter(|party| party.members.len() > 1)
+            .flat_map(|party| &party.members);
+        let members: Vec<PlayerId> = members.map(|member| member.player).collect();
+        let blocks = self.context.store().blocks_among(&members).await?;
+        for party in parties {
+            if let Some(player) = must_leave(party, &blocks)
+                && let Some(left) = self.context.store().kick_from_party(party.id, player).await?
+            {
+                self.context.metrics().blocks_enforced.inc();
+                self.left(&left);
+            }
+        }
         Ok(())
     }
 
@@ -376,6 +401,18 @@ impl Parties {
     }
 }
 
+/// The player who leaves a party because of a block in it: one whom the leader blocks, or else one who blocks another. So nobody but the
+/// leader can put a player out by blocking them.
+fn must_leave(party: &PartyRow, blocks: &[(PlayerId, PlayerId)]) -> Option<PlayerId> {
+    let mut within = blocks
+        .iter()
+        .filter(|(blocker, blocked)| party.has(*blocker) && party.has(*blocked));
+    let by_leader = within.clone().find(|(blocker, _)| *blocker == party.leader);
+    by_leader
+        .map(|(_, blocked)| *blocked)
+        .or_else(|| within.next().map(|(blocker, _)| *blocker))
+}
+
 fn state_of(party: &PartyRow) -> PartyState {
     PartyState {
         party: party.id,
@@ -397,6 +434,26 @@ fn new_code(random: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_leader_puts_a_player_out_by_a_block() {
+        let [leader, ben, cid, outsider] = [3, 1, 2, 4].map(PlayerId::from_u128);
+        let member = |player| rookery_store::PartyMember {
+            player,
+            name: String::new(),
+        };
+        let party = PartyRow {
+            id: PartyId::from_u128(1),
+            code: new_code(0),
+            leader,
+            version: 1,
+            members: [leader, ben, cid].map(member).to_vec(),
+        };
+        assert_eq!(must_leave(&party, &[(ben, outsider), (outsider, cid)]), None);
+        assert_eq!(must_leave(&party, &[(ben, cid)]), Some(ben));
+        assert_eq!(must_leave(&party, &[(ben, leader)]), Some(ben));
+        assert_eq!(must_leave(&party, &[(ben, cid), (leader, cid)]), Some(cid));
+    }
 
     #[test]
     fn codes_are_short_and_use_what_can_be_read_aloud() {

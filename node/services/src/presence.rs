@@ -8,6 +8,8 @@
 //! and every node with a session of the player keeps it. Each change gets a time above all times known for the player, so that a change on
 //! a node whose clock is behind counts as later, too.
 //!
+//! Two players between whom there is a block see each other as offline.
+//!
 //! The invariant of a watch: the answer to it and the pushes that follow have every change, without a gap.
 
 #![deny(clippy::disallowed_methods)]
@@ -101,6 +103,8 @@ pub struct PresenceTracker {
     watched: BTreeMap<PlayerId, Watched>,
     watching: BTreeMap<SessionId, BTreeSet<PlayerId>>,
     watches: usize,
+    /// The sessions of players who are kept apart from somebody.
+    screened: BTreeMap<SessionId, PlayerId>,
 }
 
 /// A player who has a session here, or had one a moment ago.
@@ -114,6 +118,10 @@ struct LocalPlayer {
     /// The latest time in any node's entry for the player.
     latest_ms: u64,
     leaving_at_ms: Option<u64>,
+    /// The players whom this one blocks or is blocked by.
+    apart: BTreeSet<PlayerId>,
+    /// Whether `apart` has been read from the store.
+    knows_apart: bool,
 }
 
 #[derive(Debug)]
@@ -163,13 +171,19 @@ impl PresenceTracker {
         if let Some(at_ms) = local.leaving_at_ms.take() {
             self.leaving.remove(&(at_ms, player));
         }
+        // Blocks that were made while the player had no session here are not known.
+        local.knows_apart &= !local.sessions.is_empty();
         local.sessions.insert(session, attachment);
+        if !local.apart.is_empty() {
+            self.screened.insert(session, player);
+        }
         out.push(local.hold(player));
     }
 
     /// The session's socket is closed, and its watches end.
     pub fn closed(&mut self, now_ms: u64, player: PlayerId, session: SessionId, out: &mut Vec<Effect>) {
         self.unwatch(session, None, out);
+        self.screened.remove(&session);
         let Some(local) = self.local.get_mut(&player) else {
             return;
         };
@@ -300,7 +314,85 @@ impl PresenceTracker {
                 watched.answered.insert(session);
             }
         }
-        known
+        let shown = |(player, player_status)| (player, self.shown_to(session, player, player_status));
+        known.into_iter().map(shown).collect()
+    }
+
+    /// The status of a player as a session may see it.
+    pub fn shown_to(&self, session: SessionId, player: PlayerId, player_status: PlayerStatus) -> PlayerStatus {
+        if self.is_hidden(session, player) {
+            PlayerStatus::default()
+        } else {
+            player_status
+        }
+    }
+
+    /// Whether a session has had the answer to its watch of a player.
+    pub fn is_answered(&self, session: SessionId, player: PlayerId) -> bool {
+        self.watched
+            .get(&player)
+            .is_some_and(|watched| watched.answered.contains(&session))
+    }
+
+    fn is_hidden(&self, session: SessionId, player: PlayerId) -> bool {
+        let watcher = self.screened.get(&session).and_then(|watcher| self.local.get(watcher));
+        watcher.is_some_and(|watcher| watcher.apart.contains(&player))
+    }
+
+    /// The store has these as all the players whom a player here is kept apart from.
+    pub fn set_apart(&mut self, player: PlayerId, apart: BTreeSet<PlayerId>, out: &mut Vec<Effect>) {
+        let Some(local) = self.local.get_mut(&player) else {
+            return;
+        };
+        local.knows_apart = true;
+        let changed: Vec<PlayerId> = local.apart.symmetric_difference(&apart).copied().collect();
+        local.apart = apart;
+        self.screen(player, &changed, out);
+    }
+
+    /// A player here is kept apart from one more.
+    pub fn keep_apart(&mut self, player: PlayerId, other: PlayerId, out: &mut Vec<Effect>) {
+        if self
+            .local
+            .get_mut(&player)
+            .is_some_and(|local| local.apart.insert(other))
+        {
+            self.screen(player, &[other], out);
+        }
+    }
+
+    /// Whether the blocks of a player here have been read.
+    pub fn knows_apart(&self, player: PlayerId) -> bool {
+        self.local.get(&player).is_none_or(|local| local.knows_apart)
+    }
+
+    /// Sends the sessions of a player how they see these others now, who have just been hidden or shown.
+    fn screen(&mut self, player: PlayerId, others: &[PlayerId], out: &mut Vec<Effect>) {
+        let Some(local) = self.local.get(&player).filter(|_| !others.is_empty()) else {
+            return;
+        };
+        self.screened
+            .extend(local.sessions.keys().map(|session| (*session, player)));
+        for other in others {
+            let Some(watched) = self.watched.get(other) else {
+                continue;
+            };
+            let answered = local
+                .sessions
+                .keys()
+                .filter(|session| watched.answered.contains(session));
+            let sessions: Vec<SessionId> = answered.copied().collect();
+            if let Some(session) = sessions.first()
+                && !watched.player_status.has_same_push(&PlayerStatus::default())
+            {
+                let player_status = self.shown_to(*session, *other, watched.player_status.clone());
+                out.push(Effect::Push {
+                    player: *other,
+                    sessions,
+                    player_status,
+                });
+            }
+        }
     }
 
     /// A session stops watching these players, or all if none are given. Returns those that it still watches.
@@ -342,10 +434,15 @@ impl PresenceTracker {
             return;
         };
         let before = std::mem::replace(&mut watched.player_status, player_status.clone());
-        if !watched.answered.is_empty() && !player_status.has_same_push(&before) {
+        if player_status.has_same_push(&before) {
+            return;
+        }
+        let mut sessions: Vec<SessionId> = watched.answered.iter().copied().collect();
+        sessions.retain(|session| !self.is_hidden(*session, player));
+        if !sessions.is_empty() {
             out.push(Effect::Push {
                 player,
-                sessions: watched.answered.iter().copied().collect(),
+                sessions,
                 player_status,
             });
         }

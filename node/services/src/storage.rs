@@ -181,7 +181,8 @@ impl PlayerStorage {
         };
         keys::check_part(&module)?;
         let manifest = self.modules.resolve(&module).await?.manifest;
-        Ok((Some(manifest.name), manifest.codec))
+        let namespace = self.context.config().namespace(&manifest.name);
+        Ok((Some(namespace.to_owned()), manifest.codec))
     }
 
     fn check_size(&self, value: &Bytes) -> Result<(), Refusal> {

@@ -19,6 +19,7 @@ use rookery_protocol::{MatchId, PlayerId, SessionId};
 
 use super::hub::Hub;
 use super::listener::Listener;
+use super::shortcut::Shortcut;
 use super::{Identity, Session};
 
 /// The grace period that clients are told. Each module's manifest has its own; this is the default of the SDK.
@@ -53,10 +54,13 @@ impl Host {
         }
     }
 
-    /// Closes the sessions of players who sign out, here or on another node. Runs until the node stops.
+    /// Closes the sessions of players who sign out, or are banned or erased, here or on another node. Runs until the node stops.
     pub async fn close_signed_out(self: Arc<Self>) {
         let mut revocations = self.accounts.revocations();
         while revocations.changed().await.is_ok() {
+            for session in self.hub.sessions().all() {
+                self.end_if_barred(&session);
+            }
             let is_over = |family: &str| self.accounts.is_family_revoked(family);
             for session in self.hub.sessions().of_sign_ins(is_over) {
                 session.sign_out();
@@ -78,6 +82,12 @@ impl Host {
                 session.outbox().close(Close::SIGN_IN_EXPIRED);
                 context.metrics().sign_ins_expired.inc();
             }
+        }
+    }
+
+    fn end_if_barred(&self, session: &Arc<Session>) {
+        if let Some(access) = self.accounts.barred(session.player()) {
+            session.bar(&access);
         }
     }
 
@@ -206,10 +216,16 @@ impl SessionHost for Host {
             socket.outbox,
             Arc::clone(hub),
         );
-        let session = Arc::new(session.signed_in_until(admission.until_s).with_state(open.state));
+        let shortcut = open.via.filter(|via| hub.allows_shortcuts(via)).map(|_| match resumed {
+            Some(_) => Shortcut::resumed(hub.context().now_ms()),
+            None => Shortcut::default(),
+        });
+        let session = session.signed_in_until(admission.until_s).with_state(open.state);
+        let session = Arc::new(session.with_shortcut(shortcut));
         let resume = open.resume.unwrap_or_default();
         hub.session_opened(&session, resume.channels);
         // The player may have signed out after the token was checked, and before the session could be found.
+        self.end_if_barred(&session);
         if self.accounts.is_revoked(identity) {
             session.sign_out();
         }

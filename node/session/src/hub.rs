@@ -2,7 +2,7 @@
 //!
 //! By file: `links` passes frames between owners and links and wakes the links, `lookup` finds a match whose owner has
 //! changed, `join` joins a match by id or name, `resume` takes back the seats that a session had before, `quick` serves `match.quick`, `room_code` has the codes of
-//! private rooms, and `player` finds the match in which a player is.
+//! private rooms, `shortcuts` offers clients the owner of their matches, and `player` finds the match in which a player is.
 //! The rules of a match are in `session::link` on this side and in `hosting::owner::room` on the owner's.
 //! The database is not on the path of a message: it is asked when a match is joined for the first time, or when its
 //! owner has changed.
@@ -14,6 +14,7 @@ mod player;
 pub(super) mod quick;
 mod resume;
 mod room_code;
+mod shortcuts;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -76,6 +77,9 @@ impl Hub {
         hub.context().spawn(Arc::clone(&hub).look_up(criteria));
         hub.context().spawn(Arc::clone(&hub).locate_lost(lost));
         hub.context().spawn(Arc::clone(&hub).wake_links());
+        if hub.context().config().cluster.direct {
+            hub.context().spawn(Arc::clone(&hub).offer_shortcuts());
+        }
         hub
     }
 

@@ -5,6 +5,7 @@
 //! end of each match, and `hub` has all sessions and links of the node.
 
 pub mod encoded;
+mod expulsion;
 pub mod host;
 pub mod hub;
 pub mod link;
@@ -12,6 +13,7 @@ pub mod listener;
 pub mod registry;
 mod requests;
 pub mod services;
+mod shortcut;
 #[cfg(test)]
 mod simulation;
 
@@ -34,6 +36,7 @@ use rookery_state::wire::{Frame, Kind};
 use self::hub::Hub;
 use self::link::{MatchLink, SeatRequest};
 use self::listener::{Listener, Moved};
+use self::shortcut::Shortcut;
 
 /// The most matches from which the player was transferred that a session remembers, for inputs that the client had sent
 /// before it knew.
@@ -76,6 +79,8 @@ pub struct Session {
     input_refused_ms: AtomicU64,
     /// Until when a newer connection counts as the answer to `session.going_away`. 0 if that was never sent.
     sent_on_until_ms: AtomicU64,
+    /// The offers of the node that owns its matches; none if the client gets none.
+    shortcut: Option<Box<Mutex<Shortcut>>>,
     closed: AtomicBool,
 }
 
@@ -135,6 +140,7 @@ impl Session {
             in_background: AtomicUsize::new(0),
             input_refused_ms: AtomicU64::new(0),
             sent_on_until_ms: AtomicU64::new(0),
+            shortcut: None,
             closed: AtomicBool::new(false),
         }
     }
@@ -428,6 +434,10 @@ impl Listener for Session {
 
     fn replaced(&self) {
         if self.hub.context().now_ms() < self.sent_on_until_ms.load(Ordering::Relaxed)
+            || self
+                .shortcut
+                .as_ref()
+                .is_some_and(|shortcut| shortcut.lock().was_offered())
             || self.hub.member().draining().is_ordered()
         {
             // The client was sent to another node and has found one. It would take the other message for the end.

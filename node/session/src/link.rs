@@ -10,9 +10,11 @@
 //! By file: `requests` has joins, leaves and detaches, which wait for an answer; `inputs` and `input_queue` have the
 //! players' inputs and their acknowledgements; `frames` handles the owner's frames; `delivery` encodes outputs for the
 //! sessions; `seats` has what is known of each seat; `owner` resends when the owner or the connection to it changes;
-//! `state` has the match's synced state and each seat's frames; `ending` closes the link when the match is over.
+//! `state` has the match's synced state and each seat's frames; `confirmation` says when outputs are confirmed; `ending`
+//! closes the link when the match is over.
 #![deny(clippy::disallowed_methods)]
 
+mod confirmation;
 mod delivery;
 mod ending;
 mod frames;
@@ -31,6 +33,7 @@ use rookery_protocol::client::ServerMessage;
 use rookery_protocol::peer::{MatchHead, UpBody};
 use rookery_protocol::{MatchId, NodeLife, NodeName, Seat};
 
+use self::confirmation::Confirmation;
 use self::input_queue::Pace;
 pub use self::inputs::ClientInput;
 use self::refusals::unavailable;
@@ -94,10 +97,12 @@ pub struct MatchLink<L> {
     head: Option<Arc<MatchHead>>,
     /// The highest `seq` that arrived.
     last: u64,
-    confirmed: u64,
+    confirmation: Confirmation,
     /// Since when outputs after `last` are requested. Frames that do not follow `last` are dropped until these arrive.
     resuming_since_ms: Option<u64>,
     seats: BTreeMap<Seat, LocalSeat<L>>,
+    /// How many players the match had at the last join through this gateway.
+    players_at_join: usize,
     state: LinkState,
     pending: BTreeMap<u64, Pending<L>>,
     detaching: BTreeMap<u64, Detaching>,
@@ -124,9 +129,10 @@ impl<L: Listener> MatchLink<L> {
             route,
             head: None,
             last: 0,
-            confirmed: 0,
+            confirmation: Confirmation::default(),
             resuming_since_ms: None,
             seats: BTreeMap::new(),
+            players_at_join: 0,
             state: LinkState::default(),
             pending: BTreeMap::new(),
             detaching: BTreeMap::new(),
@@ -146,6 +152,11 @@ impl<L: Listener> MatchLink<L> {
 
     pub fn route(&self) -> &Route {
         &self.route
+    }
+
+    /// How many players the match has, as far as this gateway can tell without counting every change.
+    pub(crate) fn crowd(&self) -> usize {
+        self.players_at_join.max(self.seats.len())
     }
 
     /// Marks the link as removed from the hub. A caller that still holds it must get another one.
@@ -184,7 +195,7 @@ impl<L: Listener> MatchLink<L> {
 
     /// Whether [`MatchLink::wake`] has anything to do.
     pub fn needs_wake(&self) -> bool {
-        self.confirmed < self.last
+        self.confirmation.is_behind(self.last)
             || self.is_in_doubt
             || !self.pending.is_empty()
             || !self.detaching.is_empty()
@@ -258,8 +269,7 @@ impl<L: Listener> MatchLink<L> {
                 uplink.send(&owner, match_id, self.stream, UpBody::Resume { last: self.last });
             }
             // An owner may forget a match once its end is confirmed, but here a connection still waits for its answer.
-            if self.confirmed < self.last && self.ending.is_none() {
-                self.confirmed = self.last;
+            if self.ending.is_none() && self.confirmation.take_due(now_ms, self.last) {
                 uplink.send(&owner, match_id, self.stream, UpBody::Confirm { last: self.last });
             }
         }

@@ -143,7 +143,13 @@ impl SessionHandle for Session {
             | Request::Channel(_)
             | Request::Presence(_)
             | Request::Storage(_)
-            | Request::World(_) => self.hub.services().request(self, id, request),
+            | Request::World(_)
+            | Request::Function(_)
+            | Request::Counter(_)
+            | Request::Leaderboard(_)
+            | Request::Relation(_)
+            | Request::Notification(_)
+            | Request::Region(_) => self.hub.services().request(self, id, request),
         }
     }
 
@@ -252,7 +258,7 @@ impl Session {
     }
 
     /// Gives up all seats.
-    fn leave_all(self: &Arc<Self>) {
+    pub(super) fn leave_all(self: &Arc<Self>) {
         let joined: Vec<JoinedMatch> = self.matches().values().cloned().collect();
         for joined in joined {
             let mut link = joined.link.lock();

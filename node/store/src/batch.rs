@@ -12,11 +12,13 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use rookery_protocol::{MatchId, PlayerId, TicketId};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{broadcast, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::chat::{Line, WrittenLine};
+use super::commits::{self, CommitAnswer, CommitWrite, News};
+use super::effects::Fenced;
 use super::matches::{Cas, CreateMatchError, Created, Finish, NewMatch, SetRunning};
 use super::players::{AccountOutcome, CredentialKind, NewAccount};
 use super::sql::{Database, Transaction};
@@ -50,8 +52,10 @@ pub(super) enum Write {
     Finish(Box<Finish>, Reply<Cas>),
     Account(Box<NewAccount>, Reply<AccountOutcome>),
     Value(Box<ValueWrite>, Reply<WriteOutcome>),
-    Line(Box<Line>, Reply<WrittenLine>),
+    Line(Box<Line>, Reply<Result<WrittenLine, Fenced>>),
     Tickets(Box<NewTickets>, Reply<QueueOutcome>),
+    /// These have a queue of their own, so a group has no other writes beside them.
+    Commits(Box<CommitWrite>, Reply<CommitAnswer>),
 }
 
 /// What a write is about. Two writes with the same key are never in one group.
@@ -61,8 +65,8 @@ enum Key {
     Credential(CredentialKind, String),
     Player(PlayerId),
     Value(ValueKey),
-    /// Lines of one channel may share a group, as each is a row of its own. They keep their order of arrival.
-    Line {
+    /// Lines of one channel may share a group, and so may commits. They keep their order of arrival.
+    Unkeyed {
         arrival: u64,
     },
     Ticket(Option<TicketId>),
@@ -79,7 +83,11 @@ impl Write {
                 None => Key::Player(new.player),
             },
             Self::Value(write, _) => Key::Value(write.key.clone()),
-            Self::Line(..) => Key::Line { arrival },
+            Self::Line(..) => Key::Unkeyed { arrival },
+            Self::Commits(write, _) => write
+                .end
+                .as_ref()
+                .map_or(Key::Unkeyed { arrival }, |end| Key::Match(end.id)),
             Self::Tickets(new, _) => Key::Ticket(new.players.first().map(|first| first.id)),
         }
     }
@@ -92,6 +100,7 @@ impl Write {
             Self::Value(_, reply) => reply.is_closed(),
             Self::Line(_, reply) => reply.is_closed(),
             Self::Tickets(_, reply) => reply.is_closed(),
+            Self::Commits(_, reply) => reply.is_closed(),
         }
     }
 }
@@ -109,9 +118,15 @@ impl Store {
         write: impl FnOnce(Reply<R>) -> Write,
     ) -> Result<R, StoreError> {
         let (reply, answer) = oneshot::channel();
-        let (queue, refused_total) = (&self.inner.batch.writes, &self.inner.refused_total);
+        let (write, refused_total) = (write(reply), &self.inner.refused_total);
+        let is_commit = matches!(write, Write::Commits(..));
+        let queue = if is_commit {
+            &self.inner.commits
+        } else {
+            &self.inner.batch
+        };
         self.timed(operation, self.deadline(), async move {
-            queue.try_send(write(reply)).map_err(|error| match error {
+            queue.writes.try_send(write).map_err(|error| match error {
                 mpsc::error::TrySendError::Full(_) => {
                     refused_total.fetch_add(1, Ordering::Relaxed);
                     StoreError::Busy
@@ -128,17 +143,19 @@ impl Store {
 pub(super) fn start(
     database: Arc<Database>,
     observe: Option<Observe>,
+    listeners: broadcast::Sender<Arc<News>>,
     closing: CancellationToken,
     tasks: &TaskTracker,
 ) -> Queue {
     let (writes, waiting) = mpsc::channel(QUEUE_LEN_MAX);
-    tasks.spawn(run(database, observe, closing, waiting));
+    tasks.spawn(run(database, observe, listeners, closing, waiting));
     Queue { writes }
 }
 
 async fn run(
     database: Arc<Database>,
     observe: Option<Observe>,
+    listeners: broadcast::Sender<Arc<News>>,
     closing: CancellationToken,
     mut waiting: mpsc::Receiver<Write>,
 ) {
@@ -164,7 +181,7 @@ async fn run(
             continue;
         }
         let began = Instant::now();
-        commit(&database, observe.as_ref(), Group::of(group)).await;
+        commit(&database, observe.as_ref(), &listeners, Group::of(group)).await;
         len_max = if began.elapsed() > GROUP_BUSY_MAX {
             (len_max / 2).max(GROUP_LEN_MIN)
         } else {
@@ -247,8 +264,9 @@ struct Group {
     ends: Pending<Box<Finish>, Cas>,
     accounts: Pending<Box<NewAccount>, AccountOutcome>,
     values: Pending<Box<ValueWrite>, WriteOutcome>,
-    lines: Pending<Box<Line>, WrittenLine>,
+    lines: Pending<Box<Line>, Result<WrittenLine, Fenced>>,
     tickets: Pending<Box<NewTickets>, QueueOutcome>,
+    commits: Pending<Box<CommitWrite>, CommitAnswer>,
 }
 
 /// The results of a group, in its order.
@@ -258,8 +276,10 @@ struct Answers {
     ends: Vec<Cas>,
     accounts: Vec<AccountOutcome>,
     values: Vec<WriteOutcome>,
-    lines: Vec<WrittenLine>,
+    lines: Vec<Result<WrittenLine, Fenced>>,
     tickets: Vec<QueueOutcome>,
+    commits: Vec<CommitAnswer>,
+    news: News,
 }
 
 impl Group {
@@ -272,6 +292,7 @@ impl Group {
             values: Pending::new(),
             lines: Pending::new(),
             tickets: Pending::new(),
+            commits: Pending::new(),
         };
         for write in writes {
             match write {
@@ -282,6 +303,7 @@ impl Group {
                 Write::Value(write, reply) => group.values.push(write, reply),
                 Write::Line(line, reply) => group.lines.push(line, reply),
                 Write::Tickets(new, reply) => group.tickets.push(new, reply),
+                Write::Commits(write, reply) => group.commits.push(write, reply),
             }
         }
         group
@@ -295,6 +317,7 @@ impl Group {
             + self.values.writes.len()
             + self.lines.writes.len()
             + self.tickets.writes.len()
+            + self.commits.writes.len()
     }
 
     async fn apply(&self, transaction: &mut Transaction) -> Result<Answers, StoreError> {
@@ -308,18 +331,21 @@ impl Group {
                 }
             };
         }
+        let mut news = News::default();
         Ok(Answers {
             creates: apply!(creates, matches::insert),
             starts: apply!(starts, matches::set_running),
             ends: apply!(ends, matches::finish),
             accounts: apply!(accounts, players::open),
             values: apply!(values, values::write),
-            lines: apply!(lines, chat::append),
+            lines: apply!(lines, chat::append_allowed),
             tickets: apply!(tickets, tickets::insert),
+            commits: commits::write(transaction, &self.commits.writes, &mut news).await?,
+            news,
         })
     }
 
-    fn answer(self, answers: Answers) {
+    fn answer(self, answers: Answers, listeners: &broadcast::Sender<Arc<News>>) {
         self.creates.answer(answers.creates);
         self.starts.answer(answers.starts);
         self.ends.answer(answers.ends);
@@ -327,6 +353,8 @@ impl Group {
         self.values.answer(answers.values);
         self.lines.answer(answers.lines);
         self.tickets.answer(answers.tickets);
+        self.commits.answer(answers.commits);
+        answers.news.send(listeners);
     }
 
     fn fail(self, error: &StoreError) {
@@ -337,6 +365,7 @@ impl Group {
         self.values.fail(error);
         self.lines.fail(error);
         self.tickets.fail(error);
+        self.commits.fail(error);
     }
 
     fn into_singles(self) -> Vec<Group> {
@@ -359,20 +388,30 @@ impl Group {
             .map(|(write, reply)| Write::Value(write, reply));
         let lines = self.lines.into_pairs().map(|(line, reply)| Write::Line(line, reply));
         let tickets = self.tickets.into_pairs().map(|(new, reply)| Write::Tickets(new, reply));
+        let commits = self
+            .commits
+            .into_pairs()
+            .map(|(write, reply)| Write::Commits(write, reply));
         let writes = creates
             .chain(starts)
             .chain(ends)
             .chain(accounts)
             .chain(values)
             .chain(lines)
-            .chain(tickets);
+            .chain(tickets)
+            .chain(commits);
         writes.map(|write| Group::of([write])).collect()
     }
 }
 
-async fn commit(database: &Database, observe: Option<&Observe>, group: Group) {
+async fn commit(
+    database: &Database,
+    observe: Option<&Observe>,
+    listeners: &broadcast::Sender<Arc<News>>,
+    group: Group,
+) {
     match attempt(database, observe, &group).await {
-        Ok(answers) => group.answer(answers),
+        Ok(answers) => group.answer(answers, listeners),
         Err(error) if group.len() == 1 || error.is_unavailable() => group.fail(&error),
         Err(error) => {
             tracing::debug!(
@@ -382,7 +421,7 @@ async fn commit(database: &Database, observe: Option<&Observe>, group: Group) {
             );
             for single in group.into_singles() {
                 match attempt(database, observe, &single).await {
-                    Ok(answers) => single.answer(answers),
+                    Ok(answers) => single.answer(answers, listeners),
                     Err(error) => single.fail(&error),
                 }
             }

@@ -2,7 +2,7 @@
 //! the order of commits and have no gaps. A sequence of the database would guarantee neither.
 //!
 //! Who may write and who receives lines is not decided here. Lines are deleted after a while. A channel's row stays, so that
-//! no number is used twice, unless it is that of a match that has ended: nobody writes there again.
+//! no number is used twice, unless it is that of a match or a group that has ended: nobody writes there again.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -12,8 +12,9 @@ use rookery_protocol::client::ChatLine;
 use serde_json::json;
 
 use super::by_clock::DELETION_PAUSE;
-use super::effects::EffectId;
+use super::effects::{EffectId, Fenced};
 use super::sql::{Row, Sql, Transaction, args};
+use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
 /// A line to be written.
@@ -127,15 +128,16 @@ const SWEEP: Sql = Sql {
                returning number",
 };
 
-/// The named channels that belong to a match that is not live, and have no line left.
+/// The named channels that belong to a match that is not live or a group that is gone, and have no line left.
 macro_rules! sweep_channels {
     ($names:literal) => {
         concat!(
             "delete from channels where name in (",
             $names,
-            ") and substr(name, 1, 6) = 'match:'
+            ") and substr(name, 1, 6) in ('match:', 'group:')
                  and (select min(number) from channel_lines where channel = channels.name) is null
-                 and (select count(*) from matches where id = substr(channels.name, 7) and ended_at is null) = 0"
+                 and (select count(*) from matches where id = substr(channels.name, 7) and ended_at is null) = 0
+                 and (select count(*) from player_groups where id = substr(channels.name, 7)) = 0"
         )
     };
 }
@@ -233,6 +235,20 @@ fn chat_line(row: &Row) -> Result<ChatLine, StoreError> {
         text: Arc::from(row.get::<String>("text")?),
         at: row.unsigned("at")?,
     })
+}
+
+/// Writes players' lines, but none of a player who is muted, banned or erased.
+pub(super) async fn append_allowed(
+    transaction: &mut Transaction,
+    lines: &[Box<Line>],
+) -> Result<Vec<Result<WrittenLine, Fenced>>, StoreError> {
+    let senders = lines.iter().map(|line| line.sender.clone()).collect();
+    let silenced = Excluded::silenced(transaction, senders).await?;
+    let is_allowed = |line: &&Line| !silenced.has(&line.sender);
+    let allowed: Vec<&Line> = lines.iter().map(Box::as_ref).filter(is_allowed).collect();
+    let mut written = append(transaction, &allowed).await?.into_iter();
+    let answer = |line: &Line| Some(line).filter(is_allowed).and_then(|_| written.next()).ok_or(Fenced);
+    Ok(lines.iter().map(Box::as_ref).map(answer).collect())
 }
 
 /// Numbers and inserts lines. Those of one channel keep their order.

@@ -19,7 +19,7 @@ pub enum AccountClaim {
 }
 
 /// Locks the player, so that two claims at the same moment do not both succeed.
-const LOCK_PLAYER: Sql = Sql::both("update players set name = name where id = $1 returning id");
+pub(super) const LOCK_PLAYER: Sql = Sql::both("update players set name = name where id = $1 returning id");
 
 const PASSWORDS_OF: Sql = Sql::both("select key from credentials where player = $1 and kind = 'password'");
 

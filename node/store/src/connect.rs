@@ -93,6 +93,7 @@ async fn open_sqlite(path: &str, schema: Schema, until: Instant) -> Result<Datab
         let database = Database::Sqlite {
             write: Arc::new(Mutex::new(write)),
             read,
+            jobs: Arc::default(),
         };
         if schema == Schema::Migrate {
             migrate::run(&database).await?;

@@ -5,7 +5,7 @@
 //! committed after the comparison: a copy that fails or is interrupted leaves it without a table.
 
 mod rows;
-mod schema;
+pub(crate) mod schema;
 
 use std::path::Path;
 use std::time::Duration;

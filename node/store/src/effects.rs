@@ -1,24 +1,23 @@
-//! Effects of matches on the database: writes of values and lines of chat. Each is applied once, under the epoch under
+//! Effects of matches on the database: writes of values, lines of chat, and commits. Each is applied once, under the epoch under
 //! which the match produced it. A repeat gets the answer of the first attempt.
 //!
 //! Any number of effects of any matches share one transaction with a fixed number of statements, and come out as if they
 //! were applied one after the other. A transaction locks the matches' rows, then values, then channels, each in the order
 //! of their keys, so two of them never deadlock. An attempt that was given up may still commit: it holds the ids that it
-//! has marked, so the repeat waits for it.
+//! has marked, so the repeat waits for it. Commits lock values too, so a transaction has either commits or other effects.
 //!
 //! Not here: when an effect is repeated, and which ids can still be asked for. The match's owner knows both.
 
 mod id;
-mod values;
+pub(super) mod values;
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
-
 pub use self::id::{EffectId, Fenced};
 use super::chat::{self, Line, WrittenLine};
+use super::commits::{self, Commit, Committed, News};
 use super::sql::{Arg, Database, Sql, Transaction};
-use super::values::{Expect, ValueKey, WriteOutcome};
+use super::values::{ValueChange, WriteOutcome};
 use super::{Store, StoreError};
 
 /// An effect to be applied.
@@ -35,15 +34,7 @@ pub struct EffectWrite {
 pub enum Change {
     Value(ValueChange),
     Line(Line),
-}
-
-/// A match's write of one value.
-#[derive(Debug, Clone)]
-pub struct ValueChange {
-    pub key: ValueKey,
-    /// None deletes the value.
-    pub value: Option<Bytes>,
-    pub expect: Expect,
+    Commit(Box<Commit>),
 }
 
 /// The answer to a [`Change`] of the same name.
@@ -51,6 +42,7 @@ pub struct ValueChange {
 pub enum Changed {
     Value(WriteOutcome),
     Line(WrittenLine),
+    Commit(Committed),
 }
 
 /// Marks effects as applied, and returns those that are not fenced: a new one without an answer, a repeat with its first.
@@ -104,10 +96,13 @@ impl Store {
     /// whose condition is not met, does not affect the others. No id may occur twice. May be repeated.
     pub async fn apply_effects(&self, effects: &[EffectWrite]) -> Result<Vec<Result<Changed, Fenced>>, StoreError> {
         let database = &*self.inner.database;
-        self.write("apply_effects", async |transaction| {
-            apply(database, transaction, effects).await
-        })
-        .await
+        let mut news = News::default();
+        let applied = self.write("apply_effects", async |transaction| {
+            apply(database, transaction, effects, &mut news).await
+        });
+        let answers = applied.await?;
+        news.send(&self.inner.news);
+        Ok(answers)
     }
 
     /// Applies one effect.
@@ -139,17 +134,20 @@ async fn apply(
     database: &Database,
     transaction: &mut Transaction,
     effects: &[EffectWrite],
+    news: &mut News,
 ) -> Result<Vec<Result<Changed, Fenced>>, StoreError> {
     let marked = mark(transaction, effects).await?;
-    let (mut changes, mut lines) = (Vec::new(), Vec::new());
+    let (mut changes, mut lines, mut new_commits) = (Vec::new(), Vec::new(), Vec::new());
     let is_new = |effect: &&EffectWrite| marked.get(&effect.id) == Some(&None);
     for effect in effects.iter().filter(is_new) {
         match &effect.change {
             Change::Value(change) => changes.push(change),
             Change::Line(line) => lines.push(line),
+            Change::Commit(commit) => new_commits.push(&**commit),
         }
     }
     let mut outcomes = values::apply(database, transaction, &changes).await?.into_iter();
+    let mut committed = commits::apply(transaction, &new_commits, news).await?.into_iter();
     let mut written = chat::append(transaction, &lines).await?.into_iter();
 
     let (mut answers, mut kept) = (Vec::new(), Vec::new());
@@ -162,6 +160,7 @@ async fn apply(
             (Some(Some(first)), _) => Changed::decode(change, first),
             (Some(None), Change::Value(_)) => outcomes.next().map(Changed::Value),
             (Some(None), Change::Line(_)) => written.next().map(Changed::Line),
+            (Some(None), Change::Commit(_)) => committed.next().map(Changed::Commit),
         };
         let changed = changed.ok_or(StoreError::Damaged { column: "answer" })?;
         if marked[id].is_none() {
@@ -203,6 +202,7 @@ impl Changed {
         let text = match self {
             Self::Value(outcome) => serde_json::to_string(outcome),
             Self::Line(line) => serde_json::to_string(&(line.number, line.at_ms)),
+            Self::Commit(committed) => serde_json::to_string(committed),
         };
         text.expect("an answer is plain data")
     }
@@ -210,6 +210,7 @@ impl Changed {
     fn decode(change: &Change, text: &str) -> Option<Self> {
         match change {
             Change::Value(_) => serde_json::from_str(text).ok().map(Self::Value),
+            Change::Commit(_) => serde_json::from_str(text).ok().map(Self::Commit),
             Change::Line(_) => {
                 let (number, at_ms) = serde_json::from_str(text).ok()?;
                 Some(Self::Line(WrittenLine {

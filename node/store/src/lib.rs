@@ -7,38 +7,57 @@
 //!
 //! Every operation has a timeout. After a timeout it is unknown whether the operation happened, so all writes here may be repeated.
 
+mod audit;
 mod batch;
+pub mod boards;
 mod by_clock;
 mod chat;
 mod claims;
 mod clock_watch;
+mod commits;
 mod connect;
 mod content;
 pub mod copy;
+mod cursor;
 mod effects;
+mod ends;
 mod error;
 mod health;
 mod images;
+mod inboxes;
+mod job_bell;
+mod jobs;
 mod leases;
+mod ledger;
 mod leftovers;
+mod links;
 mod logs;
 mod matches;
 mod migrate;
 mod modules;
 mod names;
 mod nodes;
+mod operators;
 mod pairs;
 mod parties;
+pub mod personal;
 mod players;
+mod provider_tokens;
 mod recordings;
 mod records;
+mod relations;
 mod roll;
+mod roster;
+mod samples;
+mod sanctions;
 mod saves;
+mod schedules;
 mod single_writes;
 mod sql;
 mod succession;
 mod text;
 mod tickets;
+mod tombstones;
 mod values;
 mod zones;
 
@@ -47,18 +66,32 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use tokio::sync::watch;
+use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument;
 
+pub use self::audit::{AuditQuery, AuditRow};
+pub use self::boards::SeenScore;
 pub use self::chat::{ChannelView, ChatSweep, Line, NewLine, WrittenLine};
 pub use self::claims::AccountClaim;
+pub use self::commits::counters::{SeenCounter, check_counter};
+pub use self::commits::jobs::JOB_DATA_BYTES_MAX;
+pub use self::commits::op;
+pub use self::commits::{Commit, CommitKey, Committed, Json, News, Op, Receipt, Rejection, Seen};
 pub use self::content::{ContentHead, ContentOutcome, ContentPage, ContentRow, ContentWrite, cost as content_cost};
-pub use self::effects::{Change, Changed, EffectId, EffectWrite, Fenced, ValueChange};
+pub use self::cursor::{BadCursor, Page};
+pub use self::effects::{Change, Changed, EffectId, EffectWrite, Fenced};
 pub use self::error::{Outage, StoreError};
 pub use self::images::{ImageSave, StoredImage};
+pub use self::inboxes::{Inbox, Inboxes, Notify, Unsent};
+pub use self::job_bell::EndListener;
+pub use self::jobs::{
+    JobLane, JobQuery, JobReport, JobRow, JobTarget, JobTurn, JobVerdict, MATCH_ENDED, NewJob, webhook_lane,
+};
 pub use self::leases::LeaseRow;
+pub use self::ledger::LedgerLine;
+pub use self::links::{HeldCredential, Linking, Unlink, Unlinking, provider_key, split_provider_key};
 pub use self::matches::{
     Cas, Configuration, CreateMatchError, Created, Durability, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus,
     NewMatch, Pin,
@@ -68,21 +101,30 @@ pub use self::modules::{
 };
 pub use self::names::ClaimError;
 pub use self::nodes::{NodeLife, NodeRow, Registration};
+pub use self::operators::{OPERATORS_MAX, OperatorAdded, OperatorRow};
 pub use self::parties::{LeftParty, PartyMember, PartyOutcome, PartyRow};
 pub use self::players::{
     Account, AccountOutcome, CredentialKind, CredentialRow, NewAccount, NewCredential, NewFamily, OnExisting, Player,
     Revocations, Rotation, ShownToken,
 };
+pub use self::provider_tokens::{DueToken, ProviderToken};
 pub use self::records::{RECORD_PLAYERS_MAX, RecordQuery, RecordRow};
+pub use self::relations::{
+    BadGroup, GroupRow, Limit, Paging, Relate, RelateRefusal, Related, RelationChange, Shown, SocialLimits, Target,
+};
 pub use self::roll::{PairCount, Renewed, Report, RollRow};
+pub use self::roster::{PlayerRow, Roster};
+pub use self::samples::{SAMPLES_KEPT_MS, SampleRow};
+pub use self::sanctions::{Claimant, Sanction, SanctionKind};
 pub use self::saves::{Save, Saved};
+pub use self::schedules::{ScheduleRow, ScheduleStep};
 pub use self::succession::{Swap, WrittenOff};
 pub use self::text::is_storable;
 pub use self::tickets::{
-    Claim, Claimed, DepthRow, FormedPlayer, NewTicket, NewTickets, PoolRow, QueueOutcome, SweepOutcome, TicketRow,
-    TicketStatus,
+    BackfillClaim, Claim, Claimed, DepthRow, FormedPlayer, NewTicket, NewTickets, PoolRow, QueueOutcome, SweepOutcome,
+    TicketRow, TicketStatus,
 };
-pub use self::values::{Expect, Scan, ValueKey, ValueRow, ValueWrite, WriteOutcome};
+pub use self::values::{Expect, Scan, ValueChange, ValueKey, ValueRow, ValueWrite, WriteOutcome};
 pub use self::zones::ZoneRow;
 
 use rookery_base::traces::TARGET;
@@ -92,7 +134,7 @@ use self::health::{Health, ping, watch_database};
 use self::sql::{Database, Sql, Transaction};
 
 /// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
-pub const BUILD: u64 = 6;
+pub const BUILD: u64 = 7;
 
 /// The timeout of an operation on PostgreSQL: the server's own `statement_timeout` of 2 s, plus the round trip.
 const POSTGRES_DEADLINE: Duration = Duration::from_secs(3);
@@ -103,24 +145,33 @@ const SQLITE_DEADLINE: Duration = Duration::from_secs(6);
 /// The timeout of the few operations that transfer a whole component.
 const LARGE_DEADLINE: Duration = Duration::from_secs(30);
 
+/// The news of so many transactions wait for a listener; then it misses the oldest.
+const NEWS_MAX: usize = 1_024;
+
 /// Is called with the name and duration of each operation. The names are a closed set: [`OPERATIONS`].
 pub type Observe = Arc<dyn Fn(&'static str, Duration) + Send + Sync>;
 
 /// All operation names, so that a metric can have all its series from the start.
 pub const OPERATIONS: &[&str] = &[
     "acquire_lease",
+    "append_audit",
     "append_line",
     "append_logs",
     "apply_effects",
     "batch",
+    "change_jobs",
+    "claim_jobs",
     "claim_name",
     "claim_tickets",
     "clear_quick_key",
+    "commit",
     "count_matches",
     "count_unleased",
     "create_match",
     "create_party",
+    "erase_player",
     "finish_match",
+    "fold_scores",
     "forget_effects",
     "forget_node",
     "join_party",
@@ -129,54 +180,81 @@ pub const OPERATIONS: &[&str] = &[
     "last_lines",
     "leave_party",
     "leave_queue",
+    "link_credential",
     "list_matches",
     "list_modules",
     "list_nodes",
+    "list_operators",
+    "list_players",
     "list_records",
     "list_zones",
     "lose_matches",
+    "mark_read",
     "note_players",
+    "notify",
     "open_account",
     "pin_match",
     "ping",
+    "provider_tokens",
     "put_module",
     "move_module_head",
+    "read_audit",
+    "read_board",
     "read_content",
+    "read_counters",
     "read_image",
+    "read_inboxes",
+    "read_jobs",
     "read_lease",
     "read_lines",
     "read_match",
     "read_module",
+    "read_notifications",
     "read_parties",
+    "read_personal",
     "read_player",
     "read_pool",
     "read_log",
+    "append_samples",
+    "read_samples",
+    "read_receipt",
     "read_recording",
+    "read_relations",
+    "read_sanctions",
     "read_save",
+    "read_scores",
     "read_tickets",
     "read_values",
     "reassign_matches",
     "register_node",
+    "relate",
     "release_lease",
     "release_name",
     "release_node",
     "remove_module",
+    "remove_scores",
     "renew_node",
     "revoke_tokens",
     "rotate_token",
+    "sanction",
     "save_images",
     "save_matches",
     "see_parties",
+    "see_players",
     "see_tickets",
     "set_running",
     "start_family",
+    "step_schedules",
     "swap_owner",
     "sweep",
+    "sweep_audit",
     "sweep_parties",
     "sweep_tickets",
     "take_over",
     "use_tickets",
+    "write_board",
     "write_content",
+    "write_operator",
     "write_value",
 ];
 
@@ -209,6 +287,9 @@ pub struct Store {
 struct Inner {
     database: Arc<Database>,
     batch: batch::Queue,
+    /// Commits may wait for rows that other nodes hold, and must not hold other writes up meanwhile.
+    commits: batch::Queue,
+    news: broadcast::Sender<Arc<News>>,
     observe: Option<Observe>,
     refused_total: AtomicU64,
     clock: Arc<DatabaseClock>,
@@ -230,7 +311,17 @@ impl Store {
         let database = Arc::new(connect::open(url, &options, connect::Schema::Migrate).await?);
         let closing = CancellationToken::new();
         let tasks = TaskTracker::new();
-        let batch = batch::start(database.clone(), options.observe.clone(), closing.clone(), &tasks);
+        let news = broadcast::Sender::new(NEWS_MAX);
+        let queue = || {
+            batch::start(
+                database.clone(),
+                options.observe.clone(),
+                news.clone(),
+                closing.clone(),
+                &tasks,
+            )
+        };
+        let (batch, commits) = (queue(), queue());
         let (set_up, up) = watch::channel(true);
         let clock = Arc::new(DatabaseClock::default());
         let health = Arc::new(Health::default());
@@ -249,6 +340,8 @@ impl Store {
             inner: Arc::new(Inner {
                 database,
                 batch,
+                commits,
+                news,
                 observe: options.observe,
                 refused_total: AtomicU64::new(0),
                 clock,

@@ -19,7 +19,8 @@ use super::batch::Write;
 use super::by_clock::DELETION_PAUSE;
 use super::nodes::NodeLife;
 use super::sql::{Arg, Row, Sql, Transaction, args};
-use super::text::readable;
+use super::text::{hex, readable};
+use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
 macro_rules! stored_words {
@@ -565,6 +566,9 @@ pub(super) async fn insert(
             .await?;
     }
 
+    let creators = new.iter().filter_map(|new| Some(new.creator?.to_string())).collect();
+    let erased = Excluded::erased(transaction, creators).await?;
+
     // The statement counts live matches as of its start, so earlier rows of the same creator in this group are added here.
     let mut earlier = BTreeMap::new();
     let rows = Arg::list(new.iter().map(|new| {
@@ -573,6 +577,8 @@ pub(super) async fn insert(
             *before += 1;
             i64::from(max) - (*before - 1)
         });
+        let is_late = new.creator.is_some_and(|creator| erased.has_player(creator));
+        let room = if is_late { Some(0) } else { room };
         InsertedRow { new, room }
     }));
     let rows = transaction.rows(&INSERT, vec![rows]).await?;
@@ -683,7 +689,7 @@ pub(super) async fn finish(transaction: &mut Transaction, ends: &[Box<Finish>]) 
     .await?;
     let done = ends.iter().zip(&answers).filter(|(_, answer)| **answer == Cas::Done);
     let over: Vec<MatchId> = done.map(|(end, _)| end.id).collect();
-    super::names::free(transaction, &over).await?;
+    super::ends::follow_up(transaction, &over).await?;
     Ok(answers)
 }
 
@@ -752,15 +758,4 @@ pub(super) fn match_row(row: &Row) -> Result<MatchRow, StoreError> {
         started_at_ms: row.get::<Option<i64>>("started_at")?.map(|at| at as u64),
         ended_at_ms: row.get::<Option<i64>>("ended_at")?.map(|at| at as u64),
     })
-}
-
-/// Encodes bytes for JSON text, from which both databases can decode them.
-pub(super) fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let mut text = String::with_capacity(bytes.len() * 2);
-    for byte in bytes {
-        text.push(DIGITS[usize::from(byte >> 4)].into());
-        text.push(DIGITS[usize::from(byte & 15)].into());
-    }
-    text
 }

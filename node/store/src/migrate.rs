@@ -69,6 +69,42 @@ pub(super) const MIGRATIONS: &[Migration] = &[
         sql: migration!("0011_previous_modules"),
         min_build: 1,
     },
+    Migration {
+        sql: migration!("0012_commits"),
+        min_build: 1,
+    },
+    Migration {
+        sql: migration!("0013_leaderboards"),
+        min_build: 1,
+    },
+    Migration {
+        sql: migration!("0014_jobs"),
+        min_build: 1,
+    },
+    Migration {
+        sql: migration!("0015_relations"),
+        min_build: 1,
+    },
+    Migration {
+        sql: migration!("0016_matchmaking"),
+        min_build: 1,
+    },
+    Migration {
+        sql: migration!("0017_providers"),
+        min_build: 1,
+    },
+    Migration {
+        sql: migration!("0018_players"),
+        min_build: 1,
+    },
+    Migration {
+        sql: migration!("0019_operators"),
+        min_build: 1,
+    },
+    Migration {
+        sql: migration!("0020_samples"),
+        min_build: 1,
+    },
 ];
 
 /// On PostgreSQL, nodes that start at the same time wait here for each other, for longer than a statement may usually

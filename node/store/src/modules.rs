@@ -9,6 +9,7 @@ use std::future::Future;
 use bytes::Bytes;
 use rookery_protocol::Digest;
 
+use super::boards::{self, BoardRefusal, Definitions};
 use super::sql::{Row, Sql, args};
 use super::{LARGE_DEADLINE, Store, StoreError, transact};
 
@@ -124,6 +125,11 @@ const SET_PREVIOUS: Sql = Sql::both(
      where digest = $2 and exists (select 1 from module_heads where name = $1 and digest <> $2)",
 );
 
+const MAY_MOVE_HEAD: Sql = Sql::both(
+    "select digest from module_heads
+     where name = $1 and digest in ($2, $3) and exists (select 1 from modules where name = $1 and digest = $3)",
+);
+
 const MOVE_HEAD: Sql = Sql::both(
     "update module_heads set digest = $3, published_at = (select now_ms from clock)
      where name = $1 and digest in ($2, $3) and exists (select 1 from modules where name = $1 and digest = $3)
@@ -204,6 +210,17 @@ const LIST: Sql = read!(" from modules m order by m.name, m.published_at, m.dige
 impl Store {
     /// Stores a component with its signature and makes it the newest of its name.
     pub async fn put_module(&self, module: &NewModule, limits: ModuleLimits) -> Result<ModulePut, StoreError> {
+        let put = self.put_module_with(module, limits, &Definitions::default()).await?;
+        Ok(put.expect("only a board can be refused"))
+    }
+
+    /// Stores a component as [`Store::put_module`] does, and defines its leaderboards in the same transaction.
+    pub async fn put_module_with(
+        &self,
+        module: &NewModule,
+        limits: ModuleLimits,
+        definitions: &Definitions,
+    ) -> Result<Result<ModulePut, BoardRefusal>, StoreError> {
         let digest = module.digest.to_string();
         let work = transact(&self.inner.database, async |transaction| {
             let count = args![digest.as_str(), module.name.as_str()];
@@ -212,11 +229,14 @@ impl Store {
             if counted.unsigned("stored")? == 0 {
                 let versions = counted.unsigned("versions")?;
                 if versions == 0 && counted.unsigned("names")? >= u64::from(limits.names_max) {
-                    return Ok(ModulePut::TooManyNames);
+                    return Ok(Ok(ModulePut::TooManyNames));
                 }
                 if versions >= u64::from(limits.versions_max) {
-                    return Ok(ModulePut::TooManyVersions);
+                    return Ok(Ok(ModulePut::TooManyVersions));
                 }
+            }
+            if let Err(refusal) = boards::define(transaction, definitions).await? {
+                return Ok(Err(refusal));
             }
             let args = args![
                 digest.as_str(),
@@ -240,7 +260,7 @@ impl Store {
                     .rows(&TRIM_SIGNATURES, args![digest.as_str(), text, SIGNATURES_MAX - 1])
                     .await?;
             }
-            Ok(if is_new { ModulePut::New } else { ModulePut::Again })
+            Ok(Ok(if is_new { ModulePut::New } else { ModulePut::Again }))
         });
         self.large("put_module", Box::pin(work)).await
     }
@@ -320,9 +340,29 @@ impl Store {
 
     /// Makes a stored version the newest of its name, if `from` still is. Returns whether it is the newest now.
     pub async fn move_module_head(&self, name: &str, from: &Digest, to: &Digest) -> Result<bool, StoreError> {
+        let moved = self
+            .move_module_head_with(name, from, to, &Definitions::default())
+            .await?;
+        Ok(moved.expect("only a board can be refused"))
+    }
+
+    /// Moves the head as [`Store::move_module_head`] does, and defines the version's leaderboards in the same transaction.
+    pub async fn move_module_head_with(
+        &self,
+        name: &str,
+        from: &Digest,
+        to: &Digest,
+        definitions: &Definitions,
+    ) -> Result<Result<bool, BoardRefusal>, StoreError> {
         self.write("move_module_head", async |transaction| {
             let args = args![name, from.to_string(), to.to_string()];
-            Ok(transaction.row(&MOVE_HEAD, args).await?.is_some())
+            if transaction.row(&MAY_MOVE_HEAD, args.clone()).await?.is_none() {
+                return Ok(Ok(false));
+            }
+            if let Err(refusal) = boards::define(transaction, definitions).await? {
+                return Ok(Err(refusal));
+            }
+            Ok(Ok(transaction.row(&MOVE_HEAD, args).await?.is_some()))
         })
         .await
     }

@@ -154,7 +154,7 @@ impl Store {
                     lost.push(row.parse("id")?);
                 }
             }
-            super::names::free(transaction, &lost).await?;
+            super::ends::follow_up(transaction, &lost).await?;
             Ok(lost)
         })
         .await

@@ -11,6 +11,7 @@ use super::by_clock::EXPIRY_PAUSE;
 use super::sql::{Row, Sql, Transaction, args};
 use super::text::is_storable;
 use super::tickets::leave_with_party;
+use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
 /// A party's row and members.
@@ -45,7 +46,7 @@ pub enum PartyOutcome {
         party: PartyRow,
         left: Option<Box<LeftParty>>,
     },
-    /// No party has that code.
+    /// No party has that code, or there is a block between the player and one of its members.
     NotFound,
     Full,
 }
@@ -106,6 +107,12 @@ const LOCK_OF_PLAYER: Sql = Sql {
 };
 
 const PARTY_OF: Sql = Sql::both("select party from party_members where player = $1");
+
+const BLOCK_IN_PARTY: Sql = Sql::both(
+    "select m.player from party_members m where m.party = $2
+         and (exists (select 1 from relations where player = $1 and kind = 'block' and target = m.player)
+              or exists (select 1 from relations where player = m.player and kind = 'block' and target = $1))",
+);
 
 const INSERT: Sql = Sql {
     sqlite: "insert into parties (id, code, leader, version, created_at)
@@ -170,6 +177,7 @@ impl Store {
     ) -> Result<Option<PartyRow>, StoreError> {
         self.write("create_party", async |transaction| {
             let player_text = player.to_string();
+            refuse_erased(transaction, player).await?;
             if let Some(own) = transaction.row(&PARTY_OF, args![player_text.as_str()]).await? {
                 return read(transaction, own.parse("party")?).await;
             }
@@ -207,6 +215,7 @@ impl Store {
         }
         self.write("join_party", async |transaction| {
             let player_text = player.to_string();
+            refuse_erased(transaction, player).await?;
             transaction
                 .rows(&LOCK_OF_PLAYER, args![player_text.as_str(), code])
                 .await?;
@@ -218,6 +227,12 @@ impl Store {
                     party: found,
                     left: None,
                 });
+            }
+            let block = transaction
+                .row(&BLOCK_IN_PARTY, args![player_text.as_str(), found.id.to_string()])
+                .await?;
+            if block.is_some() {
+                return Ok(PartyOutcome::NotFound);
             }
             if found.members.len() >= members_max {
                 return Ok(PartyOutcome::Full);
@@ -242,14 +257,8 @@ impl Store {
 
     /// Removes a player from their party. None if they are in no party.
     pub async fn leave_party(&self, player: PlayerId) -> Result<Option<LeftParty>, StoreError> {
-        self.write("leave_party", async |transaction| {
-            transaction.rows(&LOCK_OF_PLAYER, args![player.to_string(), ""]).await?;
-            match transaction.row(&PARTY_OF, args![player.to_string()]).await? {
-                Some(own) => leave(transaction, own.parse("party")?, player).await,
-                None => Ok(None),
-            }
-        })
-        .await
+        self.write("leave_party", async |transaction| leave_own(transaction, player).await)
+            .await
     }
 
     /// Removes a player from this party. None if they are not a member.
@@ -304,6 +313,29 @@ impl Store {
             );
         }
         Ok(left)
+    }
+}
+
+/// Takes a player out of their party. None if they are in no party.
+pub(super) async fn leave_own(
+    transaction: &mut Transaction,
+    player: PlayerId,
+) -> Result<Option<LeftParty>, StoreError> {
+    transaction.rows(&LOCK_OF_PLAYER, args![player.to_string(), ""]).await?;
+    match transaction.row(&PARTY_OF, args![player.to_string()]).await? {
+        Some(own) => leave(transaction, own.parse("party")?, player).await,
+        None => Ok(None),
+    }
+}
+
+/// An erased player's session is closed, so nobody hears the cause.
+async fn refuse_erased(transaction: &mut Transaction, player: PlayerId) -> Result<(), StoreError> {
+    match Excluded::erased(transaction, vec![player.to_string()])
+        .await?
+        .has_player(player)
+    {
+        true => Err(StoreError::Busy),
+        false => Ok(()),
     }
 }
 

@@ -9,7 +9,9 @@ use rookery_protocol::{MatchId, PlayerId};
 use serde_json::json;
 
 use super::matches::{MatchRow, columns, match_row};
+use super::personal::marks::mark;
 use super::sql::{Arg, Sql, args};
+use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
 /// The most players that are returned with one record. The others find it among their own records.
@@ -84,9 +86,21 @@ impl Store {
 
     /// Records which players were seated in which match. May be repeated.
     pub async fn note_players(&self, seated: &[(MatchId, PlayerId)]) -> Result<(), StoreError> {
-        let rows = Arg::list(seated);
+        let players = seated.iter().map(|(_, player)| player.to_string()).collect();
         self.write("note_players", async |transaction| {
-            transaction.rows(&NOTE_PLAYERS, vec![rows]).await.map(|_| ())
+            let erased = Excluded::erased(transaction, players).await?;
+            let (mut noted, mut marked) = (Vec::new(), Vec::new());
+            for &(match_id, player) in seated {
+                match erased.has_player(player) {
+                    true => marked.push(match_id.to_string()),
+                    false => noted.push((match_id, player)),
+                }
+            }
+            mark(transaction, &marked).await?;
+            transaction
+                .rows(&NOTE_PLAYERS, vec![Arg::list(noted)])
+                .await
+                .map(|_| ())
         })
         .await
     }

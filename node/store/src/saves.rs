@@ -8,8 +8,8 @@ use bytes::Bytes;
 use rookery_protocol::MatchId;
 use serde_json::json;
 
-use super::matches::hex;
 use super::sql::{Sql, args};
+use super::text::hex;
 use super::{Store, StoreError};
 
 /// A state to be saved.

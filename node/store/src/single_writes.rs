@@ -2,12 +2,13 @@
 
 use super::batch::Write;
 use super::chat::{Line, NewLine, WrittenLine};
-use super::effects::{Change, Changed, Fenced, ValueChange};
-use super::values::{ValueWrite, WriteOutcome};
+use super::effects::{Change, Changed, Fenced};
+use super::values::{ValueChange, ValueWrite, WriteOutcome};
 use super::{Store, StoreError};
 
 impl Store {
-    /// Writes a line and returns its number. Lines of one channel are numbered in the order in which they are queued.
+    /// Writes a line and returns its number. Lines of one channel are numbered in the order in which they are queued. The line
+    /// of a player who is muted, banned or erased is fenced.
     ///
     /// If this fails with an outage, the line may have been written all the same. Only an effect may be repeated.
     pub async fn append_line(&self, line: NewLine) -> Result<Result<WrittenLine, Fenced>, StoreError> {
@@ -20,11 +21,11 @@ impl Store {
         let line = Line { channel, sender, text };
         let Some(effect) = effect else {
             let written = self.submit("append_line", |reply| Write::Line(Box::new(line), reply));
-            return written.await.map(Ok);
+            return written.await;
         };
         match self.apply_effect(effect, Change::Line(line)).await? {
             Ok(Changed::Line(written)) => Ok(Ok(written)),
-            Ok(Changed::Value(_)) => Err(StoreError::Damaged { column: "answer" }),
+            Ok(Changed::Value(_) | Changed::Commit(_)) => Err(StoreError::Damaged { column: "answer" }),
             Err(fenced) => Ok(Err(fenced)),
         }
     }
@@ -42,7 +43,7 @@ impl Store {
         let change = Change::Value(ValueChange { key, value, expect });
         match self.apply_effect(effect, change).await? {
             Ok(Changed::Value(outcome)) => Ok(Ok(outcome)),
-            Ok(Changed::Line(_)) => Err(StoreError::Damaged { column: "answer" }),
+            Ok(Changed::Line(_) | Changed::Commit(_)) => Err(StoreError::Damaged { column: "answer" }),
             Err(fenced) => Ok(Err(fenced)),
         }
     }

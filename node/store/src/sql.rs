@@ -15,6 +15,7 @@ use sqlx::sqlite::{SqliteArguments, SqliteRow};
 use sqlx::{Arguments, Decode, PgPool, Postgres, Row as _, Sqlite, SqliteConnection, SqlitePool, Type};
 use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
+use super::job_bell::{JobBell, JobHub};
 use super::{StoreError, transact};
 
 /// An open database.
@@ -24,6 +25,7 @@ pub(super) enum Database {
     Sqlite {
         write: Arc<Mutex<SqliteConnection>>,
         read: SqlitePool,
+        jobs: Arc<JobHub>,
     },
     Postgres(Server),
 }
@@ -36,6 +38,7 @@ pub(super) struct Server {
     pub(super) large: Semaphore,
     /// Limits the connections of all requests but [urgent](urgently) ones, so that one is left for these.
     pub(super) ordinary: Arc<Semaphore>,
+    pub(super) jobs: Arc<JobHub>,
 }
 
 tokio::task_local! {
@@ -193,6 +196,11 @@ impl Row {
     pub(super) fn unsigned(&self, column: &str) -> Result<u64, StoreError> {
         Ok(self.get::<i64>(column)? as u64)
     }
+
+    /// An unsigned number that may be null.
+    pub(super) fn unsigned_opt(&self, column: &str) -> Result<Option<u64>, StoreError> {
+        Ok(self.get::<Option<i64>>(column)?.map(|number| number as u64))
+    }
 }
 
 fn sqlite_arguments(args: Vec<Arg>) -> Result<SqliteArguments, StoreError> {
@@ -305,7 +313,7 @@ enum Exchange {
 }
 
 /// A writing transaction. Dropping it without [`commit`](Self::commit) rolls it back.
-pub(super) struct Transaction(Exchange);
+pub(super) struct Transaction(Exchange, JobBell);
 
 /// The connection of a transaction.
 pub(super) enum RawConnection<'a> {
@@ -314,6 +322,10 @@ pub(super) enum RawConnection<'a> {
 }
 
 impl Transaction {
+    pub(super) fn bell(&mut self) -> &mut JobBell {
+        &mut self.1
+    }
+
     /// The connection, for statements whose text is made at run time. They must not be prepared under a name: there may be a pooler.
     pub(super) fn connection(&mut self) -> RawConnection<'_> {
         match &mut self.0 {
@@ -417,6 +429,12 @@ impl Transaction {
 }
 
 impl Database {
+    pub(super) fn jobs(&self) -> &Arc<JobHub> {
+        match self {
+            Self::Sqlite { jobs, .. } | Self::Postgres(Server { jobs, .. }) => jobs,
+        }
+    }
+
     /// Begins a writing transaction. On SQLite it has the write lock from the start.
     pub(super) async fn begin(&self) -> Result<Transaction, StoreError> {
         match self {
@@ -430,7 +448,7 @@ impl Database {
                     writer.open = false;
                     return Err(error.into());
                 }
-                Ok(Transaction(Exchange::Sqlite(writer)))
+                Ok(Transaction(Exchange::Sqlite(writer), JobBell::new(self.jobs())))
             }
             Self::Postgres(server) => {
                 let mut checkout = Checkout::of(server).await?;
@@ -439,7 +457,7 @@ impl Database {
                     Sessions::Pooled => BEGIN_POOLED,
                 };
                 sqlx::raw_sql(begin).execute(checkout.connection()).await?;
-                Ok(Transaction(Exchange::Postgres(checkout)))
+                Ok(Transaction(Exchange::Postgres(checkout), JobBell::new(self.jobs())))
             }
         }
     }

@@ -304,7 +304,7 @@ impl Store {
         self.write("lose_matches", async |transaction| {
             let rows = transaction.rows(&LOSE, args![node.as_str(), up_to_generation]).await?;
             let ids = ids(&rows)?;
-            super::names::free(transaction, &ids).await?;
+            super::ends::follow_up(transaction, &ids).await?;
             Ok(ids)
         })
         .await
@@ -329,7 +329,7 @@ impl Store {
                 return Ok(None);
             }
             let lost = ids(&transaction.rows(&LOSE, args![name, generation]).await?)?;
-            super::names::free(transaction, &lost).await?;
+            super::ends::follow_up(transaction, &lost).await?;
             let args = args![name, generation, to.name.as_str(), to.generation, limit];
             let reassigned = transaction
                 .rows(&REASSIGN, args)
@@ -346,7 +346,7 @@ impl Store {
     pub async fn lose_missing(&self, id: MatchId, epoch: u64) -> Result<bool, StoreError> {
         self.write("lose_matches", async |transaction| {
             let lost = ids(&transaction.rows(&LOSE_MISSING, args![id.to_string(), epoch]).await?)?;
-            super::names::free(transaction, &lost).await?;
+            super::ends::follow_up(transaction, &lost).await?;
             Ok(!lost.is_empty())
         })
         .await
@@ -380,7 +380,7 @@ impl Store {
         self.write_by_clock("lose_matches", Duration::ZERO, async |transaction| {
             let rows = transaction.rows(&LOSE_UNLEASED, args).await?;
             let ids = ids(&rows)?;
-            super::names::free(transaction, &ids).await?;
+            super::ends::follow_up(transaction, &ids).await?;
             Ok(ids)
         })
         .await
@@ -393,7 +393,7 @@ impl Store {
         self.write_by_clock("lose_matches", EXPIRY_PAUSE, async |transaction| {
             let rows = transaction.rows(&LOSE_ABANDONED, args).await?;
             let ids = ids(&rows)?;
-            super::names::free(transaction, &ids).await?;
+            super::ends::follow_up(transaction, &ids).await?;
             Ok(ids)
         })
         .await

@@ -75,19 +75,28 @@ suite! {
     a_superseded_life_cannot_renew,
 }
 
+mod boards;
 mod chat;
+mod commits;
 mod content;
 mod copy;
 mod effects;
+mod inboxes;
+mod jobs;
+mod links;
 mod matches;
 mod modules;
 mod opening;
+mod operators;
 mod owned;
 mod pairs;
+mod personal;
 mod players;
 mod proxy;
 mod records;
+mod relations;
 mod roll;
+mod samples;
 mod succession;
 mod tickets;
 mod values;

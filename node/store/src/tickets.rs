@@ -3,8 +3,9 @@
 //! The row is also the notification: players learn from it that they were matched or that their ticket expired, even if nodes die in
 //! between. The database's clock decides how long a ticket has waited and whether its player is connected.
 //!
-//! Matching tickets is in `tickets/claims.rs`, expiring them in `tickets/sweep.rs`.
+//! Matching tickets is in `tickets/claims.rs` and `tickets/backfill.rs`, expiring them in `tickets/sweep.rs`.
 
+mod backfill;
 mod claims;
 mod sweep;
 
@@ -17,8 +18,10 @@ use serde_json::json;
 use super::batch::Write;
 use super::matches::MatchStatus;
 use super::sql::{Row, Sql, Transaction, args};
+use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
+pub use self::backfill::BackfillClaim;
 pub use self::claims::{Claim, Claimed, PoolRow};
 pub use self::sweep::SweepOutcome;
 
@@ -30,6 +33,8 @@ pub struct NewTickets {
     /// JSON objects as text, the same for the whole party.
     pub properties: String,
     pub query: String,
+    /// Where the players are, as JSON. None in a cluster without regions.
+    pub regions: Option<String>,
     pub players: Vec<NewTicket>,
     /// How many tickets may wait in the queue.
     pub waiting_max: u64,
@@ -53,7 +58,7 @@ pub enum QueueOutcome {
         player: PlayerId,
         ticket: TicketId,
     },
-    /// The queue is full. Nothing was written.
+    /// The queue is full, or a player is erased. Nothing was written.
     Full,
 }
 
@@ -105,25 +110,25 @@ const DEPTHS: Sql = Sql::both(
      from tickets where state = 'waiting' group by queue order by queue",
 );
 
-/// Each row `[id, queue, player, name, party, party size, properties, query, expires in ms]`. A player who queues alone
-/// is connected now; for members of a party, the time at which each was last seen is known.
+/// Each row `[id, queue, player, name, party, party size, properties, query, expires in ms, regions]`. A player who queues
+/// alone is connected now; for members of a party, the time at which each was last seen is known.
 const INSERT: Sql = Sql {
     sqlite: "insert into tickets (id, queue, player, name, party, party_size, properties, query, state, created_at, seen_at,
-                 expires_at)
+                 expires_at, regions)
              select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, r.value ->> 5, r.value ->> 6,
                  r.value ->> 7, 'waiting', c.now_ms,
                  case when r.value ->> 4 is null then c.now_ms
                      else coalesce((select p.seen_at from party_members p where p.player = r.value ->> 2), c.now_ms) end,
-                 c.now_ms + (r.value ->> 8)
+                 c.now_ms + (r.value ->> 8), r.value ->> 9
              from json_each($1) as r, clock as c where true
              on conflict do nothing returning id",
     postgres: "insert into tickets (id, queue, player, name, party, party_size, properties, query, state, created_at, seen_at,
-                   expires_at)
+                   expires_at, regions)
                select r.v ->> 0, r.v ->> 1, r.v ->> 2, r.v ->> 3, r.v ->> 4, (r.v ->> 5)::bigint, r.v ->> 6, r.v ->> 7,
                    'waiting', c.now_ms,
                    case when r.v ->> 4 is null then c.now_ms
                        else coalesce((select p.seen_at from party_members p where p.player = r.v ->> 2), c.now_ms) end,
-                   c.now_ms + (r.v ->> 8)::bigint
+                   c.now_ms + (r.v ->> 8)::bigint, r.v ->> 9
                from jsonb_array_elements($1::jsonb) as r (v), clock as c
                on conflict do nothing returning id",
 };
@@ -158,7 +163,7 @@ macro_rules! ticket {
     ($from:literal) => {
         concat!(
             "select t.id, t.queue, t.player, t.state, t.match_id, t.team, coalesce(t.matched_at, c.now_ms) - t.created_at as waited,
-                 m.status, f.players, w.wait_ms
+                 m.status, w.wait_ms, case when t.backfill_match = t.match_id then t.backfill_players else f.players end as players
              from ",
             $from,
             " left join matches m on m.id = t.match_id left join formed_matches f on f.match_id = t.match_id
@@ -266,12 +271,12 @@ const ABSENT: Sql = Sql::both(
     "select player from party_members where party = $1 and seen_at <= (select now_ms from clock) - $2 order by number",
 );
 
-/// Each row `[player, match]`.
+/// Each row `[player, match]`. A ticket may wait again already, if it was sent to a running match that ended as its player came.
 const JOINED: Sql = Sql {
-    sqlite: "delete from tickets where state = 'matched' and (player, match_id) in (
+    sqlite: "delete from tickets where state <> 'expired' and (player, coalesce(match_id, backfill_match)) in (
                  select value ->> 0, value ->> 1 from json_each($1)) returning id",
     postgres: "delete from tickets where id in (
-                   select id from tickets where state = 'matched' and (player, match_id) in (
+                   select id from tickets where state <> 'expired' and (player, coalesce(match_id, backfill_match)) in (
                        select v ->> 0, v ->> 1 from jsonb_array_elements($1::jsonb) as r (v))
                    order by id for update)
                returning id",
@@ -414,12 +419,16 @@ pub(super) async fn insert(
     for row in transaction.rows(&DEPTHS, args![]).await? {
         waiting.insert(row.get("queue")?, row.unsigned("waiting")?);
     }
+    let players = new.iter().flat_map(|new| &new.players);
+    let players = players.map(|ticket| ticket.player.to_string()).collect();
+    let erased = Excluded::erased(transaction, players).await?;
     let mut rows = Vec::new();
     let mut admitted = Vec::new();
     for new in new {
         let waiting = waiting.entry(new.queue.clone()).or_default();
         let size = new.players.len() as u64;
-        let fits = *waiting + size <= new.waiting_max;
+        let is_late = new.players.iter().any(|ticket| erased.has_player(ticket.player));
+        let fits = *waiting + size <= new.waiting_max && !is_late;
         admitted.push(fits);
         if fits {
             *waiting += size;
@@ -433,7 +442,8 @@ pub(super) async fn insert(
                     size,
                     new.properties,
                     new.query,
-                    new.expires_ms
+                    new.expires_ms,
+                    new.regions
                 ])
             }));
         }

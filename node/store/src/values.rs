@@ -11,9 +11,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::effects::EffectId;
-use super::matches::hex;
 use super::sql::{Arg, Database, Row, Sql, Transaction, args};
+use super::text::hex;
 use super::text::is_storable;
+use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
 /// The key of a value.
@@ -55,6 +56,15 @@ pub struct ValueWrite {
     /// How many values of their own the player may have, this one included. Two nodes that write for the same player at
     /// the same moment do not see each other's values, so the limit may be exceeded.
     pub owned_max: Option<u32>,
+}
+
+/// A match's write of one value.
+#[derive(Debug, Clone)]
+pub struct ValueChange {
+    pub key: ValueKey,
+    /// None deletes the value.
+    pub value: Option<Bytes>,
+    pub expect: Expect,
 }
 
 /// The outcome of a write.
@@ -236,10 +246,14 @@ impl ValueKey {
         matches!(database, Database::Sqlite { .. }) || is_storable(&self.collection) && is_storable(&self.key)
     }
 
+    pub(super) fn owner_text(&self) -> String {
+        self.owner.map(|owner| owner.to_string()).unwrap_or_default()
+    }
+
     pub(super) fn columns(&self) -> [String; 4] {
         [
             self.module.clone().unwrap_or_default(),
-            self.owner.map(|owner| owner.to_string()).unwrap_or_default(),
+            self.owner_text(),
             self.collection.clone(),
             self.key.clone(),
         ]
@@ -251,7 +265,13 @@ pub(super) async fn write(
     transaction: &mut Transaction,
     writes: &[Box<ValueWrite>],
 ) -> Result<Vec<WriteOutcome>, StoreError> {
-    let mut answers: Vec<Option<WriteOutcome>> = vec![None; writes.len()];
+    let owners = writes.iter().map(|write| write.key.owner_text()).collect();
+    let erased = Excluded::erased(transaction, owners).await?;
+    let is_late = |key: &ValueKey| key.owner.is_some_and(|owner| erased.has_player(owner));
+    let mut answers: Vec<Option<WriteOutcome>> = writes
+        .iter()
+        .map(|write| is_late(&write.key).then_some(WriteOutcome::Conflict))
+        .collect();
     count_owned(transaction, writes, &mut answers).await?;
 
     let mut by_statement: BTreeMap<Statement, Vec<usize>> = BTreeMap::new();

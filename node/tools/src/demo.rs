@@ -174,6 +174,8 @@ async fn play(nodes: &mut Nodes<'_>, inbox: &mut mpsc::Receiver<Report>) -> anyh
     let mut stdout = std::io::stdout();
     writeln!(stdout, "open http://127.0.0.1:{}/", options.port)?;
     stdout.flush()?;
+    // A program that has its address may have closed the pipe.
+    let _ = writeln!(stdout, "console http://127.0.0.1:{}/console/", ports[0].ops);
     loop {
         match inbox.recv().await {
             Some(Report::Ready { .. }) => {}

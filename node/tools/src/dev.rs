@@ -99,6 +99,7 @@ async fn play(
     }
     say(ready_line(&addresses));
     say(format!("open http://{client}/dev"));
+    say(format!("console http://{}/console/", addresses.ops));
     if !watch {
         return std::future::pending().await;
     }

@@ -96,6 +96,8 @@ pub(super) fn environment(ports: &[Ports], index: u16, secret: &str, directory: 
         ("ROOKERY_CLUSTER__SECRET", secret.into()),
         ("ROOKERY_CLUSTER__SEEDS", others.collect::<Vec<_>>().join(",")),
         ("ROOKERY_CLUSTER__PROFILE", "lan".into()),
+        // The demo and the playground show players on the nodes that they chose.
+        ("ROOKERY_CLUSTER__DIRECT", "false".into()),
         ("ROOKERY_LISTEN__CLIENT", address(own.client)),
         ("ROOKERY_LISTEN__PEER", address(own.peer)),
         ("ROOKERY_LISTEN__OPS", address(own.ops)),

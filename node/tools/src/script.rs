@@ -4,13 +4,17 @@
 pub mod site;
 pub mod types;
 
+#[cfg(test)]
+mod tests;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
 use rookery_config::text;
+use rookery_hosting::declared::Declared;
 use rookery_runtime::wasm::preinit::Budget;
-use rookery_runtime::wasm::{Engine, EngineConfig};
+use rookery_runtime::wasm::{Engine, EngineConfig, Finding, Report, Severity};
 use rookery_script::{Cache, ENGINE, Project, is_script};
 
 /// What the match logic of a project may be called.
@@ -27,6 +31,14 @@ const TESTS: Budget = Budget {
     cpu: Duration::from_secs(120),
     memory_bytes: 512 << 20,
 };
+
+/// How a script's functions run. It is part of the module, so all nodes agree.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    Compiled,
+    /// The module is slower, and ready sooner.
+    Interpreted,
+}
 
 /// The file with the match logic, in its project's directory.
 #[derive(Debug, Clone)]
@@ -61,8 +73,16 @@ impl Script {
 
     /// What the script logs while it is evaluated goes to stderr.
     pub fn component(&self, engine: &Engine, sources: &mut Project) -> anyhow::Result<Vec<u8>> {
+        self.component_in(Mode::Compiled, engine, sources)
+    }
+
+    pub fn component_in(&self, mode: Mode, engine: &Engine, sources: &mut Project) -> anyhow::Result<Vec<u8>> {
         let bundle = sources.match_logic(&self.file)?;
-        Ok(engine.preinit(ENGINE, &bundle, EVALUATION, |line| eprintln!("{line}"))?)
+        let make = match mode {
+            Mode::Compiled => Engine::preinit_compiled,
+            Mode::Interpreted => Engine::preinit,
+        };
+        Ok(make(engine, ENGINE, &bundle, EVALUATION, |line| eprintln!("{line}"))?)
     }
 }
 
@@ -91,10 +111,23 @@ pub fn engine() -> anyhow::Result<Engine> {
     })?)
 }
 
+/// Checks a component as [`Engine::check`] does, and also the declarations of its backend.
+pub fn check(engine: &Engine, component: &[u8]) -> Report {
+    let mut report = engine.check(component);
+    let faults = report.manifest.iter().flat_map(Declared::faults_of);
+    let severity = Severity::Error;
+    report.findings.extend(faults.map(|text| Finding { severity, text }));
+    report
+}
+
 /// The component in a file, or the one that a script makes.
 pub fn read_module(path: &Path) -> anyhow::Result<Vec<u8>> {
+    read_module_in(Mode::Compiled, path)
+}
+
+pub fn read_module_in(mode: Mode, path: &Path) -> anyhow::Result<Vec<u8>> {
     match Script::at(path) {
-        Some(script) => script.component(&engine()?, &mut script.sources()),
+        Some(script) => script.component_in(mode, &engine()?, &mut script.sources()),
         None => std::fs::read(path).with_context(|| format!("cannot read {}", path.display())),
     }
 }

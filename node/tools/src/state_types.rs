@@ -4,6 +4,7 @@
 //! Invariant: the code is valid whatever the schema's names are. Names of types are made of ASCII letters and digits, and all other text
 //! stands in escaped literals.
 
+mod csharp;
 mod rust;
 mod typescript;
 
@@ -12,6 +13,8 @@ use std::collections::BTreeSet;
 use rookery_state::Schema;
 use rookery_state::schema::{FieldKind, KeyKind};
 
+pub use csharp::{BadNamespace, Namespace};
+
 /// A language in which types are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Language {
@@ -19,6 +22,8 @@ pub enum Language {
     Ts,
     #[value(alias = "rs")]
     Rust,
+    #[value(aliases = ["cs", "c#"])]
+    Csharp,
 }
 
 impl Language {
@@ -26,12 +31,13 @@ impl Language {
         match self {
             Self::Ts => "ts",
             Self::Rust => "rs",
+            Self::Csharp => "cs",
         }
     }
 }
 
-/// Returns a file with the type `State`, as clients see it, and the types in it.
-pub fn source(schema: &Schema, language: Language) -> String {
+/// Returns a file with the type `State`, as clients see it, and the types in it. Only C# has a namespace.
+pub fn source(schema: &Schema, language: Language, namespace: Option<&Namespace>) -> String {
     let mut types = Types::default();
     types.row(schema, 0, "State");
     let head = "// The synced state of a Rookery module. `rookery sdk` writes this file anew: do not edit it.\n";
@@ -39,6 +45,7 @@ pub fn source(schema: &Schema, language: Language) -> String {
         + &match language {
             Language::Ts => typescript::source(&types.named),
             Language::Rust => rust::source(&types.named),
+            Language::Csharp => csharp::source(&types.named, namespace),
         }
 }
 
@@ -47,10 +54,22 @@ enum Type {
     /// Any kind of field but an enum.
     Scalar(FieldKind),
     Named(String),
-    /// A value that may be absent or hidden.
+    /// A field that may be absent.
     Optional(Box<Type>),
+    /// A value in a table of its own, which may be absent or hidden.
+    Child(Box<Type>),
     List(Box<Type>),
     Map(KeyKind, Box<Type>),
+}
+
+impl Type {
+    /// The type of the value when it is there.
+    fn present(&self) -> &Self {
+        match self {
+            Self::Optional(value) | Self::Child(value) => value.present(),
+            Self::Scalar(_) | Self::Named(_) | Self::List(_) | Self::Map(..) => self,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -127,10 +146,7 @@ impl Types {
                 // The suffix also keeps these apart from the languages' own types.
                 let row_name = format!("{}Row", identifier(&pascal_case(&table.name), "Table"));
                 match table.key {
-                    KeyKind::None => match self.row(schema, index, name) {
-                        optional @ Type::Optional(_) => optional,
-                        value => Type::Optional(value.into()),
-                    },
+                    KeyKind::None => Type::Child(self.row(schema, index, name).into()),
                     KeyKind::Index => Type::List(self.row(schema, index, &row_name).into()),
                     KeyKind::Int | KeyKind::Seat | KeyKind::Text => {
                         Type::Map(table.key, self.row(schema, index, &row_name).into())
@@ -188,12 +204,33 @@ mod tests {
     fn the_types_of_a_schema_with_odd_names_are_the_golden_ones() {
         let schema = Schema::parse(&std::fs::read_to_string(format!("{GOLDEN}.json")).unwrap()).unwrap();
         for language in [Language::Ts, Language::Rust] {
-            let (file, source) = (format!("{GOLDEN}.{}", language.extension()), source(&schema, language));
-            if std::env::var_os("ROOKERY_WRITE_GOLDEN").is_some() {
-                std::fs::write(&file, &source).unwrap();
-            }
-            assert_eq!(source, std::fs::read_to_string(file).unwrap());
+            check_golden(
+                &format!("{GOLDEN}.{}", language.extension()),
+                &source(&schema, language, None),
+            );
         }
+    }
+
+    /// The tests of the C# client compile these files. `Clashes` has the names that are odd in C# alone.
+    #[test]
+    fn the_csharp_types_of_schemas_with_odd_names_are_the_golden_ones() {
+        let root = env!("CARGO_MANIFEST_DIR");
+        for (schema, name) in [("odd", "Odd"), ("clashes", "Clashes")] {
+            let schema = std::fs::read_to_string(format!("{root}/tests/state_types/{schema}.json")).unwrap();
+            let namespace = format!("Rookery.Tests.Generated.{name}").parse().unwrap();
+            let source = source(&Schema::parse(&schema).unwrap(), Language::Csharp, Some(&namespace));
+            check_golden(
+                &format!("{root}/../../clients/csharp/Tests/Generated/{name}.g.cs"),
+                &source,
+            );
+        }
+    }
+
+    fn check_golden(file: &str, source: &str) {
+        if std::env::var_os("ROOKERY_WRITE_GOLDEN").is_some() {
+            std::fs::write(file, source).unwrap();
+        }
+        assert_eq!(source, std::fs::read_to_string(file).unwrap());
     }
 
     #[test]

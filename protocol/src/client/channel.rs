@@ -13,7 +13,7 @@ pub enum ChannelRequest {
         /// `room:<name>` (1 to 64 characters) is open to everyone. `match:<id>` is for sessions with a seat in that
         /// match; they leave it when the seat is freed. `world:<name>` is open to everyone, for a configured world.
         /// `dm:<player>` is a direct conversation, which each side names by the other's id; it needs no join, because
-        /// all sessions of both players receive it.
+        /// all sessions of both players receive it. `group:<id>` is for the members of a group.
         channel: String,
         /// The last message that the client has. Stored messages above it are delivered first: the newest 500, up to
         /// 256 KiB. A number above `last` counts as `last`. In a `dm:`, missed messages arrive before later ones and

@@ -14,6 +14,7 @@ use super::text;
 use super::value::Value;
 use crate::error::{ErrorCode, Refusal};
 
+mod backend;
 mod services;
 
 /// A frame that is not a request. It had no effect, and the connection may go on.
@@ -115,6 +116,7 @@ fields! {
     Token = "token",
     Resume = "resume",
     State = "state",
+    Via = "via",
     T = "t",
     Module = "module",
     Params = "params",
@@ -144,6 +146,18 @@ fields! {
     Version = "version",
     World = "world",
     Zone = "zone",
+    Function = "function",
+    Fresh = "fresh",
+    Board = "board",
+    Bucket = "bucket",
+    Period = "period",
+    Kind = "kind",
+    Group = "group",
+    Open = "open",
+    MaxMembers = "max_members",
+    After = "after",
+    Number = "number",
+    Rtt = "rtt",
 }
 
 /// The known fields of a frame, not parsed yet.
@@ -296,6 +310,7 @@ impl<'a> Fields<'a> {
             token: self.maybe_text(Field::Token)?,
             resume,
             state: self.maybe_unsigned(Field::State)?.unwrap_or(0),
+            via: self.maybe_text(Field::Via)?,
         })
     }
 }

@@ -8,15 +8,18 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde_json::Value as Json;
 
+use super::function::{CounterMessage, FunctionMessage};
 use super::matches::{Departure, ListedMatch, MatchJoined, PlayerInfo};
 use super::message::ServerMessage;
 use super::msgpack;
 use super::payload::{Encoding, PayloadCodec, PayloadOut};
+use super::region::RegionMessage;
 use super::session::{GoneMatch, ResumedMatch};
 use super::world::WorldMessage;
 use crate::error::Refusal;
 use crate::{MatchId, Seat};
 
+mod backend;
 mod services;
 
 impl ServerMessage {
@@ -144,6 +147,12 @@ impl ServerMessage {
             Self::Presence(said) => services::presence(said, encoding, kind, id),
             Self::Storage(said) => services::storage(said, encoding, kind, id),
             Self::World(said) => services::world(said, encoding, kind, id),
+            Self::Function(said) => backend::function(said, encoding, kind, id),
+            Self::Counter(said) => backend::counter(said, encoding, kind, id),
+            Self::Leaderboard(said) => backend::leaderboard(said, encoding, kind, id),
+            Self::Relation(said) => backend::relation(said, encoding, kind, id),
+            Self::Notification(said) => backend::notification(said, encoding, kind, id),
+            Self::Region(said) => backend::region(said, encoding, kind, id),
             Self::MatchEnded { target, result } => message(encoding, 96 + 2 * result.bytes.len(), kind, id, |map| {
                 map.display("match", target);
                 map.payload("result", result);
@@ -186,6 +195,12 @@ impl ServerMessage {
             Self::Presence(said) => services::presence_kind(said),
             Self::Storage(said) => services::storage_kind(said),
             Self::World(WorldMessage::Listed { .. }) => "world.listed",
+            Self::Function(FunctionMessage::Result { .. }) => "function.result",
+            Self::Counter(CounterMessage::Listed { .. }) => "counter.listed",
+            Self::Leaderboard(_) => "leaderboard.entries",
+            Self::Relation(said) => backend::relation_kind(said),
+            Self::Notification(said) => backend::notification_kind(said),
+            Self::Region(RegionMessage::Listed { .. }) => "region.listed",
         }
     }
 }

@@ -4,10 +4,15 @@
 //! their names in a frame.
 
 use super::channel::ChannelMessage;
+use super::function::{CounterMessage, FunctionMessage};
+use super::leaderboard::LeaderboardPage;
 use super::matches::{Departure, ListedMatch, MatchJoined, PlayerInfo};
+use super::notification::NotificationMessage;
 use super::payload::PayloadOut;
 use super::presence::PresenceMessage;
 use super::queue::{PartyState, QueueMessage};
+use super::region::RegionMessage;
+use super::relation::RelationMessage;
 use super::session::{GoneMatch, ResumedMatch};
 use super::storage::StorageMessage;
 use super::world::WorldMessage;
@@ -58,12 +63,13 @@ pub enum ServerMessage {
     /// The session is over, and the node closes the socket with 1000.
     SessionClosed,
     /// The node sends its players on. Resume the session on one of `nodes` within `within_ms`; the socket is then
-    /// closed with 1001, unless the reason is `rebalance`.
+    /// closed with 1001, unless the reason is `rebalance` or `direct`.
     SessionGoingAway {
         /// `draining`: the node was told to leave. `shutdown`: it stops at once. `unreachable`: it is cut off from the
-        /// other nodes. `rebalance`: another node has fewer players; a client that stays is served as before.
+        /// other nodes. `rebalance`: another node has fewer players; a client that stays is served as before. `direct`, only
+        /// after `via`: another node owns the player's matches; resume there on a second socket, and keep this one until that succeeds.
         reason: String,
-        /// The time left until the socket is closed.
+        /// The time left until the socket is closed. 0 with `direct`, which has no deadline.
         within_ms: u64,
         /// The client URLs of other nodes.
         nodes: Vec<String>,
@@ -223,4 +229,10 @@ pub enum ServerMessage {
     Presence(PresenceMessage),
     Storage(StorageMessage),
     World(WorldMessage),
+    Function(FunctionMessage),
+    Counter(CounterMessage),
+    Leaderboard(LeaderboardPage),
+    Relation(RelationMessage),
+    Notification(NotificationMessage),
+    Region(RegionMessage),
 }

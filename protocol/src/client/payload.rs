@@ -15,6 +15,7 @@ pub enum Encoding {
 
 /// How a module's payload bytes travel to clients (`codec` in match.wit).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum PayloadCodec {
     Json,

@@ -26,6 +26,9 @@ pub enum QueueRequest {
         /// The id or code of the player's party. Its leader queues all members: each gets a ticket with the leader's
         /// properties and receives its pushes, and all play in one team. Default: the player alone.
         party: Option<String>,
+        /// The player's round trip to each region of `region.list`, in milliseconds, for at most 64 regions. Fractions are rounded.
+        /// [matchmaking.md](matchmaking.md) says how queues use them. Default: none.
+        rtt: Vec<(String, u32)>,
     },
     /// Cancels a ticket, in any state. A seat that was reserved for it is freed at once.
     ///

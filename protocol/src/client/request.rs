@@ -4,10 +4,15 @@
 //! their names in a frame.
 
 use super::channel::ChannelRequest;
+use super::function::{CounterRequest, FunctionRequest};
+use super::leaderboard::LeaderboardRequest;
 use super::matches::JoinRole;
+use super::notification::NotificationRequest;
 use super::payload::Payload;
 use super::presence::PresenceRequest;
 use super::queue::{PartyRequest, QueueRequest};
+use super::region::RegionRequest;
+use super::relation::RelationRequest;
 use super::session::SessionOpen;
 use super::storage::StorageRequest;
 use super::world::WorldRequest;
@@ -24,7 +29,7 @@ pub struct Envelope {
 pub enum Request {
     /// Opens the session. It must be the first request of every connection, within 10 s.
     ///
-    /// Answered by `session.opened`. Refused with `unauthenticated`, `not_ready`, `draining`.
+    /// Answered by `session.opened`. Refused with `unauthenticated`, `forbidden`, `not_ready`, `draining`.
     SessionOpen(SessionOpen),
     /// Returns the node's time, and tests the connection. WebSocket pings are answered too.
     ///
@@ -130,10 +135,17 @@ pub enum Request {
     Presence(PresenceRequest),
     Storage(StorageRequest),
     World(WorldRequest),
+    Function(FunctionRequest),
+    Counter(CounterRequest),
+    Leaderboard(LeaderboardRequest),
+    Relation(RelationRequest),
+    Notification(NotificationRequest),
+    Region(RegionRequest),
 }
 
 impl Request {
-    /// Returns the `type` of the request's family: all of it, or what is before the dot for the cluster's services.
+    /// Returns the `type` of the request's family: all of it, or what is before the dot for the cluster's services. Requests
+    /// about friends, blocks and groups are all `relation`.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::SessionOpen(_) => "session.open",
@@ -151,6 +163,12 @@ impl Request {
             Self::Presence(_) => "presence",
             Self::Storage(_) => "storage",
             Self::World(_) => "world",
+            Self::Function(_) => "function",
+            Self::Counter(_) => "counter",
+            Self::Leaderboard(_) => "leaderboard",
+            Self::Relation(_) => "relation",
+            Self::Notification(_) => "notification",
+            Self::Region(_) => "region",
         }
     }
 }

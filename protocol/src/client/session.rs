@@ -12,6 +12,8 @@ pub struct SessionOpen {
     pub resume: Option<Resume>,
     /// 1 asks for [synced state](#synced-state) in binary frames. Default: 0, with which its rows come as published values.
     pub state: u64,
+    /// The URL by which the client has come. With it the node may offer [the owner of its matches](load-balancers.md#the-direct-way). Default: none.
+    pub via: Option<String>,
 }
 
 /// The session to resume, and what the client has already received.

@@ -12,6 +12,7 @@ pub const PROFILE_MAX: Duration = Duration::from_secs(60);
 
 /// One line of a match's log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LogLine {
     /// When it was written, in Unix microseconds. It rises from line to line of one node.
     pub at_us: u64,
@@ -45,6 +46,7 @@ pub struct HeldState {
 
 /// Samples of a match's call stack, by function.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct MatchProfile {
     /// The calls that were sampled, and their CPU time together.
     pub calls: u64,
@@ -56,6 +58,7 @@ pub struct MatchProfile {
 
 /// The samples of one function.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FunctionTime {
     pub name: String,
     /// Its file and first line, if they are known.

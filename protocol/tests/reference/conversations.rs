@@ -14,6 +14,8 @@ use rookery_protocol::{MatchId, PartyId, PlayerId, SessionId, TicketId};
 
 use super::page::FAMILIES;
 
+mod backend;
+
 /// When the conversations take place, in Unix milliseconds.
 const NOW: u64 = 1_790_000_000_000;
 
@@ -53,7 +55,7 @@ pub(crate) fn first() -> String {
 
 /// All conversations of the page.
 pub(crate) fn all() -> Vec<Vec<Line>> {
-    let families = FAMILIES.map(|(family, _)| family_lines(family).1);
+    let families = FAMILIES.map(|(prefixes, _)| family_lines(prefixes[0]).1);
     families.into_iter().chain([first_lines()]).collect()
 }
 
@@ -177,6 +179,23 @@ fn family_lines(family: &str) -> (&'static str, Vec<Line>) {
             storage(),
         ),
         "world" => ("Ana enters a world at its entry, and walks to the next zone:", worlds()),
+        "function" => (
+            "Ana buys a sword. Her connection breaks before the answer, so she repeats the call on the next one, and pays once:",
+            backend::functions(),
+        ),
+        "leaderboard" => ("Ana looks who has won most often:", backend::leaderboards()),
+        "relation" => (
+            "Ana invites Ben to be her friend, and he accepts:",
+            backend::relations(),
+        ),
+        "notification" => (
+            "Ana got a gift while she was away. She hears of it when her session opens:",
+            backend::notifications(),
+        ),
+        "region" => (
+            "Ana measures her round trip to each region before she queues:",
+            backend::regions(),
+        ),
         family => panic!("no conversation of {family}"),
     }
 }

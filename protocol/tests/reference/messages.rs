@@ -55,6 +55,9 @@ fn wire_name(owner: &str, name: &str) -> String {
 /// Fields that are declared and not sent to clients.
 const NOT_FOR_CLIENTS: [(&str, &str); 2] = [("ListedMatch", "connected"), ("match.moved", "rejoined")];
 
+/// Structs that are written as an object where they are a field by themselves.
+const NESTED: [&str; 2] = ["Relation", "Group"];
+
 const RETRY: &str = "Whether the cause is temporary: the same request may succeed later, after `details.retry_ms` if present. Nodes of \
     earlier versions do not send it.";
 
@@ -63,6 +66,10 @@ fn kind_of(declared_in: &str, family: &str, variant: &str) -> String {
     match (declared_in, variant) {
         ("ChannelMessage", "History") => "channel.messages".into(),
         ("ChannelMessage", "Line") => "channel.message".into(),
+        ("RelationRequest" | "RelationMessage", _) if !split(variant).1.is_empty() => {
+            let (family, rest) = split(variant);
+            format!("{family}.{}", snake(rest))
+        }
         _ => format!("{family}.{}", snake(variant)),
     }
 }
@@ -86,10 +93,10 @@ pub(crate) fn messages(declarations: &Declarations, declared_in: &str) -> Vec<Me
             Content::Type(name) => match declarations.get(last_of(name)) {
                 Some(Declaration::Struct(doc, fields)) => {
                     // The one message of its family that is a struct.
-                    let kind = if own_kind == "party" {
-                        "party.state".into()
-                    } else {
-                        own_kind
+                    let kind = match &*own_kind {
+                        "party" => "party.state".into(),
+                        "leaderboard" => "leaderboard.entries".into(),
+                        _ => own_kind,
                     };
                     let doc = if variant.doc.is_empty() { doc } else { &variant.doc };
                     messages.push(message(declarations, kind, doc.clone(), fields));
@@ -163,6 +170,7 @@ fn wire_fields(declarations: &Declarations, owner: &str, fields: &[Field]) -> Ve
         }
         // A struct that is a field by itself has its own fields written in its place. As an object it is in an `Option` or a `Vec`.
         if field.rust_type != "PayloadOut"
+            && !NESTED.contains(&&*field.rust_type)
             && let Some(Declaration::Struct(_, inner)) = declarations.get(&field.rust_type)
         {
             wire.extend(wire_fields(declarations, owner, inner));
@@ -191,15 +199,15 @@ fn wire_type(declarations: &Declarations, rust_type: &str) -> WireType {
     let item = |rust_type| Box::new(wire_type(declarations, rust_type));
     match rust_type {
         "String" | "Arc<str>" => WireType::Text,
-        "u32" | "u64" | "Seat" => WireType::Integer,
+        "u32" | "u64" | "i64" | "Seat" => WireType::Integer,
         "f64" => WireType::Number,
         "bool" => WireType::Boolean,
-        "Payload" | "PayloadOut" => WireType::Payload,
+        "Payload" | "PayloadOut" | "JsonText" => WireType::Payload,
         "ErrorCode" => WireType::ErrorCode,
         "MatchId" | "PlayerId" | "SessionId" | "TicketId" | "PartyId" => WireType::Id,
         "serde_json::Map<String,serde_json::Value>" => WireType::Object,
         "Vec<(String,String)>" => WireType::MapOf(item("String")),
-        "Vec<(String,u64)>" => WireType::MapOf(item("u64")),
+        "Vec<(String,u32)>" | "Vec<(String,u64)>" | "Vec<(String,i64)>" => WireType::MapOf(item("u64")),
         list if list.starts_with("Vec<") => WireType::ListOf(item(&list[4..list.len() - 1])),
         name => match declarations.get(name) {
             Some(Declaration::Struct(..)) => WireType::Described(name.into()),

@@ -20,20 +20,25 @@ pub(crate) struct Reference {
     needed: BTreeSet<(String, String)>,
 }
 
-/// What is before the dot of a `type`, and the heading of its part of the page.
-pub(crate) const FAMILIES: [(&str, &str); 8] = [
-    ("session", "Sessions"),
-    ("match", "Matches"),
-    ("queue", "Queues"),
-    ("party", "Parties"),
-    ("channel", "Chat"),
-    ("presence", "Presence"),
-    ("storage", "Storage"),
-    ("world", "Worlds"),
+/// The parts of the page: what their `type`s have before the dot, and their headings.
+pub(crate) const FAMILIES: [(&[&str], &str); 13] = [
+    (&["session"], "Sessions"),
+    (&["match"], "Matches"),
+    (&["queue"], "Queues"),
+    (&["party"], "Parties"),
+    (&["channel"], "Chat"),
+    (&["presence"], "Presence"),
+    (&["storage"], "Storage"),
+    (&["world"], "Worlds"),
+    (&["function", "counter"], "Functions"),
+    (&["leaderboard"], "Leaderboards"),
+    (&["relation", "friend", "block", "group"], "Relations"),
+    (&["notification"], "Notifications"),
+    (&["region"], "Regions"),
 ];
 
 /// Answers that are pushed as well.
-const PUSHED_TOO: [&str; 2] = ["queue.state", "party.state"];
+const PUSHED_TOO: [&str; 3] = ["queue.state", "party.state", "channel.left"];
 
 impl Reference {
     pub(crate) fn read() -> Self {
@@ -81,7 +86,7 @@ impl Reference {
         for (family, title) in FAMILIES {
             let links = |messages: &[Message], is_listed: &dyn Fn(&str) -> bool| {
                 let kinds = messages.iter().map(|message| &*message.kind);
-                let listed = kinds.filter(|kind| kind.split('.').next() == Some(family) && is_listed(kind));
+                let listed = kinds.filter(|kind| is_of(family, kind) && is_listed(kind));
                 listed.map(link).collect::<Vec<_>>().join(", ")
             };
             let requests = links(&self.requests, &|_| true);
@@ -98,10 +103,9 @@ impl Reference {
     }
 
     /// One family: a conversation, requests, messages, and the objects in them.
-    fn family(&self, family: &str, title: &str) -> String {
-        let prefix = format!("{family}.");
-        let is_in = |message: &&Message| message.kind.starts_with(&prefix);
-        let mut text = format!("## {title}\n\n{}", conversations::of(family));
+    fn family(&self, family: &[&str], title: &str) -> String {
+        let is_in = |message: &&Message| is_of(family, &message.kind);
+        let mut text = format!("## {title}\n\n{}", conversations::of(family[0]));
         let mut objects = Vec::new();
         for request in self.requests.iter().filter(is_in) {
             text += &self.request(request);
@@ -207,6 +211,10 @@ pub(crate) fn outcome(request: &Message) -> (&str, Vec<&str>) {
     let rest = rest.unwrap_or_else(|| panic!("the comment of {} ends with `Answered by`", request.kind));
     let mut words = rest.split('`').skip(1).step_by(2);
     (words.next().expect("a type"), words.collect())
+}
+
+fn is_of(family: &[&str], kind: &str) -> bool {
+    kind.split_once('.').is_some_and(|(prefix, _)| family.contains(&prefix))
 }
 
 fn codes() -> String {

@@ -34,9 +34,12 @@ const CONTRACT_SECTION: &str = "component-type";
 const FIRST_EXPORT: &str = "describe";
 const CONTRACT: &str = include_str!("../../../wasm-sdk/wit/match.wit");
 const STATE: &str = include_str!("../../../wasm-sdk/wit/state.wit");
+const BACKEND: &str = include_str!("../../../wasm-sdk/wit/backend.wit");
 /// All that a module may import. Its component imports only what it uses.
 const WORLD: &str = "package rookery:module;
-    world module { include rookery:game/match-logic@1.0.0; include rookery:state/synced@1.0.0; }";
+    world module {
+        include rookery:game/match-logic@1.0.0; include rookery:state/synced@1.0.0; include rookery:backend/backed@1.0.0;
+    }";
 
 /// Wraps a core module into a component. A module that was built with the SDK has the contract embedded. A module in C
 /// or AssemblyScript has only the names of the canonical ABI, so the contract is embedded here.
@@ -106,6 +109,7 @@ fn embed_contract(core_module: &mut Vec<u8>) -> Result<(), String> {
     let package = resolve
         .push_str("match.wit", CONTRACT)
         .and_then(|_| resolve.push_str("state.wit", STATE))
+        .and_then(|_| resolve.push_str("backend.wit", BACKEND))
         .and_then(|_| resolve.push_str("module.wit", WORLD))
         .map_err(|error| format!("{error:#}"))?;
     let world = resolve

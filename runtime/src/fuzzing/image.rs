@@ -173,6 +173,7 @@ fn start() -> StartRecord {
         team: 1,
         party: Some("p".into()),
         properties: "{}".into(),
+        ticket: None,
     });
     start
 }

@@ -81,7 +81,17 @@ pub enum Effect {
         collection: String,
         key: String,
     },
+    /// A request of `backend.wit`. Only the node that performs it reads the JSON.
+    Backend {
+        request: u32,
+        json: String,
+        /// The Unix time of its event.
+        at_ms: u64,
+    },
 }
+
+/// The first number of the requests that a script awaits. Their promises are not part of what `save` returns.
+const FIRST_AWAITED: u32 = 1 << 31;
 
 impl Effect {
     /// The number under which the guest expects an answer; none for effects without an answer.
@@ -93,9 +103,15 @@ impl Effect {
             | Self::StorageRead { request, .. }
             | Self::StorageWrite { request, .. }
             | Self::StorageScan { request, .. }
-            | Self::ContentRead { request, .. } => Some(*request),
+            | Self::ContentRead { request, .. }
+            | Self::Backend { request, .. } => Some(*request),
             Self::Say { .. } | Self::Release { .. } => None,
         }
+    }
+
+    /// Whether a script awaits its answer, which another version of the script could not take.
+    pub fn is_awaited(&self) -> bool {
+        !self.is_mail() && self.request().is_some_and(|request| request >= FIRST_AWAITED)
     }
 
     /// Whether it is mail: a message or a player for another match.
@@ -113,7 +129,8 @@ impl Effect {
             | Self::StorageRead { .. }
             | Self::StorageWrite { .. }
             | Self::StorageScan { .. }
-            | Self::ContentRead { .. } => None,
+            | Self::ContentRead { .. }
+            | Self::Backend { .. } => None,
         }
     }
 
@@ -145,7 +162,8 @@ impl Effect {
             | Self::StorageRead { .. }
             | Self::StorageWrite { .. }
             | Self::StorageScan { .. }
-            | Self::ContentRead { .. } => None,
+            | Self::ContentRead { .. }
+            | Self::Backend { .. } => None,
         }
     }
 
@@ -178,6 +196,7 @@ impl Effect {
                 ..
             } => opt(owner) + collection.len() + prefix.len(),
             Self::ContentRead { collection, key, .. } => collection.len() + key.len(),
+            Self::Backend { json, .. } => json.len(),
         }
     }
 }

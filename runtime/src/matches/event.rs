@@ -5,6 +5,7 @@ use bytes::Bytes;
 use rookery_protocol::client::{LeaveReason, Role};
 pub use rookery_protocol::output::Attachment;
 pub use rookery_protocol::peer::TransferredPlayer;
+use rookery_protocol::peer::backfill::Invitee;
 use rookery_protocol::{Digest, MatchId, PlayerId, Seat};
 use serde::{Deserialize, Serialize};
 
@@ -126,6 +127,8 @@ pub enum Event {
     /// The host changes timers and published values in the name of the match logic. No guest call. Nodes of 0.1.0
     /// cannot read it.
     Amend(Box<Amendment>),
+    /// Seats are reserved for players whom the match asked for. No guest call. Nodes of 0.1.0 cannot read it.
+    Reserve(Vec<Invitee>),
 }
 
 impl Event {
@@ -187,6 +190,8 @@ pub enum Topic {
         player: PlayerId,
         reason: LeaveReason,
     },
+    /// A seat was reserved for a player whom the match asked for. Nodes of 0.1.0 cannot read it.
+    InviteeAdded(Box<Invitee>),
     /// The last call, after the event that ended the match. Nodes of 0.1.0 cannot read it.
     MatchEnding {
         reason: String,

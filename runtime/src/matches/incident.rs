@@ -92,6 +92,7 @@ fn call_and_input(event: &Event) -> (&'static str, String) {
             Topic::MatchResumed { reason } => ("signal", format!("match.resumed {reason}")),
             Topic::MatchEnding { reason } => ("signal", format!("match.ending {reason}")),
             Topic::ContentChanged { collection, key } => ("signal", format!("content.changed {collection} {key}")),
+            Topic::InviteeAdded(invitee) => ("signal", format!("invitee.added {}", invitee.player)),
             Topic::InviteeAbsent { player, reason } => {
                 ("signal", format!("invitee.absent {player} {}", reason.as_str()))
             }
@@ -104,6 +105,7 @@ fn call_and_input(event: &Event) -> (&'static str, String) {
         | Event::Unreserve { .. }
         | Event::Kick { .. }
         | Event::Amend(_)
+        | Event::Reserve(_)
         | Event::End { .. } => ("", String::new()),
     }
 }

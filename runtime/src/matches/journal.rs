@@ -287,6 +287,7 @@ fn tag_of(event: &Event) -> u8 {
         | Event::Unreserve { .. }
         | Event::Kick { .. }
         | Event::Amend(_)
+        | Event::Reserve(_)
         | Event::End { .. } => tag::NAMED,
     }
 }
@@ -329,6 +330,7 @@ fn put_event(out: &mut Vec<u8>, event: &Event) {
         | Event::Unreserve { .. }
         | Event::Kick { .. }
         | Event::Amend(_)
+        | Event::Reserve(_)
         | Event::End { .. } => {
             // Reserves four bytes for the length, which is known only afterwards.
             let start = out.len();

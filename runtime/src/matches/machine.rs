@@ -35,6 +35,7 @@ use crate::wasm::host::bindings::MatchLogic;
 use crate::wasm::instance::Instance;
 use crate::wasm::limits::CpuBudgets;
 use crate::wasm::module::digest_of;
+use crate::wasm::spares::Use;
 use crate::wasm::{Image, Module};
 
 mod amend;
@@ -140,7 +141,7 @@ impl Match {
     /// Drops the match. A later one of its module may get its instance, with nothing of this match left in it.
     pub fn retire(self) {
         if self.state != State::Failed {
-            self.instance.retire();
+            self.instance.retire(Use::Match);
         }
     }
 

@@ -140,6 +140,9 @@ pub struct HostPart {
     pub(crate) reservations: Vec<Invitee>,
     /// How many more players the match requests from the matchmaker.
     pub(crate) backfill: Option<u32>,
+    /// Players whom the matchmaker sent to the running match. Those who are gone are dropped when the next ones come.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) backfilled: Vec<Invitee>,
     /// Effects that are not settled yet.
     pub(crate) outbox: BTreeMap<EffectId, Effect>,
     /// Follow-ups that have not been applied yet: a snapshot may be taken between an event and its follow-ups.
@@ -193,6 +196,7 @@ impl HostPart {
             joinable: true,
             reservations: start.invited.clone(),
             backfill: None,
+            backfilled: Vec::new(),
             outbox: BTreeMap::new(),
             pending: VecDeque::new(),
             inbox: BTreeMap::new(),
@@ -422,6 +426,26 @@ impl HostPart {
     /// How many more players the match requests from the matchmaker.
     pub fn backfill(&self) -> Option<u32> {
         self.backfill
+    }
+
+    /// Players whom the matchmaker sent to the running match, the earliest first. Some may be gone.
+    pub fn backfilled(&self) -> &[Invitee] {
+        &self.backfilled
+    }
+
+    /// Whether a seat is reserved for this player because the match asked for more.
+    pub fn awaits_backfilled(&self, player: PlayerId) -> bool {
+        let has = |invitees: &[Invitee]| invitees.iter().any(|invitee| invitee.player == player);
+        has(&self.backfilled) && has(&self.reservations)
+    }
+
+    pub(crate) fn reserve(&mut self, invited: &[Invitee]) {
+        let mut backfilled = std::mem::take(&mut self.backfilled);
+        let is_awaited = |player| self.reservations.iter().any(|invitee| invitee.player == player);
+        backfilled.retain(|invitee| self.seat_of(invitee.player).is_some() || is_awaited(invitee.player));
+        backfilled.extend_from_slice(invited);
+        self.backfilled = backfilled;
+        self.reservations.extend_from_slice(invited);
     }
 
     /// Effects that are not settled yet.

@@ -111,6 +111,9 @@ fn check(engine: &Engine, component: &[u8]) -> Report {
         severity: Severity::Warning,
         text,
     }));
+    if !module.manifest().has_match() {
+        return report;
+    }
     let start = StartRecord::new(MatchId::from_u128(0), &module, 1, 0);
     match Match::create(&module, start) {
         Ok(game_match) => DryRun {

@@ -12,7 +12,7 @@ use super::instance::Spare;
 use super::limits::WASM_STACK_BYTES;
 use super::module::{Module, ModuleError};
 use super::shared_code::SharedCode;
-use super::spares::Spares;
+use super::spares::{Spares, Use};
 use super::ticker::{Running, Ticker};
 
 /// Address space that is reserved for each linear memory; it costs no memory. With 4 GiB, compiled code needs no bounds
@@ -44,7 +44,7 @@ struct Shared {
     ticker: Arc<Ticker>,
     cache: Option<Cache>,
     shared_code: SharedCode,
-    spares: Spares<Spare>,
+    spares: [Spares<Spare>; 2],
 }
 
 /// A wrapper, because wasmtime's engine has no `Debug`.
@@ -78,7 +78,7 @@ impl Engine {
                 ticker,
                 cache,
                 shared_code,
-                spares: Spares::new(),
+                spares: [Use::Match, Use::Function].map(Spares::new),
             }),
         })
     }
@@ -106,8 +106,8 @@ impl Engine {
         &self.shared.shared_code
     }
 
-    pub(super) fn spares(&self) -> &Spares<Spare> {
-        &self.shared.spares
+    pub(super) fn spares(&self, purpose: Use) -> &Spares<Spare> {
+        &self.shared.spares[purpose as usize]
     }
 
     /// See [`Ticker::running`].

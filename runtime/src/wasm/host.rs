@@ -22,6 +22,7 @@ use crate::matches::event::{Event, TrapKind};
 use crate::matches::output::{Audience, Body};
 use crate::matches::part::{FOLLOW_UP_DEPTH_MAX, HostPart};
 
+pub(super) mod backend;
 mod call;
 mod guard;
 mod imports;

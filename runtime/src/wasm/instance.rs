@@ -16,6 +16,7 @@ use super::host::HostState;
 use super::host::bindings::{MatchLogic, MatchLogicIndices};
 use super::image::Image;
 use super::image::capture::{Access, Capture};
+use super::spares::Use;
 use super::stack::{Chain, Stack};
 use super::ticker::TICK;
 use super::trap::Failure;
@@ -66,11 +67,16 @@ impl Spare {
 }
 
 impl Instance {
-    pub(super) fn new(template: &Template, capture: Option<Arc<Capture>>, part: HostPart) -> Result<Instance, Failure> {
+    pub(super) fn new(
+        template: &Template,
+        capture: Option<Arc<Capture>>,
+        part: HostPart,
+        purpose: Use,
+    ) -> Result<Instance, Failure> {
         let engine = &template.engine;
         if let Some(capture) = &capture
             && let Some(spare) = engine
-                .spares()
+                .spares(purpose)
                 .take(|spare| spare.is_of(capture) && spare.store.data().part.start.limits == part.start.limits)
         {
             return Ok(Self::of_spare(engine, spare, part));
@@ -113,18 +119,21 @@ impl Instance {
         }
     }
 
-    /// Keeps this instance for another match of its module, if it can be made fresh again.
-    pub(crate) fn retire(mut self) {
+    /// Keeps this instance for another match or function of its module, if it can be made fresh again.
+    pub(crate) fn retire(mut self, purpose: Use) {
         let (Some(capture), component) = (self.capture.take(), self.component) else {
             return;
         };
         // After a trap wasmtime refuses every call.
-        if !self.as_host(|store| capture.reset(store, &component)).unwrap_or(false) {
+        if !self
+            .as_host(|store| capture.reset(store, &component, purpose.pages_max()))
+            .unwrap_or(false)
+        {
             return;
         }
         let state = self.store.data_mut();
         state.renew(HostPart::new(state.part.start.clone()));
-        self.engine.spares().keep(Spare {
+        self.engine.spares(purpose).keep(Spare {
             store: self.store,
             component,
             guest: self.guest,

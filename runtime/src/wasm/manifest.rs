@@ -80,6 +80,20 @@ impl Manifest {
         self.extra.iter().any(|(key, value)| key == "image" && value == "none")
     }
 
+    /// The declarations of its backend, as JSON.
+    pub fn backend(&self) -> Option<&str> {
+        let (_, json) = self.extra.iter().rfind(|(key, _)| key == "backend")?;
+        Some(json)
+    }
+
+    /// False if the module has functions alone.
+    pub fn has_match(&self) -> bool {
+        let declared = self
+            .backend()
+            .and_then(|json| serde_json::from_str::<serde_json::Value>(json).ok());
+        declared.is_none_or(|declared| declared["match"] != false)
+    }
+
     /// The CPU time that the author asks for, for each call.
     pub fn cpu_ms(&self) -> Option<u32> {
         self.millis(CPU_KEYS[0])
@@ -97,6 +111,9 @@ impl Manifest {
 
     /// A summary for the author, in one line.
     pub fn summary(&self) -> String {
+        if !self.has_match() {
+            return "functions without a match".into();
+        }
         let codec = match self.codec {
             PayloadCodec::Json => "json",
             PayloadCodec::Binary => "binary",

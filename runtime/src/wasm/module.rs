@@ -18,14 +18,15 @@ use super::cache::Cache;
 use super::engine::Engine;
 use super::give_way::GIVE_WAY_AFTER;
 use super::host::bindings::{self, MatchLogic, MatchLogicIndices};
-use super::host::{HostState, tables};
+use super::host::{HostState, backend, tables};
 use super::image::Image;
 use super::image::capture::{Access, Capture, add_to_linker};
 use super::instance::{Instance, Template};
 use super::manifest::{Durability, Manifest};
 use super::shared_code;
+use super::spares::Use;
 use super::stack::{self, Chain, Place};
-use super::trap::Failure;
+use super::trap::{FRAMES_MAX, Failure};
 use crate::matches::part::{HostPart, StartRecord};
 
 /// The package whose interfaces a component may import.
@@ -42,6 +43,7 @@ struct Inner {
     digest: Digest,
     manifest: Manifest,
     schema: Option<Arc<Schema>>,
+    has_backend: bool,
     capture: Result<Arc<Capture>, NotCapturable>,
     /// Of an interpreter that says where its frames are.
     chain: Option<Chain>,
@@ -51,13 +53,10 @@ struct Inner {
 impl Drop for Inner {
     fn drop(&mut self) {
         if let Ok(capture) = &self.capture {
-            while self
-                .template
-                .engine
-                .spares()
-                .take(|spare| spare.is_of(capture))
-                .is_some()
-            {}
+            for purpose in [Use::Match, Use::Function] {
+                let spares = self.template.engine.spares(purpose);
+                while spares.take(|spare| spare.is_of(capture)).is_some() {}
+            }
         }
     }
 }
@@ -77,8 +76,8 @@ pub enum ModuleError {
     #[error("not a WebAssembly component: {0}")]
     NotAComponent(String),
     #[error(
-        "the component imports `{import}`; match logic may import the interfaces of rookery:game and rookery:state and nothing else \
-         (no WASI: build for wasm32-unknown-unknown)"
+        "the component imports `{import}`; match logic may import the interfaces of rookery:game, rookery:state and \
+         rookery:backend and nothing else (no WASI: build for wasm32-unknown-unknown)"
     )]
     ForeignImport { import: String },
     #[error("the component is not compiled: {0}")]
@@ -98,7 +97,7 @@ pub enum ModuleError {
 
 impl Module {
     pub(super) fn compile(engine: &Engine, bytes: &[u8]) -> Result<Module, ModuleError> {
-        let is_synced = imports_state(bytes)?;
+        let Imports { is_synced, has_backend } = imports(bytes)?;
         let digest = digest_of(bytes);
         // Cached code passed this check when it was compiled.
         if !engine.has_compiled(digest) {
@@ -120,7 +119,7 @@ impl Module {
         let mut start = StartRecord::of_manifest(MatchId::from_u128(0), &Manifest::unknown(), digest, 0, 0);
         // An instance that is being made cannot give way to other matches.
         start.limits.set_cpu_us(GIVE_WAY_AFTER.as_micros() as u64);
-        let mut fresh = Instance::new(&template, None, HostPart::new(start)).map_err(describe_error)?;
+        let mut fresh = Instance::new(&template, None, HostPart::new(start), Use::Match).map_err(describe_error)?;
         let capture = match accessor {
             Ok(accessor) => capture(&component, digest, &accessor.layout, &mut fresh)?,
             Err(reason) => Err(reason),
@@ -146,6 +145,7 @@ impl Module {
                 digest,
                 manifest,
                 schema: schema.flatten(),
+                has_backend,
                 capture,
                 chain: answer.and_then(|lines| Chain::parse(lines.first()?)),
             }),
@@ -159,6 +159,11 @@ impl Module {
     /// The schema of its synced state, if it has one.
     pub fn schema(&self) -> Option<&Arc<Schema>> {
         self.inner.schema.as_ref()
+    }
+
+    /// Whether it imports backend.wit.
+    pub fn has_backend(&self) -> bool {
+        self.inner.has_backend
     }
 
     pub fn digest(&self) -> Digest {
@@ -193,10 +198,14 @@ impl Module {
         Arc::strong_count(&self.inner) > 1
     }
 
-    /// Creates a fresh instance.
+    /// Creates a fresh instance for a match.
     pub(crate) fn instantiate(&self, part: HostPart) -> Result<Instance, Failure> {
+        self.instantiate_for(Use::Match, part)
+    }
+
+    pub(super) fn instantiate_for(&self, purpose: Use, part: HostPart) -> Result<Instance, Failure> {
         let capture = self.inner.capture.as_ref().ok().cloned();
-        let mut instance = Instance::new(&self.inner.template, capture, part)?;
+        let mut instance = Instance::new(&self.inner.template, capture, part, purpose)?;
         if let Some(chain) = self.inner.chain {
             instance.follow(chain);
         }
@@ -217,6 +226,18 @@ impl Module {
             (1..=some.len()).map(move |index| Place::parse(lines.get(index)?))
         };
         places.chunks(stack::ASKED_MAX).flat_map(name).collect()
+    }
+
+    /// Gives a failure the frames of the guest's interpreter, if it had any.
+    pub(crate) fn name_frames(&self, mut places: Vec<u32>, failure: &mut Failure) {
+        places.truncate(FRAMES_MAX);
+        if !places.is_empty() {
+            let named = self.name_places(&places).into_iter().flatten();
+            failure.backtrace = named.map(|place| place.to_string()).collect();
+        } else if self.is_interpreter() {
+            // The interpreter's own frames, where what was thrown has no stack.
+            failure.backtrace.retain(|frame| !frame.starts_with("function "));
+        }
     }
 
     pub(super) fn engine(&self) -> &Engine {
@@ -255,12 +276,18 @@ pub fn digest_of(component: &[u8]) -> Digest {
 /// Refuses core modules and components with foreign imports, before anything is compiled. Of the imports, only those of
 /// the component itself count.
 pub fn check_imports(bytes: &[u8]) -> Result<(), ModuleError> {
-    imports_state(bytes).map(drop)
+    imports(bytes).map(drop)
 }
 
-/// Checks the imports, and returns whether the tables of synced state are among them.
-fn imports_state(bytes: &[u8]) -> Result<bool, ModuleError> {
-    let (mut depth, mut is_synced) = (0_usize, false);
+/// Which interfaces a component imports beyond those of match.wit.
+#[derive(Default)]
+struct Imports {
+    is_synced: bool,
+    has_backend: bool,
+}
+
+fn imports(bytes: &[u8]) -> Result<Imports, ModuleError> {
+    let (mut depth, mut found) = (0_usize, Imports::default());
     for payload in Parser::new(0).parse_all(bytes) {
         match payload.map_err(|error| ModuleError::NotAComponent(error.to_string()))? {
             Payload::Version {
@@ -283,7 +310,9 @@ fn imports_state(bytes: &[u8]) -> Result<bool, ModuleError> {
                     }
                     let name = import.name.name;
                     if name.starts_with(tables::INTERFACE) {
-                        is_synced = true;
+                        found.is_synced = true;
+                    } else if name.starts_with(backend::INTERFACE) {
+                        found.has_backend = true;
                     } else if !name.starts_with(PACKAGE) {
                         return Err(ModuleError::ForeignImport {
                             import: name.to_owned(),
@@ -294,7 +323,7 @@ fn imports_state(bytes: &[u8]) -> Result<bool, ModuleError> {
             _ => {}
         }
     }
-    Ok(is_synced)
+    Ok(found)
 }
 
 /// For the fuzzer: whether appending the accessor makes a valid component invalid.
@@ -311,6 +340,7 @@ fn link(engine: &Engine, component: &Component, shared: Option<wasmtime::Module>
     MatchLogic::add_to_linker::<HostState, HasSelf<HostState>>(&mut linker, |state| state)?;
     add_to_linker(&mut linker)?;
     tables::add_to_linker(&mut linker)?;
+    backend::add_to_linker(&mut linker)?;
     let pre = linker.instantiate_pre(component)?;
     let indices = MatchLogicIndices::new(&pre)?;
     Ok(Template {

@@ -3,17 +3,21 @@
 //!
 //! The interpreter is a core module of `match.wit`, with its stack first in memory and no mutable global but the stack pointer. It also
 //! exports `preinit_input(len) -> address` and `preinit(address)`. These may log and call nothing else, but tests may read their CPU time. It
-//! fails by logging an error and then trapping. Afterwards `preinit_is_synced() -> bool` says whether the input needs `state.wit`.
+//! fails by logging an error and then trapping. Afterwards `preinit_is_synced() -> bool` says whether the input needs `state.wit`, and
+//! `preinit_has_backend() -> bool` whether it needs `backend.wit`. `preinit_describe() -> address` gives the text, ended by a zero, that
+//! `rookery_compiler` needs.
 //!
 //! Invariant: the same interpreter and input give the same component.
 
 mod assemble;
 
+use std::ffi::CStr;
 use std::time::Duration;
 
+use rookery_component::bounds;
 use wasmtime::{Caller, Linker, Memory, MemoryType, Store, StoreLimits, StoreLimitsBuilder, Trap, UpdateDeadline};
 
-use self::assemble::{Interpreter, MEMORY};
+use self::assemble::{Interpreter, MEMORY, OPTIONAL};
 use super::accessor;
 use super::cpu_time::thread_cpu_time;
 use super::engine::Engine;
@@ -40,12 +44,20 @@ pub enum PreinitError {
     Engine(String),
 }
 
+/// What an evaluation is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Interpreted,
+    Compiled,
+    Tests,
+}
+
 struct Evaluation {
     limits: StoreLimits,
     log: fn(&str),
     /// The last line, if it is an error: it may be the reason of a trap.
     error: Option<String>,
-    has_clock: bool,
+    purpose: Purpose,
 }
 
 impl Evaluation {
@@ -65,7 +77,18 @@ impl Engine {
         budget: Budget,
         log: fn(&str),
     ) -> Result<Vec<u8>, PreinitError> {
-        self.run_input(interpreter, input, budget, log, false)
+        self.run_input(interpreter, input, budget, log, Purpose::Interpreted)
+    }
+
+    /// As [`Engine::preinit`], with the input's functions compiled to WebAssembly.
+    pub fn preinit_compiled(
+        &self,
+        interpreter: &[u8],
+        input: &[u8],
+        budget: Budget,
+        log: fn(&str),
+    ) -> Result<Vec<u8>, PreinitError> {
+        self.run_input(interpreter, input, budget, log, Purpose::Compiled)
     }
 
     /// Evaluates an input that runs tests. For them `clock.now` is the CPU time, by which they can hold calls against a node's budgets.
@@ -76,7 +99,8 @@ impl Engine {
         budget: Budget,
         log: fn(&str),
     ) -> Result<(), PreinitError> {
-        self.run_input(interpreter, input, budget, log, true).map(drop)
+        self.run_input(interpreter, input, budget, log, Purpose::Tests)
+            .map(drop)
     }
 
     fn run_input(
@@ -85,7 +109,7 @@ impl Engine {
         input: &[u8],
         budget: Budget,
         log: fn(&str),
-        has_clock: bool,
+        purpose: Purpose,
     ) -> Result<Vec<u8>, PreinitError> {
         let limits = StoreLimitsBuilder::new().memory_size(budget.memory_bytes).build();
         let mut store = Store::new(
@@ -94,7 +118,7 @@ impl Engine {
                 limits,
                 log,
                 error: None,
-                has_clock,
+                purpose,
             },
         );
         store.limiter(|evaluation| &mut evaluation.limits);
@@ -117,7 +141,7 @@ impl Engine {
     ) -> wasmtime::Result<Vec<u8>> {
         let mut interpreter = Interpreter::read(module)?;
         // The code as nodes have it, so that it is compiled once for both.
-        let fresh = accessor::append(&interpreter.component(&interpreter.memory)?)?.component;
+        let fresh = accessor::append(&interpreter.component(&interpreter.memory, None)?)?.component;
         let split = self.shared_code().split(self.wasmtime(), &fresh);
         let code = split
             .ok_or_else(|| wasmtime::format_err!("its engine does not compile"))?
@@ -140,7 +164,7 @@ impl Engine {
             }
         };
         linker.func_wrap("rookery:game/log@1.0.0", "write", write)?;
-        let now = |caller: Caller<'_, Evaluation>| match caller.data().has_clock {
+        let now = |caller: Caller<'_, Evaluation>| match caller.data().purpose == Purpose::Tests {
             true => thread_cpu_time().as_secs_f64() * 1_000.0,
             false => 0.0,
         };
@@ -164,10 +188,35 @@ impl Engine {
         instance
             .get_typed_func::<u32, ()>(&mut *store, "preinit")?
             .call(&mut *store, at)?;
-        let is_synced = instance.get_typed_func::<(), u32>(&mut *store, "preinit_is_synced")?;
-        if is_synced.call(&mut *store, ())? != 0 {
-            interpreter.import_state(module)?;
+        let mut needed = Vec::new();
+        for (interface, export, _) in OPTIONAL {
+            if let Ok(is_needed) = instance.get_typed_func::<(), u32>(&mut *store, export)
+                && is_needed.call(&mut *store, ())? != 0
+            {
+                needed.push(interface);
+            }
         }
-        interpreter.component(memory.data(&*store))
+        if !needed.is_empty() {
+            interpreter.import(module, &needed)?;
+        }
+        let interpreted = interpreter.component(memory.data(&*store), None)?;
+        if store.data().purpose != Purpose::Compiled {
+            return Ok(interpreted);
+        }
+        let mut image = memory.data(&*store).to_vec();
+        // The description is no part of the image.
+        store.data_mut().limits = StoreLimits::default();
+        let describe = instance.get_typed_func::<(), u32>(&mut *store, "preinit_describe")?;
+        let at = describe.call(&mut *store, ())? as usize;
+        let description = CStr::from_bytes_until_nul(&memory.data(&*store)[at..])?.to_str()?;
+        let compiled = rookery_compiler::compile(&mut image, description)?;
+        let compiled = interpreter.component(&image, Some(&compiled))?;
+        if let Err(why) = bounds::check(&compiled) {
+            (store.data().log)(&format!(
+                "warning: the script is left to the interpreter. Compiled, {why}"
+            ));
+            return Ok(interpreted);
+        }
+        Ok(compiled)
     }
 }

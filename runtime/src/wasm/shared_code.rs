@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use rookery_protocol::Digest;
 use wasm_encoder::{
     ComponentImportSection, ComponentSection, ComponentSectionId, ComponentTypeRef, CoreTypeSection, EntityType,
-    GlobalType, MemoryType, ModuleType, ValType,
+    GlobalType, MemoryType, ModuleType, RefType, TableType, ValType,
 };
 use wasmparser::Validator;
 use wasmtime::ExternType;
@@ -104,7 +104,7 @@ impl SharedCode {
     }
 }
 
-/// None if it imports or exports more than functions and globals of numbers, and plain memories.
+/// None if it imports or exports more than functions and globals of numbers, plain memories and tables of functions.
 fn type_of(module: &wasmtime::Module) -> Option<ModuleType> {
     let mut all = ModuleType::new();
     for import in module.imports() {
@@ -135,6 +135,17 @@ fn entity(within: &mut ModuleType, of: ExternType) -> Option<EntityType> {
             maximum: memory.maximum(),
             ..plain_memory(memory.minimum())
         }),
+        ExternType::Table(table)
+            if !table.is_64() && wasmtime::RefType::eq(table.element(), &wasmtime::RefType::FUNCREF) =>
+        {
+            EntityType::Table(TableType {
+                element_type: RefType::FUNCREF,
+                table64: false,
+                minimum: table.minimum(),
+                maximum: table.maximum(),
+                shared: false,
+            })
+        }
         ExternType::Memory(_) | ExternType::Table(_) | ExternType::Tag(_) => return None,
     })
 }

@@ -1,4 +1,4 @@
-//! Instances of matches that are over, made fresh again, for the next matches of their modules. To map a memory, fault
+//! Instances of matches and functions that are over, made fresh again, for the next ones of their modules. To map a memory, fault
 //! its pages in and unmap it is a third of what a short match costs a node.
 //!
 //! Invariant: a match cannot tell a spare instance from a new one. It was reset by all that an image covers, and it was
@@ -11,18 +11,43 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// SQLite holds the new ones up.
 const SPARES_MAX: usize = 512;
 
+/// The most that are kept for functions, whose instances have more pages written.
+const OF_FUNCTIONS_MAX: usize = 64;
+
+/// The purpose of an instance. Each has spares of its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Use {
+    Match,
+    Function,
+}
+
+impl Use {
+    /// The most written pages of an instance that is reset. They stay resident, whether the next one needs them or not. A call of a
+    /// script's function writes some fifty.
+    pub(super) fn pages_max(self) -> usize {
+        match self {
+            Self::Match => 16,
+            Self::Function => 256,
+        }
+    }
+}
+
 /// The newest is last. Instances are dropped outside of the lock, because that takes system calls.
-pub(super) struct Spares<T>(Mutex<VecDeque<T>>);
+pub(super) struct Spares<T>(Mutex<VecDeque<T>>, usize);
 
 impl<T> Spares<T> {
-    pub(super) fn new() -> Self {
-        Self(Mutex::default())
+    pub(super) fn new(purpose: Use) -> Self {
+        let len_max = match purpose {
+            Use::Match => SPARES_MAX,
+            Use::Function => OF_FUNCTIONS_MAX,
+        };
+        Self(Mutex::default(), len_max)
     }
 
     /// Keeps one, in place of the oldest if there is no room.
     pub(super) fn keep(&self, spare: T) {
         let mut kept = self.lock();
-        let _oldest = (kept.len() == SPARES_MAX).then(|| kept.pop_front());
+        let _oldest = (kept.len() == self.1).then(|| kept.pop_front());
         kept.push_back(spare);
         drop(kept);
     }

@@ -1,16 +1,17 @@
-import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";
-import Eights, { HAND_SIZE, TURN_SECONDS } from "./match.ts";
+import { assert, assertEqual, assertThrows, MockBackend, MockHost, test } from "rookery/testing";
+import * as script from "./match.ts";
+import Eights, { HAND_SIZE, PRIZE, TURN_SECONDS } from "./match.ts";
 import { type Card, DECK } from "./shared/cards.ts";
 import type { Input } from "./shared/types.ts";
 
 /** A round that has begun. `seats[0]` has the turn. */
-function dealt({ seed = 1, names = ["Rook", "Wren"] } = {}) {
-  const host = new MockHost(Eights, { seed });
+function dealt({ seed = 1, names = ["Rook", "Wren"], backend = new MockBackend(script) } = {}) {
+  const host = new MockHost(Eights, { seed, backend });
   const seats = names.map((name) => host.join(name));
   const spectator = host.join("Owl", { role: "spectator" });
   for (const seat of seats) host.message(seat, { do: "ready" });
   seats.push(...seats.splice(0, seats.indexOf(host.game.state.turn)));
-  return { host, seats, spectator };
+  return { host, backend, seats, spectator };
 }
 
 /** Gives the player whose turn it is this hand, with the five of spades on the pile. */
@@ -107,4 +108,30 @@ test("whoever leaves passes the turn on, and the last one at the table wins", ()
   assertEqual(host.game.state.turn, seats[1]);
   host.leave(seats[2]);
   assertEqual(host.view(seats[1]).winner, host.game.state.players.get(seats[1])?.name);
+});
+
+test("each round pays, rates and reports its players, also one who has left it", () => {
+  const { host, backend, seats } = dealt({ names: ["Rook", "Wren", "Jay"] });
+  const [winner, second, leaver] = seats.map((seat) => host.game.state.players.get(seat)?.id ?? "");
+  host.leave(seats[2]);
+  host.upgrade();
+  arrange(host, ["KS"]);
+  host.message(seats[0], { do: "play", card: "KS" });
+  assertEqual(
+    backend.top("rating").map(({ owner, score }) => `${owner} ${score}`),
+    [`${winner} 1016`, `${second} 1000`, `${leaver} 984`],
+  );
+  assertEqual([backend.counter(winner, "gold"), host.view(seats[1]).players.get(seats[0])?.rating], [PRIZE, 1016]);
+  for (const seat of seats.slice(0, 2)) host.message(seat, { do: "ready" });
+  host.leave(seats[1]);
+  assertEqual([backend.top("wins")[0].score, backend.webhooks.map(({ type }) => type)], [2, ["round.won", "round.won"]]);
+});
+
+test("a player brings their rating and their back to the table", () => {
+  const backend = new MockBackend(script);
+  backend.commit((commit) => commit.submit("rating", "Rook", 50).add("Rook", "gold", PRIZE));
+  backend.call("wear", "blue", { player: "Rook" });
+  const { host, spectator } = dealt({ backend });
+  const looks = [...host.view(spectator).players.values()].map(({ rating, back }) => `${rating} ${back}`);
+  assertEqual(looks, ["1050 blue", "1000 red"]);
 });

@@ -1,14 +1,24 @@
 // Crazy Eights for two to four. The stock never leaves the server, and each hand goes to its own seat only: see shared/state.ts.
 
-import type { Context, Manifest, Match, Player, Seat } from "rookery";
+import { type Context, elo, type Leaderboards, type Manifest, type Match, type Player, type Seat } from "rookery";
 import { type Card, DECK, fits, rankOf, SUITS, suitOf, WILD } from "./shared/cards.ts";
 import { Seated, State } from "./shared/state.ts";
 import type { Input, Types } from "./shared/types.ts";
+import { lookOf } from "./shop.ts";
+
+export { functions } from "./shop.ts";
 
 // Change these while you play.
 export const TURN_SECONDS = 20;
 export const HAND_SIZE = 5;
+export const PRIZE = 10;
+const FIRST_RATING = 1000;
 const CLOCK = 1;
+
+export const leaderboards = {
+  rating: { keep: "sum", initial: FIRST_RATING },
+  wins: { keep: "sum", period: "week" },
+} satisfies Leaderboards;
 
 export default class Eights implements Match<Types> {
   static manifest: Manifest = {
@@ -26,9 +36,18 @@ export default class Eights implements Match<Types> {
   state = State.create();
   stock: Card[] = [];
   pile: Card[] = [];
+  round = 0;
+  /** The players of this round, also those who have left it. */
+  dealt: { seat: Seat; player: Seated }[] = [];
 
-  join(_ctx: Context<Types>, { seat, name, role }: Player): void {
-    if (role !== "spectator") this.state.players.set(seat, Seated.create({ name }));
+  async join(ctx: Context<Types>, { seat, id, name, role }: Player): Promise<void> {
+    if (role === "spectator") return;
+    const player = Seated.create({ id, name, rating: FIRST_RATING });
+    this.state.players.set(seat, player);
+    // The match goes on while the database answers.
+    const [[rating], { worn }] = await Promise.all([ctx.leaderboard("rating").scores([id]), lookOf(ctx, id)]);
+    player.rating = rating ?? FIRST_RATING;
+    player.back = worn;
   }
 
   leave(ctx: Context<Types>, seat: Seat): void {
@@ -98,6 +117,8 @@ export default class Eights implements Match<Types> {
   private dealIfReady(ctx: Context<Types>): void {
     const players = [...this.state.players.values()];
     if (players.length < 2 || !players.every(({ isReady }) => isReady)) return;
+    this.round += 1;
+    this.dealt = [...this.state.players].map(([seat, player]) => ({ seat, player }));
     this.stock = ctx.random.shuffle([...DECK]);
     for (const player of players) Object.assign(player, { hand: this.stock.splice(0, HAND_SIZE), isReady: false });
     this.pile = this.stock.splice(0, 1);
@@ -120,6 +141,21 @@ export default class Eights implements Match<Types> {
     this.state.turn = 0;
     ctx.cancelTimer(CLOCK);
     ctx.setJoinable(true);
+    this.reward(ctx, winner);
+  }
+
+  /** Gold, scores and the webhook count together, and once for each round, even if the node dies in between. */
+  private reward(ctx: Context<Types>, winner: Seated): void {
+    const commit = ctx.commit(`round/${this.round}`);
+    commit.add(winner.id, "gold", PRIZE, { reason: "won" }).submit("wins", winner.id, 1);
+    // Fewer cards are better, and whoever has left is last.
+    const rank = (seat: Seat): number => this.state.players.get(seat)?.hand.length ?? DECK.length;
+    const changes = elo(this.dealt.map(({ seat, player }) => ({ ratings: player.rating, rank: rank(seat) })));
+    this.dealt.forEach(({ player }, at) => {
+      commit.submit("rating", player.id, changes[at]);
+      player.rating += changes[at];
+    });
+    commit.webhook("studio", "round.won", { winner: winner.id, players: this.dealt.map(({ player }) => player.id) });
   }
 
   /** The server counts the seconds, so whoever joins late or has a wrong clock sees the same time. */

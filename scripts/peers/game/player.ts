@@ -43,7 +43,10 @@ export abstract class Player {
   }
 
   protected async connect(url: string): Promise<void> {
-    this.socket = new WebSocket(url.replace(/^http/, "ws"), { perMessageDeflate: false, skipUTF8Validation: true });
+    const socket = new WebSocket(url.replace(/^http/, "ws"), { perMessageDeflate: false, skipUTF8Validation: true });
+    // A socket that the player has left counts no more.
+    this.socket?.removeAllListeners("message").removeAllListeners("close");
+    this.socket = socket;
     this.socket.on("upgrade", (response) => {
       this.tcp = response.socket;
     });

@@ -1,7 +1,9 @@
 // The players of `scripts/bench game`. They play one scenario on one server and print its figures as a line of JSON. They fail instead
 // when a decoded copy of the state is wrong or stands still, or when an input never shows.
 //
-//     node players.ts rookery|colyseus SCENARIO URL SERVER_PID WARMUP_S SECONDS
+//     node players.ts rookery|colyseus SCENARIO URL SERVER_PID WARMUP_S SECONDS [OPERATORS_URL]
+//
+// For a cluster, URL and SERVER_PID are lists with commas, and the operators' URL is needed.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -24,6 +26,10 @@ interface Scenario {
   world?: Params;
   /** The mean time between a player's inputs. Without it there are none. */
   inputMs?: number;
+  /** The matches have backups in a cluster, and the players stay on their nodes or move to the owner. */
+  sockets?: "stay" | "move";
+  /** So many rooms are filled at once. A server that is overloaded would take minutes for one after the other. */
+  lanes?: number;
 }
 
 interface Seat {
@@ -34,7 +40,8 @@ interface Seat {
 
 type Figures = Record<string, number | undefined>;
 
-const [server, name, url, pid, warmup, seconds] = process.argv.slice(2);
+const [server, name, urlList, pidList, warmup, seconds, ops] = process.argv.slice(2);
+const [urls, pids] = [urlList.split(","), pidList.split(",")];
 
 const world = (count: number, more: Partial<Params>): Params => ({
   count,
@@ -47,6 +54,9 @@ const world = (count: number, more: Partial<Params>): Params => ({
 });
 const TIMED: Record<string, Scenario> = {
   rooms: { rooms: 20, seats: 10, inputMs: 100 },
+  hop: { rooms: 20, seats: 10, inputMs: 100, sockets: "stay" },
+  direct: { rooms: 20, seats: 10, inputMs: 100, sockets: "move" },
+  many: { rooms: 200, seats: 10, inputMs: 100, lanes: 20 },
   zone: { rooms: 1, seats: 500, inputMs: 1000, world: world(500, { near: true, steered: true }) },
   "rows-1000": { rooms: 10, seats: 1, world: world(1000, {}) },
   "rows-10000": { rooms: 1, seats: 1, world: world(10_000, {}) },
@@ -67,29 +77,57 @@ const sum = (seats: Seat[], figure: "bytes" | "frames"): number => seats.reduce(
 const below = (limit: number): number => Math.floor(Math.random() * limit);
 const quantile = (values: number[], share: number): number | undefined => values.sort((a, b) => a - b)[Math.floor(values.length * share)];
 
-async function until(what: string, holds: () => boolean): Promise<void> {
-  for (const end = performance.now() + PATIENCE_MS; !holds(); await sleep(20))
+/** The node of each match, in a cluster. */
+const owners = new Map<string, string>();
+const isAtOwner = ({ player }: Seat): boolean => (player as RookeryPlayer).opened.node === owners.get(player.match);
+const overServers = (file: string, read: (text: string) => number): number =>
+  pids.reduce((total, pid) => total + read(readFileSync(`/proc/${pid}/${file}`, "utf8")), 0);
+
+async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+  for (const end = performance.now() + PATIENCE_MS; !(await holds()); await sleep(20))
     assert(performance.now() < end, `waited in vain until ${what}`);
 }
 
 /** Fills the rooms one after the other, which spreads their ticks. */
 async function takeSeats(scenario: Scenario): Promise<Seat[]> {
   const seats: Seat[] = [];
-  for (let room = 0; room < scenario.rooms; room++) {
+  const fill = async (room: number): Promise<void> => {
     let match: string | undefined;
     for (let number = 1; number <= scenario.seats; number++) {
       const player = server === "colyseus" ? new ColyseusPlayer() : new RookeryPlayer();
       // The place of the decoding player differs from room to room, because a server writes to its players in order.
       const decodes = (number - 1 + SAMPLE - (room % Math.min(SAMPLE, scenario.seats))) % SAMPLE === 0;
+      const url = urls[below(urls.length)];
       await player.join({ url, module: scenario.world ? "swarm" : "wanderers", params: scenario.world ?? {}, match, decodes });
       match = player.match;
       seats.push({ player, number, decodes });
     }
-  }
+  };
+  const { lanes = 1 } = scenario;
+  const lane = async (_: unknown, first: number): Promise<void> => {
+    await sleep((first * TICK_MS) / lanes);
+    for (let room = first; room < scenario.rooms; room += lanes) await fill(room);
+  };
+  await Promise.all(Array.from({ length: lanes }, lane));
+  if (scenario.sockets) await settle(scenario, seats);
   const arrived = (seat: Seat): boolean =>
     seat.player.frames > 0 && (!seat.decodes || seat.player.row(tableOf(scenario), ownKey(scenario, seat))?.x !== undefined);
   await until("all players have the state", () => seats.every(arrived));
   return seats;
+}
+
+/** Waits until every match has its backup, and until the players who move have arrived. */
+async function settle({ sockets }: Scenario, seats: Seat[]): Promise<void> {
+  for (const match of new Set(seats.map(({ player }) => player.match))) {
+    await until("every match has a backup", async () => {
+      const { owner, backup } = await (await fetch(`${ops}/v1/matches/${match}`)).json();
+      owners.set(match, owner);
+      return !!backup;
+    });
+  }
+  if (sockets === "move") await until("every player is on the node of their match", () => seats.every(isAtOwner));
+  // The views that the last joins and moves bring are no part of the game.
+  await sleep(10 * TICK_MS);
 }
 
 /** Times the inputs of decoding players, from sending to the frame in which their row has the input's mark. */
@@ -129,9 +167,12 @@ async function steer({ world }: Scenario, inputMs: number, seat: Seat, latencies
 }
 
 function meter(seats: Seat[]): Record<"ms" | "serverMs" | "ownMs" | "bytes" | "frames", number> {
-  const stat = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1].split(" ");
+  const serverMs = overServers("stat", (text) => {
+    const stat = text.split(") ")[1].split(" ");
+    return (Number(stat[11]) + Number(stat[12])) * 10;
+  });
   const { user, system } = process.cpuUsage();
-  const [serverMs, ownMs] = [(Number(stat[11]) + Number(stat[12])) * 10, (user + system) / 1000];
+  const ownMs = (user + system) / 1000;
   return { ms: performance.now(), serverMs, ownMs, bytes: sum(seats, "bytes"), frames: sum(seats, "frames") };
 }
 
@@ -172,7 +213,8 @@ async function time(scenario: Scenario): Promise<Figures> {
     late_p99_ms: quantile(latencies.lateMs, 0.99),
     server_cpu_percent: (grown("serverMs") / grown("ms")) * 100,
     client_cpu_percent: (grown("ownMs") / grown("ms")) * 100,
-    server_rss_mib: Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024,
+    server_rss_mib: overServers("status", (text) => Number(/VmRSS:\s+(\d+)/.exec(text)?.[1])) / 1024,
+    at_owner_percent: scenario.sockets && (seats.filter(isAtOwner).length / seats.length) * 100,
   };
 }
 

@@ -19,17 +19,32 @@ export class RookeryPlayer extends Player {
   channel = 0;
   timeMs = 0;
   inputs = 0;
+  /** The frames before the last schema. Confirmations count from there. */
+  framesBefore = 0;
   confirmedFrames = 0;
   unconfirmedBytes = 0;
+  /** The answer to the last `session.open`. */
+  opened: Record<string, string> = {};
+  seq = 0;
 
   async join({ url, module, params, match, decodes }: Seating): Promise<void> {
     this.decodes = decodes;
     const { access_token: token } = await post(`${url}/v1/auth/guest`, {});
     await this.connect(`${url}/v1/ws`);
-    await this.ask({ type: "session.open", token, state: 1 });
+    this.opened = await this.ask({ type: "session.open", token, state: 1, via: url });
     const create = { type: "match.create", module, params: Buffer.from(JSON.stringify(params)).toString("base64") };
     this.match = match ?? (await this.ask(create)).match;
-    await this.ask({ type: "match.join", match: this.match });
+    this.seq = Number((await this.ask({ type: "match.join", match: this.match })).seq);
+  }
+
+  /** Resumes on the node that was offered. It happens before the first input, so nothing has to be sent again. */
+  async move(url: string): Promise<void> {
+    if (this.inputs > 0) throw new Error("a node offered a move during the game");
+    await this.connect(`${url}/v1/ws`);
+    const resume = { token: this.opened.resume_token, matches: { [this.match]: this.seq } };
+    const opened = await this.ask({ type: "session.open", resume, state: 1, via: url });
+    if (opened.matches.length !== 1) throw new Error(`the seat was lost in a move: ${JSON.stringify(opened)}`);
+    this.opened = opened;
   }
 
   send(input: number[]): void {
@@ -50,6 +65,7 @@ export class RookeryPlayer extends Player {
     } else if (!message.includes('"match.players"')) {
       const answer = JSON.parse(String(message));
       if (["error", "match.ended", "match.resend", "match.kicked"].includes(answer.type)) throw new Error(`the node sent ${message}`);
+      if (answer.reason === "direct") void this.move(answer.nodes[0]);
       if (answer.id) this.answered?.(answer);
     }
   }
@@ -59,7 +75,9 @@ export class RookeryPlayer extends Player {
     const head = reader.varint();
     const kind = head & 7;
     if (kind === SCHEMA) {
-      if (this.frames > 0) throw new Error("the node began the state again");
+      // In a cluster, other players' joins may bring a new view.
+      if (this.inputs > 0) throw new Error("the node began the state again during the game");
+      this.confirmedFrames = this.framesBefore = this.frames;
       this.channel = head >> 3;
       if (this.decodes) this.copy = new Copy(JSON.parse(String(frame.subarray(reader.bit / 8 + MATCH_ID_BYTES))));
       return;
@@ -82,7 +100,7 @@ export class RookeryPlayer extends Player {
 
   write(flags: number, numbers: number[], payload: number[]): void {
     const bytes = [STATE];
-    for (let rest of [this.channel * 8 + flags, this.frames, ...numbers]) {
+    for (let rest of [this.channel * 8 + flags, this.frames - this.framesBefore, ...numbers]) {
       for (; rest > 127; rest >>>= 7) bytes.push((rest & 127) | 128);
       bytes.push(rest);
     }

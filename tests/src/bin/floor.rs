@@ -2,19 +2,26 @@
 //! (`/room/<name>`: everyone in the room hears everything, its sender too), on one thread, with buffers of 4 KiB, one queue a
 //! client and one flush a wake-up. It is part of the bench and no part of the product: no accounts, no protocol, no limit on who may come.
 //!
-//! Prints `floor ready client=<addr>` and serves until it is killed.
+//! Prints `floor ready client=<addr>` and serves until it is killed. `floor --make-certificate DIR` writes `cert.pem` and `key.pem`
+//! for 127.0.0.1, and `floor --tls DIR` serves TLS with them, through tokio-rustls.
 
 use std::cell::RefCell;
 use std::collections::{HashMap, VecDeque};
 use std::future::poll_fn;
+use std::path::Path;
 use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
 use anyhow::Context as _;
 use futures_util::{Sink, Stream};
-use tokio::net::{TcpListener, TcpStream};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpListener;
 use tokio::task::LocalSet;
+use tokio_rustls::TlsAcceptor;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::server::{Request, Response};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
@@ -27,10 +34,16 @@ const BUFFER_BYTES: usize = 4 * 1024;
 const QUEUE_MAX: usize = 4096;
 
 fn main() -> anyhow::Result<()> {
-    let listen = std::env::args().nth(1).unwrap_or_else(|| "127.0.0.1:0".to_owned());
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let (tls, rest) = match arguments.as_slice() {
+        [option, folder] if option == "--make-certificate" => return make_certificate(folder.as_ref()),
+        [option, folder, rest @ ..] if option == "--tls" => (Some(acceptor(folder.as_ref())?), rest),
+        rest => (None, rest),
+    };
+    let listen = rest.first().map_or("127.0.0.1:0", String::as_str);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(LocalSet::new().run_until(async move {
-        let listener = TcpListener::bind(&listen)
+        let listener = TcpListener::bind(listen)
             .await
             .with_context(|| format!("cannot listen on {listen}"))?;
         println!("floor ready client={}", listener.local_addr()?);
@@ -39,12 +52,31 @@ fn main() -> anyhow::Result<()> {
             let (stream, _) = listener.accept().await?;
             stream.set_nodelay(true)?;
             let rooms = Rc::clone(&rooms);
-            tokio::task::spawn_local(async move {
-                // A client that goes away is no event for a floor.
-                let _ = serve(stream, &rooms).await;
-            });
+            // A client that goes away is no event for a floor. Two kinds of task, so that a plain one has no room for TLS.
+            match tls.clone() {
+                Some(tls) => tokio::task::spawn_local(async move { serve(tls.accept(stream).await?, &rooms).await }),
+                None => tokio::task::spawn_local(async move { serve(stream, &rooms).await }),
+            };
         }
     }))
+}
+
+fn make_certificate(folder: &Path) -> anyhow::Result<()> {
+    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
+    std::fs::write(folder.join("cert.pem"), made.cert.pem())?;
+    Ok(std::fs::write(
+        folder.join("key.pem"),
+        made.signing_key.serialize_pem(),
+    )?)
+}
+
+fn acceptor(folder: &Path) -> anyhow::Result<TlsAcceptor> {
+    let cert = CertificateDer::from_pem_file(folder.join("cert.pem"))?;
+    let config = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(vec![cert], PrivateKeyDer::from_pem_file(folder.join("key.pem"))?)?;
+    Ok(Arc::new(config).into())
 }
 
 /// Who is in which room.
@@ -70,7 +102,7 @@ impl Client {
     }
 }
 
-async fn serve(stream: TcpStream, rooms: &Rooms) -> anyhow::Result<()> {
+async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin, rooms: &Rooms) -> anyhow::Result<()> {
     let config = WebSocketConfig::default()
         .read_buffer_size(BUFFER_BYTES)
         .write_buffer_size(BUFFER_BYTES);
@@ -99,7 +131,7 @@ async fn serve(stream: TcpStream, rooms: &Rooms) -> anyhow::Result<()> {
 
 /// One wake-up of a client: reads all that has come, feeds all that waits, flushes once. Ready only at the end of the connection.
 fn relay(
-    mut socket: &mut WebSocketStream<TcpStream>,
+    mut socket: &mut WebSocketStream<impl AsyncRead + AsyncWrite + Unpin>,
     client: &Client,
     room: Option<&Room>,
     cx: &mut Context<'_>,

@@ -156,7 +156,19 @@ fn cluster_spec(name: &str, dir: &Path, store_url: &str) -> NodeSpec {
     let mut spec = NodeSpec::new(name, dir);
     spec.set("store.url", store_url);
     spec.set("cluster.secret", SECRET).set("cluster.profile", "lan");
+    // Without the link the node only takes longer.
+    let _ = share_engines(&dir.join(name));
     spec
+}
+
+/// Gives a node the compiled engines of scripts that the commands keep for this user. To compile one takes each node some seconds.
+fn share_engines(data_dir: &Path) -> std::io::Result<()> {
+    let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
+    let cache = cache.or_else(|| Some(std::env::home_dir()?.join(".cache")));
+    let engines = cache.ok_or(std::io::ErrorKind::NotFound)?.join("rookery/engines");
+    std::fs::create_dir_all(&engines)?;
+    std::fs::create_dir_all(data_dir)?;
+    std::os::unix::fs::symlink(engines, data_dir.join("engines"))
 }
 
 fn sqlite_url(dir: &Path) -> String {

@@ -48,3 +48,16 @@ pub fn witness(durability: &str, version: usize) -> Vec<u8> {
     component[at..][..identity.len()].copy_from_slice(identity.as_bytes());
     component
 }
+
+/// Builds a script with the server's binary, and publishes it.
+pub async fn publish_script(cluster: &super::TestCluster, file: impl AsRef<std::ffi::OsStr>) {
+    let mut command = std::process::Command::new(super::rookery_binary());
+    let ops = format!("http://{}", cluster.node(0).ops_address());
+    command.args(["module", "publish", "--ops", &ops]).arg(file);
+    let output = tokio::task::spawn_blocking(move || command.output()).await;
+    let output = output.expect("it does not panic").expect("the binary runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// The script of a shop, and of a match that pays.
+pub const BANK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/guests/bank/match.ts");

@@ -36,7 +36,10 @@ pub(super) fn three_nodes() -> Builder {
         }
     })
     .expect("a soft limit can be raised");
-    TestCluster::builder(3).set("limits.accounts", "100000/s burst 100000")
+    // Players stay where they are seated, most on another node than their match, so that faults of the mesh reach them.
+    TestCluster::builder(3)
+        .set("cluster.direct", false)
+        .set("limits.accounts", "100000/s burst 100000")
 }
 
 pub(super) fn url(cluster: &TestCluster, node: usize) -> String {

@@ -3,23 +3,25 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use rookery_tests::harness::TestCluster;
+use rookery_tests::harness::{TestCluster, until};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use super::crowd::{Crowd, Resets, three_nodes, url};
 use super::report::{self, seconds, size};
 
-async fn move_to(cluster: &TestCluster, id: &str, node: usize) {
+/// Returns whether the first order was carried out.
+async fn move_to(cluster: &TestCluster, id: &str, node: usize) -> bool {
     let to = json!({"to": cluster.node(node).name()});
-    // Beside other tests the next owner may stand still for half a second. Then the match stays, as it should.
-    for tries_left in (0..size(3, 1)).rev() {
+    // Beside other tests the next owner may stand still for seconds. Then the order is refused, and the match stays or is taken late.
+    for tries in 1.. {
         let (status, answer) = cluster.ops(0).post(&format!("/v1/matches/{id}/move"), to.clone()).await;
         if status == 200 {
-            return;
+            return tries == 1;
         }
-        assert!(status == 503 && tries_left > 0, "{status} {answer}");
+        assert!(status == 503 && tries < size(5, 1), "{status} {answer}");
     }
+    unreachable!()
 }
 
 async fn move_around(mib: u64, moves: usize, limit_ms: u128) {
@@ -27,9 +29,16 @@ async fn move_around(mib: u64, moves: usize, limit_ms: u128) {
     let crowd = Crowd::seat(&cluster, 1, mib, Resets::Never).await;
     let id = crowd.tables[0].id.clone();
     let mut owner = cluster.index_of(cluster.ops(0).match_view(&id).await["owner"].as_str().unwrap());
-    for _ in 0..moves {
+    // A match that was taken late has no pause in the log, so only moves at the first order count.
+    let (mut prompt, mut ordered) = (0, 0);
+    while prompt < moves {
+        assert!(
+            ordered < moves + 10,
+            "only {prompt} of {ordered} moves were made at the first order"
+        );
         owner = (owner + rand::random_range(1..3)) % 3;
-        move_to(&cluster, &id, owner).await;
+        prompt += usize::from(move_to(&cluster, &id, owner).await);
+        ordered += 1;
     }
     let done = format!("a match of {mib} MiB that do not compress is moved {moves} times, one move after the other");
     let _seated = crowd.finish(&format!("moves, {mib} MiB"), &done).await;
@@ -46,14 +55,25 @@ async fn move_around(mib: u64, moves: usize, limit_ms: u128) {
             .map(Duration::from_millis)
     };
     let pauses: Vec<Duration> = lines.filter_map(pause).collect();
-    assert_eq!(pauses.len(), moves);
+    assert!(
+        (moves..=ordered).contains(&pauses.len()),
+        "{} pauses for {ordered} moves",
+        pauses.len()
+    );
     report::times(&format!("pause of a move, {mib} MiB"), pauses, 99, limit_ms);
 
-    let before = cluster.ops(0).match_view(&id).await;
-    assert!(before["state_hash"].is_string(), "{before}");
+    // An owner that is still busy with the image does not answer in time, and the view then has no hash.
+    let hash = async || {
+        until("the owner tells the state's hash", async || {
+            let view = cluster.ops(0).match_view(&id).await;
+            view["state_hash"].as_str().map(str::to_owned)
+        })
+        .await
+    };
+    let before = hash().await;
     for step in 1..=3 {
         move_to(&cluster, &id, (owner + step) % 3).await;
-        assert_eq!(cluster.ops(0).match_view(&id).await["state_hash"], before["state_hash"]);
+        assert_eq!(hash().await, before);
     }
 }
 

@@ -105,7 +105,8 @@ async fn nodes_take_no_more_matches_than_their_memory_holds_when_one_of_them_die
     .await;
     for _ in 0..50 {
         for node in &cluster.nodes()[..2] {
-            assert!(status_bytes(node, "RssAnon:") < LIMIT, "{}", node.name());
+            let used = status_bytes(node, "RssAnon:");
+            assert!(used < LIMIT, "{} uses {} MiB", node.name(), used >> 20);
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }

@@ -123,3 +123,22 @@ async fn a_client_that_gets_new_tokens_plays_on_and_misses_nothing() {
     }
     assert_eq!(asked.load(Ordering::Relaxed), 2);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_ban_stops_the_issuers_tokens_and_an_erasure_makes_a_new_player() {
+    let issuer = Issuer::new();
+    let cluster = issuer.cluster(2).start().await;
+    let open = async |node| {
+        let open = json!({"token": issuer.token(600)});
+        Client::try_open_with(cluster.node(node).client_address(), Encoding::Json, open).await
+    };
+    let session = open(1).await.unwrap();
+    let (ops, path) = (cluster.ops(0), format!("/v1/players/{}", session.player()));
+    assert_eq!(ops.put(&format!("{path}/ban"), r#"{"reason":"spam"}"#).await.0, 200);
+    assert_eq!(session.closed().await.reason, "banned");
+    for node in 0..2 {
+        assert_eq!(code(open(node).await), "forbidden");
+    }
+    assert_eq!(ops.delete(&path).await.1["done"], true);
+    assert_ne!(open(0).await.unwrap().player(), session.player());
+}

@@ -1,9 +1,12 @@
 //! Queues and parties over the whole cluster: whoever queues on whichever node, in whichever encoding, is matched once, is told
 //! once on each connection, and is not forgotten when a node dies.
 
+mod backfill;
 mod deaths;
 mod measured;
 mod present;
+mod ratings;
+mod regions;
 
 use futures_util::StreamExt as _;
 use rookery_tests::harness::{Account, Builder, Client, Encoding, TestCluster, eventually};

@@ -1,4 +1,5 @@
 //! The certificate that players are shown is renewed under a running node, by the files alone or by SIGHUP, which ends no node.
+//! `rookery load` plays over TLS.
 
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -6,14 +7,14 @@ use std::process::Command;
 use std::sync::Arc;
 
 use rcgen::{CertificateParams, KeyPair};
-use rookery_tests::harness::{NodeProcess, NodeSpec, eventually};
+use rookery_tests::harness::{NodeProcess, NodeSpec, bundled, eventually, rookery_binary};
 use rustls::pki_types::CertificateDer;
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 
-/// A certificate for `localhost` that ends in this year, with its key.
+/// A certificate for `localhost` and 127.0.0.1 that ends in this year, with its key.
 fn certificate(ends: i32) -> (rcgen::Certificate, KeyPair) {
     let key = KeyPair::generate().unwrap();
-    let mut params = CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
+    let mut params = CertificateParams::new(["localhost", "127.0.0.1"].map(String::from)).unwrap();
     params.not_before = rcgen::date_time_ymd(2020, 1, 1);
     params.not_after = rcgen::date_time_ymd(ends, 1, 1);
     (params.self_signed(&key).unwrap(), key)
@@ -91,6 +92,34 @@ async fn renewed_certificates_are_shown_within_seconds_and_a_broken_pair_is_not(
     eventually("it is shown", async || shows(players, third.der()).await).await;
     assert_eq!(node.log_lines(refused).len(), 2, "each was said once");
     assert!(node.try_exited().is_none());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_load_generator_plays_over_tls_if_it_trusts_the_certificate() {
+    let dir = tempfile::tempdir().unwrap();
+    let (shown, key) = certificate(2090);
+    write(dir.path(), &shown.pem(), &key);
+    std::fs::write(dir.path().join("other.crt"), certificate(2090).0.pem()).unwrap();
+    let mut spec = NodeSpec::new("node", dir.path());
+    spec.set("tls.cert", dir.path().join("tls.crt").display())
+        .set("tls.key", dir.path().join("tls.key").display());
+    let mut node = spec.spawn();
+    let url = format!("https://{}", node.ready().await.client_address());
+    node.ops().publish(bundled("echo")).await;
+    for (trusted, complaint) in [("tls.crt", None), ("other.crt", Some("SSL_CERT_FILE"))] {
+        // A payload takes more than one read of the socket.
+        let arguments = "load fanout --connections 4 --room-size 2 --rate 20 --payload 8000 --seconds 0.5 --warmup 0";
+        let mut command = tokio::process::Command::new(rookery_binary());
+        command.args(arguments.split(' ')).args(["--url", &url]);
+        let output = command
+            .env("SSL_CERT_FILE", dir.path().join(trusted))
+            .output()
+            .await
+            .unwrap();
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.success(), complaint.is_none(), "{output:?}");
+        assert!(said.contains(complaint.unwrap_or_default()), "{said}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -586,7 +586,7 @@ async fn count_of_the_mill(cluster: &TestCluster, index: usize) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
-async fn a_module_with_synced_state_is_refused_until_the_released_node_is_gone() {
+async fn a_module_with_synced_state_or_a_backend_is_refused_until_the_released_node_is_gone() {
     let released = Released::find();
     let builder = TestCluster::builder(2).program_on(THEN, &released.program());
     let mut cluster = builder.start().await;
@@ -605,7 +605,26 @@ async fn a_module_with_synced_state_is_refused_until_the_released_node_is_gone()
         "{reason}"
     );
 
+    let (script, built) = (cluster.dir().join("bank.ts"), cluster.dir().join("bank.wasm"));
+    std::fs::write(&script, "export const functions = { rate: () => 1 };").unwrap();
+    let mut build = std::process::Command::new(rookery_binary());
+    build.arg("build").arg(script).arg("--out").arg(&built);
+    let output = tokio::task::spawn_blocking(move || build.output()).await;
+    assert!(output.unwrap().unwrap().status.success());
+    let bank = &std::fs::read(built).unwrap()[..];
+    let (_, refusal) = cluster.ops(NOW).put("/v1/modules", bank).await;
+    assert!(
+        refusal["details"]["reason"].as_str().unwrap().contains("a backend"),
+        "{refusal}"
+    );
+    // The tables of the backend are in use beside the released node, and a module of that release has a namespace too.
+    let commit = json!({"ops": [{"op": "add", "name": "gold", "amount": 1}]});
+    assert_eq!(cluster.ops(NOW).post("/v1/commits/ledger", commit).await.0, 200);
+    cluster.node(THEN).guest(Encoding::Json).await.join(&id).await.unwrap();
+
     cluster.node_mut(THEN).terminate();
-    let is_published = async || cluster.ops(NOW).put("/v1/modules", bundled("arena")).await.0 == 200;
-    eventually("the module is published", is_published).await;
+    for module in [bundled("arena"), bank] {
+        let is_published = async || cluster.ops(NOW).put("/v1/modules", module).await.0 == 200;
+        eventually("the module is published", is_published).await;
+    }
 }

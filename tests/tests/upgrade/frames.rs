@@ -168,8 +168,8 @@ fn the_conversation_has_every_request_and_route_of_the_released_version() {
     );
     for (method, path) in routes {
         let is_called = lines(SCRIPT).any(|line| line.what.starts_with(method) && is_of_route(line.rest, path));
-        // metrics.rs compares `/metrics`.
-        if !is_called && path != "/metrics" {
+        // metrics.rs compares `/metrics`. The released version refused `/console/`, which is a page now.
+        if !is_called && !["/metrics", "/console/"].contains(&path) {
             missing.push(format!("{method} {path}"));
         }
     }

@@ -77,6 +77,13 @@ pub(crate) fn fail(kind: &str, message: std::fmt::Arguments<'_>) -> ! {
     panic!("{kind}: {message}")
 }
 
+/// Returns the message of a panic.
+pub(crate) fn words(panic: &(dyn std::any::Any + Send)) -> String {
+    let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
+    text.or_else(|| panic.downcast_ref::<String>().cloned())
+        .unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

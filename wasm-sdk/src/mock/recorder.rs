@@ -4,14 +4,36 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::budget::{self, Meter, fail};
+use super::outputs::{Output, Request};
 use super::tables::Tables;
-use super::{EPOCH_MS, Output, Request};
 use crate::context::{Imports, Level, Place, SCAN_AFTER};
 use crate::manifest::{Codec, Manifest};
 use crate::payload::Payload;
 use crate::synced::syncer::NOT_SYNCED;
 use crate::synced::{RowKey, Seen};
 use crate::types::{Failure, LeaveReason, Role, Seat, To};
+
+/// Unix time at which a mock match starts unless the test says otherwise: the first second of 2024.
+pub(super) const EPOCH_MS: u64 = 1_704_067_200_000;
+
+/// A request that the match's cluster has yet to answer.
+pub(super) enum Unserved {
+    Backend {
+        request: u32,
+        json: String,
+    },
+    /// The cursor is that of a scan.
+    Storage {
+        request: Request,
+        cursor: String,
+    },
+}
+
+impl Unserved {
+    pub(super) fn is_commit(&self) -> bool {
+        matches!(self, Self::Backend { json, .. } if json.starts_with(r#"{"op":"commit""#))
+    }
+}
 
 /// Who sits where, as the node would know it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,6 +71,8 @@ pub(crate) struct Recorder {
     pub(super) label: BTreeMap<String, String>,
     pub(super) outcome: Option<Payload>,
     pub(super) requests: Vec<Request>,
+    pub(super) has_cluster: bool,
+    pub(super) unserved: VecDeque<Unserved>,
     /// The prefix, the cursor and the limit of the last scan with each number.
     pub(super) scans: BTreeMap<u32, (String, String, u32)>,
     /// The match has had its last call.
@@ -89,6 +113,8 @@ impl Recorder {
             label: BTreeMap::new(),
             outcome: None,
             requests: Vec::new(),
+            has_cluster: false,
+            unserved: VecDeque::new(),
             scans: BTreeMap::new(),
             is_over: false,
             log: Vec::new(),
@@ -197,11 +223,24 @@ impl Recorder {
     /// Writes a request down, or answers that there are too many. Nobody here knows when those of earlier calls are settled, so
     /// only the call's own are counted: what is `busy` here is `busy` on a node.
     fn request(&mut self, bytes: usize, number: Option<u32>, request: Request) -> bool {
+        let is_taken = self.take(bytes, number);
+        self.requests.extend(is_taken.then_some(request));
+        is_taken
+    }
+
+    /// Writes down a request that a cluster answers, if the match has one.
+    fn request_stored(&mut self, bytes: usize, number: u32, request: Request, cursor: &str) {
+        if self.request(bytes, Some(number), request.clone()) && self.has_cluster {
+            let cursor = cursor.to_owned();
+            self.unserved.push_back(Unserved::Storage { request, cursor });
+        }
+    }
+
+    fn take(&mut self, bytes: usize, number: Option<u32>) -> bool {
         self.meter.charge(bytes);
         let (count, sum) = (self.requested.0 + 1, self.requested.1 + bytes);
         if count <= budget::REQUESTS_MAX && sum <= budget::REQUEST_BYTES_MAX {
             self.requested = (count, sum);
-            self.requests.push(request);
             return true;
         }
         match number {
@@ -430,7 +469,7 @@ impl Imports for Recorder {
             collection,
             key: key.to_owned(),
         };
-        self.request(bytes, Some(request), read);
+        self.request_stored(bytes, request, read, "");
     }
 
     fn storage_write(&mut self, request: u32, at: Place<'_>, key: &str, value: Option<&[u8]>, version: Option<&str>) {
@@ -447,7 +486,7 @@ impl Imports for Recorder {
             value: value.map(Payload::from),
             version: version.map(str::to_owned),
         };
-        self.request(bytes, Some(request), write);
+        self.request_stored(bytes, request, write, "");
     }
 
     fn storage_scan(&mut self, request: u32, at: Place<'_>, prefix: &str, limit: u32) {
@@ -463,7 +502,7 @@ impl Imports for Recorder {
             prefix: prefix.to_owned(),
             limit,
         };
-        self.request(bytes, Some(request), scan);
+        self.request_stored(bytes, request, scan, cursor);
     }
 
     fn content_read(&mut self, request: u32, collection: &str, key: &str) {
@@ -472,7 +511,7 @@ impl Imports for Recorder {
             collection: collection.to_owned(),
             key: key.to_owned(),
         };
-        self.request(collection.len() + key.len(), Some(request), read);
+        self.request_stored(collection.len() + key.len(), request, read, "");
     }
 
     /// Not a request to the outside: the node keeps what was asked for last.
@@ -501,6 +540,17 @@ impl Imports for Recorder {
             .as_ref()
             .expect(NOT_SYNCED)
             .as_seen(table, key, self.seen_at())
+    }
+
+    fn ask(&mut self, request: u32, json: &str) {
+        assert!(
+            self.has_cluster,
+            "the match uses the backend: start it by `Host::builder().on(&cluster)`, with `mock::Cluster::new(backend())`"
+        );
+        if self.take(json.len(), Some(request)) {
+            let json = json.to_owned();
+            self.unserved.push_back(Unserved::Backend { request, json });
+        }
     }
 }
 

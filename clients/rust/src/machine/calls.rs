@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use rookery_protocol::ErrorCode;
+
 use super::wire::{Asked, Wire};
 use super::{CallId, Message, Time};
 use crate::error::{Code, Error};
@@ -14,20 +16,30 @@ const ANSWER_MS: Time = 40_000;
 // After a sleep of the process the answer may be among what is still to be read.
 const SLEPT_MS: Time = 5000;
 // Twice is not the same as once for these, so the application decides what to do when the answer was lost.
-const ONCE: [&str; 6] = [
+const ONCE: [&str; 8] = [
     "match.create",
     "channel.send",
     "storage.put",
     "storage.delete",
     "party.leave",
     "party.kick",
+    "group.create",
+    "function.call",
 ];
+// A call of a function pauses for 250 ms, and then twice as long each time up to 4 s: about 40 s in all.
+const PAUSE_MS: Time = 250;
+const PAUSE_MAX_MS: Time = 4000;
+const PAUSES_MAX: u32 = 13;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     Unsent,
     Sent {
         due_at: Time,
+    },
+    /// A call of a function is sent again then.
+    Paused {
+        until: Time,
     },
     /// Nobody waits for the answer, but what comes of it may have to be undone.
     Unwanted,
@@ -39,6 +51,9 @@ struct Call {
     state: State,
     /// Until when a seat may still come of the request, also if nobody waits for it.
     expected_until: Option<Time>,
+    /// How often the request was sent, on all connections.
+    sends: u32,
+    pauses: u32,
 }
 
 #[derive(Debug, Default)]
@@ -48,7 +63,10 @@ pub(super) struct Calls {
 
 impl Calls {
     pub(super) fn next_wake(&self) -> Option<Time> {
-        let wake_at = |call: &Call| call.due_at().or(call.expected_until);
+        let wake_at = |call: &Call| match call.state {
+            State::Paused { until } => Some(until),
+            State::Unsent | State::Sent { .. } | State::Unwanted => call.due_at().or(call.expected_until),
+        };
         self.calls.values().filter_map(wake_at).min()
     }
 
@@ -66,13 +84,17 @@ impl Calls {
                 message,
                 state,
                 expected_until: None,
+                sends: 0,
+                pauses: 0,
             },
         );
     }
 
     pub(super) fn cancel(&mut self, call: CallId) {
         match self.calls.get_mut(&call) {
-            Some(waiting) if waiting.state != State::Unsent => waiting.state = State::Unwanted,
+            Some(waiting) if matches!(waiting.state, State::Sent { .. } | State::Unwanted) => {
+                waiting.state = State::Unwanted
+            }
             Some(_) | None => drop(self.calls.remove(&call)),
         }
     }
@@ -84,6 +106,8 @@ impl Calls {
                 let due_at = wire.now + ANSWER_MS;
                 (call.state, call.expected_until) = (State::Sent { due_at }, Some(due_at));
                 wire.ask(call.message.clone(), Asked::Call(*id));
+                call.sends += 1;
+                call.message.fields.remove("fresh");
             }
         }
     }
@@ -97,10 +121,13 @@ impl Calls {
         sent.any(|call| call.message.may_join(target))
     }
 
-    /// Refuses what has waited too long.
+    /// Refuses what has waited too long, and ends pauses.
     pub(super) fn wake(&mut self, wire: &mut Wire) {
         for (id, call) in &mut self.calls {
             call.expected_until.take_if(|until| wire.now >= *until);
+            if matches!(call.state, State::Paused { until } if wire.now >= until) {
+                call.state = State::Unsent;
+            }
             match call.due_at() {
                 Some(due_at) if wire.now > due_at + SLEPT_MS => {
                     let due_at = wire.now + SLEPT_MS;
@@ -108,11 +135,45 @@ impl Calls {
                 }
                 Some(due_at) if wire.now >= due_at => {
                     call.state = State::Unwanted;
-                    wire.refuse(*id, Error::new(Code::Timeout, "the server did not answer"));
+                    wire.refuse(
+                        *id,
+                        call.with_key(Error::new(Code::Timeout, "the server did not answer")),
+                    );
                 }
                 Some(_) | None => {}
             }
         }
+    }
+
+    /// The request got an error. A call with a key is repeated if that may help, and all else is refused.
+    pub(super) fn failed(&mut self, id: CallId, error: Error, wire: &mut Wire) {
+        let Some(mut call) = self.calls.remove(&id).filter(|call| call.state != State::Unwanted) else {
+            return;
+        };
+        // Only the function's own errors say that an earlier attempt has not counted either.
+        let is_certain =
+            error.code.as_str().starts_with("function.") || (call.sends == 1 && !error.is(ErrorCode::Unavailable));
+        let error = if call.key().is_none() || is_certain {
+            error
+        } else if !error.is_temporary() {
+            Error::new(Code::ConnectionLost, error.message)
+        } else if call.pauses >= PAUSES_MAX {
+            Error::new(Code::Timeout, error.message)
+        } else {
+            let pause = (PAUSE_MS << call.pauses)
+                .min(PAUSE_MAX_MS)
+                .max(error.retry_ms().unwrap_or_default());
+            (call.state, call.expected_until) = (
+                State::Paused {
+                    until: wire.now.saturating_add(pause),
+                },
+                None,
+            );
+            call.pauses += 1;
+            self.calls.insert(id, call);
+            return;
+        };
+        wire.refuse(id, call.with_key(error));
     }
 
     /// The request is answered. Returns it, and whether somebody waits for the answer.
@@ -141,7 +202,7 @@ impl Calls {
     pub(super) fn refuse_all(&mut self, why: &Error, wire: &mut Wire) {
         for (id, call) in std::mem::take(&mut self.calls) {
             if call.state != State::Unwanted {
-                wire.refuse(id, why.clone());
+                wire.refuse(id, call.with_key(why.clone()));
             }
         }
     }
@@ -150,13 +211,27 @@ impl Calls {
 impl Call {
     fn is_once(&self) -> bool {
         let kind = self.message.kind.as_str();
-        ONCE.contains(&kind) || (kind == "match.send" && self.message.get("n").is_none())
+        (ONCE.contains(&kind) && self.key().is_none()) || (kind == "match.send" && self.message.get("n").is_none())
+    }
+
+    /// The key of a call of a function, by which it counts once however often it is sent.
+    fn key(&self) -> Option<&str> {
+        self.message
+            .get("key")?
+            .as_text()
+            .filter(|_| self.message.kind == "function.call")
+    }
+
+    /// Adds the key to an error's details. With it the application can ask again without paying twice.
+    fn with_key(&self, mut error: Error) -> Error {
+        error.details.extend(self.key().map(|key| ("key".into(), key.into())));
+        error
     }
 
     fn due_at(&self) -> Option<Time> {
         match self.state {
             State::Sent { due_at } => Some(due_at),
-            State::Unsent | State::Unwanted => None,
+            State::Unsent | State::Paused { .. } | State::Unwanted => None,
         }
     }
 }

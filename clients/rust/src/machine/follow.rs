@@ -20,6 +20,8 @@ pub(super) struct Follow {
     watched: BTreeMap<String, (Tree, Tree)>,
     status: Option<String>,
     tickets: BTreeSet<String>,
+    /// The previous connection delivered lines while this one was opened, so the client may be ahead of `channel.joined`.
+    pub(super) has_overlapped: bool,
 }
 
 impl Follow {
@@ -106,6 +108,7 @@ impl Follow {
         let channel = push.text("channel");
         match push.kind.as_str() {
             // The answer to what `resume` named: missed lines follow.
+            "channel.joined" if self.has_overlapped => {}
             "channel.joined" => {
                 let last = push.number("last").unwrap_or_default();
                 let heard = self.channels.entry(channel.to_owned()).or_insert(last);
@@ -120,6 +123,8 @@ impl Follow {
                 }
                 *heard = number;
             }
+            // The player is no member of the group any more.
+            "channel.left" => drop(self.channels.remove(channel)),
             "error" => {
                 let channel = push.get("details").and_then(|details| details.get("channel"));
                 if let Some(channel) = channel.and_then(Tree::as_text) {

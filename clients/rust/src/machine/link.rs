@@ -48,6 +48,7 @@ pub(super) struct Link {
     pub(super) lookout: Lookout,
     /// The current socket. What is heard of others is old.
     pub(super) socket: SocketId,
+    last_socket: u64,
     heartbeat_ms: Time,
     due_at: Option<Time>,
     attempts: usize,
@@ -66,6 +67,7 @@ impl Link {
             phase: Phase::Stopped,
             lookout: Lookout::default(),
             socket: SocketId(0),
+            last_socket: 0,
             heartbeat_ms: 15_000,
             due_at: None,
             attempts: 0,
@@ -90,7 +92,7 @@ impl Link {
 
     pub(super) fn stop(&mut self) {
         self.enter(Phase::Stopped, None);
-        self.socket.0 += 1;
+        self.socket = self.number();
     }
 
     /// What was in the way is gone: the same node is tried again at once.
@@ -102,8 +104,21 @@ impl Link {
     pub(super) fn connecting(&mut self, now: Time) -> SocketId {
         self.enter(Phase::Connecting, Some(now + CONNECT_MS));
         self.is_chosen = false;
-        self.socket.0 += 1;
+        self.socket = self.number();
         self.socket
+    }
+
+    /// Returns a number that no socket has had.
+    pub(super) fn number(&mut self) -> SocketId {
+        self.last_socket += 1;
+        SocketId(self.last_socket)
+    }
+
+    /// The session goes on with a socket that was opened beside the current one.
+    pub(super) fn adopt(&mut self, now: Time, socket: SocketId, url: &str) {
+        self.places.prefer(url);
+        self.connecting(now);
+        self.socket = socket;
     }
 
     pub(super) fn renewing(&mut self, now: Time) {
@@ -140,7 +155,7 @@ impl Link {
     /// The socket is no more, or is left. A session that was open is tried again where it was; an attempt that failed, elsewhere.
     pub(super) fn lost(&mut self, now: Time, at_least_ms: Time) {
         let was_open = self.phase == Phase::Open;
-        self.socket.0 += 1;
+        self.socket = self.number();
         if !was_open {
             self.attempts += 1;
             if !self.is_chosen {

@@ -46,6 +46,10 @@ impl Places {
         self
     }
 
+    pub(super) fn learns(&self) -> bool {
+        self.learns
+    }
+
     /// Returns the URL of the node in use.
     pub fn current(&self) -> &str {
         &self.order[self.at]
@@ -79,14 +83,18 @@ impl Places {
 
     /// The current node does not answer: the next one is tried.
     pub fn next(&mut self) {
-        self.note_failure();
+        self.note_failure(self.current().to_owned());
         self.at = (self.at + 1) % self.order.len();
     }
 
     /// The current node goes away, and `nodes` take its clients. Those that have failed come last, or a dead one would always be next.
     pub fn leave(&mut self, nodes: &[String]) {
-        self.note_failure();
-        let here = self.current().to_owned();
+        self.leave_node(self.current().to_owned(), nodes);
+    }
+
+    /// As [`Self::leave`], for a node that may be the current one no longer.
+    pub(super) fn leave_node(&mut self, here: String, nodes: &[String]) {
+        self.note_failure(here.clone());
         let mut others = unique(self.reachable(nodes).into_iter().chain(self.all()));
         others.retain(|node| *node != here);
         others.sort_by_key(|node| self.failed.iter().position(|failed| failed == node));
@@ -94,8 +102,7 @@ impl Places {
         self.order.push(here);
     }
 
-    fn note_failure(&mut self) {
-        let here = self.current().to_owned();
+    fn note_failure(&mut self, here: String) {
         self.failed.retain(|node| *node != here);
         self.failed.push(here);
     }
@@ -104,9 +111,10 @@ impl Places {
     pub fn prefer(&mut self, node: &str) {
         if let Some(url) = parse(node) {
             let node = place(&url);
-            let others = self.all();
-            self.order = unique(std::iter::once(node).chain(others));
-            self.at = 0;
+            self.at = self.order.iter().position(|known| *known == node).unwrap_or_else(|| {
+                self.order.push(node);
+                self.order.len() - 1
+            });
         }
     }
 
@@ -129,7 +137,7 @@ impl Places {
     }
 
     /// The nodes' URLs as this client must write them, without those that cannot be reached from here.
-    fn reachable(&self, nodes: &[String]) -> Vec<String> {
+    pub(crate) fn reachable(&self, nodes: &[String]) -> Vec<String> {
         let reach = |node: &String| {
             let mut url = parse(node).filter(|_| self.learns)?;
             // A client that connected over TLS never downgrades to plaintext.

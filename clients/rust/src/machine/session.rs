@@ -4,6 +4,7 @@
 
 mod frames;
 mod requests;
+mod shortcut;
 
 use std::collections::BTreeMap;
 
@@ -11,6 +12,7 @@ use rookery_protocol::ErrorCode;
 use rookery_protocol::client::Tree;
 
 pub use self::frames::{HeardState, is_state_frame};
+use self::shortcut::Shortcut;
 use super::calls::Calls;
 use super::follow::Follow;
 use super::link::{Duty, Link, Phase};
@@ -45,12 +47,15 @@ pub struct Session {
     opened: Option<Opened>,
     token: Option<String>,
     renewed_at: Option<Time>,
-    state: LinkState,
+    /// The state that the application was told last; none if it is to be told the next one in any case.
+    state: Option<LinkState>,
     seats: BTreeMap<SeatId, Seat>,
     last_seat: u64,
     calls: Calls,
     follow: Follow,
     wants_state: bool,
+    takes_shortcuts: bool,
+    shortcut: Option<Shortcut>,
 }
 
 impl Session {
@@ -61,25 +66,32 @@ impl Session {
             opened: None,
             token: None,
             renewed_at: None,
-            state: LinkState::Offline,
+            state: Some(LinkState::Offline),
             seats: BTreeMap::new(),
             last_seat: 0,
             calls: Calls::default(),
             follow: Follow::default(),
             wants_state: false,
+            takes_shortcuts: false,
+            shortcut: None,
         }
     }
 
     /// Handles one input, and returns the effects to perform, in order.
     pub fn step(&mut self, now: Time, input: Input) -> Vec<Effect> {
         self.wire.now = now;
-        self.take(input);
+        if let Some(input) = self.hear_shortcut(input) {
+            self.take(input);
+        }
         self.finish_step()
     }
 
     fn finish_step(&mut self) -> Vec<Effect> {
         self.seats.retain(|_, seat| !seat.is_over());
-        self.send_waiting();
+        self.advance_shortcut();
+        if self.opening_shortcut().is_none() {
+            self.send_waiting();
+        }
         self.wire.take_effects()
     }
 
@@ -87,6 +99,7 @@ impl Session {
     pub fn next_wake(&self) -> Option<Time> {
         let seats = self.seats.values().filter_map(Seat::next_wake).min();
         let link = earlier(self.wire.link.next_wake(self.stake()), self.wire.open_again_at);
+        let link = earlier(link, self.shortcut.as_ref().map(|shortcut| shortcut.due_at));
         earlier(link, earlier(seats, self.calls.next_wake()))
     }
 
@@ -120,7 +133,7 @@ impl Session {
         match input {
             Input::Start => {
                 self.wire.link.start(now);
-                if self.state == LinkState::Offline {
+                if self.state == Some(LinkState::Offline) {
                     self.show(LinkState::Retrying, None);
                 }
                 self.wake();
@@ -128,6 +141,11 @@ impl Session {
             Input::Stop => {
                 if self.wire.link.phase == Phase::Open {
                     self.wire.say(Message::new("session.close"));
+                }
+                // Either node may have the seats by now.
+                if let Some(socket) = self.opening_shortcut() {
+                    let message = Message::new("session.close");
+                    self.wire.push(Effect::Say { socket, message });
                 }
                 self.close();
             }
@@ -226,7 +244,16 @@ impl Session {
     }
 
     fn open(&mut self) {
+        self.follow.has_overlapped = false;
+        let open = self.open_message(self.places().current());
+        self.wire.ask(open, Asked::Session);
+    }
+
+    fn open_message(&self, url: &str) -> Message {
         let mut open = Message::new("session.open");
+        if self.takes_shortcuts && self.places().learns() {
+            open = open.with_text("via", url);
+        }
         if let Some(token) = &self.token {
             open = open.with_text("token", token);
         }
@@ -242,19 +269,26 @@ impl Session {
             ];
             open = open.with("resume", Tree::Map(resume.into()));
         }
-        self.wire.ask(open, Asked::Session);
+        open
     }
 
     fn not_opened(&mut self, error: Error) {
+        // A ban or the game's gate refuses the player, on every node.
+        if error.is(ErrorCode::Forbidden) {
+            return self.stop(error);
+        }
         if !error.is(ErrorCode::Unauthenticated) {
+            let here = self.places().current().to_owned();
+            // Another node may be ready at once; a rate counts on all of them.
+            let is_rate = error.is(ErrorCode::RateLimited);
+            self.lose(error.retry_ms().filter(|_| is_rate).unwrap_or_default());
             if error.is(ErrorCode::Draining) {
                 let nodes = error.details.get("nodes").and_then(|nodes| nodes.as_array());
                 let nodes = nodes.into_iter().flatten().filter_map(|node| node.as_str());
-                self.wire.link.leave(&nodes.map(str::to_owned).collect::<Vec<_>>());
+                let nodes: Vec<String> = nodes.map(str::to_owned).collect();
+                self.wire.link.places.leave_node(here, &nodes);
             }
-            // Another node may be ready at once; a rate counts on all of them.
-            let is_rate = error.is(ErrorCode::RateLimited);
-            return self.lose(error.retry_ms().filter(|_| is_rate).unwrap_or_default());
+            return;
         }
         if self.renewed_at.is_some_and(|at| self.wire.now < at + RENEWED_MS) {
             return self.stop(error);
@@ -304,6 +338,10 @@ impl Session {
     }
 
     fn closed(&mut self, code: u16, reason: &str) {
+        // The node closes this socket when the other one has the seats, which may be heard first.
+        if self.switch() {
+            return;
+        }
         match (code, reason) {
             (1008, "replaced") => return self.replaced(),
             (1008, "signed_out") => return self.signed_out(),
@@ -320,6 +358,7 @@ impl Session {
 
     /// The connection is over. What waits for an answer is asked again on the next one, unless it could then happen twice.
     fn lose(&mut self, at_least_ms: Time) {
+        self.shortcut = None;
         self.wire.push(Effect::Close);
         self.wire.link.lost(self.wire.now, at_least_ms);
         self.wire.forget_asked();
@@ -351,6 +390,7 @@ impl Session {
     }
 
     fn stop(&mut self, why: Error) {
+        self.shortcut = None;
         self.wire.push(Effect::Close);
         self.wire.link.stop();
         self.wire.forget_asked();
@@ -362,8 +402,7 @@ impl Session {
     }
 
     fn show(&mut self, state: LinkState, why: Option<Error>) {
-        if state != self.state {
-            self.state = state;
+        if self.state.replace(state) != Some(state) {
             self.wire.push(Effect::Link { state, why });
         }
     }
@@ -376,11 +415,13 @@ impl Session {
             return self.answered(id, message);
         }
         match message.kind.as_str() {
+            "session.going_away" if message.text("reason") == "direct" => self.offer_shortcut(&message.texts("nodes")),
             "session.going_away" => {
                 self.wire.link.leave(&message.texts("nodes"));
                 self.lose(0);
             }
             "session.replaced" => self.replaced(),
+            "error" if ends_session(&message) => self.stop(Error::of_message(message)),
             kind if kind.starts_with("match.") => {
                 let target = message.text("match");
                 if let Some(seat) = self.seats.values_mut().find(|seat| seat.target == target) {
@@ -407,6 +448,12 @@ impl Session {
             Some(Asked::Nothing) | None => {}
         }
     }
+}
+
+/// Returns whether an `error` push says that an operator has ended the session.
+fn ends_session(error: &Message) -> bool {
+    let details = Error::of_message(error.clone()).details;
+    details.contains_key("banned") || details.contains_key("disconnected")
 }
 
 /// The entries of a list of `session.opened`, by the match that they are about.

@@ -62,14 +62,21 @@ impl Wire {
 
     /// Sends a request. `asked` hears the answer, unless the connection ends first.
     pub(super) fn ask(&mut self, mut message: Message, asked: Asked) {
-        let id = message.id.unwrap_or_else(|| {
-            self.last_id -= 1;
-            self.last_id
-        });
+        let id = message.id.unwrap_or_else(|| self.next_id());
         message.id = Some(id);
         self.asked.insert(id, (asked, message.size()));
         self.link.asked(self.now);
         self.tell_server(message);
+    }
+
+    pub(super) fn next_id(&mut self) -> i64 {
+        self.last_id -= 1;
+        self.last_id
+    }
+
+    /// Notes a request that was sent on this connection before it became the current one.
+    pub(super) fn expect(&mut self, id: i64, asked: Asked) {
+        self.asked.insert(id, (asked, 0));
     }
 
     /// Sends a request whose answer changes nothing. There will be one all the same, and it shows that the connection lives.

@@ -104,7 +104,7 @@ pub(super) fn joins(asked: &Value) -> Value {
 
 async fn account(mut stream: TcpStream, heard: Arc<Mutex<Heard>>) {
     let mut request = Vec::new();
-    let (call, body) = loop {
+    let (call, body, bearer) = loop {
         let mut part = [0; 1024];
         let len = stream.read(&mut part).await.unwrap();
         request.extend_from_slice(&part[..len]);
@@ -113,7 +113,11 @@ async fn account(mut stream: TcpStream, heard: Arc<Mutex<Heard>>) {
         if let Some((head, body)) = text.split_once("\r\n\r\n").filter(|(_, body)| body.ends_with('}')) {
             let path = head.split(' ').nth(1).unwrap();
             let body: Value = serde_json::from_str(body).unwrap();
-            break (path.rsplit('/').next().unwrap().to_owned(), body.to_string());
+            let bearer = head
+                .lines()
+                .find_map(|line| line.strip_prefix("authorization: Bearer "));
+            let call = path.rsplit('/').next().unwrap().to_owned();
+            break (call, body.to_string(), bearer.map(str::to_owned));
         }
     };
     let count = {
@@ -121,11 +125,21 @@ async fn account(mut stream: TcpStream, heard: Arc<Mutex<Heard>>) {
         heard.accounts.push(format!("{call} {body}"));
         heard.accounts.len()
     };
-    let (status, answer) = if body.contains("stolen") {
+    let (status, answer) = if body.contains("stolen") || bearer.as_deref() == Some("expired") {
         (
             "401 Unauthorized",
             json!({"code": "unauthenticated", "message": "no", "details": {}}),
         )
+    } else if body.contains("forged") {
+        let refusal = json!({"code": "unauthenticated", "message": "no", "details": {"provider": "steam"}});
+        ("401 Unauthorized", refusal)
+    } else if let Some(bearer) = bearer {
+        let credential = json!({"kind": "provider", "provider": call, "subject": bearer, "created_at": 1});
+        ("200 OK", json!({"credentials": [credential]}))
+    } else if call == "provider" {
+        let tokens =
+            json!({"player": "p", "access_token": "a", "name": "Ana", "created": true, "provider_token": "theirs"});
+        ("200 OK", tokens)
     } else {
         let token = format!("{call}-{count}");
         (

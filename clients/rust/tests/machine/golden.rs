@@ -72,11 +72,8 @@ fn effects(codec: &str, encoding: Encoding, frame: &[u8]) -> Vec<Effect> {
     session.step(NOW, Input::Heard(socket, message))
 }
 
-/// Payloads of answers that belong to no match stay as they came: bytes in MessagePack, which are JSON text or, of `binary` modules, not.
+/// Payloads of answers and pushes that belong to no match stay as they came: bytes in MessagePack, which are JSON text or, of `binary` modules, not.
 fn plain(effect: Effect, is_binary: bool) -> Effect {
-    let Effect::Answered { call, mut answer } = effect else {
-        return effect;
-    };
     fn read(tree: &mut Tree, is_binary: bool) {
         match tree {
             Tree::Bytes(bytes) if !is_binary => *tree = Tree::read(Encoding::Json, bytes).unwrap(),
@@ -85,10 +82,19 @@ fn plain(effect: Effect, is_binary: bool) -> Effect {
             _ => {}
         }
     }
-    answer.fields.values_mut().for_each(|value| read(value, is_binary));
-    // Bytes become base64 here, as they are in JSON.
-    let answer = Message::try_from(Value::from(answer)).unwrap();
-    Effect::Answered { call, answer }
+    let in_json = |mut message: Message| {
+        message.fields.values_mut().for_each(|value| read(value, is_binary));
+        // Bytes become base64 here, as they are in JSON.
+        Message::try_from(Value::from(message)).unwrap()
+    };
+    match effect {
+        Effect::Answered { call, answer } => Effect::Answered {
+            call,
+            answer: in_json(answer),
+        },
+        Effect::Push(push) => Effect::Push(in_json(push)),
+        other => other,
+    }
 }
 
 #[test]

@@ -150,6 +150,7 @@ impl Balancer {
             sessions: self.hub.sessions().count() as u64,
             backups: matches.executor().backups().into_iter().collect(),
             zone: zone_fact(config.node.zone.as_deref()),
+            region: self.hub.member().region().map(str::to_owned),
             has_room: matches.capacity().has_room(owned),
             is_ready: self.hub.member().why_not_ready().is_none(),
             rebalances: config.cluster.rebalance,
@@ -175,7 +176,8 @@ impl Balancer {
         }
     }
 
-    /// Asks up to so many clients to resume on a node, first those that are in no match. Their sockets stay open.
+    /// Asks up to so many clients to resume on a node, first those that are in no match. Their sockets stay open. Clients that
+    /// would come back because this node owns their matches are not asked.
     fn shed_sessions(&self, to: &NodeName, count: usize) -> u64 {
         let Some(url) = self
             .hub
@@ -187,7 +189,7 @@ impl Balancer {
         };
         let (mut sessions, mut sent_on) = (self.hub.sessions().all(), self.sent_on.lock());
         sent_on.retain(|_, at| at.elapsed() < SENT_ON_ONCE_IN);
-        sessions.retain(|session| !sent_on.contains_key(&session.player()));
+        sessions.retain(|session| !sent_on.contains_key(&session.player()) && !session.is_at_owner());
         sessions.sort_by_cached_key(|session| session.is_playing());
         sessions.truncate(count);
         for session in &sessions {

@@ -133,3 +133,24 @@ proptest! {
         prop_assert!(!Kind::Matches.is_uneven(&world.survey()) && !Kind::Sessions.is_uneven(&world.survey()), "{world:?}");
     }
 }
+
+#[test]
+fn nothing_moves_from_one_region_to_another() {
+    let holdings = |region: &str, count| Holdings {
+        matches: count,
+        sessions: count,
+        region: Some(region.into()),
+        has_room: true,
+        ..Holdings::default()
+    };
+    let survey = |second| {
+        let all = [holdings("eu", 100), holdings("eu", second), holdings("us", 0)];
+        (0..).map(name).zip(all).collect::<Survey>()
+    };
+    assert_eq!(round_now(&survey(100)), Plan::new());
+    let orders = [
+        Shed::Matches { to: name(1), count: 5 },
+        Shed::Sessions { to: name(1), count: 20 },
+    ];
+    assert_eq!(round_now(&survey(20)), Plan::from([(name(0), orders.to_vec())]));
+}

@@ -1,64 +1,176 @@
-//! Decides who may use the operators' listener: clients with the token or, if there is no token, programs on this
-//! machine. Web pages of another origin may not, even if the browser runs on this machine.
+//! Decides who a request to the operators' listener comes from, and what they may do.
+//!
+//! `ops.token` has all rights, and so have programs on this machine if the node has none. A named token has its classes on any node.
+//! Web pages of another origin change nothing, whatever token they present.
 
-use axum::http::{HeaderMap, header};
+use std::sync::Arc;
+
+use axum::http::{HeaderMap, Method};
 use ring::hmac;
 use ring::rand::SystemRandom;
+use rookery_base::metrics::OpsRefusal;
 use rookery_protocol::ErrorCode;
 use rookery_protocol::error::Refusal;
 
-/// Checks requests. It keeps no token, only its tag under a random key. Comparing tags takes the same time whatever
+use super::api::{Class, Need, Route};
+use crate::tokens::{Holder, NoHolder, PREFIX, Tokens};
+
+/// The name of the caller who has all rights.
+pub(super) const ROOT: &str = "ops.token";
+
+/// The sender of a request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Caller {
+    Root,
+    Named(Holder),
+}
+
+impl Caller {
+    pub(super) fn name(&self) -> Arc<str> {
+        match self {
+            Self::Root => ROOT.into(),
+            Self::Named(holder) => Arc::clone(&holder.name),
+        }
+    }
+
+    pub(super) fn has(&self, class: Class) -> bool {
+        match self {
+            Self::Root => true,
+            Self::Named(holder) => holder.classes.contains(&class),
+        }
+    }
+}
+
+/// A refusal, and the reason under which it is counted.
+pub(super) struct Denial(pub(super) OpsRefusal, pub(super) Refusal);
+
+impl Denial {
+    fn new(reason: OpsRefusal, message: impl Into<String>) -> Self {
+        let code = match reason {
+            OpsRefusal::Token => ErrorCode::Unauthenticated,
+            OpsRefusal::Class | OpsRefusal::Origin => ErrorCode::Forbidden,
+            OpsRefusal::Store => ErrorCode::Unavailable,
+        };
+        Self(reason, Refusal::new(code, message))
+    }
+}
+
+/// Checks requests. It does not keep `ops.token`, only its tag under a random key. Comparing tags takes the same time whatever
 /// token is presented, and of whatever length.
-#[derive(Clone)]
 pub(super) struct Access {
     expected: Option<(hmac::Key, hmac::Tag)>,
+    named: Option<Arc<Tokens>>,
 }
 
 impl Access {
-    pub(super) fn new(token: Option<&str>) -> Self {
+    pub(super) fn new(token: Option<&str>, named: Option<Arc<Tokens>>) -> Self {
         let expected = token.map(|token| {
             let key = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new());
             let key = key.expect("the system gives random bytes");
             let tag = hmac::sign(&key, token.as_bytes());
             (key, tag)
         });
-        Self { expected }
+        Self { expected, named }
     }
 
-    pub(super) fn check(&self, headers: &HeaderMap) -> Result<(), Refusal> {
-        let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
-        let Some((key, tag)) = &self.expected else {
-            return Self::check_browser(text(header::ORIGIN), text(header::HOST));
-        };
-        let presented = text(header::AUTHORIZATION).and_then(|value| {
+    /// Finds the sender of a request by its token.
+    pub(super) async fn identify(&self, headers: &HeaderMap) -> Result<Caller, Denial> {
+        let presented = text(headers, "authorization").and_then(|value| {
             let (scheme, token) = value.split_once(' ')?;
             scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
         });
-        let Some(presented) = presented else {
-            let remedy = "present the operators' token: `--token`, ROOKERY_OPS_TOKEN, or `Authorization: Bearer`";
-            return Err(Refusal::new(ErrorCode::Unauthenticated, remedy));
-        };
-        match hmac::verify(key, presented.as_bytes(), tag.as_ref()) {
-            Ok(()) => Ok(()),
-            Err(_) => Err(Refusal::new(
-                ErrorCode::Unauthenticated,
-                "this is not the operators' token",
-            )),
+        match (&self.expected, presented) {
+            (None, _) => check_browser(headers)?,
+            (Some(_), None) => {
+                let remedy = "present the operators' token: `--token`, ROOKERY_OPS_TOKEN, or `Authorization: Bearer`";
+                return Err(Denial::new(OpsRefusal::Token, remedy));
+            }
+            (Some((key, tag)), Some(token)) => {
+                if hmac::verify(key, token.as_bytes(), tag.as_ref()).is_ok() {
+                    return Ok(Caller::Root);
+                }
+            }
+        }
+        match (presented.filter(|token| token.starts_with(PREFIX)), &self.named) {
+            (Some(token), Some(named)) => named.holder(token).await.map(Caller::Named).map_err(denial_of),
+            (None, _) if self.expected.is_none() => Ok(Caller::Root),
+            (None, _) | (Some(_), None) => Err(Denial::new(OpsRefusal::Token, "this is not the operators' token")),
         }
     }
 
-    /// Without a token, any web page that the operator visits could send requests to loopback: from another origin or,
-    /// after DNS rebinding, under its own host name. Commands send no origin, and an address as the host.
-    fn check_browser(origin: Option<&str>, host: Option<&str>) -> Result<(), Refusal> {
-        let host = host.unwrap_or_default();
-        let is_same = origin.is_none_or(|origin| origin.split_once("://").is_some_and(|(_, from)| from == host));
-        if is_same && is_address(host) {
-            return Ok(());
+    /// Checks that a caller may use a route.
+    pub(super) fn admit(&self, caller: &Caller, route: &Route, headers: &HeaderMap) -> Result<(), Denial> {
+        if route.method != Method::GET && is_cross_origin(headers) {
+            let message = "a page of another origin may change nothing; a reverse proxy must pass on `Host` or `X-Forwarded-Host`";
+            return Err(Denial::new(OpsRefusal::Origin, message));
         }
-        let message =
-            "without a token the operators' listener serves no other origin and no host name; use its address";
-        Err(Refusal::new(ErrorCode::Forbidden, message))
+        let Caller::Named(Holder { name, .. }) = caller else {
+            return Ok(());
+        };
+        match route.need {
+            Need::Root => return Err(Denial::new(OpsRefusal::Class, "only ops.token may do this")),
+            Need::Class(class) if !caller.has(class) => {
+                let message = format!("this needs the class {class}, which the token of {name} does not have");
+                let Denial(reason, refusal) = Denial::new(OpsRefusal::Class, message);
+                return Err(Denial(reason, refusal.with("class", class.as_str())));
+            }
+            Need::Nothing | Need::Token | Need::Class(_) => {}
+        }
+        if route.is_audited() && self.named.as_ref().is_some_and(|named| named.is_stale()) {
+            let message = "named tokens only read while the store does not answer, since they may have been revoked; use ops.token";
+            return Err(Denial::new(OpsRefusal::Store, message));
+        }
+        Ok(())
     }
+}
+
+fn denial_of(why: NoHolder) -> Denial {
+    match why {
+        NoHolder::Unknown => Denial::new(OpsRefusal::Token, "this token is unknown, or was revoked"),
+        NoHolder::Expired => Denial::new(OpsRefusal::Token, "this token has expired"),
+        NoHolder::Unchecked => Denial::new(
+            OpsRefusal::Store,
+            "this token cannot be checked: the store does not answer",
+        ),
+    }
+}
+
+/// The value of a header. One that is not text counts as present and empty.
+fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name).map(|value| value.to_str().unwrap_or_default())
+}
+
+/// Whether a browser has sent a request for a page of another origin. Another port of the same host is one: a game's page may be there.
+///
+/// Browsers send `Sec-Fetch-Site` only over HTTPS and to loopback, and `Origin` with every change. A page can set neither, nor can it set
+/// `X-Forwarded-Host` without a preflight, which is never granted.
+fn is_cross_origin(headers: &HeaderMap) -> bool {
+    if let Some(site) = text(headers, "sec-fetch-site") {
+        return !matches!(site, "same-origin" | "none");
+    }
+    let Some(origin) = text(headers, "origin") else {
+        return false;
+    };
+    let Some((_, from)) = origin.split_once("://") else {
+        return true;
+    };
+    // Each proxy of a chain appends to the header.
+    let forwarded = text(headers, "x-forwarded-host").and_then(|hosts| hosts.split(',').next());
+    let mut own = text(headers, "host").into_iter().chain(forwarded);
+    !own.any(|host| host.trim().eq_ignore_ascii_case(from))
+}
+
+/// Without a token, any web page that the operator visits could send requests to loopback: from another origin or,
+/// after DNS rebinding, under its own host name. Commands send no origin, and an address as the host.
+fn check_browser(headers: &HeaderMap) -> Result<(), Denial> {
+    let host = text(headers, "host").unwrap_or_default();
+    let origin = text(headers, "origin");
+    let is_same = origin.is_none_or(|origin| origin.split_once("://").is_some_and(|(_, from)| from == host));
+    if is_same && is_address(host) {
+        return Ok(());
+    }
+    let message = "without a token the operators' listener serves no other origin and no host name; use its address";
+    Err(Denial::new(OpsRefusal::Origin, message))
 }
 
 /// Whether a `Host` header is an address. Anybody can make a host name resolve to this machine.

@@ -1,27 +1,22 @@
 //! `/v1/content`: reads shared content from this node's copy, and writes it for all nodes. This file defines paths,
 //! headers and bodies; `rookery_services::content` carries out the writes.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::rejection::{BytesRejection, PathRejection, QueryRejection};
-use axum::extract::{DefaultBodyLimit, Path, Query, State};
-use axum::http::{HeaderMap, HeaderName, header};
+use axum::extract::{Path, Query, State};
+use axum::http::{HeaderMap, HeaderName, Method, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use rookery_config::CONTENT_BYTES_MAX;
 use rookery_protocol::ErrorCode;
 use rookery_protocol::error::Refusal;
 use rookery_services::content::Item;
+use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::api::{Api, BYTES, Class, JSON, Route};
 use super::view::{ContentItem, ContentPage, ContentPageRequest, ContentSummary, ContentWritten};
 use super::{Answer, Failure, Node, Operations, PAGE_LEN, PAGE_LEN_MAX};
-
-const JSON: &str = "application/json";
-const BYTES: &str = "application/octet-stream";
 
 /// The content type that curl and browsers send if none is set.
 const DEFAULT_FORM: &str = "application/x-www-form-urlencoded";
@@ -38,9 +33,11 @@ pub struct PutContent {
 }
 
 /// The query parameters of a request.
-#[derive(Debug, Clone, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 struct Parameters {
+    /// For a change: the version that the value must have, or 0 if there must be none.
     version: Option<u64>,
+    /// For reading: answers with the bytes as they were put, under their own content type.
     #[serde(default)]
     raw: bool,
 }
@@ -48,16 +45,70 @@ struct Parameters {
 /// The collection and key in the path.
 type Named = Result<Path<(String, String)>, PathRejection>;
 
-pub(super) fn routes<O: Operations>() -> Router<Arc<O>> {
-    Router::new()
-        .route("/v1/content", get(summary::<O>))
-        .route("/v1/content/{collection}", get(list::<O>))
+pub(super) fn api<O: Operations>() -> Api<O> {
+    Api::new()
         .route(
-            "/v1/content/{collection}/{key}",
-            get(read::<O>)
-                .put(write::<O>)
-                .delete(delete::<O>)
-                .layer(DefaultBodyLimit::max(CONTENT_BYTES_MAX)),
+            Route::new(
+                Method::GET,
+                "/v1/content",
+                Class::View,
+                "The collections of shared content",
+            )
+            .answer::<ContentSummary>(),
+            summary::<O>,
+        )
+        .route(
+            Route::new(
+                Method::GET,
+                "/v1/content/{collection}",
+                Class::View,
+                "A page of the keys of a collection",
+            )
+            .query::<ContentPageRequest>()
+            .answer::<ContentPage>(),
+            list::<O>,
+        )
+        .route(
+            Route::new(
+                Method::GET,
+                "/v1/content/{collection}/{key}",
+                Class::View,
+                "A value of shared content",
+            )
+            .query::<Parameters>()
+            .answer::<ContentItem>()
+            .or_any_file(),
+            read::<O>,
+        )
+        .route(
+            Route::new(
+                Method::PUT,
+                "/v1/content/{collection}/{key}",
+                Class::Deploy,
+                "Writes a value",
+            )
+            .query::<Parameters>()
+            .header("If-Match", "The version that the value must have, in quotes.")
+            .header("If-None-Match", "`*` if there must be no value.")
+            .body_file(BYTES)
+            .body_limit(CONTENT_BYTES_MAX)
+            .answer::<ContentWritten>()
+            .noting_answer(&["version"]),
+            write::<O>,
+        )
+        .route(
+            Route::new(
+                Method::DELETE,
+                "/v1/content/{collection}/{key}",
+                Class::Deploy,
+                "Deletes a value",
+            )
+            .query::<Parameters>()
+            .header("If-Match", "The version that the value must have, in quotes.")
+            .header("If-None-Match", "`*` if there must be no value.")
+            .answer::<ContentWritten>()
+            .noting_answer(&["version"]),
+            delete::<O>,
         )
 }
 

@@ -1,24 +1,25 @@
 //! `/v1/matches/{id}/logs` and `/profile`: what authors learn of a match.
 
-use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use axum::routing::get;
-use axum::{Json, Router};
+use axum::http::Method;
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::insight::{LogLine, MatchProfile, PROFILE_MAX};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::api::{Api, Class, Route};
 use super::{Answer, Node, Operations, Target};
 
 /// For how long a match is sampled if the request does not say.
 pub const PROFILE_SECONDS: u64 = 5;
 
 /// `GET /v1/matches/{id}/logs`, the oldest line first.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogPage {
     #[serde(rename = "match")]
     pub id: MatchId,
@@ -29,23 +30,45 @@ pub struct LogPage {
     pub cursor: String,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, JsonSchema)]
 struct LogRequest {
     #[serde(default)]
     cursor: u64,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, JsonSchema)]
 struct ProfileRequest {
+    /// For how long the match is sampled; 5 by default.
+    #[schemars(range(min = 1, max = PROFILE_MAX.as_secs()))]
     seconds: Option<u64>,
 }
 
-pub(super) fn routes<O: Operations>() -> Router<Arc<O>> {
-    Router::new()
-        .route("/v1/matches/{target}/logs", get(log::<O>))
-        .route("/v1/matches/{target}/{zone}/logs", get(log::<O>))
-        .route("/v1/matches/{target}/profile", get(profile::<O>))
-        .route("/v1/matches/{target}/{zone}/profile", get(profile::<O>))
+pub(super) fn api<O: Operations>() -> Api<O> {
+    Api::new()
+        .route(
+            Route::new(
+                Method::GET,
+                "/v1/matches/{target}/logs",
+                Class::View,
+                "The log of a match",
+            )
+            .query::<LogRequest>()
+            .answer::<LogPage>()
+            .also_for_zones(),
+            log::<O>,
+        )
+        .route(
+            Route::new(
+                Method::GET,
+                "/v1/matches/{target}/profile",
+                Class::View,
+                "Samples a match for some seconds",
+            )
+            .query::<ProfileRequest>()
+            .answer::<MatchProfile>()
+            .also_for_zones(),
+            profile::<O>,
+        )
 }
 
 async fn log<O: Operations>(

@@ -1,34 +1,48 @@
 //! `/v1/modules`: lists, publishes and removes modules. This file defines paths, headers and bodies;
 //! `rookery_hosting::modules` stores modules and checks their signatures.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::rejection::{BytesRejection, PathRejection};
-use axum::extract::{DefaultBodyLimit, Path, State};
-use axum::http::{HeaderMap, HeaderName};
-use axum::routing::{delete, get};
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, HeaderName, Method};
 use rookery_config::MODULE_BYTES_MAX;
 use rookery_hosting::modules::Publication;
-use serde_json::json;
 
+use super::api::{Api, BYTES, Class, Done, Route};
 use super::view::{ModulesView, Published};
 use super::{Answer, Node, Operations};
 
 /// The header with the signature of the component in the body.
 pub const SIGNATURE: HeaderName = HeaderName::from_static("x-rookery-signature");
 
-pub(super) fn routes<O: Operations>() -> Router<Arc<O>> {
-    Router::new()
+pub(super) fn api<O: Operations>() -> Api<O> {
+    Api::new()
         .route(
-            "/v1/modules",
-            get(list::<O>)
-                .put(publish::<O>)
-                .layer(DefaultBodyLimit::max(MODULE_BYTES_MAX as usize)),
+            Route::new(Method::GET, "/v1/modules", Class::View, "All versions of all modules").answer::<ModulesView>(),
+            list::<O>,
         )
-        .route("/v1/modules/{reference}", delete(remove::<O>))
+        .route(
+            Route::new(Method::PUT, "/v1/modules", Class::Deploy, "Publishes a component")
+                .header(
+                    "X-Rookery-Signature",
+                    "The signature of the component, where `modules.keys` is set.",
+                )
+                .body_file(BYTES)
+                .body_limit(MODULE_BYTES_MAX as usize)
+                .answer::<Published>()
+                .noting_answer(&["name", "version", "digest"]),
+            publish::<O>,
+        )
+        .route(
+            Route::new(
+                Method::DELETE,
+                "/v1/modules/{reference}",
+                Class::Deploy,
+                "Removes a version, `name@digest`",
+            ),
+            remove::<O>,
+        )
 }
 
 async fn list<O: Operations>(State(node): Node<O>) -> Answer<ModulesView> {
@@ -51,11 +65,8 @@ async fn publish<O: Operations>(
     Ok(Json(node.publish(publication).await?))
 }
 
-async fn remove<O: Operations>(
-    State(node): Node<O>,
-    reference: Result<Path<String>, PathRejection>,
-) -> Answer<serde_json::Value> {
+async fn remove<O: Operations>(State(node): Node<O>, reference: Result<Path<String>, PathRejection>) -> Answer<Done> {
     let Path(reference) = reference?;
     node.remove_module(&reference).await?;
-    Ok(Json(json!({})))
+    Ok(Json(Done {}))
 }

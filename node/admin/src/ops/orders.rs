@@ -1,35 +1,60 @@
 //! The routes that create a match, signal one, and roll a module back. `operations::orders` carries them out.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::Router;
 use axum::body::Bytes;
 use axum::extract::rejection::{BytesRejection, PathRejection};
 use axum::extract::{Path, State};
-use axum::routing::post;
-use serde_json::json;
+use axum::http::Method;
 
-use super::view::{CreatedMatch, RolledBack};
+use super::api::{Api, Class, Done, Route};
+use super::view::{CreateMatchRequest, CreatedMatch, RollbackRequest, RolledBack, SignalRequest};
 use super::{Answer, Node, Operations, Target, read};
 
 type Body = Result<Bytes, BytesRejection>;
 
-pub(super) fn routes<O: Operations>() -> Router<Arc<O>> {
-    Router::new()
-        .route("/v1/matches", post(create::<O>))
-        .route("/v1/matches/{target}/signal", post(signal::<O>))
-        .route("/v1/matches/{target}/{zone}/signal", post(signal::<O>))
-        .route("/v1/modules/{reference}/rollback", post(roll_back::<O>))
+pub(super) fn api<O: Operations>() -> Api<O> {
+    Api::new()
+        .route(
+            Route::new(Method::POST, "/v1/matches", Class::Deploy, "Creates a match")
+                .body::<CreateMatchRequest>()
+                .answer::<CreatedMatch>()
+                .noting(&["module"])
+                .noting_answer(&["match"]),
+            create::<O>,
+        )
+        .route(
+            Route::new(
+                Method::POST,
+                "/v1/matches/{target}/signal",
+                Class::Deploy,
+                "Gives a match the signal `operator`",
+            )
+            .body::<SignalRequest>()
+            .also_for_zones(),
+            signal::<O>,
+        )
+        .route(
+            Route::new(
+                Method::POST,
+                "/v1/modules/{reference}/rollback",
+                Class::Deploy,
+                "Makes a name mean an earlier version again",
+            )
+            .body::<RollbackRequest>()
+            .answer::<RolledBack>()
+            .noting(&["to"])
+            .noting_answer(&["digest", "from"]),
+            roll_back::<O>,
+        )
 }
 
 async fn create<O: Operations>(State(node): Node<O>, body: Body) -> Answer<CreatedMatch> {
     Ok(Json(node.create_match(read(body)?).await?))
 }
 
-async fn signal<O: Operations>(State(node): Node<O>, Target(target): Target, body: Body) -> Answer<serde_json::Value> {
+async fn signal<O: Operations>(State(node): Node<O>, Target(target): Target, body: Body) -> Answer<Done> {
     node.signal(&target, read(body)?).await?;
-    Ok(Json(json!({})))
+    Ok(Json(Done {}))
 }
 
 async fn roll_back<O: Operations>(

@@ -1,19 +1,19 @@
 //! `/v1/matches/{id}/state` and `/v1/modules/{name}/schema`: synced state, for operators and for generated types.
 
-use std::sync::Arc;
-
+use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
-use axum::routing::get;
-use axum::{Json, Router};
+use axum::http::Method;
 use rookery_protocol::MatchId;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::api::{Api, Class, Route};
 use super::{Answer, Node, Operations, Target};
 
 /// The query of `GET /v1/matches/{id}/state`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct StateRequest {
     /// The seat whose view is wanted in place of the whole state.
     pub seat: Option<u32>,
@@ -22,7 +22,7 @@ pub struct StateRequest {
 }
 
 /// `GET /v1/matches/{id}/state`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct StateView {
     #[serde(rename = "match")]
     pub id: MatchId,
@@ -38,7 +38,7 @@ pub struct StateView {
 }
 
 /// The size of one table.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TableView {
     /// Empty for the root.
     pub name: String,
@@ -49,11 +49,30 @@ pub struct TableView {
     pub step_bytes: u64,
 }
 
-pub(super) fn routes<O: Operations>() -> Router<Arc<O>> {
-    Router::new()
-        .route("/v1/matches/{target}/state", get(state::<O>))
-        .route("/v1/matches/{target}/{zone}/state", get(state::<O>))
-        .route("/v1/modules/{reference}/schema", get(schema::<O>))
+pub(super) fn api<O: Operations>() -> Api<O> {
+    Api::new()
+        .route(
+            Route::new(
+                Method::GET,
+                "/v1/matches/{target}/state",
+                Class::View,
+                "The synced state of a match, whole or as a seat sees it",
+            )
+            .query::<StateRequest>()
+            .answer::<StateView>()
+            .also_for_zones(),
+            state::<O>,
+        )
+        .route(
+            Route::new(
+                Method::GET,
+                "/v1/modules/{reference}/schema",
+                Class::View,
+                "The schema of a module's synced state",
+            )
+            .answer::<Value>(),
+            schema::<O>,
+        )
 }
 
 async fn state<O: Operations>(

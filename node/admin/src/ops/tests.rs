@@ -2,10 +2,15 @@ use std::net::SocketAddr;
 
 use parking_lot::Mutex;
 use rookery_protocol::{Digest, MatchId};
-use serde_json::Value;
+use rookery_store::Store;
+use serde_json::{Value, json};
 
+use super::api::REQUEST_BYTES_MAX;
 use super::view::{LocalView, NodeView, SourceView, SuspicionView};
 use super::*;
+
+mod entries;
+mod rights;
 
 /// A node that only records the requests that it gets.
 #[derive(Default)]
@@ -13,6 +18,9 @@ struct Node {
     not_ready: Mutex<Option<String>>,
     impairment: Mutex<Option<String>>,
     told: Mutex<Vec<String>>,
+    stored: Option<(Store, Arc<Tokens>, Arc<Audit>)>,
+    /// The match `slow` ends when this is notified.
+    may_end: tokio::sync::Notify,
 }
 
 impl Node {
@@ -49,6 +57,19 @@ fn known_match() -> MatchView {
 }
 
 impl Operations for Node {
+    fn store(&self) -> Result<&Store, Refusal> {
+        let stored = self.stored.as_ref().map(|(store, _, _)| store);
+        stored.ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "no database"))
+    }
+
+    fn tokens(&self) -> Option<&Arc<Tokens>> {
+        self.stored.as_ref().map(|(_, tokens, _)| tokens)
+    }
+
+    fn audit(&self) -> Option<&Arc<Audit>> {
+        self.stored.as_ref().map(|(_, _, audit)| audit)
+    }
+
     fn ready(&self) -> Result<Option<String>, String> {
         let impairment = self.impairment.lock().clone();
         self.not_ready.lock().clone().map_or(Ok(impairment), Err)
@@ -124,6 +145,9 @@ impl Operations for Node {
 
     async fn end_match(&self, target: &str) -> Result<(), Refusal> {
         self.tell(format!("end {target}"));
+        if target == "slow" {
+            self.may_end.notified().await;
+        }
         Ok(())
     }
 
@@ -272,15 +296,15 @@ struct Listener {
 
 impl Listener {
     async fn start(token: Option<&str>) -> Self {
-        let node = Arc::new(Node::default());
+        Self::of(Node::default(), Metrics::new(), token).await
+    }
+
+    async fn of(node: Node, metrics: Arc<Metrics>, token: Option<&str>) -> Self {
+        let node = Arc::new(node);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let shutdown = CancellationToken::new();
-        tokio::spawn(serve(
-            listener,
-            router(node.clone(), Metrics::new(), token),
-            shutdown.clone(),
-        ));
+        tokio::spawn(serve(listener, router(node.clone(), metrics, token), shutdown.clone()));
         Self {
             node,
             address,

@@ -3,6 +3,7 @@
 use rookery_protocol::client::PayloadCodec;
 use rookery_protocol::peer::{AffectedMatches, LastUpgrade, MatchFailure, MatchUsage};
 use rookery_protocol::{Digest, MatchId, PlayerId};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -10,7 +11,7 @@ pub use rookery_services::matchmaker::view::{QueueView, QueuesView};
 pub use rookery_services::worlds::view::{WorldView, WorldsView, ZoneView};
 
 /// `GET /v1/cluster`.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterView {
     pub cluster: String,
     /// The name of the leading node. None while there is none.
@@ -37,7 +38,7 @@ pub struct ClusterView {
 }
 
 /// A node that has fallen silent.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SilentView {
     pub name: String,
     pub generation: u64,
@@ -50,7 +51,7 @@ pub struct SilentView {
 }
 
 /// The response to `POST /v1/cluster/rebalance`: what one round has moved.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Rebalanced {
     pub matches: u64,
     pub backups: u64,
@@ -67,7 +68,7 @@ impl std::ops::AddAssign for Rebalanced {
 }
 
 /// A refused peer.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RefusedView {
     pub address: String,
     /// Why it was refused. If the secrets differ, this contains the fingerprints of both.
@@ -78,7 +79,7 @@ pub struct RefusedView {
 }
 
 /// A node, as the answering node sees it.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeView {
     pub name: String,
     pub generation: u64,
@@ -112,6 +113,9 @@ pub struct NodeView {
     /// Its `node.zone`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
+    /// Its `node.region`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
     /// None for the answering node itself, and before the first measurement.
     pub rtt_ms: Option<f64>,
     /// How far the node's wall clock is ahead of the answering node's; negative if it is behind. None as for `rtt_ms`,
@@ -150,7 +154,7 @@ fn answered_by_default() -> bool {
 }
 
 /// What has been done to find out whether a suspected node is alive.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SuspicionView {
     /// How long the node has been suspected.
     pub since_ms: u64,
@@ -162,7 +166,7 @@ pub struct SuspicionView {
 }
 
 /// The state of the answering node.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LocalView {
     pub name: String,
     /// Lifeguard's local health: 0 is healthy, 8 is the worst.
@@ -178,7 +182,7 @@ pub struct LocalView {
 }
 
 /// The state of a seed or a DNS name.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SourceView {
     /// The source as configured.
     pub source: String,
@@ -192,7 +196,7 @@ pub struct SourceView {
 }
 
 /// The state of one address of a source.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AddressView {
     pub address: String,
     /// Whether the address is the answering node's own.
@@ -210,7 +214,7 @@ pub struct AddressView {
 }
 
 /// A match, live or ended.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct MatchView {
     #[serde(rename = "match")]
     pub id: MatchId,
@@ -265,7 +269,7 @@ pub struct MatchView {
 }
 
 /// The last saved state of a match.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct SavedView {
     /// Unix milliseconds.
     pub saved_at: u64,
@@ -280,7 +284,7 @@ pub struct SavedView {
 }
 
 /// The record of an ended match, which is kept for `matches.records_for`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RecordView {
     #[serde(rename = "match")]
     pub id: MatchId,
@@ -311,7 +315,7 @@ pub struct RecordView {
 }
 
 /// `GET /v1/records`, the newest first.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RecordPage {
     pub records: Vec<RecordView>,
     /// The cursor of the next page. None on the last one.
@@ -320,7 +324,7 @@ pub struct RecordPage {
 }
 
 /// Which records to return.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct RecordRequest {
     pub player: Option<String>,
     pub module: Option<String>,
@@ -329,7 +333,7 @@ pub struct RecordRequest {
 }
 
 /// `GET /v1/matches`.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct MatchPage {
     pub matches: Vec<MatchView>,
     /// The cursor of the next page. None on the last one.
@@ -338,7 +342,7 @@ pub struct MatchPage {
 }
 
 /// Which part of a list to return.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct PageRequest {
     pub cursor: Option<String>,
     pub limit: Option<u32>,
@@ -346,13 +350,13 @@ pub struct PageRequest {
 }
 
 /// `GET /v1/modules`.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ModulesView {
     pub modules: Vec<ModuleView>,
 }
 
 /// One version of a module.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ModuleView {
     pub name: String,
     pub version: String,
@@ -387,7 +391,7 @@ pub struct ModuleView {
 }
 
 /// The response to `PUT /v1/modules`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Published {
     pub name: String,
     pub version: String,
@@ -398,7 +402,7 @@ pub struct Published {
 }
 
 /// `POST /v1/matches/{id}/kick`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct KickRequest {
     pub player: String,
     #[serde(default)]
@@ -406,7 +410,7 @@ pub struct KickRequest {
 }
 
 /// `POST /v1/matches/{id}/move`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MoveRequest {
     /// The node that should own the match. If none is named, another node than now is chosen.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -414,7 +418,7 @@ pub struct MoveRequest {
 }
 
 /// The response to a [`MoveRequest`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Moved {
     #[serde(rename = "match")]
     pub id: MatchId,
@@ -423,7 +427,7 @@ pub struct Moved {
 }
 
 /// `POST /v1/matches/{id}/upgrade`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UpgradeRequest {
     /// The version to run: its digest, the beginning of that, or the `version` of its manifest. By default it is the newest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -434,7 +438,7 @@ pub struct UpgradeRequest {
 }
 
 /// The response to an [`UpgradeRequest`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Upgraded {
     #[serde(rename = "match")]
     pub id: MatchId,
@@ -446,7 +450,7 @@ pub struct Upgraded {
 }
 
 /// `POST /v1/matches`.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct CreateMatchRequest {
     /// A name, or `name@digest`.
     pub module: String,
@@ -460,21 +464,21 @@ pub struct CreateMatchRequest {
 }
 
 /// The response to a [`CreateMatchRequest`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CreatedMatch {
     #[serde(rename = "match")]
     pub id: MatchId,
 }
 
 /// `POST /v1/matches/{id}/signal`.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SignalRequest {
     /// Any JSON, whatever the module's codec.
     pub data: Box<RawValue>,
 }
 
 /// `POST /v1/modules/{name}/rollback`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RollbackRequest {
     /// A version, named as in an [`UpgradeRequest`]. By default it is the one that the name meant before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -482,7 +486,7 @@ pub struct RollbackRequest {
 }
 
 /// The response to a [`RollbackRequest`]: the version that the name means now, and the one that it meant.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RolledBack {
     pub name: String,
     pub version: String,
@@ -494,14 +498,14 @@ pub struct RolledBack {
 }
 
 /// `POST /v1/cluster/join`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JoinPeerRequest {
     /// `host:port` of the peer listener to join through.
     pub peer: String,
 }
 
 /// `POST /v1/nodes/{name}/drain`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DrainRequest {
     /// By default this is `drain.deadline` of the node that gets the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -509,7 +513,7 @@ pub struct DrainRequest {
 }
 
 /// The response to `POST /v1/nodes/{name}/drain`: which life of which node leaves, and how much time it has.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DrainOrdered {
     pub node: String,
     pub generation: u64,
@@ -520,7 +524,7 @@ pub struct DrainOrdered {
 }
 
 /// `GET /v1/content`: the copy of the answering node.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ContentSummary {
     /// Two nodes with the same version have the same content.
     pub version: u64,
@@ -531,7 +535,7 @@ pub struct ContentSummary {
 }
 
 /// One collection.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ContentCollection {
     pub collection: String,
     pub values: u64,
@@ -539,7 +543,7 @@ pub struct ContentCollection {
 }
 
 /// `GET /v1/content/{collection}`: its values without their bytes, ordered by key.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ContentPage {
     pub collection: String,
     pub values: Vec<ContentEntry>,
@@ -549,7 +553,7 @@ pub struct ContentPage {
 }
 
 /// One value without its bytes.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ContentEntry {
     pub key: String,
     pub version: u64,
@@ -560,7 +564,7 @@ pub struct ContentEntry {
 }
 
 /// Which part of a collection to return.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct ContentPageRequest {
     /// Only keys that begin with this text.
     pub prefix: Option<String>,
@@ -569,7 +573,7 @@ pub struct ContentPageRequest {
 }
 
 /// `GET /v1/content/{collection}/{key}`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ContentItem {
     pub collection: String,
     pub key: String,
@@ -583,7 +587,7 @@ pub struct ContentItem {
 }
 
 /// The response to a write or deletion.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ContentWritten {
     pub collection: String,
     pub key: String,

@@ -33,7 +33,16 @@ impl Accounts {
             None if resume_token.is_some() => Err(TokenError::Expired.into()),
             None => Err(TokenError::Malformed.into()),
         };
-        self.admission(authenticated, resume_token, external_for, unix_s())
+        let admission = self.admission(authenticated, resume_token, external_for, unix_s())?;
+        self.unless_barred(admission.identity.player)?;
+        // A session that is resumed must not depend on the database.
+        if admission.resumed.is_none() {
+            let (id, name) = (admission.identity.player, admission.identity.name.clone());
+            self.gate_sign_in(&rookery_store::Player { id, name }, "session")
+                .await?;
+        }
+        self.see(admission.identity.player);
+        Ok(admission)
     }
 
     /// Makes the resume token of a session that was admitted.
@@ -63,6 +72,7 @@ impl Accounts {
                 let same = resumed.filter(|token| token.identity.player == identity.player);
                 Ok(admit(identity, same, now_s))
             }
+            (Err(error @ AuthError::Banned(_)), Some(_)) => Err(error),
             (Err(error), Some((token, authenticated_s))) => {
                 let admission = admit(token.identity.clone(), Some(token), authenticated_s);
                 (now_s < admission.until_s).then_some(admission).ok_or(error)

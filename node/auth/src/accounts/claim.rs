@@ -14,7 +14,8 @@ impl Accounts {
         if let OpenPolicy::External { .. } = &self.policy {
             return Err(EXTERNAL);
         }
-        let id = self.verify(access_token)?.player;
+        let guest = self.identify(access_token)?;
+        let id = guest.player;
         let keys = name::keys(name);
         let name = checked_name(name)?;
         check_password(password)?;
@@ -31,6 +32,7 @@ impl Accounts {
                 false => Err(HAS_PASSWORD),
             };
         }
+        self.gate_name(Player { id, name: guest.name }, &name).await?;
         let credential = NewCredential {
             kind: CredentialKind::Password,
             key: name::key(&name),

@@ -42,7 +42,7 @@ fn fetch(url: &Url) -> Result<Vec<u8>, ureq::Error> {
 }
 
 /// The root certificates of the system. They are read each time, because they may be renewed while a node runs.
-fn tls() -> TlsConfig {
+pub(crate) fn tls() -> TlsConfig {
     let system = rustls_native_certs::load_native_certs();
     let roots: Vec<_> = system
         .certs

@@ -15,6 +15,7 @@ use tracing_subscriber::registry::LookupSpan;
 const PATHS: &[(&str, &str)] = &[
     ("rookery_admin", "rookery::admin"),
     ("rookery_auth", "rookery::players::auth"),
+    ("rookery_backend", "rookery::backend"),
     ("rookery_base", "rookery::base"),
     ("rookery_cli", "rookery::tools::cli"),
     ("rookery_cluster::context", "rookery::base::context"),

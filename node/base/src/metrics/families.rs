@@ -13,6 +13,8 @@ pub(super) const CALL_SECONDS: &[f64] = &[
 pub(super) const LATE_SECONDS: &[f64] = &[
     1e-3, 2e-3, 3e-3, 5e-3, 7.5e-3, 1e-2, 1.5e-2, 2.5e-2, 5e-2, 0.1, 0.25, 0.5, 1.0,
 ];
+/// For the pauses of `listen.gather`: each up to its default, and then up to its limit.
+pub(super) const GATHER_SECONDS: &[f64] = &[1e-3, 2e-3, 3e-3, 4e-3, 1e-2, 2e-2, 5e-2];
 /// For round trips and statements: from 100 µs on loopback to the timeout of a statement.
 pub(super) const TRIP_SECONDS: &[f64] = &[
     1e-4, 2.5e-4, 5e-4, 1e-3, 2.5e-3, 5e-3, 1e-2, 2.5e-2, 5e-2, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0,
@@ -66,6 +68,18 @@ impl Families {
     pub(super) fn counters_from(&mut self, name: &str, help: &str, label: &str, values: &[&str]) -> IntCounterVec {
         let family = self.counters(name, help, &[label]);
         values.iter().for_each(|value| drop(family.with_label_values(&[value])));
+        family
+    }
+
+    /// A family with two labels, which has a counter for each pair of their values.
+    pub(super) fn counters_of_pairs(&mut self, name: &str, help: &str, labels: [(&str, &[&str]); 2]) -> IntCounterVec {
+        let [(first, firsts), (second, seconds)] = labels;
+        let family = self.counters(name, help, &[first, second]);
+        for one in firsts {
+            seconds
+                .iter()
+                .for_each(|other| drop(family.with_label_values(&[one, other])));
+        }
         family
     }
 

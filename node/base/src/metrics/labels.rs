@@ -33,6 +33,10 @@ labels! {
     pub RateClass { Inputs = "inputs", Control = "control", Chat = "chat", Accounts = "accounts", }
 }
 labels! {
+    /// The outcome of checking a player's proof with a sign-in provider.
+    pub ProviderOutcome { Accepted = "accepted", Refused = "refused", Unavailable = "unavailable", }
+}
+labels! {
     /// Where a session was before it resumed here.
     pub ResumedFrom { ThisNode = "this_node", OtherNode = "other_node", }
 }
@@ -69,8 +73,41 @@ labels! {
     pub UpgradeOutcome { Done = "done", Refused = "refused", Returned = "returned", Stuck = "stuck", }
 }
 labels! {
+    /// The outcome of a commit.
+    pub CommitOutcome { Applied = "applied", Repeat = "repeat", Stale = "stale", Refused = "refused", }
+}
+labels! {
+    /// The outcome of a call of a function.
+    pub CallOutcome {
+        Answered = "answered",
+        Refused = "refused",
+        Failed = "failed",
+        NotFound = "not_found",
+        Unavailable = "unavailable",
+    }
+}
+labels! {
     /// The outcome of saving a match's state.
     pub SaveOutcome { Written = "written", Refused = "refused", Failed = "failed", }
+}
+labels! {
+    /// The outcome of one attempt of a job.
+    pub JobOutcome { Done = "done", Retried = "retried", Failed = "failed", }
+}
+labels! {
+    /// The outcome of a request to an endpoint. `answered` is any status but a redirect.
+    pub EndpointOutcome {
+        Answered = "answered",
+        Refused = "refused",
+        Timeout = "timeout",
+        TooLarge = "too_large",
+        Unreachable = "unreachable",
+        Busy = "busy",
+    }
+}
+labels! {
+    /// The outcome of a request to a hook.
+    pub HookOutcome { Done = "done", Unverified = "unverified", Invalid = "invalid", Refused = "refused", Failed = "failed", }
 }
 labels! {
     /// Why a match was paused.
@@ -87,6 +124,18 @@ labels! {
         TooMany = "too_many",
         Failed = "failed",
     }
+}
+labels! {
+    /// Why the operators' listener refused a request.
+    pub OpsRefusal { Token = "token", Class = "class", Origin = "origin", Store = "store", }
+}
+labels! {
+    /// How a leaderboard was read.
+    pub BoardView { Top = "top", Around = "around", Among = "among", Friends = "friends", Scores = "scores", }
+}
+labels! {
+    /// Why scores were removed from a leaderboard.
+    pub ScoreRemoval { Expired = "expired", Operator = "operator", }
 }
 labels! {
     /// Why a module was compiled.

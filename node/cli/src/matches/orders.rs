@@ -75,7 +75,7 @@ impl Signal {
 }
 
 /// Text that begins like JSON must be JSON: most likely a shell has taken its quotes.
-fn read_data(text: &str) -> Result<Box<RawValue>, String> {
+pub(crate) fn read_data(text: &str) -> Result<Box<RawValue>, String> {
     let trimmed = text.trim_start_matches('\u{feff}').trim();
     match serde_json::from_str(trimmed) {
         Ok(json) => Ok(json),

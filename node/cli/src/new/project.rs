@@ -42,18 +42,24 @@ const CARDS: Files = files!(
     "match.ts",
     "package-lock.json",
     "package.json",
+    "shared/backs.ts",
     "shared/cards.ts",
     "shared/state.ts",
     "shared/types.ts",
+    "shop.test.ts",
+    "shop.ts",
     "src/App.tsx",
     "src/Card.tsx",
     "src/Lobby.tsx",
+    "src/Ranking.tsx",
+    "src/Shop.tsx",
     "src/Table.tsx",
     "src/game.ts",
     "src/main.tsx",
     "src/style.css",
     "tsconfig.json",
-    "vite.config.ts"
+    "vite.config.ts",
+    "world.toml"
 );
 
 /// The files, and what the README says of the game.

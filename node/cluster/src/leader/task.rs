@@ -195,7 +195,7 @@ impl Leader {
         }
     }
 
-    /// Deletes old nodes, and some effects and records of ended matches. Returns whether more are left.
+    /// Deletes old nodes, and some effects and records of ended matches, keys of commits and lines of the ledger. Returns whether more are left.
     async fn sweep_some(&self, records_for_ms: u64) -> Result<bool, StoreError> {
         let store = self.context.store();
         let nodes = store.sweep_nodes(NODES_FOR_MS).await?;
@@ -209,11 +209,14 @@ impl Leader {
         if store.sweep_images(IMAGES_SWEPT_AT_ONCE).await? == IMAGES_SWEPT_AT_ONCE as usize {
             return Ok(true);
         }
+        let ledger_for_ms = self.context.config().backend.ledger_for.as_millis() as u64;
+        let keys = store.sweep_commit_keys(SWEPT_AT_ONCE).await?;
+        let lines = store.sweep_ledger(ledger_for_ms, SWEPT_AT_ONCE).await?;
         let records = store.sweep_matches(records_for_ms, SWEPT_AT_ONCE).await?;
         if nodes > 0 || records > 0 {
             tracing::debug!(records, nodes, "records of old matches and nodes were forgotten");
         }
-        Ok(records == SWEPT_AT_ONCE as usize)
+        Ok(records == SWEPT_AT_ONCE as usize || keys.max(lines) == u64::from(SWEPT_AT_ONCE))
     }
 }
 

@@ -22,6 +22,13 @@ impl Wake for Task {
     }
 }
 
+/// What a socket would get next.
+#[derive(Debug, PartialEq, Eq)]
+enum Next {
+    Frame(Bytes),
+    Close(Close),
+}
+
 struct Fixture {
     outbox: Outbox,
     task: Arc<Task>,
@@ -40,7 +47,16 @@ impl Fixture {
 
     fn next(&self) -> Poll<Next> {
         let waker = Waker::from(self.task.clone());
-        self.outbox.poll_next(&mut Context::from_waker(&waker))
+        let mut state = self.outbox.lock();
+        if let Some(Waiting { frame, key }) = state.queue.pop_front() {
+            state.subtract(&frame, key.is_some());
+            return Poll::Ready(Next::Frame(frame));
+        }
+        drop(state);
+        match self.outbox.write(&Context::from_waker(&waker)).unwrap() {
+            Written::Close(close) => Poll::Ready(Next::Close(close)),
+            Written::All | Written::Full => Poll::Pending,
+        }
     }
 
     fn given_up(&self) -> Poll<Close> {

@@ -5,7 +5,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::Control;
 
 use super::*;
 
-fn request(id: i64, padding: usize) -> Vec<u8> {
+pub(super) fn request(id: i64, padding: usize) -> Vec<u8> {
     format!(
         r#"{{"type":"match.leave","id":{id},"match":"m"{}}}"#,
         " ".repeat(padding)
@@ -21,14 +21,15 @@ fn frame(opcode: OpCode, is_final: bool, payload: &[u8]) -> Vec<u8> {
     bytes
 }
 
-fn whole(payload: &[u8]) -> Vec<u8> {
+pub(super) fn whole(payload: &[u8]) -> Vec<u8> {
     frame(OpCode::Data(Data::Text), true, payload)
 }
 
 /// Asks until the poller reads, which it does once the socket's task has gone to sleep.
-async fn until_read_directly(gateway: &mut Gateway, stream: &mut TcpStream) {
+pub(super) async fn until_read_directly(gateway: &mut Gateway, stream: &mut (impl AsyncWrite + Unpin)) {
     for _ in 0..100 {
         stream.write_all(&whole(&request(WHO_READS, 0))).await.unwrap();
+        stream.flush().await.unwrap();
         if gateway.event().await == (SessionEvent::Read { is_direct: true }) {
             return;
         }

@@ -3,7 +3,7 @@
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::ModuleRow;
 
-use super::{Modules, Published, unavailable};
+use super::{Modules, Published, boards, unavailable};
 
 /// The shortest beginning of a digest that stands for it.
 const SHORT_DIGEST_MIN: usize = 6;
@@ -44,7 +44,8 @@ impl Modules {
     /// version that it meant so far, and that one.
     ///
     /// # Errors
-    /// `module.not_found` (also if there is no earlier version), `module.unsigned`, `bad_message`, `unavailable`.
+    /// `module.not_found` (also if there is no earlier version), `module.unsigned`, `module.invalid` (a leaderboard of
+    /// the version contradicts one with scores), `bad_message`, `unavailable`.
     pub async fn roll_back(&self, name: &str, to: Option<&str>) -> Result<(ModuleRow, ModuleRow), Refusal> {
         if name.contains('@') {
             let message = "give the module's name alone, and the version as `to`";
@@ -63,8 +64,10 @@ impl Modules {
             }
         };
         self.trust(&target)?;
-        let moved = store.move_module_head(name, &head.digest, &target.digest).await;
-        if !moved.map_err(|error| unavailable(&error))? {
+        let declared = self.boards_of(&target);
+        let moved = store.move_module_head_with(name, &head.digest, &target.digest, &declared);
+        let moved = moved.await.map_err(|error| unavailable(&error))?;
+        if !moved.map_err(|why| boards::refusal(&declared, why))? {
             let message = format!("the versions of {name} have changed meanwhile: see `rookery module list`");
             return Err(Refusal::new(ErrorCode::Unavailable, message));
         }

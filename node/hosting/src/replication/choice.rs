@@ -1,4 +1,5 @@
-//! On which nodes this node's matches have their backups. The order of preference is in `cluster::placement`.
+//! On which nodes this node's matches have their backups. They are in its own region if a node there takes copies, because every
+//! output waits for the backup. The further order of preference is in `cluster::placement`.
 
 use rookery_cluster::facts::{self, FULL, ZONE};
 use rookery_cluster::member::life_of;
@@ -9,7 +10,7 @@ use rookery_protocol::{Digest, NodeLife};
 
 use super::{Replicator, takes_copies};
 
-/// Backups in this node's own zone that are replaced at a time.
+/// Backups in this node's own zone or in another region that are replaced at a time.
 const REPLACED_AT_ONCE: usize = 8;
 
 impl Replicator {
@@ -17,7 +18,7 @@ impl Replicator {
         let others = |state| {
             let mut others = self.candidates(state, module);
             others.retain(|(life, _)| Some(life) != except);
-            others
+            self.nearest(others)
         };
         match placement::choose_backup(others(MemberState::Ready), rand::random()) {
             // The match plays on alone, and asks again in a second.
@@ -32,28 +33,47 @@ impl Replicator {
         }
     }
 
-    /// Replaces a few backups that are in this node's zone, if a node of another one takes copies.
-    pub(super) fn leave_own_zone(&self) {
-        let members = self.parts.context.cluster().members().borrow().clone();
-        let neighbours = members.iter().filter(|member| self.is_in_own_zone(member));
-        let neighbours: Vec<NodeLife> = neighbours.filter_map(|member| life_of(&member.peer)).collect();
-        let mut others = self.candidates(MemberState::Ready, None);
+    /// Replaces a few backups that are in another region, if a node of this one takes copies, and a few that are in this node's zone, if
+    /// a node of another one does.
+    pub(super) fn improve_backups(&self) {
+        let mut others = self.nearest(self.candidates(MemberState::Ready, None));
+        if others.iter().any(|(life, _)| self.is_in_own_region(life)) {
+            self.replace_backups(|member| facts::region_of(member) != self.parts.member.region(), &others);
+        }
         others.retain(|(_, fitness)| fitness.is_in_other_zone);
-        if neighbours.len() < 2 || others.is_empty() {
+        self.replace_backups(|member| self.is_in_own_zone(member), &others);
+    }
+
+    fn replace_backups(&self, is_worse: impl Fn(&Member) -> bool, better: &[(NodeLife, Fitness)]) {
+        let members = self.parts.context.cluster().members().borrow().clone();
+        let worse = members.iter().filter(|member| is_worse(member));
+        let mut worse: Vec<NodeLife> = worse.filter_map(|member| life_of(&member.peer)).collect();
+        worse.retain(|life| life != self.parts.context.local());
+        if worse.is_empty() || better.is_empty() {
             return;
         }
         let executor = &self.parts.executor;
-        let near = executor.ids(None, REPLACED_AT_ONCE, |listing| {
-            listing
-                .backup
-                .as_ref()
-                .is_some_and(|backup| neighbours.contains(backup))
+        let misplaced = executor.ids(None, REPLACED_AT_ONCE, |listing| {
+            listing.backup.as_ref().is_some_and(|backup| worse.contains(backup))
         });
-        for match_id in near {
-            if let Some(node) = placement::choose_backup(others.clone(), rand::random()) {
+        for match_id in misplaced {
+            if let Some(node) = placement::choose_backup(better.to_vec(), rand::random()) {
                 executor.ownership(match_id, OwnerInput::Replace(node));
             }
         }
+    }
+
+    /// The candidates in this node's region, or all if there is none.
+    fn nearest(&self, mut candidates: Vec<(NodeLife, Fitness)>) -> Vec<(NodeLife, Fitness)> {
+        if candidates.iter().any(|(life, _)| self.is_in_own_region(life)) {
+            candidates.retain(|(life, _)| self.is_in_own_region(life));
+        }
+        candidates
+    }
+
+    fn is_in_own_region(&self, node: &NodeLife) -> bool {
+        let member = &self.parts.member;
+        member.region().is_some() && member.region_of(&node.name).as_deref() == member.region()
     }
 
     /// The other nodes in this state that take copies.
@@ -75,6 +95,8 @@ impl Replicator {
     }
 
     fn is_in_own_zone(&self, member: &Member) -> bool {
-        self.zone.is_some() && member.facts.get(ZONE) == self.zone.as_ref()
+        self.zone.is_some()
+            && member.facts.get(ZONE) == self.zone.as_ref()
+            && facts::region_of(member) == self.parts.member.region()
     }
 }

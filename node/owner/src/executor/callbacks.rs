@@ -52,9 +52,16 @@ pub trait Callbacks: Send + Sync + 'static {
     fn send_receipt(&self, to: &NodeLife, receipt: Receipt);
     /// A player was seated in the match who was not in it before.
     fn player_seated(&self, match_id: MatchId, player: PlayerId);
-    /// The match is over and its effects are answered. Its last state, if that is not in the store yet, and its end must be
-    /// written; then [`Executor::end_written`](super::Executor::end_written) is called.
-    fn match_over(&self, match_id: MatchId, epoch: u64, match_end: MatchEnd, save: Option<Save>);
+    /// The match is over and its effects are answered, but for its last commits. Its last state, if that is not in the store yet, must be
+    /// written, and its end together with these commits; then [`Executor::end_written`](super::Executor::end_written) is called.
+    fn match_over(
+        &self,
+        match_id: MatchId,
+        epoch: u64,
+        match_end: MatchEnd,
+        save: Option<Save>,
+        commits: Vec<EffectOf>,
+    );
     fn log(&self, match_id: MatchId, module: &str, level: LogLevel, line: String);
     /// The match is live on this node, under this tenure.
     fn match_here(&self, match_id: MatchId, tenure: Tenure, name: Option<&str>);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::backfill::{Reservation, Vacancy};
 use rookery_protocol::peer::insight::HeldState;
 use rookery_protocol::peer::{MailMessage, MatchView, MoveCause, Receipt, Standing, Up};
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
@@ -115,6 +116,10 @@ pub(super) enum RoomCommand {
         player: PlayerId,
         reason: String,
         reply: oneshot::Sender<bool>,
+    },
+    Reserve {
+        reservation: Box<Reservation>,
+        reply: oneshot::Sender<Result<(), Refusal>>,
     },
     /// The signal `operator`.
     Signal {
@@ -264,6 +269,9 @@ pub(super) enum ControlCommand {
     Standing {
         player: PlayerId,
         reply: oneshot::Sender<Option<Standing>>,
+    },
+    Vacancy {
+        reply: oneshot::Sender<Option<Vacancy>>,
     },
     /// Drop the match without ending it: its row says that another node owns it, or that it is over. A match that is here under a later
     /// epoch stays.

@@ -40,6 +40,8 @@ pub struct Listing {
     pub backup: Option<NodeLife>,
     /// It should have a backup, and has none that answers.
     pub lacks_backup: bool,
+    /// See [`Room::backfill_seats`](crate::room::Room::backfill_seats).
+    pub backfill_seats: Option<u32>,
 }
 
 /// The shared part of one thread.

@@ -86,7 +86,7 @@ impl Callbacks for Recorder {
     fn mail_not_here(&self, _: &NodeLife, _: &MailMessage) {}
     fn send_receipt(&self, _: &NodeLife, _: Receipt) {}
     fn player_seated(&self, _: MatchId, _: PlayerId) {}
-    fn match_over(&self, _: MatchId, epoch: u64, _: MatchEnd, save: Option<Save>) {
+    fn match_over(&self, _: MatchId, epoch: u64, _: MatchEnd, save: Option<Save>, _: Vec<EffectOf>) {
         self.ends.lock().push((epoch, save));
     }
     fn log(&self, _: MatchId, _: &str, _: LogLevel, _: String) {}

@@ -464,6 +464,9 @@ impl Worker {
                 }
                 RoomEffect::Over(match_end) => owned.writes.end(match_end),
                 RoomEffect::Seated { player } => self.callbacks.player_seated(match_id, player),
+                // Another node may own a paused match by now. The matchmaker asks again.
+                RoomEffect::Reserved(_) if owned.is_paused(|| self.fence.holds()) => {}
+                RoomEffect::Reserved(reply) => drop(reply.send(Ok(()))),
                 RoomEffect::Log { level, line } => self.callbacks.log(match_id, owned.room.module(), level, line),
                 RoomEffect::Keep(taken) => self.callbacks.keep_recording(match_id, *taken),
                 RoomEffect::RollBack => self.callbacks.roll_back(match_id),

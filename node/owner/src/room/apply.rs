@@ -214,14 +214,11 @@ impl Room {
         {
             out.push(RoomEffect::Keep(Box::new(taken)));
         }
-        let end_seq = self.game.part().last_seq() + 1;
-        for stream in &mut self.streams {
-            stream.finish(match_end.over(), end_seq);
-        }
         if self.phase == Phase::Running {
             self.phase = Phase::Over { since_ms: now_ms };
         }
         self.match_end = Some(match_end);
+        self.hold_or_tell_end(now_ms);
         self.is_changed = true;
     }
 

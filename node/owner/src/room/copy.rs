@@ -238,6 +238,12 @@ impl Room {
         self.is_changed = true;
     }
 
+    /// Whether the room has no frame to send, and no change but the records of its events.
+    pub fn is_quiet(&self) -> bool {
+        let state = self.game.part().state();
+        !self.is_changed && self.streams.iter().all(|stream| stream.is_quiet(state))
+    }
+
     /// What has changed since the last call, and how many events that were.
     pub fn take_changes(&mut self, now_ms: u64) -> Option<(u64, Changes)> {
         let events = self.game.uncopied()?.events();

@@ -1,8 +1,10 @@
 //! What a room asks its thread to do, and the states that it hands out.
 
 use bytes::Bytes;
+use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::{HandedStream, MailMessage, MatchFailure, Over, Receipt};
 use rookery_protocol::{MatchId, NodeLife, PlayerId, SessionId};
+use tokio::sync::oneshot;
 
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::machine::LogLevel;
@@ -38,6 +40,8 @@ pub enum RoomEffect {
     },
     /// A player was seated who was not in the match before.
     Seated { player: PlayerId },
+    /// Tell the matchmaker that its seats are reserved. Its players come at once, also to a backup that takes over.
+    Reserved(oneshot::Sender<Result<(), Refusal>>),
     /// A log line, for the author of the module.
     Log { level: LogLevel, line: String },
     /// A call of the match logic was cut off.

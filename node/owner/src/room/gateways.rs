@@ -133,8 +133,10 @@ impl Room {
         if let UpBody::Resume { last } = up.body {
             self.serve_from_ring(stream, last);
         }
-        let end_seq = self.game.part().last_seq() + 1;
-        self.streams[stream].finish(over, end_seq);
+        if self.end_held_until_ms.is_none() {
+            let end_seq = self.game.part().last_seq() + 1;
+            self.streams[stream].finish(over, end_seq);
+        }
     }
 
     fn join(&mut self, now_ms: u64, from: &NodeLife, number: u64, request: JoinRequest, out: &mut Vec<RoomEffect>) {
@@ -612,8 +614,10 @@ impl Room {
         let unserved = missed::give_up_unserved(&mut self.streams[index], self.game.part(), last);
         let complete = self.serve_from_ring(index, last);
         if let Some(match_end) = &self.match_end {
-            let end_seq = self.game.part().last_seq() + 1;
-            self.streams[index].finish(match_end.over(), end_seq);
+            if self.end_held_until_ms.is_none() {
+                let end_seq = self.game.part().last_seq() + 1;
+                self.streams[index].finish(match_end.over(), end_seq);
+            }
             return;
         }
         if complete {

@@ -33,6 +33,7 @@ fn room() -> Room {
         team: 0,
         party: None,
         properties: "{}".into(),
+        ticket: None,
     };
     start.invited = vec![invite(1), invite(2)];
     let game = Match::create(herald(), start).unwrap();

@@ -42,7 +42,10 @@ impl Room {
                     true => self.mail_due_ms(),
                     false => self.is_end_reported.then_some(since_ms + OVER_FOR_MS),
                 };
-                next.into_iter().chain(self.end_due_ms()).min()
+                next.into_iter()
+                    .chain(self.end_due_ms())
+                    .chain(self.end_held_until_ms)
+                    .min()
             }
             Phase::Running => {
                 let part = self.game.part();
@@ -52,7 +55,10 @@ impl Room {
                     .empty_after_ms
                     .and_then(|after_ms| self.empty_since_ms.map(|since_ms| since_ms + after_ms));
                 let save = self.saving.as_ref().and_then(|saving| saving.due_ms(part.event_no()));
-                let reserved = self.reserved_until_ms.filter(|_| !part.reservations().is_empty());
+                let reserved = part.reservations().iter();
+                let reserved = reserved
+                    .filter_map(|invitee| self.reservation_ends_ms(invitee.player))
+                    .min();
                 let tick = part.next_tick_ms().map(|due_ms| self.tick_pace.not_before(due_ms));
                 let play = part.next_timer_ms().into_iter().chain(tick).min();
                 let play = play.filter(|_| !part.is_finishing());
@@ -80,6 +86,9 @@ impl Room {
             self.wake_mail(now_ms, out);
         }
         self.report_end(now_ms, out);
+        if self.end_held_until_ms.is_some_and(|until_ms| now_ms >= until_ms) {
+            self.tell_end();
+        }
         if self.phase != Phase::Running || !self.drain_follow_ups(now_ms, &has_time, out) {
             return;
         }
@@ -106,9 +115,7 @@ impl Room {
             self.reclaim_by_ms = None;
             self.mark_unclaimed_away(now_ms, out);
         }
-        if self.reserved_until_ms.is_some_and(|until_ms| now_ms >= until_ms) {
-            self.expire_reservations(now_ms, out);
-        }
+        self.expire_reservations(now_ms, out);
         if let (Some(after_ms), Some(since_ms)) = (self.config.empty_after_ms, self.empty_since_ms)
             && now_ms >= since_ms + after_ms
             && !self.game.part().is_finishing()
@@ -183,7 +190,7 @@ impl Room {
         }
     }
 
-    /// Frees the seats of invited players who have not joined.
+    /// Frees the seats of invited players who have not joined in time.
     fn expire_reservations(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) {
         let players: Vec<PlayerId> = self
             .game
@@ -191,6 +198,10 @@ impl Room {
             .reservations()
             .iter()
             .map(|invitee| invitee.player)
+            .filter(|player| {
+                self.reservation_ends_ms(*player)
+                    .is_some_and(|until_ms| now_ms >= until_ms)
+            })
             .collect();
         for player in players {
             if self.phase != Phase::Running {
@@ -222,6 +233,7 @@ impl Room {
     pub fn is_done(&self, now_ms: u64) -> bool {
         match self.phase {
             Phase::Over { .. } if self.is_busy() || self.has_mail() || !self.is_end_reported => false,
+            Phase::Over { .. } if self.end_held_until_ms.is_some() => false,
             Phase::Over { since_ms } => now_ms >= since_ms + OVER_FOR_MS || self.streams.iter().all(Stream::is_settled),
             Phase::Starting | Phase::Running => false,
         }

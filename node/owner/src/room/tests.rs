@@ -1,6 +1,7 @@
 //! A room that resumes from a saved or handed-over state: who is seated, which requests are repeated, and when it is
 //! saved. The ordinary exchange between rooms and gateways is tested by `session::simulation`.
 
+mod backfill;
 mod effects;
 mod ending;
 mod images;

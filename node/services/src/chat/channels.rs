@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use rookery_protocol::client::{ChannelMessage, ChannelRequest, ChatLine, ServerMessage};
 use rookery_protocol::peer::ChatWord;
-use rookery_protocol::{NodeName, PlayerId, SessionId};
+use rookery_protocol::{GroupId, NodeName, PlayerId, SessionId};
 
 use self::nodes::Node;
 pub(super) use self::task::SharedChannels;
@@ -361,6 +361,30 @@ impl Channels {
         {
             let player = client.player;
             self.remove_member(now_ms, name, session, player, out);
+        }
+    }
+
+    /// The groups in whose channels a session is.
+    pub(super) fn groups_of(&self, session: SessionId) -> Vec<GroupId> {
+        let joined = self.clients.get(&session).into_iter().flat_map(|client| &client.joined);
+        joined.filter_map(ChannelName::group).collect()
+    }
+
+    /// Takes a session out of a group's channel, and tells it. Does nothing if it is no member.
+    pub(super) fn expel(&mut self, now_ms: u64, group: GroupId, session: SessionId, out: &mut Vec<Effect>) {
+        let name = ChannelName::Group(group);
+        if self
+            .clients
+            .get(&session)
+            .is_some_and(|client| client.joined.contains(&name))
+        {
+            self.leave(now_ms, &name, session, out);
+            let channel = name.to_string();
+            push(
+                vec![session],
+                ServerMessage::Channel(ChannelMessage::Left { channel }),
+                out,
+            );
         }
     }
 

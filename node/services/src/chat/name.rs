@@ -1,13 +1,13 @@
 //! Names of channels, as clients write them and as the store and other nodes have them. Pure.
 //!
 //! A `dm:` is one channel of two players, and each names it by the other; all other channels have one name. Not here: whether a player may
-//! use a channel (it needs a seat in the match, or a world that is configured); `requests` checks that.
+//! use a channel (it needs a seat in the match, a membership, or a world that is configured); `requests` checks that.
 #![deny(clippy::disallowed_methods)]
 
 use std::fmt;
 
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_protocol::{MatchId, PlayerId};
+use rookery_protocol::{GroupId, MatchId, PlayerId};
 
 /// The most characters of a room's name.
 const ROOM_NAME_MAX: usize = 64;
@@ -23,6 +23,8 @@ pub enum ChannelName {
     World(String),
     /// Between two players; the lower id comes first.
     Dm(PlayerId, PlayerId),
+    /// For the members of the group.
+    Group(GroupId),
 }
 
 impl ChannelName {
@@ -33,7 +35,7 @@ impl ChannelName {
     pub fn read(text: &str, player: PlayerId) -> Result<Self, Refusal> {
         let invalid = |message: &str| Err(Refusal::new(ErrorCode::ChannelInvalid, message));
         let Some((kind, name)) = text.split_once(':') else {
-            return invalid("a channel is room:<name>, match:<id>, world:<name> or dm:<player>");
+            return invalid("a channel is room:<name>, match:<id>, world:<name>, group:<id> or dm:<player>");
         };
         match kind {
             "room" if is_room_name(name) => Ok(Self::Room(name.into())),
@@ -46,12 +48,16 @@ impl ChannelName {
                 .or_else(|_| invalid("match:<id> takes the id of a match")),
             "world" if !name.is_empty() => Ok(Self::World(name.into())),
             "world" => invalid("world:<name> takes the name of a world"),
+            "group" => name
+                .parse()
+                .map(Self::Group)
+                .or_else(|_| invalid("group:<id> takes the id of a group")),
             "dm" => match name.parse::<PlayerId>() {
                 Ok(other) if other == player => invalid("nobody else would hear a dm: to oneself"),
                 Ok(other) => Ok(Self::Dm(other.min(player), other.max(player))),
                 Err(_) => invalid("dm:<player> takes the id of a player"),
             },
-            _ => invalid("channels begin with room:, match:, world: or dm:"),
+            _ => invalid("channels begin with room:, match:, world:, group: or dm:"),
         }
     }
 
@@ -62,6 +68,7 @@ impl ChannelName {
             "room" => is_room_name(name).then(|| Self::Room(name.into())),
             "match" => name.parse().ok().map(Self::Match),
             "world" => (!name.is_empty()).then(|| Self::World(name.into())),
+            "group" => name.parse().ok().map(Self::Group),
             "dm" => {
                 let (low, high) = name.split_once(':')?;
                 let (low, high): (PlayerId, PlayerId) = (low.parse().ok()?, high.parse().ok()?);
@@ -75,7 +82,15 @@ impl ChannelName {
     pub fn seen_by(&self, player: PlayerId) -> String {
         match self {
             Self::Dm(low, high) => format!("dm:{}", if *low == player { high } else { low }),
-            Self::Room(_) | Self::Match(_) | Self::World(_) => self.to_string(),
+            Self::Room(_) | Self::Match(_) | Self::World(_) | Self::Group(_) => self.to_string(),
+        }
+    }
+
+    /// The group of a `group:`.
+    pub(crate) fn group(&self) -> Option<GroupId> {
+        match self {
+            Self::Group(id) => Some(*id),
+            Self::Room(_) | Self::Match(_) | Self::World(_) | Self::Dm(..) => None,
         }
     }
 
@@ -83,7 +98,7 @@ impl ChannelName {
     pub(crate) fn players(&self) -> Option<[PlayerId; 2]> {
         match self {
             Self::Dm(low, high) => Some([*low, *high]),
-            Self::Room(_) | Self::Match(_) | Self::World(_) => None,
+            Self::Room(_) | Self::Match(_) | Self::World(_) | Self::Group(_) => None,
         }
     }
 }
@@ -95,6 +110,7 @@ impl fmt::Display for ChannelName {
             Self::Room(name) => write!(f, "room:{name}"),
             Self::Match(id) => write!(f, "match:{id}"),
             Self::World(name) => write!(f, "world:{name}"),
+            Self::Group(id) => write!(f, "group:{id}"),
             Self::Dm(low, high) => write!(f, "dm:{low}:{high}"),
         }
     }
@@ -141,6 +157,7 @@ mod tests {
             "match:",
             "match:x",
             "world:",
+            "group:knights",
             "dm:",
             "dm:ben",
             "zone:a",
@@ -155,7 +172,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_name_is_read_back_as_it_was_written(text in "(room|world):[a-zä: /%]{1,20}|dm:[0-9a-hjkmnp-tv-z]{26}|match:0[0-9a-hjkmnp-tv-z]{25}") {
+        fn a_name_is_read_back_as_it_was_written(text in "(room|world):[a-zä: /%]{1,20}|dm:[0-9a-hjkmnp-tv-z]{26}|(match|group):0[0-9a-hjkmnp-tv-z]{25}") {
             if let Ok(name) = ChannelName::read(&text, player(7)) {
                 prop_assert_eq!(ChannelName::parse(&name.to_string()), Some(name.clone()));
                 prop_assert_eq!(ChannelName::read(&name.seen_by(player(7)), player(7)), Ok(name));

@@ -30,6 +30,9 @@ const READS_MAX: usize = 8;
 
 type Answer = Result<Option<ServerMessage>, Refusal>;
 
+/// The channel of a request, or why the request is refused.
+type Checked = Result<ChannelName, Refusal>;
+
 impl Chat {
     /// Serves a session's requests until none is left.
     pub(super) async fn serve(self: Arc<Self>, session: Arc<Session>) {
@@ -38,16 +41,36 @@ impl Chat {
                 .channels
                 .step(|channels, _, _| channels.next_requests(session.id()));
             let Some(requests) = requests else { return };
-            // More than one only when all of them write lines. They enter the store's queue in their order, and wait there together.
-            let serving = requests.into_iter().map(|pending| {
-                let (chat, session) = (Arc::clone(&self), Arc::clone(&session));
-                async move { chat.serve_one(&session, pending).await }
-            });
-            join_all(serving).await;
+            // More than one only when all of them write lines. Checks end in any order, so all come first. The lines then enter the
+            // store's queue in their order, and wait there together.
+            let checked = join_all(requests.into_iter().map(|pending| self.check(&session, pending))).await;
+            let serving = checked
+                .into_iter()
+                .map(|(pending, name)| self.serve_one(&session, pending, name));
+            if self.backend.has_gates() {
+                // Gates may answer in any order.
+                for one in serving {
+                    one.await;
+                }
+            } else {
+                join_all(serving).await;
+            }
         }
     }
 
-    async fn serve_one(self: &Arc<Self>, session: &Arc<Session>, pending: PendingRequest) {
+    /// Returns the request with its channel, if the session may make it.
+    async fn check(&self, session: &Session, pending: PendingRequest) -> (PendingRequest, Checked) {
+        let name = match &pending.request {
+            ChannelRequest::Join { channel, .. } | ChannelRequest::History { channel, .. } => {
+                self.allowed(session, channel).await
+            }
+            ChannelRequest::Send { channel, text } => self.may_send(session, channel, text).await,
+            ChannelRequest::Leave { channel } => ChannelName::read(channel, session.player()),
+        };
+        (pending, name)
+    }
+
+    async fn serve_one(self: &Arc<Self>, session: &Arc<Session>, pending: PendingRequest, name: Checked) {
         let PendingRequest { id, request } = pending;
         let channel = match &request {
             ChannelRequest::Join { channel, .. }
@@ -57,7 +80,7 @@ impl Chat {
         };
         let answer = match request {
             ChannelRequest::Join { channel, since } => {
-                let answer = self.join(session, id, &channel, since).await;
+                let answer = self.join(session, id, name, &channel, since).await;
                 if since.is_some()
                     && answer.is_err()
                     && let Ok(name) = ChannelName::read(&channel, session.player())
@@ -67,9 +90,9 @@ impl Chat {
                 }
                 answer
             }
-            ChannelRequest::Send { channel, text } => self.send(session, &channel, text).await,
-            ChannelRequest::History { channel, before, limit } => self.history(session, &channel, before, limit).await,
-            ChannelRequest::Leave { channel } => self.leave(session, &channel),
+            ChannelRequest::Send { channel, text } => self.send(session, name, &channel, text).await,
+            ChannelRequest::History { channel, before, limit } => self.history(name, &channel, before, limit).await,
+            ChannelRequest::Leave { channel } => self.leave(session, name, &channel),
         };
         match answer {
             Ok(Some(answer)) => session.send(id, &answer),
@@ -104,18 +127,46 @@ impl Chat {
                     return Err(Refusal::new(ErrorCode::ChannelInvalid, "there is no such player"));
                 }
             }
+            ChannelName::Group(group) => {
+                let roles = self.context.store().roles_of(&[(session.player(), *group)]).await;
+                if roles.map_err(|error| unavailable(&error))?.is_empty() {
+                    let message = "only the members of a group are in its channel";
+                    return Err(Refusal::new(ErrorCode::ChannelForbidden, message));
+                }
+            }
         }
         Ok(name)
+    }
+
+    /// The channel that a session names, if it may write this line there. Two players with a block between them keep their history.
+    async fn may_send(&self, session: &Session, channel: &str, text: &str) -> Checked {
+        check_text(text, self.context.config().chat.text_max.as_usize())?;
+        let Some([low, high]) = ChannelName::read(channel, session.player())?.players() else {
+            return self.allowed(session, channel).await;
+        };
+        let (name, are_apart) = tokio::join!(
+            self.allowed(session, channel),
+            self.context.store().are_apart(low, high)
+        );
+        if are_apart.map_err(|error| unavailable(&error))? {
+            self.context.metrics().blocks_enforced.inc();
+            return Err(Refusal::new(
+                ErrorCode::ChannelForbidden,
+                "this message cannot be delivered",
+            ));
+        }
+        name
     }
 
     async fn join(
         self: &Arc<Self>,
         session: &Arc<Session>,
         id: Option<i64>,
+        name: Checked,
         channel: &str,
         since: Option<u64>,
     ) -> Answer {
-        let name = self.allowed(session, channel).await?;
+        let name = name?;
         let joined_max = self.context.config().limits.channels_per_session as usize;
         let subscribed_as = self
             .channels
@@ -136,6 +187,10 @@ impl Chat {
         if joined.is_err() {
             self.channels
                 .step(|channels, now_ms, out| channels.end_join(now_ms, &name, out));
+        }
+        if name.group().is_some() {
+            // The player may have been removed from the group since the check.
+            self.check_groups_of(&[session.player()]);
         }
         joined.map(|()| None)
     }
@@ -213,9 +268,10 @@ impl Chat {
         lives
     }
 
-    async fn send(self: &Arc<Self>, session: &Arc<Session>, channel: &str, text: String) -> Answer {
+    async fn send(self: &Arc<Self>, session: &Arc<Session>, name: Checked, channel: &str, text: String) -> Answer {
+        let name = name?;
+        let text = self.backend.gate_chat(session, channel, text).await?;
         check_text(&text, self.context.config().chat.text_max.as_usize())?;
-        let name = self.allowed(session, channel).await?;
         let line = NewLine {
             channel: name.to_string(),
             sender: session.player().to_string(),
@@ -223,8 +279,9 @@ impl Chat {
             effect: None,
         };
         let line = self.write(&name, line).await.map_err(|error| unavailable(&error))?;
-        // Only a match's line is written under an epoch, and can be refused for it.
-        let line = line.map_err(|_| Refusal::new(ErrorCode::Internal, "the line was not written"))?;
+        let Ok(line) = line else {
+            return Err(self.why_silenced(session).await);
+        };
         Ok(Some(ServerMessage::Channel(ChannelMessage::Sent {
             channel: channel.to_owned(),
             message: line.message,
@@ -232,8 +289,24 @@ impl Chat {
         })))
     }
 
-    async fn history(&self, session: &Session, channel: &str, before: Option<u64>, limit: Option<u32>) -> Answer {
-        let name = self.allowed(session, channel).await?;
+    /// The refusal of a line that the store has not taken from this player.
+    async fn why_silenced(&self, session: &Session) -> Refusal {
+        let (ban, mute) = match self.context.store().player_row(session.player()).await {
+            Ok(row) => row.map(|row| (row.ban, row.mute)).unwrap_or_default(),
+            Err(error) => return unavailable(&error),
+        };
+        match mute.or(ban) {
+            Some((sanction, _)) => Refusal::new(ErrorCode::Forbidden, "the player is muted")
+                .with("muted", true)
+                .with("reason", sanction.reason)
+                .with("until", sanction.until_ms),
+            // The mute has ended this moment, or the player is erased.
+            None => Refusal::new(ErrorCode::Unavailable, "the line was not written"),
+        }
+    }
+
+    async fn history(&self, name: Checked, channel: &str, before: Option<u64>, limit: Option<u32>) -> Answer {
+        let name = name?;
         let limit = limit.unwrap_or(HISTORY).min(HISTORY_MAX);
         let before = before.unwrap_or(u64::MAX).min(u64::MAX >> 1);
         let read = self
@@ -249,8 +322,8 @@ impl Chat {
         })))
     }
 
-    fn leave(&self, session: &Session, channel: &str) -> Answer {
-        let name = ChannelName::read(channel, session.player())?;
+    fn leave(&self, session: &Session, name: Checked, channel: &str) -> Answer {
+        let name = name?;
         // A session that is not in the channel gets the same answer.
         self.channels
             .step(|channels, now_ms, out| channels.leave(now_ms, &name, session.id(), out));

@@ -51,6 +51,7 @@ pub(super) fn start(chat: &Arc<Chat>) {
     chat.context.spawn(Arc::clone(chat).compare());
     chat.context.spawn(Arc::clone(chat).add_nodes());
     chat.context.spawn(Arc::clone(chat).sweep());
+    chat.context.spawn(Arc::clone(chat).check_groups());
 }
 
 impl Chat {

@@ -30,6 +30,8 @@ const READS_MAX: usize = 64;
 pub(super) enum Way {
     /// In one transaction with other writes.
     Write,
+    /// In one transaction with other commits.
+    Commit,
     /// In one statement with other reads.
     Read,
     /// By a request of its own.
@@ -43,6 +45,7 @@ pub(super) enum Way {
 enum Place {
     Local,
     Writes,
+    Commits,
     Reads,
     Singles,
     /// For matches of an attempt that the database has objected to.
@@ -50,7 +53,14 @@ enum Place {
 }
 
 impl Place {
-    const ALL: [Self; 5] = [Self::Local, Self::Writes, Self::Reads, Self::Singles, Self::Suspects];
+    const ALL: [Self; 6] = [
+        Self::Local,
+        Self::Writes,
+        Self::Commits,
+        Self::Reads,
+        Self::Singles,
+        Self::Suspects,
+    ];
 
     /// How many attempts may be under way there.
     fn attempts_max(self) -> usize {
@@ -58,7 +68,7 @@ impl Place {
             Self::Local => usize::MAX,
             Self::Reads => 1,
             // Two, so that one that waits for a lock does not stop the rest.
-            Self::Writes | Self::Singles | Self::Suspects => 2,
+            Self::Writes | Self::Commits | Self::Singles | Self::Suspects => 2,
         }
     }
 }
@@ -287,7 +297,7 @@ impl<T> Queue<T> {
             way = lane.items.front().expect("a match that is ready has effects").way;
             let len_max = match way {
                 _ if lane.one_by_one > 0 && way != Way::Local => 1,
-                Way::Write => WRITES_MAX,
+                Way::Write | Way::Commit => WRITES_MAX,
                 Way::Read => READS_MAX,
                 Way::Single => 1,
                 Way::Local => usize::MAX,
@@ -321,8 +331,9 @@ impl<T> Lane<T> {
     fn place(&self) -> Option<Place> {
         Some(match self.items.front()?.way {
             Way::Local => Place::Local,
-            Way::Write | Way::Read | Way::Single if self.is_suspect => Place::Suspects,
+            Way::Write | Way::Commit | Way::Read | Way::Single if self.is_suspect => Place::Suspects,
             Way::Write => Place::Writes,
+            Way::Commit => Place::Commits,
             Way::Read => Place::Reads,
             Way::Single => Place::Singles,
         })

@@ -1,11 +1,13 @@
 //! What an effect asks of the node, once its arguments are checked.
 
 use bytes::Bytes;
+use rookery_backend::requests;
 use rookery_config::Service;
+use rookery_hosting::commits;
 use rookery_owner::executor::EffectOf;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::effect::Effect;
-use rookery_store::{Change, Expect, Line, ValueChange, ValueKey, is_storable};
+use rookery_store::{Change, Committed, Expect, Line, Rejection, ValueChange, ValueKey, is_storable};
 
 use super::Effects;
 use super::queue::{Item, Way};
@@ -33,6 +35,13 @@ pub(super) enum Job {
         collection: String,
         key: String,
     },
+    /// A read of the backend.
+    Ask {
+        module: String,
+        json: String,
+    },
+    /// It is not performed, and the match gets this error of the backend.
+    Reject(Rejection),
     /// It is not performed, and the match gets this error.
     Refuse(&'static str),
 }
@@ -44,10 +53,11 @@ impl Effects {
         let job = self.job(wanted.match_id, &wanted.module, wanted.effect);
         let job = job.unwrap_or_else(Job::Refuse);
         let way = match job {
-            Job::Write(_) => Way::Write,
+            Job::Write(Change::Commit(_)) => Way::Commit,
+            Job::Write(Change::Value(_) | Change::Line(_)) => Way::Write,
             Job::Read(_) => Way::Read,
-            Job::Scan { .. } | Job::Claim(_) | Job::Release(_) => Way::Single,
-            Job::Content { .. } | Job::Refuse(_) => Way::Local,
+            Job::Scan { .. } | Job::Claim(_) | Job::Release(_) | Job::Ask { .. } => Way::Single,
+            Job::Content { .. } | Job::Reject(_) | Job::Refuse(_) => Way::Local,
         };
         Item {
             id: wanted.id,
@@ -59,10 +69,11 @@ impl Effects {
 
     fn job(&self, match_id: MatchId, module: &str, effect: Effect) -> Result<Job, &'static str> {
         let served = |service| self.context.check_service(service).map_err(|_| "unavailable");
+        let namespace = self.context.config().namespace(module);
         Ok(match effect {
             Effect::StorageRead {
                 owner, collection, key, ..
-            } => Job::Read(value_key(module, owner, collection, key)?),
+            } => Job::Read(value_key(namespace, owner, collection, key)?),
             Effect::StorageWrite {
                 owner,
                 collection,
@@ -70,7 +81,7 @@ impl Effects {
                 value,
                 version,
                 ..
-            } => write(value_key(module, owner, collection, key)?, value, version)?,
+            } => write(value_key(namespace, owner, collection, key)?, value, version)?,
             Effect::StorageScan {
                 owner,
                 collection,
@@ -78,7 +89,7 @@ impl Effects {
                 limit,
                 ..
             } => Job::Scan {
-                prefix: value_key(module, owner, collection, prefix)?,
+                prefix: value_key(namespace, owner, collection, prefix)?,
                 limit,
             },
             Effect::Claim { name, .. } | Effect::Release { name } if !is_storable(&name) => return Err("refused"),
@@ -100,6 +111,19 @@ impl Effects {
                     text,
                 }))
             }
+            Effect::Backend { json, at_ms, .. } if requests::Way::of(&json) == requests::Way::Commit => {
+                match commits::read(self.context.config(), (match_id, module), &json, at_ms) {
+                    Ok(commit) => Job::Write(Change::Commit(Box::new(commit))),
+                    Err(rejection) => {
+                        self.note(match_id, &Committed::Refused(rejection.clone()));
+                        Job::Reject(rejection)
+                    }
+                }
+            }
+            Effect::Backend { json, .. } => {
+                let module = module.to_owned();
+                Job::Ask { module, json }
+            }
             // Rooms send mail themselves, by `hosting::mail`.
             Effect::Tell { .. } | Effect::Transfer { .. } => return Err("unavailable"),
         })
@@ -119,11 +143,16 @@ fn write(key: ValueKey, value: Option<Bytes>, version: Option<String>) -> Result
     Ok(Job::Write(Change::Value(ValueChange { key, value, expect })))
 }
 
-fn value_key(module: &str, owner: Option<String>, collection: String, key: String) -> Result<ValueKey, &'static str> {
+fn value_key(
+    namespace: &str,
+    owner: Option<String>,
+    collection: String,
+    key: String,
+) -> Result<ValueKey, &'static str> {
     // No values are stored under a text that is no player's id.
     let owner = owner.map(|owner| owner.parse::<PlayerId>().map_err(|_| "not_found"));
     Ok(ValueKey {
-        module: Some(module.to_owned()),
+        module: Some(namespace.to_owned()),
         owner: owner.transpose()?,
         collection,
         key,

@@ -5,14 +5,20 @@
 //!
 //! The oldest ticket is matched first, so no ticket waits forever: every match that includes an old ticket is tried before matches of
 //! younger ones. Players of one party stay together: all of them are in one team, or none is in the match. The skills in a match lie within
-//! the window of the player who has waited longest. Windows only grow with waiting, so two players who fit once always fit.
+//! the window of the player who has waited longest. Windows only grow with waiting, so two players who fit once always fit. All
+//! players of a match accept one region, and none blocks another. Running matches that ask for players are served first (`fill`).
 
 #![deny(clippy::disallowed_methods)]
+
+mod conditions;
+mod fill;
 
 use std::collections::BTreeMap;
 
 use rookery_protocol::{PartyId, TicketId};
 
+pub use self::conditions::{Blocks, Conditions};
+pub use self::fill::{Filled, Opening};
 use super::property::{Properties, Query};
 
 /// Comparisons of two groups in one pass, divided among the groups: a pool of ten thousand tickets costs as much as one of a thousand. In
@@ -80,9 +86,24 @@ pub struct Formed {
     pub members: Vec<(usize, u32)>,
 }
 
-/// Returns all matches that can start now. No ticket is in two of them.
+/// Where the tickets of a pool go. No ticket goes to two matches.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Plan {
+    pub filled: Vec<Filled>,
+    pub formed: Vec<Formed>,
+}
+
+/// Returns all matches that can start now, in a cluster without regions, blocks and openings.
 pub fn form(rules: &Rules, pool: &[Waiting]) -> Vec<Formed> {
-    let mut search = Search::new(rules, pool);
+    plan(rules, pool, &Conditions::default(), &[]).formed
+}
+
+/// Returns the tickets for running matches, and all matches that can start now with the others.
+pub fn plan(rules: &Rules, pool: &[Waiting], conditions: &Conditions, openings: &[Opening]) -> Plan {
+    let mut groups = groups_of(rules, pool);
+    groups.retain(|group| !conditions.separate(&group.members, &group.members));
+    let (filled, groups) = fill::fill(rules, pool, conditions, openings, groups);
+    let mut search = Search::new(rules, pool, conditions, groups);
     let order: Vec<usize> = (0..search.groups.len()).collect();
     let mut formed = Vec::new();
     // The groups are sorted by waiting time, the oldest first.
@@ -100,7 +121,7 @@ pub fn form(rules: &Rules, pool: &[Waiting]) -> Vec<Formed> {
             None => search.take(anchor),
         }
     }
-    formed
+    Plan { filled, formed }
 }
 
 /// Tickets that stay together: a single one, or a whole party.
@@ -120,12 +141,32 @@ struct Group {
 struct Search<'a> {
     rules: &'a Rules,
     pool: &'a [Waiting],
+    conditions: &'a Conditions,
     groups: Vec<Group>,
     taken: Vec<bool>,
-    /// Groups of the same key, linked in the order of waiting and of skill.
+    regions: BTreeMap<usize, Region>,
+    comparisons: usize,
+}
+
+/// The groups that accept one region. Those of the same key are linked in the order of waiting and of skill.
+struct Region {
     by_age: Chain,
     by_skill: Chain,
-    comparisons: usize,
+}
+
+impl Region {
+    fn of(groups: &[Group], places: Vec<usize>) -> Self {
+        let mut by_key: BTreeMap<&[String], Vec<usize>> = BTreeMap::new();
+        for place in places {
+            by_key.entry(&groups[place].key).or_default().push(place);
+        }
+        let by_age = Chain::of(groups.len(), by_key.values());
+        for list in by_key.values_mut() {
+            list.sort_by(|a, b| groups[*a].skill.total_cmp(&groups[*b].skill).then(a.cmp(b)));
+        }
+        let by_skill = Chain::of(groups.len(), by_key.values());
+        Self { by_age, by_skill }
+    }
 }
 
 /// Doubly linked lists of indices, so that groups that are taken are skipped without a comparison.
@@ -162,24 +203,24 @@ impl Chain {
 }
 
 impl<'a> Search<'a> {
-    fn new(rules: &'a Rules, pool: &'a [Waiting]) -> Self {
-        let groups = groups_of(rules, pool);
-        let mut by_key: BTreeMap<&[String], Vec<usize>> = BTreeMap::new();
+    fn new(rules: &'a Rules, pool: &'a [Waiting], conditions: &'a Conditions, groups: Vec<Group>) -> Self {
+        let mut accepting: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
         for (place, group) in groups.iter().enumerate() {
-            by_key.entry(&group.key).or_default().push(place);
+            for region in conditions.regions_of(group.members[0]) {
+                accepting.entry(*region).or_default().push(place);
+            }
         }
-        let by_age = Chain::of(groups.len(), by_key.values());
-        for list in by_key.values_mut() {
-            list.sort_by(|a, b| groups[*a].skill.total_cmp(&groups[*b].skill).then(a.cmp(b)));
-        }
-        let by_skill = Chain::of(groups.len(), by_key.values());
+        let searches: usize = accepting.values().map(Vec::len).sum();
+        let regions = accepting.into_iter();
         Self {
             rules,
             pool,
+            conditions,
             taken: vec![false; groups.len()],
-            by_age,
-            by_skill,
-            comparisons: (COMPARISONS_MAX / groups.len().max(1))
+            regions: regions
+                .map(|(region, places)| (region, Region::of(&groups, places)))
+                .collect(),
+            comparisons: (COMPARISONS_MAX / searches.max(1))
                 .max(COMPARISONS_MIN)
                 .max(rules.max_players * 4),
             groups,
@@ -188,8 +229,10 @@ impl<'a> Search<'a> {
 
     fn take(&mut self, place: usize) {
         self.taken[place] = true;
-        self.by_age.remove(place);
-        self.by_skill.remove(place);
+        for region in self.regions.values_mut() {
+            region.by_age.remove(place);
+            region.by_skill.remove(place);
+        }
     }
 
     fn formed(&self, chosen: &[(usize, u32)]) -> Formed {
@@ -202,8 +245,18 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// The largest match that can start now with this group, with the groups that fit it best.
+    /// The match that can start now with this group, in the nearest of its regions that has one.
     fn match_of(&self, anchor: usize) -> Option<Vec<(usize, u32)>> {
+        let mut regions = self.regions_of(anchor).iter();
+        regions.find_map(|region| self.match_in(*region, anchor))
+    }
+
+    fn regions_of(&self, place: usize) -> &[usize] {
+        self.conditions.regions_of(self.groups[place].members[0])
+    }
+
+    /// The largest match that can start now with this group in this region, with the groups that fit it best.
+    fn match_in(&self, region: usize, anchor: usize) -> Option<Vec<(usize, u32)>> {
         let group = &self.groups[anchor];
         let teams = self.rules.teams.max(1);
         let window = self
@@ -211,7 +264,9 @@ impl<'a> Search<'a> {
             .skill
             .as_ref()
             .map(|skill| skill.window_after(group.waited_ms));
-        let candidates = self.candidates(anchor, window);
+        let mut candidates = self.candidates(&self.regions[&region], anchor, window);
+        // Groups for which another region is nearer come last.
+        candidates.sort_by_key(|place| self.regions_of(*place)[0] != region);
         let available: usize = group.members.len() + candidates.iter().map(|place| self.size(*place)).sum::<usize>();
         let team_min = self.rules.min_players.div_ceil(teams).max(1);
         let team_max = self.rules.max_players / teams;
@@ -245,7 +300,7 @@ impl<'a> Search<'a> {
     }
 
     /// Groups that may be in a match with this one: those nearest in skill first, or without skills the oldest.
-    fn candidates(&self, anchor: usize, window: Option<f64>) -> Vec<usize> {
+    fn candidates(&self, region: &Region, anchor: usize, window: Option<f64>) -> Vec<usize> {
         let mut candidates = Vec::new();
         let mut comparisons = self.comparisons;
         let mut consider = |place: usize| {
@@ -256,19 +311,19 @@ impl<'a> Search<'a> {
             comparisons > 0
         };
         let Some(window) = window else {
-            let mut next = self.by_age.after[anchor];
+            let mut next = region.by_age.after[anchor];
             while let Some(place) = next {
                 if !consider(place) {
                     break;
                 }
-                next = self.by_age.after[place];
+                next = region.by_age.after[place];
             }
             return candidates;
         };
         let skill = self.groups[anchor].skill;
         let within = |place: &usize| (self.groups[*place].skill - skill).abs() <= window;
-        let mut below = self.by_skill.before[anchor].filter(within);
-        let mut above = self.by_skill.after[anchor].filter(within);
+        let mut below = region.by_skill.before[anchor].filter(within);
+        let mut above = region.by_skill.after[anchor].filter(within);
         loop {
             let nearer_below = match (below, above) {
                 (None, None) => break,
@@ -282,9 +337,9 @@ impl<'a> Search<'a> {
             let next = if nearer_below { &mut below } else { &mut above };
             let Some(place) = *next else { break };
             let chain = if nearer_below {
-                &self.by_skill.before
+                &region.by_skill.before
             } else {
-                &self.by_skill.after
+                &region.by_skill.after
             };
             *next = chain[place].filter(within);
             if !consider(place) {
@@ -315,9 +370,13 @@ impl<'a> Search<'a> {
         starts.iter().map(range).collect()
     }
 
-    /// Whether the queries of two groups accept each other.
+    /// Whether the queries of two groups accept each other, and no block stands between them.
     fn agree(&self, a: usize, b: usize) -> bool {
-        self.accepts(a, b) && self.accepts(b, a)
+        self.accepts(a, b)
+            && self.accepts(b, a)
+            && !self
+                .conditions
+                .separate(&self.groups[a].members, &self.groups[b].members)
     }
 
     fn accepts(&self, asking: usize, other: usize) -> bool {

@@ -52,8 +52,8 @@ struct Connection {
 #[derive(Debug, Default)]
 struct Notified {
     last: Option<Last>,
-    /// The matches that it was notified of.
-    matches: BTreeSet<MatchId>,
+    /// The matches that it was notified of, each with the ticket's wait: a ticket may be sent to a running match a second time.
+    matches: BTreeSet<(MatchId, u64)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -213,7 +213,7 @@ impl Connection {
                 team,
                 players,
                 status: Some(MatchStatus::Running),
-            } if notified.matches.insert(*match_id) => {
+            } if notified.matches.insert((*match_id, row.waited_ms)) => {
                 notified.last = Some(Last::Matched);
                 let players = players.iter().map(|player| MatchedPlayer {
                     player: player.player,

@@ -59,8 +59,18 @@ impl Properties {
     /// # Errors
     /// The text is too long, or no JSON object.
     pub fn read(text: &str) -> Result<Self, PropertyError> {
+        Self::of(object(text)?)
+    }
+
+    /// Reads properties that were checked when their ticket was taken. A rating may have made them longer since. Those of another
+    /// version that this one cannot read count as empty.
+    pub fn read_stored(text: &str) -> Self {
+        Self::of(serde_json::from_str(text).unwrap_or_default()).unwrap_or_default()
+    }
+
+    fn of(fields: BTreeMap<String, &RawValue>) -> Result<Self, PropertyError> {
         let mut properties = BTreeMap::new();
-        for (name, value) in object(text)? {
+        for (name, value) in fields {
             if let Some(property) = Property::read(value)? {
                 properties.insert(name, property);
             }
@@ -88,6 +98,14 @@ impl Properties {
             Some(Property::Other(value)) => value.to_string(),
         }
     }
+}
+
+/// Returns properties in which this one has this number, however often and in whichever spelling they had it before.
+pub fn with_number(properties: &str, name: &str, number: i64) -> String {
+    let number = serde_json::value::to_raw_value(&number).expect("a number is JSON");
+    let mut fields: BTreeMap<String, &RawValue> = serde_json::from_str(properties).unwrap_or_default();
+    fields.insert(name.to_owned(), &number);
+    serde_json::to_string(&fields).expect("names and JSON")
 }
 
 /// The conditions on the properties of the other players.
@@ -197,6 +215,16 @@ mod tests {
     fn accepts(query: &str, properties: &str) -> bool {
         let query = Query::read(&format!("{{\"it\":{query}}}")).unwrap();
         query.accepts(&Properties::read(&format!("{{\"it\":{properties}}}")).unwrap())
+    }
+
+    #[test]
+    fn a_number_that_the_node_sets_replaces_every_spelling_and_is_read_beyond_the_limit() {
+        let stated = r#"{"elo": 9, "\u0065lo": 8, "id": 9007199254740993}"#;
+        assert_eq!(with_number(stated, "elo", -3), r#"{"elo":-3,"id":9007199254740993}"#);
+        let longest = format!(r#"{{"a":"{}"}}"#, "x".repeat(BYTES_MAX - 8));
+        assert!(Properties::read(&longest).is_ok());
+        let rated = Properties::read_stored(&with_number(&longest, "elo", 1_200));
+        assert_eq!((rated.number("elo"), rated.has("a")), (Some(1_200.0), true));
     }
 
     #[test]

@@ -1,15 +1,16 @@
 //! The queues for operators: the node writes this as JSON, and the commands read it.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// `GET /v1/queues`.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct QueuesView {
     pub queues: Vec<QueueView>,
 }
 
 /// One queue.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct QueueView {
     pub queue: String,
     pub waiting: u64,

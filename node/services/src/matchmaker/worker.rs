@@ -1,5 +1,5 @@
 //! The worker of one queue: while this node holds the queue's lease, it reads
-//! the pool of tickets, forms matches, claims their tickets, and starts them.
+//! the pool of tickets, serves running matches, forms new ones, claims their tickets, and starts them.
 //!
 //! The lease only avoids double work. If two nodes formed matches at once, each ticket would still be claimed by one of them. A match that
 //! was claimed and not started when this node dies is started by its owner, or by the node that takes it over.
@@ -11,12 +11,13 @@ use std::time::Duration;
 use rookery_hosting::modules::Published;
 use rookery_protocol::PlayerId;
 use rookery_runtime::matches::part::Invitee;
-use rookery_store::{Claim, Claimed, FormedPlayer, PoolRow, StoreError};
+use rookery_store::{Claim, Claimed, NewMatch, StoreError};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::form::{Formed, Waiting, form};
-use super::property::{Properties, Query};
+use super::backfill::Backfill;
+use super::form::{Formed, Plan};
+use super::pool::{Pool, Rated};
 use super::{Matchmaker, Queue};
 
 /// How often another node tries to acquire the lease.
@@ -53,6 +54,9 @@ struct State {
     /// How many matches in a row failed to start.
     failed: Arc<AtomicU32>,
     starts: Arc<Semaphore>,
+    rated: Rated,
+    lacks_board: bool,
+    backfill: Backfill,
 }
 
 impl Matchmaker {
@@ -66,6 +70,9 @@ impl Matchmaker {
             sweep_all_at: now + SWEEP_ALL_EVERY,
             failed: Arc::default(),
             starts: Arc::new(Semaphore::new(STARTS_MAX)),
+            rated: Rated::default(),
+            lacks_board: false,
+            backfill: Backfill::default(),
         };
         let mut away = false;
         loop {
@@ -170,8 +177,8 @@ impl Matchmaker {
         Ok(())
     }
 
-    async fn form_now(self: &Arc<Self>, queue: &Arc<Queue>, state: &State) -> Result<(), StoreError> {
-        let rows = self
+    async fn form_now(self: &Arc<Self>, queue: &Arc<Queue>, state: &mut State) -> Result<(), StoreError> {
+        let mut rows = self
             .context
             .store()
             .ticket_pool(&queue.name, self.timing().seen_within_ms, POOL_MAX)
@@ -179,58 +186,89 @@ impl Matchmaker {
         if rows.is_empty() {
             return Ok(());
         }
-        // The module is not published, the store is away, or no node has room: the tickets wait for the next pass.
+        // The module is not published, or the store is away: the tickets wait for the next pass.
         let Ok(published) = self.matches.modules().resolve(&queue.module).await else {
             return Ok(());
         };
-        if self.matches.check_room().is_err() {
+        let lacks_board = !self.rate(queue, &mut rows, &mut state.rated).await?;
+        if lacks_board && !state.lacks_board {
+            let message = "the queue's matches wait for its leaderboard, which the module does not declare";
+            tracing::warn!(queue = queue.name, board = queue.board, "{message}");
+        }
+        state.lacks_board = lacks_board;
+        if lacks_board {
             return Ok(());
         }
-        let (rules, pool) = (queue.rules.clone(), waiting_of(&rows));
-        // Thousands of tickets take tens of milliseconds, which must not block the threads of sockets.
-        let formed = tokio::task::spawn_blocking(move || form(&rules, &pool)).await;
-        let Ok(mut formed) = formed else { return Ok(()) };
+        let regions: Vec<String> = self.member.regions().into_keys().collect();
+        let openings = self.openings(queue, &regions, &mut state.backfill).await;
+        let has_room = self.matches.check_room().is_ok();
+        if !has_room && openings.is_empty() {
+            return Ok(());
+        }
+        let Some((pool, Plan { filled, mut formed })) = self.plan(queue, rows, regions, openings).await? else {
+            return Ok(());
+        };
+        if !has_room {
+            formed.clear();
+        }
         // The last match failed to start: try one only.
         if state.failed.load(Ordering::Relaxed) > 0 {
             formed.truncate(1);
         }
+        // New matches do not wait for the answers of running ones.
+        let mut backfill = std::mem::take(&mut state.backfill);
+        let (sent, started) = tokio::join!(
+            self.send_to_running(queue, &pool, &filled, &mut backfill),
+            self.start_formed(queue, state, &published, &pool, &formed),
+        );
+        state.backfill = backfill;
+        sent.and(started)
+    }
+
+    async fn start_formed(
+        self: &Arc<Self>,
+        queue: &Arc<Queue>,
+        state: &State,
+        published: &Published,
+        pool: &Pool,
+        formed: &[Formed],
+    ) -> Result<(), StoreError> {
         for formed in formed.chunks(CLAIMS_MAX) {
             if state.held_until.is_none_or(|until| Instant::now() >= until) {
                 return Ok(());
             }
             let claims: Vec<Claim> = formed
                 .iter()
-                .map(|formed| self.claim_of(&published, &rows, formed))
+                .map(|formed| self.claim_of(queue, published, pool, formed))
                 .collect();
             let claimed = self.context.store().claim_tickets(&queue.name, &claims).await?;
-            for (claim, claimed) in claims.into_iter().zip(claimed) {
+            for ((claim, claimed), formed) in claims.into_iter().zip(claimed).zip(formed) {
                 if let Some(claimed) = claimed {
-                    self.start_match(queue, state, &published, claim, claimed).await;
+                    let region = self.member.region_of(&claim.game_match.owner.name);
+                    let tickets = formed.members.iter().map(|(ticket, _)| *ticket);
+                    queue.observe_round_trips(pool, tickets, region.as_deref());
+                    self.start_match(queue, state, published, claim, claimed).await;
                 }
             }
         }
         Ok(())
     }
 
-    fn claim_of(&self, published: &Published, rows: &[PoolRow], formed: &Formed) -> Claim {
-        let members = || formed.members.iter().map(|(place, team)| (&rows[*place], *team));
+    fn claim_of(&self, queue: &Queue, published: &Published, pool: &Pool, formed: &Formed) -> Claim {
+        let members = || formed.members.iter().copied();
         let invited: Vec<Invitee> = members()
-            .map(|(row, team)| Invitee {
-                player: row.player,
-                team,
-                party: row.party.map(|party| party.to_string()),
-                properties: row.properties.clone(),
-            })
+            .map(|(ticket, team)| pool.invitee(queue, ticket, team))
             .collect();
-        let players = members().map(|(row, team)| FormedPlayer {
-            player: row.player,
-            name: row.name.clone(),
-            team,
-        });
+        let players = members().map(|(ticket, team)| pool.player(ticket, team));
+        let (tickets, players) = players.map(|(id, player)| ((id, player.team), player)).unzip();
+        let regions = pool.regions_for(members().map(|(ticket, _)| ticket));
         Claim {
-            game_match: self.matches.formed_row(published, &invited),
-            tickets: members().map(|(row, team)| (row.id, team)).collect(),
-            players: players.collect(),
+            game_match: NewMatch {
+                owner: self.matches.place_in(&regions),
+                ..self.matches.formed_row(published, &invited)
+            },
+            tickets,
+            players,
         }
     }
 
@@ -243,9 +281,7 @@ impl Matchmaker {
         claim: Claim,
         claimed: Claimed,
     ) {
-        for waited_ms in &claimed.waited_ms {
-            queue.metrics.wait_seconds.observe(*waited_ms as f64 / 1_000.0);
-        }
+        queue.observe_waits(&claimed.waited_ms);
         // The semaphore is closed only when the node stops.
         let Ok(permit) = Arc::clone(&state.starts).acquire_owned().await else {
             return;
@@ -285,16 +321,4 @@ fn pause_after(failed: u32) -> Duration {
         0 => Duration::ZERO,
         failed => Duration::from_secs(1 << failed.min(6)).min(PAUSE_MAX),
     }
-}
-
-fn waiting_of(rows: &[PoolRow]) -> Vec<Waiting> {
-    let waiting = rows.iter().map(|row| Waiting {
-        ticket: row.id,
-        party: row.party.map(|party| (party, row.party_size as usize)),
-        waited_ms: row.waited_ms,
-        // They were checked when the ticket was taken. Properties from another version that this one cannot read count as empty.
-        properties: Properties::read(&row.properties).unwrap_or_default(),
-        query: Query::read(&row.query).unwrap_or_default(),
-    });
-    waiting.collect()
 }

@@ -25,6 +25,9 @@ const ALL_ANSWERS_WITHIN: Duration = Duration::from_millis(500);
 /// How long a watch waits for that one answer.
 const ANY_ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
+/// How long a watch waits until the blocks of its player are read. Without the database it goes on, and they take effect later.
+const BLOCKS_WITHIN: Duration = Duration::from_secs(2);
+
 /// Presence on this node.
 pub struct Presence {
     context: Arc<NodeContext>,
@@ -33,6 +36,8 @@ pub struct Presence {
     state: Mutex<State>,
     /// The last socket of a player was closed.
     leaving: Notify,
+    /// The blocks of some players were read.
+    blocks_read: Notify,
 }
 
 #[derive(Default)]
@@ -63,6 +68,7 @@ impl Presence {
             sessions: Arc::clone(sessions),
             state: Mutex::default(),
             leaving: Notify::new(),
+            blocks_read: Notify::new(),
         });
         context.spawn(Arc::clone(&presence).run());
         directory.listen(&presence);
@@ -105,6 +111,42 @@ impl Presence {
     /// A session is no longer in a match.
     pub fn left(&self, session: &Session, match_id: MatchId) {
         self.step(|tracker, out| tracker.left(session.player(), session.id(), match_id, out));
+    }
+
+    /// The store has these as all the players whom each player here is kept apart from.
+    pub(crate) fn set_apart(&self, read: Vec<(PlayerId, BTreeSet<PlayerId>)>) {
+        if !read.is_empty() {
+            self.step(|tracker, out| {
+                read.into_iter()
+                    .for_each(|(player, apart)| tracker.set_apart(player, apart, out))
+            });
+            self.blocks_read.notify_waiters();
+        }
+    }
+
+    /// A player here is kept apart from one more.
+    pub(crate) fn keep_apart(&self, player: PlayerId, other: PlayerId) {
+        self.step(|tracker, out| tracker.keep_apart(player, other, out));
+    }
+
+    /// Waits until the blocks of a player are read, or cannot be.
+    async fn until_blocks_read(&self, player: PlayerId) {
+        let read = async {
+            loop {
+                // Made before the check, so that a notification in between is not missed.
+                let notified = self.blocks_read.notified();
+                if self.state().tracker.knows_apart(player) {
+                    return;
+                }
+                notified.await;
+            }
+        };
+        let mut up = self.context.store().up();
+        tokio::select! {
+            () = read => {}
+            () = async { drop(up.wait_for(|is_up| !is_up).await) } => {}
+            () = tokio::time::sleep(BLOCKS_WITHIN) => {}
+        }
     }
 
     /// The directory's entries for these players have changed.
@@ -191,7 +233,13 @@ impl Presence {
         let mut out = Vec::new();
         let rest = state.tracker.unwatch(session.id(), named, &mut out);
         self.perform(&mut state, out);
-        let statuses = rest.into_iter().map(|player| (player, self.player_status(player)));
+        // A watch whose blocks are not read yet has had no answer, and shows nothing here either.
+        let is_known = state.tracker.knows_apart(session.player());
+        let shown = |player| match is_known || state.tracker.is_answered(session.id(), player) {
+            true => state.tracker.shown_to(session.id(), player, self.player_status(player)),
+            false => PlayerStatus::default(),
+        };
+        let statuses = rest.into_iter().map(|player| (player, shown(player)));
         session.send(id, &state_of(statuses));
         Ok(())
     }
@@ -228,6 +276,7 @@ impl Presence {
                 return Err(Refusal::new(ErrorCode::Unavailable, message));
             }
         }
+        self.until_blocks_read(session.player()).await;
         // The answer is sent under the lock, so that no push about these players overtakes it.
         let mut state = self.state();
         let known = players

@@ -227,6 +227,48 @@ fn a_session_hears_nothing_before_its_answer_and_everything_after() {
     );
 }
 
+#[test]
+fn players_with_a_block_between_them_look_offline_to_each_other_until_it_is_lifted() {
+    let mut tracker = PresenceTracker::default();
+    let (ana, ben, cid) = (player(1), player(2), player(3));
+    let fishing = player_status(true, Some("fishing"));
+    let watch = |tracker: &mut PresenceTracker, watcher, number| {
+        let mut out = Vec::new();
+        tracker.opened(watcher, session(number), 1, &mut out);
+        tracker
+            .watch(session(number), &BTreeSet::from([ana]), 10, &mut out)
+            .unwrap();
+        tracker
+            .answer(session(number), vec![(ana, fishing.clone())], &mut out)
+            .remove(0)
+            .1
+    };
+    let push = |sessions: &[u128], player_status| Effect::Push {
+        player: ana,
+        sessions: sessions.iter().copied().map(session).collect(),
+        player_status,
+    };
+    assert_eq!(
+        [watch(&mut tracker, ben, 2), watch(&mut tracker, cid, 3)],
+        [fishing.clone(), fishing.clone()]
+    );
+    assert_eq!(
+        done(|out| tracker.keep_apart(ben, ana, out)),
+        [push(&[2], PlayerStatus::default())]
+    );
+    assert_eq!(done(|out| tracker.set_apart(ben, BTreeSet::from([ana]), out)), []);
+    assert_eq!(watch(&mut tracker, ben, 4), PlayerStatus::default());
+    let away = player_status(true, Some("away"));
+    assert_eq!(
+        done(|out| tracker.update_watched(ana, away.clone(), out)),
+        [push(&[3], away.clone())]
+    );
+    assert_eq!(
+        done(|out| tracker.set_apart(ben, BTreeSet::new(), out)),
+        [push(&[2, 4], away)]
+    );
+}
+
 proptest! {
     /// Whatever happens in whatever order: what a session was told last of a player that it watches is what was heard last.
     #[test]

@@ -1,16 +1,17 @@
 //! The worlds for operators: the node writes this as JSON.
 
 use rookery_protocol::MatchId;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// `GET /v1/worlds`.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct WorldsView {
     pub worlds: Vec<WorldView>,
 }
 
 /// One world.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct WorldView {
     pub world: String,
     pub online: bool,
@@ -21,7 +22,7 @@ pub struct WorldView {
 }
 
 /// One zone.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ZoneView {
     pub zone: String,
     #[serde(rename = "match")]

@@ -79,6 +79,7 @@ impl<L: Listener> MatchLink<L> {
             local.is_unserved = index.map_or(true, |index| served[index].1 >= self.last);
         }
         for item in frame.items {
+            self.confirmation.note(&item);
             self.handle_item(now_ms, item, from, uplink);
         }
         if frame.served.is_some() && self.ending.is_none() && self.seats.values().any(|local| local.is_unserved) {
@@ -188,8 +189,9 @@ impl<L: Listener> MatchLink<L> {
                 if replaced && let Some(local) = self.seats.remove(&seat) {
                     match is_resumed {
                         true => {
-                            local.session.forget_match(self.match_id);
+                            // The socket is closed first. Its client may still send inputs on it, and would take a refusal as final.
                             local.session.replaced();
+                            local.session.forget_match(self.match_id);
                         }
                         false => self.seat_replaced(local),
                     }

@@ -59,8 +59,7 @@ impl<L: Listener> MatchLink<L> {
             return;
         };
         let (match_id, stream) = (self.match_id, self.stream);
-        // The last confirmation is repeated with the next wake-up.
-        self.confirmed = 0;
+        self.confirmation.repeat();
         self.report_seats(&owner, uplink);
         for (req, pending) in &self.pending {
             self.send_pending(now_ms, *req, pending, uplink);

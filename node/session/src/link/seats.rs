@@ -220,6 +220,7 @@ impl<L: Listener> MatchLink<L> {
             }
             None => InputQueue::after(joined.n),
         };
+        self.players_at_join = joined.players.len();
         session.take_number(joined.attachment.number);
         session.seated(self.match_id, joined.seat);
         // The missed outputs have lower numbers than this one, and are sent next.

@@ -140,6 +140,7 @@ async fn attempt(target: &Target, options: &StoreOptions, schema: Schema) -> Res
             large: Semaphore::new((options.connections / LARGE_SHARE).max(1) as usize),
             // Of two connections none can be spared: a component may take the other for long.
             ordinary: Semaphore::new(options.connections.saturating_sub(1).max(2) as usize).into(),
+            jobs: Default::default(),
         })
     };
     let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;

@@ -11,7 +11,8 @@ pub struct EffectId {
     pub index: u32,
 }
 
-/// The match produced the effect under an epoch that is over, or its end is written. Nothing was written.
+/// The match produced the effect under an epoch that is over, or its end is written; or a line is that of a player who may not chat.
+/// Nothing was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the write was made under an epoch that is over")]
 pub struct Fenced;

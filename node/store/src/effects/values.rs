@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::ValueChange;
 use crate::StoreError;
-use crate::matches::hex;
 use crate::sql::{Arg, Database, Sql, Transaction};
-use crate::values::{DELETE_ANYTHING, Expect, WRITE_ANYTHING, WriteOutcome, key_columns, new_version};
+use crate::text::hex;
+use crate::tombstones::Excluded;
+use crate::values::{DELETE_ANYTHING, Expect, ValueChange, WRITE_ANYTHING, WriteOutcome, key_columns, new_version};
 
 /// Locks values in the order of the rows, each `[module, owner, collection, key]`, and returns their versions. An absent
 /// value cannot be locked, so it gets a row with an empty version, which the transaction replaces or deletes.
@@ -25,17 +25,20 @@ const LOCK: Sql = Sql {
                returning module, owner, collection, key, version",
 };
 
+/// The key of a value's row.
+pub(crate) type Columns = [String; 4];
+
 /// A locked value, as the changes so far have left it.
-#[derive(Debug, Default)]
-struct Locked<'a> {
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Locked {
     /// None if the value is absent.
-    version: Option<String>,
+    pub(crate) version: Option<String>,
     /// None if the row has the value of this version already.
-    written: Option<&'a Bytes>,
+    written: Option<Bytes>,
 }
 
-impl<'a> Locked<'a> {
-    fn change(&mut self, change: &'a ValueChange) -> WriteOutcome {
+impl Locked {
+    pub(crate) fn change(&mut self, change: &ValueChange) -> WriteOutcome {
         let is_expected = match &change.expect {
             Expect::Anything => true,
             Expect::Absent => self.version.is_none(),
@@ -44,7 +47,7 @@ impl<'a> Locked<'a> {
         if !is_expected {
             return WriteOutcome::Conflict;
         }
-        self.written = change.value.as_ref();
+        self.written = change.value.clone();
         if self.written.is_some() {
             let version = self.version.insert(new_version()).clone();
             return WriteOutcome::Stored { version };
@@ -65,14 +68,7 @@ pub(super) async fn apply(
     // To delete a value under a key that the database cannot hold is no error: the value is absent.
     let may_exist = |change: &&&ValueChange| change.value.is_some() || change.key.may_be_in(database);
     let keys = changes.iter().filter(may_exist).map(|change| change.key.columns());
-    let mut values: BTreeMap<[String; 4], Locked> = keys.map(|key| (key, Locked::default())).collect();
-    if !values.is_empty() {
-        for row in transaction.rows(&LOCK, vec![Arg::list(values.keys())]).await? {
-            let locked = values.get_mut(&key_columns(&row)?);
-            let locked = locked.ok_or(StoreError::Damaged { column: "key" })?;
-            locked.version = Some(row.get::<String>("version")?).filter(|version| !version.is_empty());
-        }
-    }
+    let mut values = lock(transaction, keys.collect()).await?;
     let outcomes = changes
         .iter()
         .map(|change| match values.get_mut(&change.key.columns()) {
@@ -80,10 +76,37 @@ pub(super) async fn apply(
             None => Locked::default().change(change),
         })
         .collect();
+    let owners = changes.iter().map(|change| change.key.owner_text()).collect();
+    let erased = Excluded::erased(transaction, owners).await?;
+    write(transaction, &values, &erased).await?;
+    Ok(outcomes)
+}
 
+pub(crate) async fn lock(
+    transaction: &mut Transaction,
+    keys: Vec<Columns>,
+) -> Result<BTreeMap<Columns, Locked>, StoreError> {
+    let mut values: BTreeMap<Columns, Locked> = keys.into_iter().map(|key| (key, Locked::default())).collect();
+    if !values.is_empty() {
+        for row in transaction.rows(&LOCK, vec![Arg::list(values.keys())]).await? {
+            let locked = values.get_mut(&key_columns(&row)?);
+            let locked = locked.ok_or(StoreError::Damaged { column: "key" })?;
+            locked.version = Some(row.get::<String>("version")?).filter(|version| !version.is_empty());
+        }
+    }
+    Ok(values)
+}
+
+/// Writes what is left of each locked value. An erased player's values go, as if they had been written just before the erasure.
+pub(crate) async fn write(
+    transaction: &mut Transaction,
+    values: &BTreeMap<Columns, Locked>,
+    erased: &Excluded,
+) -> Result<(), StoreError> {
     let (mut written, mut absent) = (Vec::new(), Vec::new());
-    for (columns @ [module, owner, collection, key], locked) in &values {
-        match (&locked.version, locked.written) {
+    for (columns @ [module, owner, collection, key], locked) in values {
+        match (&locked.version, &locked.written) {
+            _ if erased.has(owner) => absent.push(columns),
             (Some(version), Some(value)) => written.push((module, owner, collection, key, hex(value), version)),
             (Some(_), None) => {}
             (None, _) => absent.push(columns),
@@ -95,5 +118,5 @@ pub(super) async fn apply(
     if !absent.is_empty() {
         transaction.rows(&DELETE_ANYTHING, vec![Arg::list(absent)]).await?;
     }
-    Ok(outcomes)
+    Ok(())
 }

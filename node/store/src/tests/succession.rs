@@ -519,6 +519,7 @@ async fn a_ticket_outlives_a_step_of_the_databases_clock(place: &Place) {
         party: None,
         properties: "{}".into(),
         query: "{}".into(),
+        regions: None,
         players: vec![ticket],
         waiting_max: 10,
         expires_ms: 60_000,

@@ -4,6 +4,7 @@
 use rookery_protocol::{PartyId, TicketId};
 
 use super::*;
+use crate::sql::{Sql, args};
 
 suite! {
     a_player_waits_once_in_a_queue,
@@ -18,6 +19,8 @@ suite! {
     tickets_of_a_lost_match_wait_again_as_long_as_before,
     tickets_expire_and_are_forgotten_when_they_were_heard,
     who_has_come_needs_the_ticket_no_more,
+    tickets_go_to_a_running_match_whole_and_their_seats_are_kept_from_then,
+    a_ticket_waits_again_when_the_running_match_that_it_was_sent_to_ends_or_goes_back,
     a_party_has_a_code_a_leader_and_so_many_places,
     the_next_in_the_order_of_joining_leads,
     who_is_away_for_long_leaves_the_party,
@@ -42,6 +45,7 @@ fn alone(queue: &str, ticket: &NewTicket) -> NewTickets {
         party: None,
         properties: r#"{"skill": 7}"#.into(),
         query: "{}".into(),
+        regions: None,
         players: vec![ticket.clone()],
         waiting_max: 1_000,
         expires_ms: 60 * SECOND,
@@ -404,6 +408,99 @@ async fn join_party(store: &Store, code: &str, player: PlayerId) -> PartyRow {
         PartyOutcome::Joined { party, .. } => party,
         refused => panic!("{refused:?}"),
     }
+}
+
+fn backfill(match_id: MatchId, tickets: &[&NewTicket]) -> BackfillClaim {
+    let players = claim(tickets).players.into_iter();
+    let ids = tickets.iter().map(|ticket| ticket.id);
+    let tickets = ids
+        .zip(players.map(|player| FormedPlayer { team: 1, ..player }))
+        .collect();
+    BackfillClaim { match_id, tickets }
+}
+
+async fn running_match(store: &Store) -> MatchId {
+    let new = NewMatch {
+        is_running: true,
+        ..new_match()
+    };
+    store.create_match(new).await.unwrap().id
+}
+
+async fn tickets_go_to_a_running_match_whole_and_their_seats_are_kept_from_then(place: &Place) {
+    let store = place.open().await;
+    let (running, ana) = (running_match(&store).await, ticket());
+    let regions = Some(r#"{"home":"eu"}"#.to_owned());
+    let new = NewTickets {
+        regions: regions.clone(),
+        ..alone("duel", &ana)
+    };
+    store.join_queue(new).await.unwrap();
+    assert_eq!(
+        store.ticket_pool("duel", 15 * SECOND, 1).await.unwrap()[0].regions,
+        regions
+    );
+    let (ben, cem) = (wait_in(&store, "duel").await, wait_in(&store, "duel").await);
+    store.leave_queue(cem.id, cem.player).await.unwrap();
+    let claims = [backfill(running, &[&ana]), backfill(running, &[&ben, &cem])];
+    for waits in [1, 0] {
+        let claimed = store.claim_backfill("duel", &claims).await.unwrap();
+        assert_eq!((claimed[0].as_ref().map(Vec::len), &claimed[1]), (Some(waits), &None));
+    }
+    let elsewhere = [backfill(match_id(), &[&ana])];
+    assert_eq!(store.claim_backfill("duel", &elsewhere).await.unwrap(), [None]);
+    assert_eq!(pool(&store, "duel").await, [ben.id]);
+    let sent = TicketStatus::Matched {
+        match_id: running,
+        team: 1,
+        players: vec![claims[0].tickets[0].1.clone()],
+        status: Some(MatchStatus::Running),
+    };
+    assert_eq!(standing(&store, &ana).await, Some(sent));
+    let aged = Sql::both("update matches set started_at = started_at - 3600000");
+    store
+        .write("use_tickets", async |transaction| {
+            transaction.rows(&aged, args![]).await
+        })
+        .await
+        .unwrap();
+    assert_eq!(store.sweep_tickets(None, 600 * SECOND, 0).await.unwrap(), []);
+    let swept = store.sweep_tickets(None, 0, 0).await.unwrap();
+    assert_eq!(swept, [(ana.player, SweepOutcome::Expired)]);
+}
+
+async fn a_ticket_waits_again_when_the_running_match_that_it_was_sent_to_ends_or_goes_back(place: &Place) {
+    let store = place.open().await;
+    let (running, ana, ben) = (
+        running_match(&store).await,
+        wait_in(&store, "duel").await,
+        wait_in(&store, "duel").await,
+    );
+    // Ana has been in this match before.
+    store.note_players(&[(running, ana.player)]).await.unwrap();
+    let claims = [backfill(running, &[&ana]), backfill(running, &[&ben])];
+    let requeued = [ana.player, ben.player].map(|player| (player, SweepOutcome::Requeued));
+    store.claim_backfill("duel", &claims).await.unwrap();
+    let from = store.read_match(running).await.unwrap().unwrap().configuration;
+    let to = Configuration {
+        epoch: 2,
+        ..from.clone()
+    };
+    let restored = Swap {
+        id: running,
+        from,
+        to,
+        new_incarnation: true,
+    };
+    store.swap_owner(&restored).await.unwrap();
+    assert_eq!(store.sweep_tickets(None, 600 * SECOND, 0).await.unwrap(), requeued);
+    store.claim_backfill("duel", &claims).await.unwrap();
+    assert_eq!(store.sweep_tickets(None, 600 * SECOND, 0).await.unwrap(), []);
+    store.finish_match(end_of(running, 2)).await.unwrap();
+    assert_eq!(store.sweep_tickets(None, 600 * SECOND, 0).await.unwrap(), requeued);
+    // Ben had come at the last moment, and his node reports it late.
+    store.use_tickets(&[(ben.player, running)]).await.unwrap();
+    assert_eq!(pool(&store, "duel").await, [ana.id]);
 }
 
 async fn a_party_has_a_code_a_leader_and_so_many_places(place: &Place) {

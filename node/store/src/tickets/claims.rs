@@ -22,6 +22,7 @@ pub struct PoolRow {
     pub party_size: u32,
     pub properties: String,
     pub query: String,
+    pub regions: Option<String>,
     pub waited_ms: u64,
 }
 
@@ -45,7 +46,7 @@ pub struct Claimed {
 const ESTIMATE_WEIGHT: u32 = 4;
 
 const POOL: Sql = Sql::both(
-    "select t.id, t.player, t.name, t.party, t.party_size, t.properties, t.query, c.now_ms - t.created_at as waited
+    "select t.id, t.player, t.name, t.party, t.party_size, t.properties, t.query, t.regions, c.now_ms - t.created_at as waited
      from clock as c, tickets t
      where t.queue = $1 and t.state = 'waiting' and t.seen_at > c.now_ms - $2 and t.expires_at > c.now_ms
      order by t.created_at, t.id limit $3",
@@ -60,11 +61,13 @@ const STILL_WAITING: Sql = Sql {
 
 /// Each row `[ticket, match, team]`.
 const MATCH: Sql = Sql {
-    sqlite: "update tickets set state = 'matched', match_id = r.value ->> 1, team = r.value ->> 2,
+    sqlite:
+        "update tickets set state = 'matched', match_id = r.value ->> 1, team = r.value ->> 2, backfill_match = null,
                  matched_at = (select now_ms from clock)
              from json_each($1) as r where tickets.id = r.value ->> 0 and tickets.state = 'waiting'
              returning match_id, matched_at - created_at as waited",
-    postgres: "update tickets set state = 'matched', match_id = r.v ->> 1, team = (r.v ->> 2)::bigint,
+    postgres:
+        "update tickets set state = 'matched', match_id = r.v ->> 1, team = (r.v ->> 2)::bigint, backfill_match = null,
                    matched_at = (select now_ms from clock)
                from jsonb_array_elements($1::jsonb) as r (v) where tickets.id = r.v ->> 0 and tickets.state = 'waiting'
                returning match_id, matched_at - created_at as waited",
@@ -102,6 +105,7 @@ impl Store {
                 party_size: row.unsigned("party_size")? as u32,
                 properties: row.get("properties")?,
                 query: row.get("query")?,
+                regions: row.get("regions")?,
                 waited_ms: row.get::<i64>("waited")?.max(0) as u64,
             })
         });
@@ -187,13 +191,17 @@ async fn claim(
             .values()
             .flat_map(|claimed| claimed.waited_ms.iter().copied())
             .collect();
-        let mean = waits.iter().sum::<u64>() / waits.len().max(1) as u64;
-        transaction
-            .rows(&NOTE_WAIT, args![queue, mean, ESTIMATE_WEIGHT])
-            .await?;
+        note_waits(transaction, queue, &waits).await?;
     }
     Ok(claims
         .iter()
         .map(|claim| claimed.remove(&claim.game_match.id))
         .collect())
+}
+
+/// Moves the queue's estimate towards these waiting times.
+pub(super) async fn note_waits(transaction: &mut Transaction, queue: &str, waits: &[u64]) -> Result<(), StoreError> {
+    let mean = waits.iter().sum::<u64>() / waits.len().max(1) as u64;
+    let noted = transaction.rows(&NOTE_WAIT, args![queue, mean, ESTIMATE_WEIGHT]);
+    noted.await.map(|_| ())
 }

@@ -16,23 +16,32 @@ use crate::{Store, StoreError};
 pub enum SweepOutcome {
     /// No match was found in time, or the player did not join the match in time.
     Expired,
-    /// Its match could not be started or was lost, so the ticket waits again, with its earlier waiting time.
+    /// Its match could not be started or was lost, or the running match that it was sent to has no seat for it any more. The ticket
+    /// waits again, with its earlier waiting time.
     Requeued,
 }
 
 /// Expired tickets are deleted after this time even if their players were not notified.
 const NOTIFY_WITHIN_MS: u64 = 3_600_000;
 
-/// Tickets of a queue (of all queues if it is null) that have expired or whose match has ended.
+/// Tickets of a queue (of all queues if it is null) that have expired or whose match has ended. A seat in a running match is reserved
+/// from when the ticket was sent there, and is gone if that match ends or goes back to an older state.
 macro_rules! due {
     () => {
         "select t.id, t.player, t.party, t.state, m.status,
-             (select count(*) from match_players p where p.match_id = t.match_id and p.player = t.player) as came
+             (select count(*) from match_players p where p.match_id = t.match_id and p.player = t.player)
+                 - case when t.backfill_match = t.match_id then t.backfill_played else 0 end as came,
+             cast(case when t.backfill_match = t.match_id
+                           and (m.id is null or m.ended_at is not null or m.incarnation <> t.backfill_incarnation)
+                       then 1 else 0 end as bigint) as unseated
          from clock as c, tickets t left join matches m on m.id = t.match_id
          where t.queue = coalesce($1, t.queue)
              and ((t.state = 'waiting' and t.expires_at + $3 <= c.now_ms)
                   or (t.state = 'matched' and (m.id is null or m.ended_at is not null
-                                               or (m.status = 'running' and m.started_at + $2 + $3 <= c.now_ms))))
+                      or (t.backfill_match = t.match_id and m.incarnation <> t.backfill_incarnation)
+                      or (m.status = 'running'
+                          and case when t.backfill_match = t.match_id then t.matched_at else m.started_at end
+                              + $2 + $3 <= c.now_ms))))
          order by t.id limit 1000"
     };
 }
@@ -110,13 +119,14 @@ async fn sweep(transaction: &mut Transaction, due: &[Row]) -> Result<Vec<(Player
     let mut swept = Vec::new();
     for row in due {
         let (id, player): (TicketId, PlayerId) = (row.parse("id")?, row.parse("player")?);
-        if row.unsigned("came")? > 0 {
+        if row.get::<i64>("came")? > 0 {
             // The node that had to report that the player joined is gone.
             used.push(id);
             continue;
         }
         let status: Option<MatchStatus> = row.parse_opt("status")?;
         let what = match status {
+            _ if row.unsigned("unseated")? > 0 => SweepOutcome::Requeued,
             Some(MatchStatus::Failed | MatchStatus::Lost) => SweepOutcome::Requeued,
             None | Some(MatchStatus::Starting | MatchStatus::Running | MatchStatus::Ended) => SweepOutcome::Expired,
         };

@@ -15,7 +15,7 @@ use super::release::release;
 use super::watch::Watched;
 use crate::console::say;
 use crate::script::site::{BOT, MAIN, Site};
-use crate::script::{self, Script, types};
+use crate::script::{self, Mode, Script, types};
 
 /// What the check finds with an input or parameters that it has made up does not keep a game from being tried.
 const FORGIVEN: [&str; 3] = ["message failed", "join failed", "start was refused"];
@@ -24,6 +24,7 @@ const FORGIVEN: [&str; 3] = ["message failed", "join failed", "start was refused
 pub(super) enum Source {
     Script {
         script: Script,
+        mode: Mode,
         /// What the last build has read.
         read: Option<Project>,
     },
@@ -36,13 +37,17 @@ pub(super) enum Source {
 }
 
 impl Source {
-    pub(super) fn at(path: &Path, is_watched: bool) -> anyhow::Result<Self> {
+    pub(super) fn at(path: &Path, is_watched: bool, mode: Mode) -> anyhow::Result<Self> {
         let Some(script) = Script::at(path) else {
             let mut file = Watched::new(path.into());
             let next = Some(file.read()?);
             return Ok(Self::Component { file, is_watched, next });
         };
-        let source = Self::Script { script, read: None };
+        let source = Self::Script {
+            script,
+            mode,
+            read: None,
+        };
         anyhow::ensure!(source.path().is_file(), "there is no file {}", source.path().display());
         Ok(source)
     }
@@ -84,7 +89,7 @@ impl Source {
 
     fn component(&mut self, engine: &Engine) -> anyhow::Result<Vec<u8>> {
         match self {
-            Self::Script { script, read } => script.component(engine, read.insert(script.sources())),
+            Self::Script { script, mode, read } => script.component_in(*mode, engine, read.insert(script.sources())),
             Self::Component { next, .. } => Ok(next.take().unwrap_or_default()),
         }
     }
@@ -167,7 +172,7 @@ impl Builder {
     fn build_logic(&mut self, index: usize) -> anyhow::Result<()> {
         let began = Instant::now();
         let component = self.sources[index].component(&self.engine)?;
-        let report = self.engine.check(&component);
+        let report = crate::script::check(&self.engine, &component);
         let (name_before, digest_before) = self.live(index).unzip();
         if digest_before == Some(report.digest) {
             return Ok(());

@@ -16,6 +16,7 @@ use super::outside::OutsidePage;
 use super::view;
 use crate::console::say;
 use crate::local::{Ports, Stop, check_free};
+use crate::script::Mode;
 use crate::script::site::Site;
 
 /// How often the files are checked, and how long an editor then has to finish writing them.
@@ -30,6 +31,7 @@ pub struct Options {
     pub modules: Vec<PathBuf>,
     /// Whether components are watched, as scripts always are.
     pub watch: bool,
+    pub mode: Mode,
     /// The page to show instead of a project's own.
     pub page: Option<OutsidePage>,
     pub nodes: u16,
@@ -43,7 +45,10 @@ pub struct Options {
 /// Runs until a signal ends it, or a node does not start.
 pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
     let port = options.port;
-    let sources = options.modules.iter().map(|path| Source::at(path, options.watch));
+    let sources = options
+        .modules
+        .iter()
+        .map(|path| Source::at(path, options.watch, options.mode));
     let sources = sources.collect::<anyhow::Result<Vec<_>>>()?;
     let watching: Vec<String> = sources.iter().filter_map(Source::watching).collect();
     let page = match options.page {
@@ -90,7 +95,9 @@ pub async fn run(options: Options) -> anyhow::Result<ExitCode> {
             "rookery ready node=node-1 client=127.0.0.1:{client} peer=127.0.0.1:{peer} ops=127.0.0.1:{ops}"
         ));
         let url = format!("http://{view_at}/dev");
+        // Programs expect this line right after the one before.
         say(format!("open {url}"));
+        say(format!("console http://127.0.0.1:{ops}/console/"));
         watching.iter().for_each(say);
         if options.opens_browser {
             open(&url);

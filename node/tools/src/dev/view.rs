@@ -84,6 +84,7 @@ pub(super) fn routes(board: SharedBoard, nodes: Arc<Nodes>, outside: Option<Outs
             .route("/", get(|parts| page(parts, Path(INDEX.into()))))
             .route("/{*path}", get(page)),
     };
+    let ops = (std::net::Ipv4Addr::LOCALHOST, nodes.ports[0].ops).into();
     Ok(routes
         .route("/dev/state", get(state))
         .route("/dev/figures", get(figures))
@@ -91,7 +92,8 @@ pub(super) fn routes(board: SharedBoard, nodes: Arc<Nodes>, outside: Option<Outs
         .route("/dev/nodes/{index}/kill", post(kill))
         .route("/dev/restart", post(restart))
         .layer(middleware::from_fn(only_own_pages))
-        .with_state(Parts { board, nodes, outside }))
+        .with_state(Parts { board, nodes, outside })
+        .merge(rookery_admin::pages::console::link("/dev/console", ops)))
 }
 
 /// Other sites in the author's browser may neither press the buttons nor, under a name of theirs, read the sources.

@@ -16,6 +16,7 @@ use dist::Sources;
 
 pub const CLIENT_JS: &str = include_str!("../../../assets/client.js");
 pub const STATE_JS: &str = include_str!("../../../assets/state.js");
+const BACKEND_JS: &str = include_str!("../../../assets/backend.js");
 pub const INDEX: &str = "index.html";
 
 /// The scripts that a page begins with, by their names without an extension.
@@ -61,6 +62,7 @@ impl Site {
             &[
                 ("@rookery/client", CLIENT_JS),
                 ("@rookery/client/state", STATE_JS),
+                ("@rookery/client/backend", BACKEND_JS),
                 ("rookery/game", &game_values(module, server)),
             ],
         )?;

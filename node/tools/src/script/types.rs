@@ -18,11 +18,18 @@ macro_rules! client {
 
 const CLIENT: &[(&str, &str)] = client!(
     "account.ts",
+    "backend.ts",
+    "backend/account.ts",
+    "backend/leaderboard.ts",
+    "backend/notifications.ts",
+    "backend/regions.ts",
+    "backend/relations.ts",
     "channel.ts",
     "driver.ts",
     "errors.ts",
     "events.ts",
     "frames.ts",
+    "functions.ts",
     "index.ts",
     "link.ts",
     "locks.ts",
@@ -40,6 +47,7 @@ const CLIENT: &[(&str, &str)] = client!(
     "rookery.ts",
     "seat.ts",
     "session.ts",
+    "shortcut.ts",
     "sign_ins.ts",
     "signals.ts",
     "state.ts",
@@ -84,8 +92,11 @@ pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()
         }
     }
     let game = format!(
-        "// Written by `rookery dev`.\nimport type {{ TypesOf }} from \"./sdk/rookery.d.ts\";\nimport type Logic from {};\n\n\
-         /** What the match and its clients say to each other. */\nexport type Types = TypesOf<Logic>;\n{}",
+        "// Written by `rookery dev`.\nimport type {{ MatchTypes, TypesOf }} from \"./sdk/rookery.d.ts\";\nimport type * as script from {};\n\n\
+         /** What the match and its clients say to each other. */\n\
+         export type Types = typeof script extends {{ default: new () => infer Logic }} ? TypesOf<Logic> : MatchTypes;\n\
+         /** The script's functions, for the types of `game.call`: `new Rookery<Modules>(server)`. */\n\
+         export type Modules = {{ [name]: typeof script extends {{ functions: infer Functions }} ? Functions : object }};\n{}",
         json!(format!("../{}", script.file)),
         game_values(name, &format!("({}) as string", server_in_view(server)))
     );
@@ -98,6 +109,7 @@ pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()
                 "rookery": ["./sdk/index.ts"], "rookery/testing": ["./sdk/testing.ts"], "rookery/game": ["./game.ts"],
                 "@rookery/client": ["./client/index.ts"], "@rookery/client/react": ["./client/react.ts"],
                 "@rookery/client/state": ["./client/state.ts"], "@rookery/client/state/react": ["./client/state/react.ts"],
+                "@rookery/client/backend": ["./client/backend.ts"],
             },
         },
         "exclude": ["../dist", "../node_modules"],

@@ -69,7 +69,7 @@ fn written(of: &Type) -> String {
         Type::Scalar(FieldKind::Bytes) => "Vec<u8>".into(),
         Type::Scalar(_) => "f64".into(),
         Type::Named(name) => name.clone(),
-        Type::Optional(value) => format!("Option<{}>", written(value)),
+        Type::Optional(_) | Type::Child(_) => format!("Option<{}>", written(of.present())),
         Type::List(item) => format!("Vec<{}>", written(item)),
         Type::Map(KeyKind::Text, row) => map("String", row),
         // As `Match::seat` returns it.

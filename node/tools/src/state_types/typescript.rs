@@ -29,7 +29,7 @@ fn field(name: &str, of: &Type) -> String {
         json!(name).to_string()
     };
     match of {
-        Type::Optional(value) => format!("  {name}?: {};\n", written(value)),
+        Type::Optional(_) | Type::Child(_) => format!("  {name}?: {};\n", written(of.present())),
         _ => format!("  {name}: {};\n", written(of)),
     }
 }
@@ -41,7 +41,7 @@ fn written(of: &Type) -> String {
         Type::Scalar(FieldKind::Bytes) => "Uint8Array".into(),
         Type::Scalar(_) => "number".into(),
         Type::Named(name) => name.clone(),
-        Type::Optional(value) => format!("({} | undefined)", written(value)),
+        Type::Optional(_) | Type::Child(_) => format!("({} | undefined)", written(of.present())),
         Type::List(item) => format!("{}[]", written(item)),
         Type::Map(KeyKind::Text, row) => format!("Map<string, {}>", written(row)),
         Type::Map(_, row) => format!("Map<number, {}>", written(row)),

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{Field, Fields};
+use super::{Field, Fields, refuse_repeats};
 use crate::client::channel::ChannelRequest;
 use crate::client::fault::Fault;
 use crate::client::payload::Payload;
@@ -11,6 +11,9 @@ use crate::client::queue::{PartyRequest, QueueRequest};
 use crate::client::request::Request;
 use crate::client::storage::StorageRequest;
 use crate::client::world::WorldRequest;
+
+/// The most regions that a ticket names. It is stored with all of them.
+const REGIONS_MAX: usize = 64;
 
 impl Fields<'_> {
     /// The request of this type; none when there is no such type.
@@ -21,6 +24,7 @@ impl Fields<'_> {
                 properties: self.object(Field::Properties)?,
                 query: self.object(Field::Query)?,
                 party: self.maybe_text(Field::Party)?,
+                rtt: self.round_trips()?,
             }),
             "queue.leave" => Request::Queue(QueueRequest::Leave {
                 ticket: self.text(Field::Ticket)?,
@@ -97,8 +101,27 @@ impl Fields<'_> {
                 zone: self.maybe_text(Field::Zone)?,
                 ctx: self.maybe_payload(Field::Ctx, frame)?,
             }),
-            _ => return Ok(None),
+            _ => return self.backend_request(kind, frame),
         }))
+    }
+
+    /// Round trips by region, in whole milliseconds. Clients' clocks give fractions.
+    fn round_trips(&self) -> Result<Vec<(String, u32)>, Fault> {
+        let mut trips = Vec::new();
+        let Some(map) = self.get(Field::Rtt) else {
+            return Ok(trips);
+        };
+        map.entries("rtt", |region, value| {
+            let ms = value.number("rtt").ok().filter(|ms| *ms >= 0.0);
+            let ms = ms.ok_or(Fault::fixed("the values of `rtt` must be milliseconds from 0 up"))?;
+            if trips.len() == REGIONS_MAX {
+                return Err(Fault::new(format!("`rtt` has more than {REGIONS_MAX} regions")));
+            }
+            trips.push((region.into_owned(), ms.round() as u32));
+            Ok(())
+        })?;
+        refuse_repeats("rtt", &trips)?;
+        Ok(trips)
     }
 
     /// A JSON object as text, whatever the frame's encoding; `{}` when it is absent.

@@ -3,7 +3,11 @@ use std::path::PathBuf;
 use proptest::prelude::*;
 
 use super::*;
-use crate::client::{ChannelRequest, PartyRequest, PresenceRequest, QueueRequest, StorageRequest, Tree, WorldRequest};
+use crate::client::{
+    ChannelRequest, FunctionRequest, PartyRequest, PresenceRequest, QueueRequest, StorageRequest, Tree, WorldRequest,
+};
+
+mod backend;
 
 const PAYLOADS: [&str; 4] = ["data", "ctx", "params", "value"];
 
@@ -42,12 +46,17 @@ fn requests() -> Vec<(&'static str, Envelope)> {
             with(None, Request::SessionOpen(SessionOpen { state: 1, ..SessionOpen::default() })),
         ),
         (
+            r#"{"type":"session.open","via":"http://a"}"#,
+            with(None, Request::SessionOpen(SessionOpen { via: Some("http://a".into()), ..SessionOpen::default() })),
+        ),
+        (
             r#"{"type":"session.open","id":1,"token":"t","resume":{"token":"r","matches":{"a":5,"b":1099511627776},"channels":{"room:x":3},"more":[]}}"#,
             with(
                 Some(1),
                 Request::SessionOpen(SessionOpen {
                     token: Some("t".into()),
                     state: 0,
+                    via: None,
                     resume: Some(Resume {
                         token: "r".into(),
                         matches: vec![("a".into(), 5), ("b".into(), 1 << 40)],
@@ -192,7 +201,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
         ),
     ]
     .into_iter()
-    .chain(service_requests())
+    .chain(service_requests()).chain(backend::requests())
     .collect()
 }
 
@@ -208,6 +217,7 @@ fn service_requests() -> Vec<(&'static str, Envelope)> {
                 properties: text("{}"),
                 query: text("{}"),
                 party: None,
+                rtt: Vec::new(),
             })),
         ),
         (
@@ -219,6 +229,7 @@ fn service_requests() -> Vec<(&'static str, Envelope)> {
                     properties: text(r#"{"region":"eu","skill":1500}"#),
                     query: text(r#"{"skill":{"max":1.5,"min":-2}}"#),
                     party: Some(text("p")),
+                    rtt: Vec::new(),
                 }),
             },
         ),
@@ -374,13 +385,14 @@ fn as_raw(mut envelope: Envelope) -> Envelope {
         Request::MatchCreate { params, .. } => raw(params),
         Request::MatchQuick { params, ctx, .. } => [params, ctx].into_iter().for_each(raw),
         Request::MatchJoin { ctx, .. } => raw(ctx),
-        Request::MatchSend { data, .. } => raw(data),
+        Request::MatchSend { data, .. } | Request::Function(FunctionRequest::Call { data, .. }) => raw(data),
         Request::SessionOpen(_) | Request::SessionPing { .. } | Request::SessionClose => {}
         Request::MatchList { .. } | Request::MatchLeave { .. } => {}
         Request::Storage(StorageRequest::Put { value, .. }) => raw(value),
         Request::World(WorldRequest::Enter { ctx, .. }) => raw(ctx),
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) | Request::Presence(_) => {}
-        Request::Storage(_) | Request::World(_) => {}
+        Request::Storage(_) | Request::World(_) | Request::Counter(_) | Request::Leaderboard(_) => {}
+        Request::Relation(_) | Request::Notification(_) | Request::Region(_) => {}
     }
     envelope
 }

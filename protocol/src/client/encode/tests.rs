@@ -11,6 +11,8 @@ use crate::client::{
 use crate::error::ErrorCode;
 use crate::{PartyId, PlayerId, SessionId, TicketId};
 
+mod backend;
+
 const BOTH: [Encoding; 2] = [Encoding::Json, Encoding::MsgPack];
 
 fn json_data(text: &'static str) -> PayloadOut {
@@ -357,6 +359,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
     ]
     .into_iter()
     .chain(service_messages())
+    .chain(backend::messages())
     .collect()
 }
 
@@ -727,7 +730,7 @@ fn both_encodings_say_the_same() {
 #[test]
 fn every_kind_of_message_is_among_the_golden_ones() {
     let kinds: std::collections::BTreeSet<_> = messages().iter().map(|(_, _, message)| message.kind()).collect();
-    assert_eq!(kinds.len(), 41);
+    assert_eq!(kinds.len(), 53);
 }
 
 #[test]

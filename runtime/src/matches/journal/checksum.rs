@@ -176,6 +176,10 @@ impl Checksum {
                 self.text(collection);
                 self.text(key);
             }
+            Effect::Backend { json, .. } => {
+                self.number(10);
+                self.text(json);
+            }
         }
     }
 }

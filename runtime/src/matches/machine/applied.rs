@@ -101,7 +101,7 @@ pub(super) const UNDO_TIME_MAX: Duration = Duration::from_secs(1);
 pub enum GivenUp {
     #[error("the match had not begun")]
     AtTheStart,
-    #[error("it was once too often lately")]
+    #[error("too many calls have failed lately")]
     TooOften,
     /// The other matches of the thread wait while this one is rebuilt.
     #[error("putting the match back took too long lately: more than {} ms within a minute", UNDO_TIME_MAX.as_millis())]

@@ -251,6 +251,7 @@ impl<'a> Play<'a> {
                     team: team.parse().unwrap(),
                     party: (party != "-").then(|| party.to_owned()),
                     properties: properties.to_owned(),
+                    ticket: None,
                 });
             }
             "start" => self.start(rest),
@@ -567,6 +568,7 @@ fn effect_text(effect: &Effect) -> String {
             collection,
             key,
         } => format!("content {request} {collection} {key}"),
+        Effect::Backend { request, json, .. } => format!("ask {request} {json}"),
     }
 }
 

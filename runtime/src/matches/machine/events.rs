@@ -144,6 +144,10 @@ impl Match {
             Event::End { reason } => CallResult::Ended(*reason),
             Event::Save => self.save(),
             Event::Amend(amendment) => self.amend(amendment),
+            Event::Reserve(invited) => {
+                self.host().part.reserve(invited);
+                CallResult::Done
+            }
         }
     }
 
@@ -259,6 +263,7 @@ impl Match {
             Topic::Operator { .. }
             | Topic::MatchResumed { .. }
             | Topic::ContentChanged { .. }
+            | Topic::InviteeAdded(_)
             | Topic::InviteeAbsent { .. } => {}
         }
         self.call_signal(topic).into()
@@ -350,6 +355,13 @@ fn signal_text(topic: &Topic) -> (&'static str, String) {
             "content.changed",
             serde_json::json!({ "collection": collection, "key": key }).to_string(),
         ),
+        Topic::InviteeAdded(invitee) => {
+            let properties = serde_json::from_str::<&serde_json::value::RawValue>(&invitee.properties);
+            let properties = properties.map_or("{}", |json| json.get());
+            let (player, team, party) = (invitee.player, invitee.team, serde_json::json!(invitee.party));
+            let data = format!(r#"{{"player_id":"{player}","team":{team},"party":{party},"properties":{properties}}}"#);
+            ("invitee.added", data)
+        }
         Topic::InviteeAbsent { player, reason } => (
             "invitee.absent",
             serde_json::json!({ "player_id": player, "reason": reason.as_str() }).to_string(),

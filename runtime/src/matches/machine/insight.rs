@@ -6,20 +6,12 @@ use super::{Applied, CallMode, Failure, Match};
 use crate::matches::event::Event;
 use crate::matches::incident::Incidents;
 use crate::wasm::profile::Samples;
-use crate::wasm::trap::FRAMES_MAX;
 
 impl Match {
     /// Gives the failure of a call that was just aborted the frames of the guest's interpreter, if it had any.
     pub(super) fn name_frames(&mut self, failure: &mut Failure) {
-        let mut places = std::mem::take(&mut self.host().call.places);
-        places.truncate(FRAMES_MAX);
-        if !places.is_empty() {
-            let named = self.module.name_places(&places).into_iter().flatten();
-            failure.backtrace = named.map(|place| place.to_string()).collect();
-        } else if self.module.is_interpreter() {
-            // The interpreter's own frames, where what was thrown has no stack.
-            failure.backtrace.retain(|frame| !frame.starts_with("function "));
-        }
+        let places = std::mem::take(&mut self.host().call.places);
+        self.module.name_frames(places, failure);
     }
 
     /// Applies an event to a copy of the match, within its budgets. Returns how that fails.

@@ -1,5 +1,6 @@
 //! Scripts (the crate `rookery_script`) as matches. The conformance suite has the calls of `match.wit`; here is what only a script can do.
 
+mod compiled;
 mod hostile;
 mod insight;
 mod packages;
@@ -34,7 +35,7 @@ pub(super) fn component(dir: &Path) -> Result<Vec<u8>, String> {
         .match_logic("match.ts")
         .map_err(|error| error.to_string())?;
     engine()
-        .preinit(ENGINE, &bundle, BUDGET, |_| ())
+        .preinit_compiled(ENGINE, &bundle, BUDGET, |_| ())
         .map_err(|error| error.to_string())
 }
 

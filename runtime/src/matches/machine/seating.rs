@@ -135,6 +135,13 @@ impl Match {
         let next_seat_was = self.part().next_seat;
         let role = state.role;
         let (player_id, name, team) = (player_text(seat, state.player), state.name.clone(), state.team);
+        // The request counts down before the call, in which the match logic may make a new one.
+        let part = &mut self.host().part;
+        let asked = part.backfill;
+        if role != Role::Spectator && state.player.is_some_and(|player| part.awaits_backfilled(player)) {
+            part.backfill = asked.map(|seats| seats.saturating_sub(1));
+        }
+        let left = part.backfill;
         self.give_seat(seat, state);
         let player = bindings::Player {
             seat,
@@ -169,6 +176,9 @@ impl Match {
                 host.part.next_seat = next_seat_was;
             }
             CallResult::Refused(_) | CallResult::Stale | CallResult::Ended(_) | CallResult::Saved(_) => {}
+        }
+        if !matches!(call_result, CallResult::Done) && self.part().backfill == left {
+            self.host().part.backfill = asked;
         }
         call_result
     }

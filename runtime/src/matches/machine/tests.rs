@@ -866,6 +866,7 @@ fn reservations_keep_seats_free() {
         team: 1,
         party: None,
         properties: "{}".into(),
+        ticket: None,
     };
     let mut stage = Stage::with(&guest, |start| start.invited = vec![invitee(1), invitee(2)]);
     stage.apply(Event::Start);

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use rookery_protocol::client::PayloadCodec;
-use rookery_protocol::{Digest, MatchId, PlayerId};
+pub use rookery_protocol::peer::backfill::Invitee;
+use rookery_protocol::{Digest, MatchId};
 use serde::{Deserialize, Serialize};
 
 use crate::wasm::limits::Limits;
@@ -68,14 +69,4 @@ impl StartRecord {
             incarnation: 0,
         }
     }
-}
-
-/// A player for whom a seat is reserved.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Invitee {
-    pub player: PlayerId,
-    pub team: u32,
-    pub party: Option<String>,
-    /// The ticket's properties, a JSON object as text.
-    pub properties: String,
 }

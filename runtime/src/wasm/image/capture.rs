@@ -23,9 +23,6 @@ const READ_BYTES_MAX: u64 = 64 << 20;
 /// larger one would be mapped each time.
 const WRITE_PAGES_MAX: usize = 16;
 
-/// The most written pages of an instance that is reset. They stay resident, whether the next match needs them or not.
-const RESET_PAGES_MAX: usize = 16;
-
 /// What is needed to take images of a module's instances, with the state of a fresh instance. Shared by all matches of
 /// the module.
 pub(in crate::wasm) struct Capture {
@@ -66,6 +63,15 @@ impl BaseMemory {
         let page = self.pages.get(index).and_then(Option::as_deref);
         page.unwrap_or(&ZEROS)
     }
+}
+
+/// A part of a page outside of which it is as it was. None if all of it is.
+fn changed(now: &[u8], was: &[u8]) -> Option<std::ops::Range<usize>> {
+    const BLOCK: usize = 256;
+    let differs = |block: &usize| now[block * BLOCK..][..BLOCK] != was[block * BLOCK..][..BLOCK];
+    let mut blocks = (0..PAGE_BYTES / BLOCK).filter(differs);
+    let first = blocks.next()?;
+    Some(first * BLOCK..(blocks.next_back().unwrap_or(first) + 1) * BLOCK)
 }
 
 /// Adds the host function that the accessor calls.
@@ -264,9 +270,14 @@ impl Capture {
         self.write(store, instance, &image.words).map_err(failed)
     }
 
-    /// Makes an instance equal to a fresh one. False if it has written too much, or if a memory has grown, which cannot
+    /// Makes an instance equal to a fresh one. False if it has written more than `pages_max`, or if a memory has grown, which cannot
     /// be taken back. Then it must be dropped.
-    pub(in crate::wasm) fn reset(&self, store: &mut Store<HostState>, instance: &Instance) -> wasmtime::Result<bool> {
+    pub(in crate::wasm) fn reset(
+        &self,
+        store: &mut Store<HostState>,
+        instance: &Instance,
+        pages_max: usize,
+    ) -> wasmtime::Result<bool> {
         let fresh_pages: usize = self.base.memories.iter().map(|base| base.pages.len()).sum();
         if store.data().guard.memory_bytes() != (fresh_pages * PAGE_BYTES) as u64 {
             return Ok(false);
@@ -278,22 +289,24 @@ impl Capture {
             self.access.show(memory, store, instance, |bytes| {
                 for piece in bytes.chunks(PIECE_BYTES) {
                     let (written, len) = (Written::of(piece), piece.len() / PAGE_BYTES);
-                    pages.extend(
-                        (0..len)
-                            .filter(|page| written.has(page * PAGE_BYTES))
-                            .map(|page| first + page),
-                    );
+                    for page in (0..len).filter(|page| written.has(page * PAGE_BYTES)) {
+                        // A page that an earlier use has written counts as written for ever.
+                        count += 1;
+                        if count <= pages_max {
+                            let (now, was) = (&piece[page * PAGE_BYTES..][..PAGE_BYTES], base.page(first + page));
+                            pages.extend(changed(now, was).map(|range| (first + page, range)));
+                        }
+                    }
                     first += len;
                 }
             })?;
-            count += pages.len();
-            if count > RESET_PAGES_MAX {
+            if count > pages_max {
                 return Ok(false);
             }
             let put = instance.get_typed_func::<(&[u8],), ()>(&mut *store, &memory.put)?;
-            for page in pages {
-                seek.call(&mut *store, ((page * PAGE_BYTES) as u32,))?;
-                put.call(&mut *store, (base.page(page),))?;
+            for (page, range) in pages {
+                seek.call(&mut *store, ((page * PAGE_BYTES + range.start) as u32,))?;
+                put.call(&mut *store, (&base.page(page)[range],))?;
             }
         }
         let words: Vec<_> = (0..).zip(self.base.words.iter().copied()).collect();

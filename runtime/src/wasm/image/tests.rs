@@ -174,7 +174,7 @@ fn every_memory_and_every_global_of_every_instance_is_reset() {
     let world = World::new();
     let (mut used, mut fresh) = (world.fresh(), world.fresh());
     let answers = [1, 2, 1_025].map(|x| used.poke(x));
-    assert!(world.capture.reset(&mut used.store, &used.instance).unwrap());
+    assert!(world.capture.reset(&mut used.store, &used.instance, 16).unwrap());
     assert_eq!(
         used.image_of_all(&world.capture, None).hash(),
         fresh.image(&world.capture, None).hash()

@@ -1,6 +1,8 @@
-//! An interpreter as a component of two core modules: one has the memory, and the other the code, which is the same for every input.
+//! An interpreter as a component of two core modules: one has the memory, and the other the code, which is the same for every input. A third
+//! may have the input's compiled functions.
 //!
-//! The code imports `state.wit`. For an input without synced state the component has traps in its place, so nodes that lack it can run that.
+//! The code imports `state.wit` and `backend.wit`. Where the input does not need one of them, the component has traps in its place, so nodes that
+//! lack it can run that.
 
 use std::convert::Infallible;
 
@@ -12,17 +14,33 @@ use wasm_encoder::{
 };
 use wasmparser::{BinaryReader, DataKind, DataSectionReader, Instance, MemorySectionReader, Operator, Parser};
 
-use crate::component::{componentize, componentize_with};
+use crate::component::componentize_with;
 use crate::wasm::sections::{HEADER_BYTES, append_section, sections};
 use crate::wasm::shared_code::{MARK, plain_memory};
 
 /// How the code imports the memory.
 pub(super) const MEMORY: (&str, &str) = ("preinit", "memory");
 
-const STATE: &str = "rookery:state/tables@1.0.0";
+/// A function's name, parameters and results.
+type Signature = (&'static str, &'static [ValType], &'static [ValType]);
+
+/// The interfaces that an input may do without, each with the export that says whether it needs it, and with its functions.
+pub(super) const OPTIONAL: [(&str, &str, &[Signature]); 2] = {
+    use ValType::{F64, I32};
+    const STATE: &[Signature] = &[
+        ("put", &[I32, I32, I32], &[]),
+        ("seen-at", &[], &[F64]),
+        ("past", &[I32, I32, I32, F64, I32], &[]),
+    ];
+    const BACKEND: &[Signature] = &[("ask", &[I32, I32, I32], &[])];
+    [
+        ("rookery:state/tables@1.0.0", "preinit_is_synced", STATE),
+        ("rookery:backend/requests@1.0.0", "preinit_has_backend", BACKEND),
+    ]
+};
 
 pub(super) struct Interpreter {
-    /// The component that the module makes as it is, by default without `state.wit`.
+    /// The component that the module makes as it is, by default without the optional interfaces.
     whole: Vec<u8>,
     /// The module without its memory.
     code: Vec<u8>,
@@ -35,7 +53,7 @@ pub(super) struct Interpreter {
 impl Interpreter {
     pub(super) fn read(module: &[u8]) -> wasmtime::Result<Self> {
         let mut read = Self {
-            whole: componentize_with(module, &[(STATE, &state_as_traps())])?,
+            whole: whole(module, &[])?,
             code: module[..HEADER_BYTES].to_vec(),
             memory: Vec::new(),
             data_at: usize::MAX,
@@ -66,9 +84,9 @@ impl Interpreter {
         Ok(read)
     }
 
-    /// Has the component import `state.wit`. `module` is the one that was read.
-    pub(super) fn import_state(&mut self, module: &[u8]) -> wasmtime::Result<()> {
-        self.whole = componentize(module)?;
+    /// Has the component import these optional interfaces. `module` is the one that was read.
+    pub(super) fn import(&mut self, module: &[u8], needed: &[&str]) -> wasmtime::Result<()> {
+        self.whole = whole(module, needed)?;
         Ok(())
     }
 
@@ -85,8 +103,8 @@ impl Interpreter {
         wasmtime::bail!("the interpreter has data without a fixed place")
     }
 
-    /// The component whose instances begin with this memory.
-    pub(super) fn component(&self, memory: &[u8]) -> wasmtime::Result<Vec<u8>> {
+    /// The component whose instances begin with this memory. `compiled` is a core module that imports the code's exports.
+    pub(super) fn component(&self, memory: &[u8], compiled: Option<&[u8]>) -> wasmtime::Result<Vec<u8>> {
         let end = memory.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
         let at = self.data_at.min(end);
         let mut with_memory = Module::new();
@@ -100,24 +118,37 @@ impl Interpreter {
         let mut component = Component::new();
         component.section(&ModuleSection(&with_memory));
         component.section(InstanceSection::new().instantiate::<_, &str>(0, []));
-        BehindMemory { code: Some(&self.code) }.parse_component(&mut component, Parser::new(0), &self.whole)?;
+        let mut copy = BehindMemory {
+            code: Some(&self.code),
+            modules: 1,
+            instances: 1,
+            code_instance: 0,
+        };
+        copy.parse_component(&mut component, Parser::new(0), &self.whole)?;
+        if let Some(data) = compiled {
+            let id = ComponentSectionId::CoreModule as u8;
+            component.section(&RawSection { id, data });
+            let code = [(rookery_compiler::ENGINE, ModuleArg::Instance(copy.code_instance))];
+            component.section(InstanceSection::new().instantiate(copy.modules, code));
+        }
         Ok(component.finish())
     }
 }
 
-/// A core module with the functions of `state.wit`, each of which traps.
-fn state_as_traps() -> Vec<u8> {
-    use ValType::{F64, I32};
-    let all: [(&str, &[ValType], &[ValType]); 3] = [
-        ("put", &[I32, I32, I32], &[]),
-        ("seen-at", &[], &[F64]),
-        ("past", &[I32, I32, I32, F64, I32], &[]),
-    ];
+fn whole(module: &[u8], needed: &[&str]) -> wasmtime::Result<Vec<u8>> {
+    let left_out = OPTIONAL.iter().filter(|(name, ..)| !needed.contains(name));
+    let traps: Vec<_> = left_out.map(|(name, _, all)| (*name, as_traps(all))).collect();
+    let stand_ins: Vec<_> = traps.iter().map(|(name, module)| (*name, &module[..])).collect();
+    Ok(componentize_with(module, &stand_ins)?)
+}
+
+/// A core module with these functions, each of which traps.
+fn as_traps(all: &[Signature]) -> Vec<u8> {
     let (mut types, mut functions) = (TypeSection::new(), FunctionSection::new());
     let (mut exports, mut code) = (ExportSection::new(), CodeSection::new());
     let mut trap = Function::new([]);
     trap.instructions().unreachable().end();
-    for (index, (name, params, results)) in (0..).zip(all) {
+    for (index, (name, params, results)) in (0..).zip(all.iter().copied()) {
         types.ty().function(params.iter().copied(), results.iter().copied());
         functions.function(index);
         exports.export(name, ExportKind::Func, index);
@@ -135,6 +166,10 @@ fn state_as_traps() -> Vec<u8> {
 /// Copies a component behind one core module and its instance. The first core module that it has is replaced by `code`.
 struct BehindMemory<'a> {
     code: Option<&'a [u8]>,
+    /// The core modules and instances so far, and which of those is the code's.
+    modules: u32,
+    instances: u32,
+    code_instance: u32,
 }
 
 impl Reencode for BehindMemory<'_> {
@@ -153,13 +188,16 @@ impl ReencodeComponent for BehindMemory<'_> {
     fn parse_component_submodule(&mut self, component: &mut Component, _: Parser, module: &[u8]) -> Result<(), Error> {
         let (id, data) = (ComponentSectionId::CoreModule as u8, self.code.take().unwrap_or(module));
         component.section(&RawSection { id, data });
+        self.modules += 1;
         Ok(())
     }
 
     fn parse_instance(&mut self, instances: &mut InstanceSection, instance: Instance<'_>) -> Result<(), Error> {
+        self.instances += 1;
         let Instance::Instantiate { module_index: 0, args } = instance else {
             return wasm_encoder::reencode::component_utils::parse_instance(self, instances, instance);
         };
+        self.code_instance = self.instances - 1;
         let args = args.iter().map(|arg| (arg.name, ModuleArg::Instance(arg.index + 1)));
         instances.instantiate(1, args.chain([(MEMORY.0, ModuleArg::Instance(0))]).collect::<Vec<_>>());
         Ok(())

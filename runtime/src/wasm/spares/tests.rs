@@ -32,7 +32,7 @@ fn part(module: &Module, id: u128) -> HostPart {
 
 fn tick_and_retire(mut instance: Instance) {
     let _ = instance.call(|guest, store| guest.call_tick(store, 1));
-    instance.retire();
+    instance.retire(Use::Match);
 }
 
 /// The module of a match that has ticked once and is over.
@@ -43,7 +43,7 @@ fn played(engine: &Engine, guest: &Guest) -> Module {
 }
 
 fn count(engine: &Engine) -> usize {
-    engine.spares().lock().len()
+    engine.spares(Use::Match).lock().len()
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn a_spare_is_for_its_own_module_and_limits_and_goes_with_the_module() {
 
 #[test]
 fn the_oldest_make_room() {
-    let spares = Spares::new();
+    let spares = Spares::new(Use::Match);
     (0..SPARES_MAX + 2).for_each(|number| spares.keep(number));
     assert!(std::iter::from_fn(|| spares.take(|_| true)).eq((2..SPARES_MAX + 2).rev()));
 }

@@ -1,10 +1,14 @@
 // The state that the node keeps in sync, and who sees which part of it. The match and the page both import this file.
 
 import { type Infer, t } from "rookery";
+import { BACKS } from "./backs.ts";
 import { DECK, SUITS } from "./cards.ts";
 
 export const Seated = t.struct({
+  id: t.local(""),
   name: t.text(),
+  rating: t.int(),
+  back: t.enum(BACKS),
   /** It reaches this seat's socket, and no other. */
   hand: t.list(t.enum(DECK)).owner(),
   /** The others see how many cards, never which. */

@@ -1,4 +1,4 @@
-// The URL says where the player is, so a reload or a link leads back there: #quick, #play/CODE or #watch/CODE.
+// The URL says where the player is, so a reload or a link leads back there: #quick, #ranked, #play/CODE or #watch/CODE.
 
 import { RookeryError } from "@rookery/client";
 import { useLink, useMatch } from "@rookery/client/react";
@@ -8,13 +8,14 @@ import { game } from "./game.ts";
 import { Lobby } from "./Lobby.tsx";
 import { Table } from "./Table.tsx";
 
-/** The longest text that is shown as a code. A quick game has only its id. */
+/** The longest text that is shown as a code. A quick or ranked game has only its id. */
 const CODE_LENGTH = 8;
 
 const REFUSALS: Record<string, string> = {
   "match.not_found": "There is no room with this code.",
   "match.full": "This room is full.",
   "match.closed": "A round is under way, or the room has closed.",
+  "queue.expired": "No opponent was found.",
 };
 
 function onHashChange(changed: () => void): () => void {
@@ -23,7 +24,7 @@ function onHashChange(changed: () => void): () => void {
 }
 
 export function App() {
-  const [, way, code] = /^#(quick|play|watch)\/?(.*)/.exec(useSyncExternalStore(onHashChange, () => location.hash)) ?? [];
+  const [, way, code] = /^#(quick|ranked|play|watch)\/?(.*)/.exec(useSyncExternalStore(onHashChange, () => location.hash)) ?? [];
   const link = useLink(game);
   return (
     <>
@@ -38,10 +39,11 @@ function Room({ way, code }: { way: string; code: string }) {
   const { match, error } = useMatch<Types>(
     game,
     async (signal) => {
-      if (way !== "quick") return game.join(code, null, { signal, role: way === "watch" ? "spectator" : "player" });
-      // A quick game is remembered for a reload, in the history's entry: a new URL would leave it and join again.
+      if (way === "play" || way === "watch") return game.join(code, null, { signal, role: way === "watch" ? "spectator" : "player" });
+      // The game is remembered for a reload, in the history's entry: a new URL would leave it and join again.
       const last = history.state && (await game.join<Types>(history.state, null, { signal }).catch(() => undefined));
-      const found = last || (await game.quick<Types>(name, null, { signal }));
+      const found =
+        last || (await (way === "ranked" ? game.queue<Types>(name, {}, { signal }) : game.quick<Types>(name, null, { signal })));
       history.replaceState(found.id, "");
       return found;
     },
@@ -62,7 +64,7 @@ function Room({ way, code }: { way: string; code: string }) {
       </Notice>
     );
   }
-  if (!match) return <Notice text="Finding your seat…">{leave}</Notice>;
+  if (!match) return <Notice text={way === "ranked" ? "Finding an opponent of your strength…" : "Finding your seat…"}>{leave}</Notice>;
   if (match.isOver) {
     return (
       <Notice text="Your seat is in another tab now, or the room has closed.">
@@ -79,7 +81,7 @@ function Room({ way, code }: { way: string; code: string }) {
             Room <strong className="code">{code.toUpperCase()}</strong>
           </p>
         ) : (
-          <p>Quick game</p>
+          <p>{way === "ranked" ? "Ranked game" : "Quick game"}</p>
         )}
         <a href={`#watch/${code || match.id}`} onClick={(event) => share(event.currentTarget.href, event)}>
           Link for spectators

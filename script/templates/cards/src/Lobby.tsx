@@ -2,6 +2,8 @@ import { type SubmitEvent, useState } from "react";
 import { name } from "rookery/game";
 import { CardFace } from "./Card.tsx";
 import { game } from "./game.ts";
+import { Ranking } from "./Ranking.tsx";
+import { Shop } from "./Shop.tsx";
 
 export function Lobby() {
   const [typed, setTyped] = useState("");
@@ -37,6 +39,7 @@ export function Lobby() {
         <a className="primary" href="#quick">
           Quick game
         </a>
+        <a href="#ranked">Ranked game</a>
         <button type="button" onClick={openRoom} disabled={isOpening}>
           Open a private room
         </button>
@@ -51,6 +54,11 @@ export function Lobby() {
         </button>
       </form>
       {trouble && <p role="alert">{trouble}</p>}
+      <div className="boxes">
+        <Ranking board="rating" title="Rating" />
+        <Ranking board="wins" title="Wins this week" />
+        <Shop />
+      </div>
     </section>
   );
 }

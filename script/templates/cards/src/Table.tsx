@@ -92,11 +92,11 @@ function statusOf({ players, turn, winner }: TableView, own: number): string {
 }
 
 function Seat({ player, isMe, clock }: { player: PlayerView; isMe: boolean; clock: Seen<typeof Clock> | undefined }) {
-  const { name, cards, wins, isReady } = player;
+  const { name, rating, back, cards, wins, isReady } = player;
   return (
     <li className={clock ? "seat turn" : "seat"}>
       <strong>
-        {name} {isMe && <small>you</small>}
+        {name} {isMe && <small>you</small>} <small title="Rating">{rating}</small>
       </strong>
       {clock && (
         <span role="timer" className={clock.left <= HURRY_SECONDS ? "hurry" : undefined}>
@@ -106,7 +106,7 @@ function Seat({ player, isMe, clock }: { player: PlayerView; isMe: boolean; cloc
       )}
       <span className="backs" aria-hidden="true">
         {DECK.slice(0, Math.min(cards, BACKS_SHOWN)).map((key) => (
-          <i key={key} className="back" />
+          <i key={key} className={`back ${back}`} />
         ))}
       </span>
       <small>

@@ -1,14 +1,16 @@
 // The one client of the page. It lives outside of React, so that it outlasts StrictMode and hot reloading.
 
 import { Rookery } from "@rookery/client";
-import { server } from "rookery/game";
+import { Backend } from "@rookery/client/backend";
+import { type Modules, server } from "rookery/game";
 
 const BIRDS = ["Rook", "Wren", "Finch", "Heron", "Swift", "Jay", "Kite", "Lark", "Raven", "Tern", "Owl", "Crane"];
 
 const url: string = import.meta.env.VITE_SERVER ?? (import.meta.hot ? server : new URL(".", location.href).href);
 
 // Behind a proxy the nodes' own addresses are of no use. Without one, `learnNodes` lets players leave a node that has died.
-export const game = new Rookery(url, { keep: "browser", learnNodes: import.meta.hot !== undefined });
+export const game = new Rookery<Modules>(url, { keep: "browser", learnNodes: import.meta.hot !== undefined });
+export const backend = new Backend(game);
 
 /** Signs in as the guest that this browser has kept, or as a new one. */
 export function signIn(): Promise<void> {

@@ -50,9 +50,6 @@ impl Session {
     }
 
     pub(super) fn call_answered(&mut self, call: CallId, mut answer: Message) {
-        let Some((asked, is_wanted)) = self.calls.answered(call) else {
-            return;
-        };
         // The player waits already: an answer was lost, or another process of theirs asked.
         if answer.text("code") == ErrorCode::QueueAlreadyWaiting.as_str() {
             let ticket = answer.get("details").and_then(|details| details.get("ticket"));
@@ -60,9 +57,13 @@ impl Session {
                 answer = Message::new("queue.joined").with_text("ticket", ticket);
             }
         }
+        if answer.kind == "error" {
+            return self.calls.failed(call, Error::of_message(answer), &mut self.wire);
+        }
+        let Some((asked, is_wanted)) = self.calls.answered(call) else {
+            return;
+        };
         match answer.kind.as_str() {
-            "error" if is_wanted => self.wire.refuse(call, Error::of_message(answer)),
-            "error" => {}
             "match.joined" => self.joined(call, is_wanted, &asked, Joined::read(&answer, "match")),
             // The application spoke for itself, and there is nothing to come back to.
             "match.left" => {

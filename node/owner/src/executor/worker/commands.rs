@@ -142,6 +142,7 @@ impl Worker {
             | RoomCommand::Node(_)
             | RoomCommand::End { .. }
             | RoomCommand::Signal { .. }
+            | RoomCommand::Reserve { .. }
             | RoomCommand::Kick { .. } => true,
         }
     }
@@ -168,7 +169,11 @@ impl Worker {
             RoomCommand::Mail(MailCommand::Message { from, message }) => self.callbacks.mail_not_here(&from, &message),
             RoomCommand::End { reply, .. } | RoomCommand::Kick { reply, .. } => drop(reply.send(false)),
             // The match is over, or on another node: its owner there asks again.
-            RoomCommand::Mail(_) | RoomCommand::Answer { .. } | RoomCommand::Node(_) | RoomCommand::Signal { .. } => {}
+            RoomCommand::Mail(_)
+            | RoomCommand::Answer { .. }
+            | RoomCommand::Node(_)
+            | RoomCommand::Signal { .. }
+            | RoomCommand::Reserve { .. } => {}
         }
     }
 
@@ -245,6 +250,16 @@ impl Worker {
             RoomCommand::Kick { player, reason, reply } => {
                 let found = self.finish_and_step(slot, |room, now_ms, out| room.kick(now_ms, player, &reason, out));
                 let _ = reply.send(found.unwrap_or(false));
+            }
+            // The tickets may be in another match by now.
+            RoomCommand::Reserve { reply, .. } if reply.is_closed() => {}
+            RoomCommand::Reserve { reservation, reply } => {
+                self.finish_and_step(slot, |room, now_ms, out| {
+                    match room.reserve(now_ms, *reservation, out) {
+                        Ok(()) => out.push(RoomEffect::Reserved(reply)),
+                        Err(refusal) => drop(reply.send(Err(refusal))),
+                    }
+                });
             }
             // Nobody waits any more for a signal that was deferred for long, and its sender was told that it failed.
             RoomCommand::Signal { reply, .. } if reply.is_closed() => {}
@@ -389,6 +404,12 @@ impl Worker {
                 let slot = slot.filter(|slot| !self.is_paused(*slot));
                 let room = slot.and_then(|slot| self.open_room(slot));
                 let _ = reply.send(room.map(|room| room.standing_of(player)));
+            }
+            ControlCommand::Vacancy { reply } => {
+                let slot = slot.filter(|slot| !self.is_paused(*slot));
+                let owned = slot.and_then(|slot| self.rooms[slot].as_ref());
+                let owned = owned.filter(|owned| !owned.is_blocked());
+                let _ = reply.send(owned.and_then(|owned| owned.room.vacancy()));
             }
             ControlCommand::Drop { epoch } => {
                 let is_older = |owned: &Owned| owned.room.epoch() <= epoch;

@@ -51,6 +51,8 @@ pub(super) struct Owned {
     pub(super) dirty: bool,
     /// How the match is shown in lists; none before the first flush.
     pub(super) listing: Option<Option<ListedMatch>>,
+    /// The seats for backfill that its listing has.
+    backfill_seats: Option<u32>,
     /// Where its module is counted.
     pub(super) tally: TallyIndex,
     /// A call took too long here: the match goes to a slow thread next.
@@ -82,6 +84,7 @@ impl Owned {
             wake_us: None,
             dirty: false,
             listing: None,
+            backfill_seats: None,
             tally,
             is_leaving: false,
             away_until: None,
@@ -187,7 +190,9 @@ impl Owned {
             .listing
             .as_ref()
             .is_some_and(|listed| self.room.is_listed_as(listed.as_ref()));
-        if !self.room.take_save_health_changed() && is_current {
+        let backfill_seats = self.room.backfill_seats();
+        let has_same_seats = std::mem::replace(&mut self.backfill_seats, backfill_seats) == backfill_seats;
+        if !self.room.take_save_health_changed() && is_current && has_same_seats {
             return;
         }
         let listed = self.room.listing();
@@ -209,6 +214,7 @@ impl Owned {
             backup: self.backup().cloned(),
             lacks_backup: self.room.config().backups == BackupRule::Impossible
                 || self.primary().is_some_and(|primary| primary.machine().is_degraded()),
+            backfill_seats,
         };
         let tenure = listing.tenure;
         let before = shard.listings().insert(start.match_id, listing);

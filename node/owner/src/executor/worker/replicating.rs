@@ -52,7 +52,9 @@ impl Worker {
         }
         let mut replicating = Replicating::new(&mut owned.room, None);
         // The players of a match that was taken over have waited already.
-        if owned.room.epoch() == FIRST_EPOCH {
+        let part = owned.room.game().part();
+        let has_only_started = part.event_no() <= 1 && part.start().incarnation == 0;
+        if owned.room.epoch() == FIRST_EPOCH || has_only_started {
             replicating
                 .primary
                 .await_first_backup(owned.match_ms(self.clock.as_micros() as u64));

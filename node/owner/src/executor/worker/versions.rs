@@ -2,6 +2,7 @@
 
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_runtime::matches::effect::Effect;
 use rookery_runtime::wasm::Module;
 
 use super::Worker;
@@ -41,6 +42,11 @@ impl Worker {
         };
         if matches!(&how, Switch::Back(plan) if !owned.room.fits(plan)) {
             return Err(cannot_upgrade());
+        }
+        let mut outbox = owned.room.game().part().outbox().values();
+        if !matches!(how, Switch::Back(_)) && outbox.any(Effect::is_awaited) {
+            let message = "the match awaits the answer to a request, which another version could not take";
+            return Err(Refusal::new(ErrorCode::Unavailable, message).with("awaits", true));
         }
         let (epoch, before) = (owned.room.epoch(), owned.room.game().module().digest());
         owned.frozen = Some(std::mem::take(&mut owned.deferred));

@@ -2,17 +2,18 @@
 //!
 //! Invariants: effects are handed on in their order, and each one again if the match gets another epoch before it is answered. The
 //! end is handed on only when every effect is answered, so a row that says `ended` has none outstanding. Until the row says so the
-//! room stays, and so does the backup's copy: if this node dies, the next owner repeats the effects and then writes the end.
+//! room stays, and so does the backup's copy: if this node dies, the next owner repeats the effects and then writes the end. Commits that were
+//! not handed on before the match was over go with its end, into the same transaction.
 
 mod handing_on;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_store::Save;
 
 use crate::executor::callbacks::{Callbacks, EffectOf};
-use crate::room::{MatchEnd, Room};
+use crate::room::{MatchEnd, Room, is_commit};
 
 /// The writes of one room.
 #[derive(Debug, Default)]
@@ -34,6 +35,7 @@ struct Ending {
     is_saving: bool,
     /// The end, from when the room reports it until it is handed on.
     end: Option<MatchEnd>,
+    commits: BTreeMap<EffectId, EffectOf>,
     is_written: bool,
 }
 
@@ -85,14 +87,20 @@ impl Writes {
         }
         self.epoch = Some(room.epoch());
         for (id, effect) in repeated.into_iter().chain(std::mem::take(&mut self.held)) {
-            self.performing.insert(id);
-            callbacks.perform(EffectOf {
+            let is_last = !room.game().is_running() && is_commit(&effect);
+            let wanted = EffectOf {
                 match_id: room.id(),
                 epoch: room.epoch(),
                 module: room.module().into(),
                 id,
                 effect,
-            });
+            };
+            if is_last {
+                self.ending.get_or_insert_default().commits.insert(id, wanted);
+            } else {
+                self.performing.insert(id);
+                callbacks.perform(wanted);
+            }
         }
     }
 }

@@ -41,7 +41,10 @@ struct Owning {
 impl Owning {
     /// With one player, and a node that has acknowledged its snapshot.
     fn new() -> Self {
-        let mut room = room();
+        Self::of(room())
+    }
+
+    fn of(mut room: Room) -> Self {
         room.config.backups = BackupRule::Wanted;
         join(&mut room, "a", 1);
         let mut owning = Self {
@@ -140,6 +143,48 @@ fn nothing_leaves_before_the_backup_has_it_and_the_room_runs_256_events_ahead() 
     assert!(!owning.primary.is_blocked(&owning.room));
 }
 
+/// A match with a backup, which answers only the input `!`.
+fn reticent(tick_hz: u32) -> Owning {
+    let answer = "(if (i32.eq (i32.load8_u (local.get $ptr)) (i32.const 33)) (then (call $send_all @'heard')))";
+    let guest = Guest::new("reticent").ticking(tick_hz).on("message", answer);
+    let engine = Engine::new(EngineConfig::default()).unwrap();
+    let mut owning = Owning::of(room_of(&engine.compile(&guest.component()).unwrap()));
+    owning.pass(false);
+    owning.answer_swap();
+    owning.pass(false);
+    owning
+}
+
+impl Owning {
+    /// Gives the match an input, and returns how many events are sent to the backup then.
+    fn sent_after(&mut self, n: u64, data: &'static str) -> u64 {
+        let before = self.asked.0.borrow().0;
+        numbered(&mut self.room, n, data);
+        self.pass(false);
+        self.asked.0.borrow().0 - before
+    }
+}
+
+#[test]
+fn events_of_which_nothing_came_go_to_the_backup_with_the_next_tick_or_output() {
+    let mut owning = reticent(20);
+    assert_eq!([owning.sent_after(0, "x"), owning.sent_after(0, "x")], [0, 0]);
+    assert_eq!(owning.sent_after(0, "!"), 3, "an output does not wait");
+    assert_eq!(owning.sent_after(1, "x"), 1, "nor does an acknowledgement");
+    assert_eq!(owning.sent_after(0, "x"), 0);
+    let before = owning.asked.0.borrow().0;
+    owning.room.wake(50, || true, &mut Vec::new());
+    owning.pass(false);
+    assert!(owning.asked.0.borrow().0 - before >= 2, "the input and the tick");
+}
+
+#[test]
+fn events_wait_neither_for_a_distant_tick_nor_until_the_room_is_blocked() {
+    assert_eq!([0, 5].map(|tick_hz| reticent(tick_hz).sent_after(0, "x")), [1, 1]);
+    let mut owning = reticent(20);
+    assert_eq!((0..64).map(|_| owning.sent_after(0, "x")).sum::<u64>(), 64);
+}
+
 #[test]
 fn no_write_is_on_its_way_while_the_epoch_changes() {
     let mut owning = Owning::new();
@@ -229,5 +274,36 @@ fn the_backups_answer_is_waited_for_a_moment_after_a_long_call_of_the_owner() {
             is_still_due,
             "{now_ms}"
         );
+    }
+}
+
+#[test]
+fn a_new_match_begins_without_a_backup_only_if_the_database_answers_promptly() {
+    let (mut room, asked) = (room(), Asked::default());
+    room.config.backups = BackupRule::Wanted;
+    let mut primary = Primary::new(&mut room);
+    primary.await_first_backup(0);
+    // The backup never answers. The row is asked for at 3 s and at 6 s.
+    for (now_ms, gets_row, waits) in [
+        (0, false, true),
+        (3_000, false, true),
+        (5_000, true, true),
+        (6_000, false, true),
+        (6_010, true, false),
+    ] {
+        if gets_row {
+            primary.input(OwnerInput::Row(Some(Row {
+                configuration: primary.machine().configuration().clone(),
+                incarnation: 0,
+                is_over: false,
+            })));
+        }
+        let pass = Pass {
+            moment: Moment::without_lease(now_ms),
+            is_writing: false,
+            is_frozen: false,
+        };
+        primary.replicate(pass, &mut room, &asked);
+        assert_eq!(primary.awaits_first_backup(), waits, "at {now_ms} ms");
     }
 }

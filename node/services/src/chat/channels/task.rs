@@ -44,6 +44,10 @@ impl SharedChannels {
         result
     }
 
+    pub(in crate::chat) fn sessions(&self) -> &Sessions {
+        &self.sessions
+    }
+
     /// The sessions here of a `dm:`'s two players; none for other channels.
     /// Ask within a step, so that no session is opened in between unnoticed.
     pub(in crate::chat) fn sessions_of(&self, name: &ChannelName) -> Vec<LocalSession> {

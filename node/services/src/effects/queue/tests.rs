@@ -83,7 +83,7 @@ impl World {
 
     /// Only the first match has effects that are stuck.
     fn make_effect(&mut self, number: u64) {
-        let way = [Way::Read, Way::Single, Way::Local].get(self.below(12) as usize);
+        let way = [Way::Read, Way::Single, Way::Local, Way::Commit].get(self.below(12) as usize);
         let way = way.copied().unwrap_or(Way::Write);
         let fate = match self.below(60) {
             _ if way == Way::Local => Fate::Taken,
@@ -135,7 +135,7 @@ impl World {
             let due_ms = now_ms + self.below(20);
             match attempt.way {
                 Way::Local => self.finish(attempt),
-                Way::Write | Way::Read | Way::Single => self.attempts.push((due_ms, attempt)),
+                Way::Write | Way::Commit | Way::Read | Way::Single => self.attempts.push((due_ms, attempt)),
             }
         }
         assert!(self.queue.next_wake_ms().is_none_or(|wake_ms| wake_ms > now_ms));
@@ -162,8 +162,9 @@ impl World {
             }
         };
         let Some(failure) = failure else {
-            let is_fenced =
-                |run: &&Run<Fate>| attempt.way == Way::Write && run.epoch != self.games[&run.match_id].epoch;
+            let is_fenced = |run: &&Run<Fate>| {
+                matches!(attempt.way, Way::Write | Way::Commit) && run.epoch != self.games[&run.match_id].epoch
+            };
             let fenced = attempt.runs.iter().filter(is_fenced).map(|run| run.match_id).collect();
             attempt.runs.iter().for_each(|run| self.answer(run, false));
             return self.queue.succeeded(attempt, &fenced);
@@ -210,7 +211,7 @@ impl World {
         let items: Vec<_> = attempt.runs.iter().flat_map(|run| &run.items).collect();
         assert!(!items.is_empty() && items.iter().all(|item| item.way == attempt.way));
         let len_max = match attempt.way {
-            Way::Write => WRITES_MAX,
+            Way::Write | Way::Commit => WRITES_MAX,
             Way::Read => READS_MAX,
             Way::Single => 1,
             Way::Local => return,

@@ -1,3 +1,5 @@
+mod planning;
+
 use proptest::prelude::*;
 
 use super::*;

@@ -249,6 +249,61 @@ fn deep_recursion_of_every_kind_throws_an_error_that_can_be_caught() {
     assert!(depth.parse::<u32>().unwrap() >= 400, "{depth}");
 }
 
+/// What `eval` makes is interpreted, so the other tests here do not reach these frames.
+#[test]
+fn compiled_code_that_recurses_or_never_ends_is_contained() {
+    let each = |pattern: &str| {
+        (0..150)
+            .map(|at| pattern.replace('#', &at.to_string()))
+            .collect::<String>()
+    };
+    let (reads, sum) = (each("o.a# * 2, "), each("v# + ") + "0");
+    let recursions = [
+        "(function f() { depth++; f(); })()",
+        "(function f() { [1].map(f); })()",
+        "(function f() { [1, 2].sort(f); })()",
+        "(function f() { 'a'.replace(/a/, f); })()",
+        "(function f(...rest) { f(...rest); })()",
+        "(function f(a) { a + f(a + a[0] && a); })('text')",
+        "new (class A { constructor() { new A(); } })()",
+        "new (class A extends Object { constructor() { super(); new A(); } })()",
+        "looped.again",
+        "'' + { toString() { return 'a' + this; } }",
+        "(function f() { for (const _ of { [Symbol.iterator]: () => ({ next: f }) }); })()",
+        &format!(
+            "(function f(o) {{ return [].concat({reads} f(o)); }})({{ {} }})",
+            each("a#: 1.5, ")
+        ),
+        &format!(
+            "(function f(a) {{ {} return f(a) + {sum}; }})(2)",
+            each("const v# = a * #; ")
+        ),
+    ];
+    let endless = [
+        ("for (;;);", "time: "),
+        ("for (;;) try { null.a; } catch {}", "time: "),
+        ("const all = [0]; for (const one of all) all.push(one);", "memory: "),
+        ("for (let list; ; ) list = { list };", "memory: "),
+    ];
+    let bodies = recursions.iter().chain(endless.iter().map(|(body, _)| body));
+    let cases: String = bodies.map(|body| format!("() => {{ {body} }},\n")).collect();
+    let top = format!("let depth = 0; const looped = {{ get again() {{ return this.again; }} }}, cases = [{cases}];");
+    let module = module(&(top + &class(EVALUATES)));
+    let mut stage = started(&module, 1);
+    for (index, code) in recursions.iter().enumerate() {
+        let result = stage.run(&format!("try {{ cases[{index}]() }} catch (error) {{ error.message }}"));
+        assert!(
+            stage.last.failure.is_none() && result.contains("stack"),
+            "{code:.80}: {result:.300}"
+        );
+    }
+    let depth = stage.run("depth");
+    assert!(depth.parse::<u32>().unwrap() >= 500, "{depth}");
+    for (index, (_, kind)) in endless.iter().enumerate() {
+        is_undone(&module, &format!("cases[{}]()", recursions.len() + index), kind);
+    }
+}
+
 #[test]
 fn cycles_of_garbage_are_collected() {
     let mut stage = started(&module(&class(EVALUATES)), 1);

@@ -24,8 +24,9 @@ impl Worker {
             && let Some(match_end) = ending.end.take()
         {
             let (match_id, epoch) = (owned.room.id(), owned.room.epoch());
+            let commits = std::mem::take(&mut ending.commits).into_values().collect();
             self.callbacks
-                .match_over(match_id, epoch, match_end, ending.save.take());
+                .match_over(match_id, epoch, match_end, ending.save.take(), commits);
         }
     }
 
@@ -61,6 +62,7 @@ impl Worker {
             ending.is_written = true;
             let match_id = owned.room.id();
             self.threads.home_of(match_id).ending().remove(&match_id);
+            self.step_room(slot, |room, _, _| room.tell_end());
             self.touch(slot);
         }
     }

@@ -1,10 +1,10 @@
-//! A socket without TLS, which is shared: the socket's task has the WebSocket library, and messages can be read
+//! The socket of a WebSocket, with or without TLS. It is shared: the socket's task has the WebSocket library, and messages can be read
 //! (`direct_read`) and written (`writers`) from elsewhere without waking that task.
 //!
 //! Invariant: frames are never mixed. What the socket has accepted in part is finished before anything else is written,
 //! and what was read for the library reaches it before anything else is read.
 
-use std::io;
+use std::io::{self, Write};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -13,49 +13,43 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::server::TlsStream;
 
+use super::encryption::Encryption;
 use super::framing::Framing;
-use super::stream::ClientStream;
+use super::stream::{ClientStream, Received};
 
-/// A stream on which sockets are served.
+/// A stream on which HTTP is served.
 pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin + 'static {
-    /// The same for the WebSocket library.
-    type Socket: AsyncRead + AsyncWrite + Send + Unpin;
-
-    /// Takes the stream for a socket, and shares it if others than the socket's task may use it. `read` has the bytes that
-    /// the library gets besides.
-    fn into_socket(self, read: &[u8]) -> (Self::Socket, Option<Arc<SharedSocket>>);
+    /// Takes the stream for a WebSocket. `read` has the bytes that the library gets besides.
+    fn into_socket(self, read: &[u8]) -> LibrarySocket;
 }
 
 impl Transport for ClientStream {
-    type Socket = PlainSocket;
-
-    fn into_socket(self, read: &[u8]) -> (PlainSocket, Option<Arc<SharedSocket>>) {
-        let socket = PlainSocket::new(self);
-        socket.writer.unread.lock().framing.pass(read);
-        let writer = Arc::clone(&socket.writer);
-        (socket, Some(writer))
+    fn into_socket(self, read: &[u8]) -> LibrarySocket {
+        LibrarySocket::new(self, None, read)
     }
 }
 
-/// Encryption has a state that the socket's task owns.
 impl Transport for TlsStream<ClientStream> {
-    type Socket = Self;
-
-    fn into_socket(self, _: &[u8]) -> (Self, Option<Arc<SharedSocket>>) {
-        (self, None)
+    fn into_socket(self, read: &[u8]) -> LibrarySocket {
+        let (stream, connection) = self.into_inner();
+        // No event tells of what is decrypted already.
+        stream.registration.note_read(true);
+        LibrarySocket::new(stream, Some(Box::new(Encryption::new(connection))), read)
     }
 }
 
 /// What the WebSocket library reads from and writes control frames to.
-pub(super) struct PlainSocket {
-    writer: Arc<SharedSocket>,
+pub(super) struct LibrarySocket {
+    pub(super) shared: Arc<SharedSocket>,
 }
 
 /// The stream, and what is half done on it.
 #[derive(Debug)]
 pub(super) struct SharedSocket {
     pub(super) stream: ClientStream,
-    unfinished: Mutex<Unfinished>,
+    encryption: Option<Box<Encryption>>,
+    /// The bytes that the socket had no room for, as they go on the wire. Its lock keeps records in the order of their encryption.
+    unsent: Mutex<Vec<u8>>,
     unread: Mutex<Unread>,
 }
 
@@ -67,15 +61,6 @@ struct Unread {
     left: Vec<u8>,
 }
 
-/// What the socket had no room for.
-#[derive(Debug, Default)]
-struct Unfinished {
-    /// Of messages. Empty if there is none.
-    messages: Vec<u8>,
-    /// The WebSocket library has the rest of a control frame in its buffer.
-    is_control_cut: bool,
-}
-
 /// How far a write came.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Room {
@@ -85,14 +70,22 @@ pub(super) enum Room {
     Full,
 }
 
-impl PlainSocket {
-    fn new(stream: ClientStream) -> Self {
-        let (unfinished, unread) = Default::default();
+/// Writes to the socket, and keeps what it does not accept now.
+struct Sender<'a> {
+    stream: &'a ClientStream,
+    unsent: &'a mut Vec<u8>,
+}
+
+impl LibrarySocket {
+    fn new(stream: ClientStream, encryption: Option<Box<Encryption>>, read: &[u8]) -> Self {
+        let mut unread = Unread::default();
+        unread.framing.pass(read);
         Self {
-            writer: Arc::new(SharedSocket {
+            shared: Arc::new(SharedSocket {
                 stream,
-                unfinished,
-                unread,
+                encryption,
+                unsent: Mutex::default(),
+                unread: Mutex::new(unread),
             }),
         }
     }
@@ -105,27 +98,28 @@ impl SharedSocket {
         unread.left.is_empty() && unread.framing.is_between_messages()
     }
 
+    /// Reads what has arrived, without waiting.
+    pub(super) fn try_read(&self, buffer: &mut [u8]) -> io::Result<Received> {
+        match &self.encryption {
+            Some(encryption) => encryption.read(&self.stream, buffer),
+            None => self.stream.try_read(buffer),
+        }
+    }
+
     /// Keeps bytes that were read from the socket for the library.
     pub(super) fn put_back(&self, bytes: &[u8]) {
         self.unread.lock().left.extend_from_slice(bytes);
     }
 
-    /// Writes whole messages, or keeps what the socket does not accept now.
+    /// Writes whole frames, or keeps what the socket does not accept now.
     ///
     /// # Errors
     /// The connection is broken.
-    pub(super) fn write(&self, messages: &[u8]) -> io::Result<Room> {
-        let mut unfinished = self.unfinished.lock();
-        let written = if unfinished.is_control_cut || !unfinished.messages.is_empty() {
-            0
-        } else {
-            self.stream.try_write(messages)?
-        };
-        if written == messages.len() {
-            return Ok(Room::Left);
-        }
-        unfinished.messages.extend_from_slice(&messages[written..]);
-        Ok(Room::Full)
+    pub(super) fn write(&self, frames: &[u8]) -> io::Result<Room> {
+        self.send(|sender| match &self.encryption {
+            Some(encryption) => encryption.write(frames, sender),
+            None => sender.write_all(frames),
+        })
     }
 
     /// Writes what was kept.
@@ -133,64 +127,68 @@ impl SharedSocket {
     /// # Errors
     /// The connection is broken.
     pub(super) fn finish(&self) -> io::Result<Room> {
-        let mut unfinished = self.unfinished.lock();
-        if unfinished.is_control_cut {
-            return Ok(Room::Full);
-        }
-        self.finish_messages(&mut unfinished)
-    }
-
-    /// Whether the WebSocket library must flush the rest of a control frame before anything else can be written.
-    pub(super) fn is_control_cut(&self) -> bool {
-        self.unfinished.lock().is_control_cut
-    }
-
-    /// Ready when what was kept is written, or when the library must flush first. The task is woken when the socket has
-    /// room.
-    pub(super) fn poll_finish(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        loop {
-            if self.is_control_cut() || self.finish()? == Room::Left {
-                return Poll::Ready(Ok(()));
-            }
-            ready!(self.stream.registration.poll_writable(cx));
-        }
-    }
-
-    fn finish_messages(&self, unfinished: &mut Unfinished) -> io::Result<Room> {
-        if unfinished.messages.is_empty() {
+        let mut unsent = self.unsent.lock();
+        if unsent.is_empty() {
             return Ok(Room::Left);
         }
-        let written = self.stream.try_write(&unfinished.messages)?;
-        if written < unfinished.messages.len() {
-            unfinished.messages.drain(..written);
+        let written = self.stream.try_write(&unsent)?;
+        if written < unsent.len() {
+            unsent.drain(..written);
             return Ok(Room::Full);
         }
-        unfinished.messages = Vec::new();
+        *unsent = Vec::new();
         Ok(Room::Left)
     }
 
-    /// Writes control frames of the WebSocket library.
-    fn poll_write_control(&self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        loop {
-            let mut unfinished = self.unfinished.lock();
-            if unfinished.is_control_cut || self.finish_messages(&mut unfinished)? == Room::Left {
-                let written = self.stream.try_write(bytes)?;
-                if written > 0 || bytes.is_empty() {
-                    unfinished.is_control_cut = written < bytes.len();
-                    return Poll::Ready(Ok(written));
-                }
-            }
-            drop(unfinished);
+    /// Ready when what was kept is written. The task is woken when the socket has room.
+    pub(super) fn poll_finish(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while self.finish()? == Room::Full {
             ready!(self.stream.registration.poll_writable(cx));
         }
+        Poll::Ready(Ok(()))
+    }
+
+    /// Writes the last record of TLS, once.
+    fn end_encryption(&self) -> io::Result<Room> {
+        self.send(|sender| self.encryption.iter().try_for_each(|encryption| encryption.end(sender)))
+    }
+
+    fn send(&self, write: impl FnOnce(&mut Sender<'_>) -> io::Result<()>) -> io::Result<Room> {
+        let (stream, unsent) = (&self.stream, &mut *self.unsent.lock());
+        write(&mut Sender { stream, unsent })?;
+        Ok(if unsent.is_empty() { Room::Left } else { Room::Full })
     }
 }
 
-impl AsyncRead for PlainSocket {
+impl Write for Sender<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = match self.unsent.is_empty() {
+            true => self.stream.try_write(bytes)?,
+            false => 0,
+        };
+        self.unsent.extend_from_slice(&bytes[written..]);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl AsyncRead for LibrarySocket {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let (unread, filled) = (&mut *self.writer.unread.lock(), buffer.filled().len());
+        let socket = &*self.shared;
+        let (unread, filled) = (&mut *socket.unread.lock(), buffer.filled().len());
         if unread.left.is_empty() {
-            ready!(self.writer.stream.poll_receive(cx, buffer))?;
+            let read = ready!(socket.stream.poll_receive(cx, buffer, |buffer| socket.try_read(buffer)));
+            if read
+                .as_ref()
+                .is_err_and(|error| error.kind() == io::ErrorKind::InvalidData)
+            {
+                // The alert says what was wrong with a record. Nobody waits for room for it.
+                let _ = socket.end_encryption();
+            }
+            read?;
         } else {
             let rest = unread.left.split_off(unread.left.len().min(buffer.remaining()));
             buffer.put_slice(&std::mem::replace(&mut unread.left, rest));
@@ -200,17 +198,21 @@ impl AsyncRead for PlainSocket {
     }
 }
 
-impl AsyncWrite for PlainSocket {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.writer.poll_write_control(cx, bytes)
+impl AsyncWrite for LibrarySocket {
+    /// Takes all frames or none, so that no message comes between the parts of one.
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, frames: &[u8]) -> Poll<io::Result<usize>> {
+        ready!(self.shared.poll_finish(cx))?;
+        Poll::Ready(self.shared.write(frames).map(|_| frames.len()))
     }
 
-    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.shared.poll_finish(cx)
     }
 
-    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(self.writer.stream.end_writing())
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.shared.end_encryption()?;
+        ready!(self.shared.poll_finish(cx))?;
+        Poll::Ready(self.shared.stream.end_writing())
     }
 }
 
@@ -234,10 +236,10 @@ mod tests {
 
     #[tokio::test]
     async fn frames_stay_whole_and_in_order_while_the_socket_is_full_and_control_frames_come_between() {
-        let pollers = Pollers::start(std::time::Duration::ZERO, &Counters::default().gathered).unwrap();
+        let pollers = Pollers::start(std::time::Duration::ZERO, &Counters::default()).unwrap();
         let (client, stream) = pair(&pollers).await;
-        let mut socket = PlainSocket::new(stream);
-        let writer = Arc::clone(&socket.writer);
+        let mut socket = stream.into_socket(&[]);
+        let writer = Arc::clone(&socket.shared);
         let reading = tokio::spawn(async move {
             // It begins late, so that the socket is full for a while.
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;

@@ -1,0 +1,116 @@
+//! The transcripts of synced state. Here the session routes and confirms frames, and a copy takes them. A frame's last input shows only
+//! in the compact inputs that it settles, so the replay sends some first.
+
+use rookery_client::machine::{CallId, CompactInput, Effect, Input, Message, Places, Session, SyncedCopy};
+use serde_json::{Value, json};
+
+use super::super::conversation::joined;
+use super::{bytes_of, compare, list, replay_all, text, write_bytes};
+
+/// So many inputs leave at once, before there is a channel on which they would confirm frames.
+const INPUTS: u64 = 128;
+
+#[test]
+fn frames_of_synced_state_give_what_their_transcripts_say() {
+    let steps = replay_all("state", Replay::new, Replay::step);
+    assert!(steps > 100, "{steps} steps");
+}
+
+struct Replay {
+    session: Session,
+    copy: SyncedCopy,
+    /// How many inputs the frames have settled.
+    settled: u64,
+}
+
+impl Replay {
+    fn new(transcript: &Value) -> Self {
+        let mut session = Session::new(Places::new("http://one.test").unwrap(), 1).with_state();
+        let target = text(&transcript["match"]);
+        session.step(0, Input::Start);
+        let socket = session.socket();
+        let heard = |message: Value| Input::Heard(socket, message.try_into().unwrap());
+        session.step(0, Input::Connected(socket));
+        session.step(0, heard(json!({"type": "session.opened", "id": -1})));
+        let (call, message) = (CallId(0), Message::new("match.join").with_text("match", &target));
+        session.step(0, Input::Request { call, message });
+        let effects = session.step(0, heard(joined(json!({"id": -2, "match": target, "synced": true}))));
+        let [Effect::Joined { seat, joined, .. }] = &effects[..] else {
+            panic!("the session has no seat: {effects:?}")
+        };
+        for call in (1..=INPUTS).map(CallId) {
+            session.send_compact(
+                0,
+                CompactInput {
+                    seat: *seat,
+                    call,
+                    data: ().into(),
+                    shown_ms: None,
+                },
+            );
+        }
+        Self {
+            session,
+            copy: SyncedCopy::new(joined),
+            settled: 0,
+        }
+    }
+
+    fn step(&mut self, step: &Value) -> Result<(), String> {
+        let frame = bytes_of(&step["in"]).unwrap();
+        let heard = self
+            .session
+            .hear_state(0, self.session.socket(), &frame)
+            .and_then(|heard| {
+                if heard.seat.is_some() {
+                    self.copy.apply(0, &frame, &[])?;
+                }
+                Ok(heard.effects)
+            });
+        let effects = match (heard, step["damaged"] == true) {
+            (Ok(effects), false) => effects,
+            (Ok(_), true) => return Err("a damaged frame is taken".into()),
+            (Err(damaged), false) => return Err(format!("the frame is refused: {damaged}")),
+            (Err(_), true) => return Ok(()),
+        };
+        let (settled_before, mut written) = (self.settled, Vec::new());
+        for effect in effects {
+            match effect {
+                Effect::Say { message, .. } => written.push(write_bytes(message.state_frame().unwrap())),
+                Effect::Done(_) => self.settled += 1,
+                other => return Err(format!("the frame causes {other:?}")),
+            }
+        }
+        compare("the confirmations", &written.into(), &list(&step["out"]).into())?;
+        let settled = step["n"].as_u64().unwrap_or_default().max(settled_before);
+        compare("the settled inputs", &self.settled.into(), &settled.into())?;
+        let Some(state) = step.get("state") else { return Ok(()) };
+        compare("the time", &self.copy.time_ms().into(), &step["at"])?;
+        let got = self.copy.value();
+        match is_same(&got, state) {
+            true => Ok(()),
+            false => compare("the state", &got, state),
+        }
+    }
+}
+
+/// The copy has lists of numbers for bytes, and null for what is absent.
+fn is_same(got: &Value, expected: &Value) -> bool {
+    if let Some(bytes) = bytes_of(expected) {
+        return *got == json!(bytes);
+    }
+    match (got, expected) {
+        (Value::Number(one), Value::Number(other)) if one.is_f64() || other.is_f64() => {
+            let (one, other) = (one.as_f64().unwrap(), other.as_f64().unwrap());
+            (one - other).abs() <= 1e-6 * other.abs()
+        }
+        (Value::Array(one), Value::Array(other)) => {
+            one.len() == other.len() && one.iter().zip(other).all(|(one, other)| is_same(one, other))
+        }
+        (Value::Object(one), Value::Object(other)) => {
+            let mut names = one.keys().chain(other.keys());
+            names.all(|name| is_same(&got[name], &expected[name]))
+        }
+        _ => got == expected,
+    }
+}

@@ -1,0 +1,77 @@
+// The account of the player who is signed in: the ways to sign in to it, its export and its deletion.
+
+import type { Proof } from "../account.js";
+import type { Rookery } from "../rookery.js";
+
+/** One way to sign in to an account. */
+export interface Credential {
+  kind: "device" | "password" | "provider" | "external";
+  /** The provider's name, for the kind `provider`. */
+  provider?: string;
+  /** The player's id at that provider. */
+  subject?: string;
+  /** Unix milliseconds. */
+  created_at: number;
+}
+
+interface Listed {
+  credentials: Credential[];
+  provider_token?: string;
+}
+
+export class PlayerAccount {
+  readonly #game: Pick<Rookery, "accountCall" | "logout">;
+
+  constructor(game: Pick<Rookery, "accountCall" | "logout">) {
+    this.#game = game;
+  }
+
+  /** Lists the ways to sign in to this account, the oldest first. */
+  credentials(signal?: AbortSignal): Promise<Credential[]> {
+    return this.#list("credentials", {}, signal);
+  }
+
+  /**
+   * Lets the player sign in with a provider from now on. They keep their id and all their data. Rejects with `account.conflict` if that
+   * account of the provider belongs to another player. `providerToken` is as for `game.signIn`.
+   */
+  async link(
+    provider: string,
+    proof: Proof,
+    signal?: AbortSignal,
+  ): Promise<{ credentials: Credential[]; providerToken: string | undefined }> {
+    const { credentials, provider_token } = await this.#game.accountCall<Listed>("link", { ...proof, provider }, signal);
+    return { credentials, providerToken: provider_token };
+  }
+
+  /** Lets `game.guest(name, { device })` sign in to this account. */
+  linkDevice(device: string, signal?: AbortSignal): Promise<Credential[]> {
+    return this.#list("link", { device }, signal);
+  }
+
+  /** Removes a provider. Rejects with `account.conflict` if no other way to sign in would be left. */
+  unlink(provider: string, signal?: AbortSignal): Promise<Credential[]> {
+    return this.#list("unlink", { provider }, signal);
+  }
+
+  /** Removes all devices. Rejects as `unlink` does. */
+  unlinkDevices(signal?: AbortSignal): Promise<Credential[]> {
+    return this.#list("unlink", { devices: true }, signal);
+  }
+
+  /** Returns all that the server stores of the player, as one document. */
+  export(signal?: AbortSignal): Promise<Record<string, unknown>> {
+    return this.#game.accountCall("export", {}, signal);
+  }
+
+  /** Deletes the account and all the player's data for good, ends the session and forgets the tokens. */
+  async delete(): Promise<void> {
+    await this.#game.accountCall("erase", {});
+    // The tokens are void already, so it does not matter whether the server hears of the logout.
+    await this.#game.logout().catch(() => {});
+  }
+
+  async #list(call: string, body: object, signal?: AbortSignal): Promise<Credential[]> {
+    return (await this.#game.accountCall<Listed>(call, body, signal)).credentials;
+  }
+}

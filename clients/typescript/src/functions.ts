@@ -1,0 +1,26 @@
+// The types of `game.call`, which are read from the `functions` that a module's script exports.
+
+/** The `functions` of modules by the modules' names, such as `{ shop: typeof functions }`. By default any call is allowed. */
+// biome-ignore lint/suspicious/noExplicitAny: a client with any functions must be a `Rookery`.
+export type AnyModules = any;
+
+export interface CallOptions {
+  /** A key under which the call counts once, also after the page is loaded again. Default: one that is drawn for this call. */
+  key?: string | undefined;
+  /** Stops the waiting and the repeats. A call that was sent may still count. */
+  signal?: AbortSignal | undefined;
+}
+
+/** The arguments of `game.call` after the function's name. */
+export type CallArguments<F> = F extends (ctx: never, ...rest: infer Rest) => unknown
+  ? Rest extends []
+    ? [data?: null, options?: CallOptions]
+    : undefined extends Rest[0]
+      ? [data?: Rest[0], options?: CallOptions]
+      : [data: Rest[0], options?: CallOptions]
+  : [data?: unknown, options?: CallOptions];
+
+/** The value that a call of the function resolves to. JSON has `null` for nothing. */
+export type CallResult<F> = F extends (...all: never) => infer Result ? OrNull<Awaited<Result>> : unknown;
+
+type OrNull<T> = T extends void ? null : T;

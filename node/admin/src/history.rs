@@ -1,0 +1,118 @@
+//! Samples this node's figures and writes them to the store, for the console's plots of the last hour. Prometheus is for longer times.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rookery_cluster::context::NodeContext;
+use rookery_hosting::matches::Matches;
+use rookery_store::SAMPLES_KEPT_MS;
+use rustix::time::{ClockId, clock_gettime};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The time between two samples of a node.
+pub const SAMPLE_EVERY: Duration = Duration::from_secs(10);
+
+/// Samples that wait for the database. The oldest is dropped.
+const WAITING_MAX: usize = (SAMPLES_KEPT_MS / SAMPLE_EVERY.as_millis() as u64) as usize;
+
+/// The figures of a node. Rates are averages since its sample before.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Figures {
+    pub sessions: u64,
+    /// The matches that it owns.
+    pub matches: u64,
+    /// Messages from and to clients.
+    pub messages_per_s: f64,
+    /// Calls of match logic that were aborted.
+    pub failures_per_s: f64,
+    pub late_ticks_per_s: f64,
+    /// Processor time, where 1 is one busy core.
+    pub cores: f64,
+    /// Resident memory.
+    pub memory_mib: u64,
+}
+
+/// The counters that rates are made of, and the gauges, at one moment.
+struct Reading {
+    at: Instant,
+    sessions: f64,
+    counters: [f64; 4],
+}
+
+impl Reading {
+    fn take(context: &NodeContext) -> Self {
+        let [sessions, messages, failures, late_ticks] = context.metrics().totals([
+            "rookery_sessions",
+            "rookery_client_messages_total",
+            "rookery_match_traps_total",
+            "rookery_match_tick_late_total",
+        ]);
+        let cpu = clock_gettime(ClockId::ProcessCPUTime);
+        Self {
+            at: Instant::now(),
+            sessions,
+            counters: [
+                messages,
+                failures,
+                late_ticks,
+                cpu.tv_sec as f64 + cpu.tv_nsec as f64 / 1e9,
+            ],
+        }
+    }
+
+    fn since(&self, before: &Self, matches: u64) -> Figures {
+        let seconds = (self.at - before.at).as_secs_f64();
+        let rate = |index: usize| (self.counters[index] - before.counters[index]).max(0.0) / seconds;
+        let [messages_per_s, failures_per_s, late_ticks_per_s, cores] =
+            std::array::from_fn(|index| (rate(index) * 1000.0).round() / 1000.0);
+        Figures {
+            sessions: self.sessions as u64,
+            matches,
+            messages_per_s,
+            failures_per_s,
+            late_ticks_per_s,
+            cores,
+            memory_mib: resident_mib().unwrap_or(0),
+        }
+    }
+}
+
+/// Samples the node until it stops. The samples of a database's outage are written afterwards.
+pub async fn keep(context: Arc<NodeContext>, matches: Arc<Matches>) {
+    let mut before = Reading::take(&context);
+    let mut waiting = VecDeque::new();
+    loop {
+        tokio::time::sleep(SAMPLE_EVERY).await;
+        let reading = Reading::take(&context);
+        if waiting.len() == WAITING_MAX {
+            waiting.pop_front();
+        }
+        let figures = reading.since(&before, matches.executor().owned());
+        waiting.push_back((reading.at, serde_json::json!(figures).to_string()));
+        before = reading;
+        let aged = |(at, figures): &(Instant, String)| (at.elapsed().as_millis() as u64, figures.clone());
+        let samples: Vec<(u64, String)> = waiting.iter().map(aged).collect();
+        // The store logs its outages itself.
+        if context
+            .store()
+            .append_samples(context.local().name.as_str(), &samples)
+            .await
+            .is_ok()
+        {
+            waiting.clear();
+        }
+    }
+}
+
+fn resident_mib() -> Option<u64> {
+    let pages: u64 = std::fs::read_to_string("/proc/self/statm")
+        .ok()?
+        .split(' ')
+        .nth(1)?
+        .parse()
+        .ok()?;
+    Some((pages * rustix::param::page_size() as u64) >> 20)
+}

@@ -1,0 +1,178 @@
+//! Makes the router from the table of routes. Every request passes the check of its token, then that of its route, then the audit log.
+
+use std::sync::Arc;
+
+use axum::body::{Body, Bytes, to_bytes};
+use axum::extract::{DefaultBodyLimit, FromRequest, Request, State};
+use axum::http::{Method, StatusCode};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Router};
+use rookery_base::metrics::Metrics;
+use rookery_protocol::ErrorCode;
+use rookery_protocol::error::Refusal;
+use rookery_store::AuditRow;
+
+use super::access::{Access, Caller, Denial};
+use super::api::{Api, Author, Content, Need, Route};
+use super::entry::{self, Description};
+use super::failure::{Failure, method_not_allowed};
+use crate::audit::Audit;
+
+/// The route and path in the entry of a request that no route takes. Its own path may hold anything.
+const NO_ROUTE: &str = "(none)";
+
+/// The checks and records that all routes share.
+pub(super) struct Guard {
+    pub(super) access: Access,
+    pub(super) audit: Option<Arc<Audit>>,
+    pub(super) metrics: Arc<Metrics>,
+}
+
+/// A route behind the guard.
+struct Guarded {
+    guard: Arc<Guard>,
+    route: Route,
+    description: Description,
+}
+
+impl Guard {
+    /// Returns the router of a table. A caller without a valid token does not learn which paths exist.
+    pub(super) fn protect<O: Send + Sync + 'static>(self, api: Api<O>) -> Router<Arc<O>> {
+        let guard = Arc::new(self);
+        let (mut open, mut closed) = (Router::new(), Router::new());
+        for (route, handler) in api.routes {
+            if route.need == Need::Nothing {
+                open = open.route(route.path, handler);
+                continue;
+            }
+            let (paths, limit) = (route.paths(), DefaultBodyLimit::max(route.body_bytes_max));
+            let guarded = Arc::new(Guarded {
+                guard: Arc::clone(&guard),
+                description: Description::of(&route),
+                route,
+            });
+            let handler = handler
+                .route_layer(from_fn_with_state(guarded, admit))
+                .route_layer(limit);
+            for path in paths {
+                closed = closed.route(&path, handler.clone());
+            }
+        }
+        let (without_path, without_method) = (Arc::clone(&guard), Arc::clone(&guard));
+        let closed = closed
+            .fallback(move |Extension(caller): Extension<Caller>, method: Method| async move {
+                let refusal = Refusal::new(ErrorCode::UnknownType, "there is nothing at this path");
+                without_path
+                    .stray(&caller, &method, Failure(refusal).into_response())
+                    .await
+            })
+            .method_not_allowed_fallback(move |Extension(caller): Extension<Caller>, method: Method| async move {
+                without_method.stray(&caller, &method, method_not_allowed().await).await
+            })
+            .layer(from_fn_with_state(guard, identify));
+        open.merge(closed)
+    }
+
+    fn deny(&self, Denial(reason, refusal): Denial) -> Response {
+        self.metrics.ops_refused(reason);
+        Failure(refusal).into_response()
+    }
+
+    /// Records a request that no route takes, unless it only reads.
+    async fn stray(&self, caller: &Caller, method: &Method, response: Response) -> Response {
+        if let Some(audit) = self.audit.as_ref().filter(|_| !method.is_safe()) {
+            let row = AuditRow {
+                operator: caller.name().to_string(),
+                method: format!("{:.16}", method.as_str()),
+                route: NO_ROUTE.into(),
+                path: NO_ROUTE.into(),
+                status: Some(response.status().as_u16()),
+                ..audit.new_entry()
+            };
+            audit.write(&row).await;
+        }
+        response
+    }
+}
+
+async fn identify(State(guard): State<Arc<Guard>>, request: Request, next: Next) -> Response {
+    let (mut head, body) = request.into_parts();
+    match guard.access.identify(&head.headers).await {
+        Ok(caller) => {
+            head.extensions.insert(Author(caller.name()));
+            head.extensions.insert(caller);
+            next.run(Request::from_parts(head, body)).await
+        }
+        Err(denial) => guard.deny(denial),
+    }
+}
+
+async fn admit(
+    State(guarded): State<Arc<Guarded>>,
+    Extension(caller): Extension<Caller>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let Guarded {
+        guard,
+        route,
+        description,
+    } = &*guarded;
+    let admitted = guard.access.admit(&caller, route, request.headers());
+    let mut refused = admitted.err().map(|denial| guard.deny(denial));
+    let Some(audit) = guard.audit.clone().filter(|_| route.is_audited()) else {
+        return match refused {
+            Some(response) => response,
+            None => next.run(request).await,
+        };
+    };
+
+    let (head, mut body) = request.into_parts();
+    let mut json = Bytes::new();
+    if let Some(Content::Json(_)) = route.body {
+        match Bytes::from_request(Request::from_parts(head.clone(), body), &()).await {
+            Ok(bytes) => json = bytes,
+            Err(rejection) => refused = refused.or(Some(Failure::from(rejection).into_response())),
+        }
+        body = json.clone().into();
+    }
+    // Handlers also take the fields of a body as an array, in which the entry would find no player.
+    if caller != Caller::Root && description.hides_fields(&json) {
+        let refusal = Refusal::new(ErrorCode::BadMessage, "the body must be a JSON object");
+        refused = refused.or(Some(Failure(refusal).into_response()));
+    }
+    let mut row = AuditRow {
+        operator: caller.name().to_string(),
+        ..audit.new_entry()
+    };
+    description.fill(&mut row, route, &head.uri, &json);
+    if let Some(response) = refused {
+        row.status = Some(response.status().as_u16());
+        audit.write(&row).await;
+        return response;
+    }
+
+    // A task of its own, so that a caller who hangs up stops neither the action nor its entry. The handler's timeouts end it.
+    let noted = route.noted_of_answer;
+    let carried_out = tokio::spawn(async move {
+        audit.write(&row).await;
+        let mut response = next.run(Request::from_parts(head, body)).await;
+        if response.status() == StatusCode::OK && !noted.is_empty() {
+            let answer = to_bytes(std::mem::take(response.body_mut()), usize::MAX).await;
+            let answer = answer.expect("a JSON answer is in memory");
+            entry::add_answer(&mut row, noted, &answer);
+            *response.body_mut() = Body::from(answer);
+        }
+        row.status = Some(response.status().as_u16());
+        audit.write(&row).await;
+        response
+    });
+    carried_out.await.unwrap_or_else(|_| {
+        Failure(Refusal::new(
+            ErrorCode::Internal,
+            "the request has failed; the node's log says why",
+        ))
+        .into_response()
+    })
+}

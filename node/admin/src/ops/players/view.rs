@@ -1,0 +1,285 @@
+//! The requests and answers of the routes of players. Times are Unix milliseconds.
+
+use rookery_protocol::client::JsonText;
+use rookery_protocol::{MatchId, PlayerId, SessionId};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A page of players.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerPage {
+    pub players: Vec<PlayerSummary>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
+}
+
+/// A player, with the sanctions that are in force.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerSummary {
+    pub player: PlayerId,
+    pub name: String,
+    pub created_at: u64,
+    /// When they last had a session; up to an hour old while one lasts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seen_at: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ban: Option<SanctionView>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mute: Option<SanctionView>,
+}
+
+/// A ban or a mute.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct SanctionView {
+    pub reason: String,
+    /// Null for one without an end.
+    pub until: Option<u64>,
+    /// The operator who has imposed it.
+    pub author: String,
+    pub at: u64,
+}
+
+/// A player's account, sessions and live matches.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerView {
+    #[serde(flatten)]
+    pub summary: PlayerSummary,
+    /// Whether they have neither a password nor a provider.
+    pub guest: bool,
+    pub credentials: Vec<CredentialView>,
+    /// The latest 100.
+    pub sign_ins: Vec<SignInView>,
+    pub sessions: Vec<SessionView>,
+    /// The live matches in which they have or had a seat.
+    pub matches: Vec<LiveMatchView>,
+}
+
+/// A way to sign in, without its secret.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct CredentialView {
+    /// `device`, `password` or `external`.
+    pub kind: String,
+    /// The provider, or the external issuer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provider: Option<String>,
+    /// The player's id at the provider, or their registered name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
+    pub created_at: u64,
+}
+
+/// A sign-in, which lasts as long as its refresh token.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct SignInView {
+    pub created_at: u64,
+    pub refreshed_at: u64,
+    pub expires_at: u64,
+}
+
+/// A session that has a socket.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct SessionView {
+    pub session: SessionId,
+    pub node: String,
+    pub opened_at: u64,
+    /// The matches in which it has a seat.
+    pub matches: Vec<MatchId>,
+}
+
+/// A live match of a player.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct LiveMatchView {
+    #[serde(rename = "match")]
+    pub id: MatchId,
+    pub module: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    pub owner: String,
+    pub created_at: u64,
+}
+
+/// A ban or a mute to be imposed. It replaces the one in force.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SanctionRequest {
+    /// The player reads it.
+    #[schemars(length(min = 1, max = 500))]
+    pub reason: String,
+    /// Without it the sanction has no end.
+    #[serde(default)]
+    pub until: Option<Moment>,
+}
+
+/// A time in Unix milliseconds, or as an RFC 3339 text.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    expecting = "until: Unix milliseconds, or a text such as 2030-01-31T12:00:00Z"
+)]
+pub enum Moment {
+    UnixMs(u64),
+    Text(String),
+}
+
+/// A ban or a mute that is in force now.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct Imposed {
+    pub player: PlayerId,
+    #[serde(flatten)]
+    pub sanction: SanctionView,
+}
+
+/// An order to end a player's sessions.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DisconnectRequest {
+    /// The player reads it.
+    #[serde(default)]
+    #[schemars(length(min = 1, max = 500))]
+    pub reason: Option<String>,
+}
+
+/// How many sessions were ended.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct Disconnected {
+    pub sessions: u64,
+}
+
+/// The progress of an erasure.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct Erased {
+    pub player: PlayerId,
+    /// If not, the nodes go on by themselves. Repeat the request to wait for the end.
+    pub done: bool,
+    /// The rows that this request has deleted or emptied, besides those of the account.
+    pub removed: u64,
+}
+
+/// A page of a player's values.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerValues {
+    pub values: Vec<PlayerValue>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
+}
+
+/// A stored value.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerValue {
+    /// The namespace of the module that keeps it; empty for the player's own.
+    pub module: String,
+    pub collection: String,
+    pub key: String,
+    pub version: String,
+    pub updated_at: u64,
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub value: Option<JsonText>,
+    /// In place of `value`, if that is not JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value_base64: Option<String>,
+}
+
+/// A value to be stored for a player.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PutPlayerValue {
+    /// A module or its namespace; empty for the player's own values.
+    #[serde(default)]
+    pub module: String,
+    pub collection: String,
+    pub key: String,
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    pub value: Option<JsonText>,
+    /// In place of `value`, for a module's bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value_base64: Option<String>,
+    /// The version that the value must have; empty if it must be absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+}
+
+/// The version of a value that was stored.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerValueStored {
+    pub version: String,
+}
+
+/// A page of a player's counters.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerCounters {
+    pub counters: Vec<PlayerCounter>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
+}
+
+/// A counter of a player.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerCounter {
+    pub namespace: String,
+    pub name: String,
+    pub value: i64,
+}
+
+/// A page of a player's scores.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerScores {
+    pub scores: Vec<PlayerScore>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
+}
+
+/// A score of a player.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerScore {
+    pub namespace: String,
+    pub board: String,
+    /// When the period begins; 0 on a board without periods.
+    pub period: i64,
+    pub bucket: String,
+    pub score: i64,
+    pub at: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<JsonText>,
+}
+
+/// A page of a player's own lines, the newest first.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerLines {
+    pub lines: Vec<PlayerLine>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
+}
+
+/// A line that a player has written.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct PlayerLine {
+    /// A conversation is `dm:` and the ids of both players, with a colon between them.
+    pub channel: String,
+    /// Its number in the channel.
+    pub message: u64,
+    pub text: String,
+    pub at: u64,
+}
+
+/// Lines of one channel, the oldest first.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ChannelLines {
+    pub lines: Vec<ChannelLine>,
+}
+
+/// A line of a channel.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ChannelLine {
+    pub message: u64,
+    pub from: String,
+    /// The sender's present name, if that is a player.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    pub text: String,
+    pub at: u64,
+}
+
+/// `null` is a value too.
+fn present<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<JsonText>, D::Error> {
+    JsonText::deserialize(from).map(Some)
+}

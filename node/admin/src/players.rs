@@ -1,0 +1,171 @@
+//! Acts on one player for the whole cluster: finds and ends their sessions, bans and mutes, exports and erases.
+//!
+//! A change is stored first. Then all nodes are told, which only saves them the seconds until they read it. `http` has the calls by which
+//! players export and erase themselves, and `upkeep` what goes on by itself.
+
+mod export;
+pub mod http;
+pub mod upkeep;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rookery_auth::{Accounts, REFRESH_LIFETIME};
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::peers::Peers;
+use rookery_config::EndpointEvent;
+use rookery_hosting::modules::unavailable;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::players::{Access, PlayerAccess, PlayerSession};
+use rookery_protocol::peer::{PeerAnswer, PeerRequest};
+use rookery_protocol::{NodeName, PlayerId};
+use rookery_store::personal::{ErasureCause, ErasureProgress};
+use rookery_store::{PlayerRow, Sanction, SanctionKind, Store, StoreError};
+
+/// How long a node that does not answer is waited for.
+const ASK_WITHIN: Duration = Duration::from_secs(1);
+
+const REFRESH_MS: u64 = REFRESH_LIFETIME.as_millis() as u64;
+
+/// The players of the cluster, as this node reaches them.
+pub struct Players {
+    context: Arc<NodeContext>,
+    peers: Peers,
+    accounts: Arc<Accounts>,
+}
+
+impl Players {
+    pub fn new(context: Arc<NodeContext>, peers: Peers, accounts: Arc<Accounts>) -> Arc<Self> {
+        Arc::new(Self {
+            context,
+            peers,
+            accounts,
+        })
+    }
+
+    pub(crate) fn context(&self) -> &NodeContext {
+        &self.context
+    }
+
+    pub(crate) fn store(&self) -> &Store {
+        self.context.store()
+    }
+
+    /// A player who has an account.
+    pub(crate) async fn find(&self, player: PlayerId) -> Result<PlayerRow, Refusal> {
+        match stored(self.store().player_row(player).await)? {
+            Some(row) => Ok(row),
+            None => Err(self.not_found(player).await),
+        }
+    }
+
+    /// A player's sessions on the nodes that answer.
+    pub(crate) async fn sessions(&self, player: PlayerId) -> Vec<(NodeName, PlayerSession)> {
+        self.ask_all(PeerRequest::Sessions { player }).await
+    }
+
+    /// Ends a player's sessions, and returns how many there were.
+    pub(crate) async fn disconnect(&self, player: PlayerId, reason: String) -> usize {
+        self.ask_all(PeerRequest::Disconnect { player, reason }).await.len()
+    }
+
+    /// Bans or mutes a player, and returns the time of the change.
+    pub(crate) async fn impose(
+        &self,
+        player: PlayerId,
+        kind: SanctionKind,
+        sanction: &Sanction,
+    ) -> Result<u64, Refusal> {
+        let Some(changed_ms) = stored(self.store().impose((player, kind), sanction, REFRESH_MS).await)? else {
+            return Err(self.not_found(player).await);
+        };
+        match kind {
+            SanctionKind::Ban => {
+                self.context.metrics().bans.inc();
+                let (reason, until_ms) = (sanction.reason.clone(), sanction.until_ms);
+                self.announce(player, changed_ms, Access::Banned { reason, until_ms })
+                    .await;
+            }
+            SanctionKind::Mute => self.context.metrics().mutes.inc(),
+        }
+        Ok(changed_ms)
+    }
+
+    /// Ends a ban or a mute, if there is one.
+    pub(crate) async fn lift(&self, player: PlayerId, kind: SanctionKind) -> Result<(), Refusal> {
+        self.find(player).await?;
+        let lifted = stored(self.store().lift((player, kind), REFRESH_MS).await)?;
+        if let (Some(changed_ms), SanctionKind::Ban) = (lifted, kind) {
+            let (reason, until_ms) = (String::new(), Some(0));
+            self.announce(player, changed_ms, Access::Banned { reason, until_ms })
+                .await;
+        }
+        Ok(())
+    }
+
+    /// Begins or continues an erasure, and works on it for so long. The upkeep does what is left.
+    pub(crate) async fn erase(
+        &self,
+        player: PlayerId,
+        cause: ErasureCause,
+        within: Duration,
+    ) -> Result<ErasureProgress, Refusal> {
+        let (store, until) = (self.store(), Instant::now() + within);
+        if !stored(store.knows_player(player).await)? && stored(store.erased_at(player).await)?.is_none() {
+            return Err(self.not_found(player).await);
+        }
+        if stored(store.begin_erasure(player, cause).await)? {
+            self.context.metrics().players_erased.inc();
+            tracing::info!(%player, cause = cause.as_str(), "a player is erased");
+        }
+        self.announce(player, 0, Access::Erased).await;
+        stored(self.continue_erasure(player, until).await)
+    }
+
+    async fn continue_erasure(&self, player: PlayerId, until: Instant) -> Result<ErasureProgress, StoreError> {
+        let mut listening = Vec::new();
+        for (name, endpoint) in &self.context.config().endpoints.by_name {
+            if endpoint.events.contains(&EndpointEvent::PlayerErased) {
+                listening.push(name.clone());
+            }
+        }
+        Box::pin(self.store().continue_erasure(player, &listening, until)).await
+    }
+
+    async fn not_found(&self, player: PlayerId) -> Refusal {
+        match self.store().erased_at(player).await {
+            Ok(Some(at)) => Refusal::new(ErrorCode::PlayerNotFound, "the player is erased").with("erased_at", at),
+            Ok(None) => Refusal::new(ErrorCode::PlayerNotFound, "there is no such player"),
+            Err(error) => unavailable(&error),
+        }
+    }
+
+    async fn announce(&self, player: PlayerId, changed_ms: u64, access: Access) {
+        let change = PlayerAccess {
+            player,
+            changed_ms,
+            access,
+        };
+        self.ask_all(PeerRequest::Access(change)).await;
+    }
+
+    /// Asks all nodes, this one first, and returns the sessions that they name.
+    async fn ask_all(&self, request: PeerRequest) -> Vec<(NodeName, PlayerSession)> {
+        let here = self.peers.ask_here(request.clone()).await;
+        let mut answers = self.peers.ask_all_within(&request, ASK_WITHIN).await;
+        answers.push((self.context.local().name.clone(), here));
+        let mut all = Vec::new();
+        for (node, answer) in answers {
+            // A node of an earlier version refuses.
+            if let PeerAnswer::Sessions(sessions) = answer {
+                all.extend(sessions.into_iter().map(|session| (node.clone(), session)));
+            }
+        }
+        all.sort_by_key(|(_, session)| session.session);
+        all
+    }
+}
+
+pub(crate) fn stored<T>(result: Result<T, StoreError>) -> Result<T, Refusal> {
+    result.map_err(|error| unavailable(&error))
+}

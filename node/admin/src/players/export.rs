@@ -1,0 +1,80 @@
+//! Writes all that is stored of a player as one JSON document. It is sent as it is read, so it takes the memory of one page. If the store
+//! fails meanwhile, the connection is broken off.
+
+use axum::body::Body;
+use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::response::{IntoResponse, Response};
+use futures_util::{StreamExt, stream};
+use rookery_protocol::PlayerId;
+use rookery_protocol::error::Refusal;
+use rookery_store::personal::{Listing, listings};
+use rookery_store::{Store, StoreError};
+use serde_json::json;
+
+use super::Players;
+
+/// The lists of a document that are still to be written.
+struct Lists {
+    store: Store,
+    player: PlayerId,
+    /// The next one is the last.
+    left: Vec<&'static Listing>,
+    cursor: Option<String>,
+}
+
+impl Players {
+    pub(crate) async fn export(&self, player: PlayerId) -> Result<Response, Refusal> {
+        let row = self.find(player).await?;
+        let mut head = json!({
+            "player": player,
+            "name": row.name,
+            "created_at": row.created_at_ms,
+            "seen_at": row.seen_at_ms,
+            "exported_at": self.context.unix_ms(),
+        })
+        .to_string();
+        // The object goes on.
+        head.pop();
+        let lists = Lists {
+            store: self.store().clone(),
+            player,
+            left: listings().into_iter().rev().collect(),
+            cursor: None,
+        };
+        let text = |text: String| stream::iter([Ok(text)]);
+        let document = text(head)
+            .chain(stream::try_unfold(lists, Lists::next))
+            .chain(text("}\n".into()));
+        let headers = [
+            (CONTENT_TYPE, "application/json".to_owned()),
+            (CACHE_CONTROL, "no-store".to_owned()),
+            (CONTENT_DISPOSITION, format!("attachment; filename=\"{player}.json\"")),
+        ];
+        Ok((headers, Body::from_stream(document)).into_response())
+    }
+}
+
+impl Lists {
+    /// Returns the text of the next page.
+    async fn next(mut self) -> Result<Option<(String, Self)>, StoreError> {
+        let Some(&listing) = self.left.last() else {
+            return Ok(None);
+        };
+        let read = self
+            .store
+            .personal_page((listing, self.player), self.cursor.as_deref(), u32::MAX);
+        let page = read.await?.expect("the cursor is the store's");
+        let mut text = match (&self.cursor, &page.cursor) {
+            (None, _) => format!(",\n\"{}\":[", listing.name),
+            (Some(_), Some(_)) => ",\n".to_owned(),
+            (Some(_), None) => String::new(),
+        };
+        text += &page.rows.join(",\n");
+        self.cursor = page.cursor;
+        if self.cursor.is_none() {
+            text.push(']');
+            self.left.pop();
+        }
+        Ok(Some((text, self)))
+    }
+}

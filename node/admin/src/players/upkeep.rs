@@ -1,0 +1,124 @@
+//! The work on players that nobody asks for. Every node notes who has a session. The leader continues erasures, gives names their keys,
+//! and erases guests who have stayed away.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rookery_cluster::leader::Leader;
+use rookery_protocol::PlayerId;
+use rookery_session::hub::Hub;
+use rookery_session::listener::Listener;
+use rookery_store::StoreError;
+
+use super::Players;
+
+const ROUND_EVERY: Duration = Duration::from_secs(3);
+
+/// How long one kind of work may take in a round, so that the others get their turn.
+const TURN: Duration = Duration::from_secs(2);
+
+/// How often players are noted whose sessions last.
+const ALL_SEEN_EVERY: Duration = Duration::from_secs(3_600);
+const SEEN_AT_ONCE: usize = 1_000;
+
+/// The pause between two searches for guests who have stayed away.
+const EXPIRY_EVERY: Duration = Duration::from_secs(3_600);
+
+/// Runs until the node stops.
+pub async fn run(players: Arc<Players>, hub: Arc<Hub>, leader: Arc<Leader>) {
+    let seeing = async {
+        let mut all_seen_at = Instant::now();
+        loop {
+            tokio::time::sleep(ROUND_EVERY).await;
+            let mut seen = players.accounts.take_seen();
+            if all_seen_at.elapsed() > ALL_SEEN_EVERY {
+                all_seen_at = Instant::now();
+                seen.extend(hub.sessions().all().iter().map(|session| session.player()));
+            }
+            let seen: Vec<PlayerId> = seen.into_iter().collect();
+            note(players.see(&seen).await);
+        }
+    };
+    let leading = async {
+        let (mut expiry_at, mut after) = (Instant::now(), None);
+        loop {
+            tokio::time::sleep(ROUND_EVERY).await;
+            if leader.term().is_none() {
+                continue;
+            }
+            note(players.continue_erasures().await);
+            note(players.key_names().await);
+            if Instant::now() >= expiry_at && note(players.expire_guests(&mut after).await) == Some(true) {
+                expiry_at = Instant::now() + EXPIRY_EVERY;
+            }
+        }
+    };
+    tokio::join!(seeing, leading);
+}
+
+/// The store logs its outages itself, and the next round makes up for them.
+fn note<T>(done: Result<T, StoreError>) -> Option<T> {
+    let log = |error: &StoreError| match error.is_lasting() {
+        true => tracing::error!(
+            error = error as &dyn std::error::Error,
+            "the upkeep of players has failed"
+        ),
+        false => tracing::debug!(error = error as &dyn std::error::Error, "the upkeep of players waits"),
+    };
+    done.inspect_err(log).ok()
+}
+
+impl Players {
+    /// Also asks whether these players may be here: a node of an earlier version gives tokens to banned players.
+    async fn see(&self, players: &[PlayerId]) -> Result<(), StoreError> {
+        for some in players.chunks(SEEN_AT_ONCE) {
+            self.accounts.learn(self.store().barred_among(some).await?);
+            self.store().see_players(some).await?;
+        }
+        Ok(())
+    }
+
+    async fn continue_erasures(&self) -> Result<(), StoreError> {
+        let until = Instant::now() + TURN;
+        for player in self.store().due_erasures().await? {
+            note(self.continue_erasure(player, until).await);
+            if Instant::now() >= until {
+                break;
+            }
+        }
+        while self.store().empty_records().await? && Instant::now() < until {}
+        Ok(())
+    }
+
+    async fn key_names(&self) -> Result<(), StoreError> {
+        let until = Instant::now() + TURN;
+        while self.store().key_names().await? && Instant::now() < until {}
+        Ok(())
+    }
+
+    /// Goes on with the search after this player. Returns whether it is complete.
+    async fn expire_guests(&self, after: &mut Option<PlayerId>) -> Result<bool, StoreError> {
+        let Some(away) = self.context.config().auth.guests_expire_after else {
+            return Ok(true);
+        };
+        let (away_ms, until) = (away.as_millis() as u64, Instant::now() + TURN);
+        while Instant::now() < until {
+            let (guests, next) = self.store().absent_guests(*after, away_ms).await?;
+            for guest in guests {
+                if self.store().expire_guest(guest, away_ms).await? {
+                    self.context.metrics().guests_expired.inc();
+                    self.continue_erasure(guest, Instant::now() + TURN).await?;
+                }
+                if Instant::now() >= until {
+                    *after = Some(guest);
+                    return Ok(false);
+                }
+            }
+            *after = next;
+            if next.is_none() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

@@ -1,0 +1,154 @@
+//! This node's copy of the operators' named tokens.
+//!
+//! One task reads the whole list, and requests only look at the copy. An unknown token makes the task read sooner, but never more than four
+//! times a second, so guessing does not load the database. While the database is away the copy stays, and is marked as stale.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use ring::digest;
+use rookery_store::{OperatorRow, Store};
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::ops::api::Class;
+
+/// The beginning of every named token. It tells them from `ops.token`, and lets scanners for secrets find them.
+pub const PREFIX: &str = "rookery_op_";
+
+/// The time between two readings, and so the time within which a revocation holds on all nodes.
+const READ_EVERY: Duration = Duration::from_secs(2);
+
+/// The least time between two readings.
+const READ_GAP: Duration = Duration::from_millis(250);
+
+/// A copy of this age is stale: two readings have failed.
+const STALE_AFTER: Duration = Duration::from_secs(5);
+
+/// How long a request waits for the next reading.
+const WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// The holder of a named token.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Holder {
+    pub(crate) name: Arc<str>,
+    pub(crate) classes: BTreeSet<Class>,
+    expires_at: Option<u64>,
+}
+
+/// Why a token has no holder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NoHolder {
+    /// It was never made, or it is revoked.
+    Unknown,
+    Expired,
+    /// The copy lacks it, and the database does not answer.
+    Unchecked,
+}
+
+#[derive(Default)]
+struct Known {
+    /// Looking a hash up need not take constant time: a part of a hash says nothing about the token.
+    by_hash: HashMap<String, Holder>,
+    /// When the last reading began, and the last one that succeeded.
+    tried_at: Option<Instant>,
+    read_at: Option<Instant>,
+}
+
+/// The named tokens that this node knows. [`Tokens::run`] keeps them current.
+pub struct Tokens {
+    store: Store,
+    known: watch::Sender<Known>,
+    wanted: Notify,
+}
+
+impl Tokens {
+    pub fn new(store: Store) -> Arc<Self> {
+        Arc::new(Self {
+            store,
+            known: watch::Sender::default(),
+            wanted: Notify::new(),
+        })
+    }
+
+    /// Reads the tokens until it is cancelled.
+    pub async fn run(self: Arc<Self>) {
+        loop {
+            let began = Some(Instant::now());
+            let read = self.store.list_operators().await;
+            self.known.send_modify(|known| {
+                known.tried_at = began;
+                // The store logs its outages itself.
+                if let Ok(rows) = read {
+                    known.by_hash = rows.into_iter().map(holder_by_hash).collect();
+                    known.read_at = began;
+                }
+            });
+            sleep(READ_GAP).await;
+            let _ = timeout(READ_EVERY - READ_GAP, self.wanted.notified()).await;
+        }
+    }
+
+    /// Finds the holder of a token. One that was just made through another node is found too.
+    pub(crate) async fn holder(&self, token: &str) -> Result<Holder, NoHolder> {
+        let hash = hash(token);
+        let find = || self.known.borrow().by_hash.get(&hash).cloned();
+        if find().is_none() {
+            self.catch_up().await;
+        }
+        match find() {
+            Some(holder) if holder.expires_at.is_some_and(|at| at <= unix_ms()) => Err(NoHolder::Expired),
+            Some(holder) => Ok(holder),
+            None if self.is_stale() => Err(NoHolder::Unchecked),
+            None => Err(NoHolder::Unknown),
+        }
+    }
+
+    /// Whether the copy may have missed a revocation of more than a few seconds ago.
+    pub(crate) fn is_stale(&self) -> bool {
+        self.known.borrow().read_at.is_none_or(|at| at.elapsed() > STALE_AFTER)
+    }
+
+    /// Waits for a reading that begins from now on, unless the database is known to be away.
+    pub(crate) async fn catch_up(&self) {
+        if !*self.store.up().borrow() {
+            return;
+        }
+        let (asked, mut known) = (Some(Instant::now()), self.known.subscribe());
+        self.wanted.notify_one();
+        let _ = timeout(WAIT_MAX, known.wait_for(|known| known.tried_at >= asked)).await;
+    }
+}
+
+/// Draws a new token.
+pub(crate) fn draw() -> String {
+    format!("{PREFIX}{}", hex(&rand::random::<[u8; 32]>()))
+}
+
+/// The form in which a token is stored. With 256 random bits it needs neither a salt nor a slow hash.
+pub(crate) fn hash(token: &str) -> String {
+    hex(digest::digest(&digest::SHA256, token.as_bytes()).as_ref())
+}
+
+/// Reads the classes of a row. Those of a later version give no rights here.
+pub(crate) fn classes_of(row: &OperatorRow) -> BTreeSet<Class> {
+    row.classes.split(',').filter_map(|name| name.parse().ok()).collect()
+}
+
+pub(crate) fn unix_ms() -> u64 {
+    UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64
+}
+
+fn holder_by_hash(row: OperatorRow) -> (String, Holder) {
+    let holder = Holder {
+        classes: classes_of(&row),
+        name: row.name.into(),
+        expires_at: row.expires_at,
+    };
+    (row.hash, holder)
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}

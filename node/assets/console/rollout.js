@@ -1,0 +1,148 @@
+// A roll-out, as `rookery match upgrade --all` makes it: one match, then ten times as many in each stage, with a look at all of them after
+// each. It runs in this tab. The cluster keeps no state of it, so it can be stopped, and started again for the rest.
+
+import { ApiError, call, path, sleep, withQuery } from "./api.js";
+
+/** Matches that are upgraded at the same time. So many may fail before the first failure is known. */
+const AT_ONCE = 8;
+/** A match that is starting or being moved is asked so often, with this pause. */
+const TRIES = 10;
+const AGAIN_AFTER_MS = 500;
+
+export class Rollout {
+  /** @type {"upgrading" | "watching" | "done" | "stopped"} */
+  phase = "upgrading";
+  total = 0;
+  asked = 0;
+  /** Matches that were over before their turn. */
+  ended = 0;
+  /** @type {Map<string, string>} Why each match has failed. */
+  failed = new Map();
+  /** @type {Set<string>} Matches that got the version, and have not failed since. */
+  upgraded = new Set();
+  /** @type {unknown} The error that ended it. */
+  error;
+  /** @type {Map<string, number>} Upgraded matches that still run, each with an event from before its upgrade. */
+  #watched = new Map();
+  #isCancelled = false;
+  #options;
+
+  /**
+   * @param {{ name: string, version: string, digest: string }} target
+   * @param {{ waitMs: number, failuresMax: number, onChange: () => void }} options
+   */
+  constructor(target, options) {
+    this.target = target;
+    this.#options = options;
+  }
+
+  get isRunning() {
+    return this.phase === "upgrading" || this.phase === "watching";
+  }
+
+  /** No further match is asked. Those that were are still looked at. */
+  cancel() {
+    this.#isCancelled = true;
+  }
+
+  async run() {
+    try {
+      await this.#stages();
+    } catch (error) {
+      this.error = error;
+    }
+    this.#enter(this.error || this.asked < this.total || this.failed.size > this.#options.failuresMax ? "stopped" : "done");
+  }
+
+  get #mustStop() {
+    return this.#isCancelled || this.failed.size > this.#options.failuresMax;
+  }
+
+  /** @param {Rollout["phase"]} phase */
+  #enter(phase) {
+    this.phase = phase;
+    this.#options.onChange();
+  }
+
+  async #stages() {
+    const behind = (await this.#live()).filter(({ digest }) => digest !== this.target.digest);
+    // The first stages risk the fewest players, but need some: a match without any shows little.
+    behind.sort((one, other) => Number(one.players === 0) - Number(other.players === 0) || one.players - other.players);
+    this.total = behind.length;
+    for (let length = 1; this.asked < this.total && !this.#mustStop; length *= 10) {
+      const end = Math.min(this.total, this.asked + length);
+      while (this.asked < end && !this.#mustStop) {
+        this.#enter("upgrading");
+        const group = behind.slice(this.asked, Math.min(end, this.asked + AT_ONCE));
+        await Promise.all(group.map((match) => this.#upgrade(match)));
+        this.asked += group.length;
+      }
+      this.#enter("watching");
+      for (const until = Date.now() + this.#options.waitMs; Date.now() < until && !this.#mustStop; ) await sleep(100);
+      await this.#check();
+    }
+  }
+
+  async #live() {
+    const all = [];
+    let cursor;
+    do {
+      /** @type {Api.MatchPage} */
+      const page = await call("GET", withQuery("matches", { module: this.target.name, limit: 1000, cursor }));
+      all.push(...page.matches);
+      cursor = page.cursor;
+    } while (cursor);
+    return all;
+  }
+
+  /**
+   * @param {Api.Match} match
+   * @returns {Promise<void>}
+   */
+  async #upgrade(match, tries = TRIES) {
+    const id = match.match;
+    try {
+      await call("POST", path`matches/${id}/upgrade`, { json: { to: this.target.digest } });
+      this.upgraded.add(id);
+      this.#watched.set(id, match.usage?.events ?? 0);
+    } catch (error) {
+      if (!(error instanceof ApiError) || ["unreachable", "unauthenticated", "forbidden"].includes(error.code)) throw error;
+      if (error.code === "unavailable" && tries > 1) return sleep(AGAIN_AFTER_MS).then(() => this.#upgrade(match, tries - 1));
+      if (error.code === "match.closed" || (await viewOf(id)).status === "ended") this.ended += 1;
+      else this.failed.set(id, [error.message, error.details.reason].filter(Boolean).join(": "));
+    }
+  }
+
+  /** Finds the matches that have failed since their upgrade. */
+  async #check() {
+    const live = new Map((await this.#live()).map((match) => [match.match, match]));
+    for (const [id, event] of this.#watched) {
+      const match = live.get(id) ?? (await viewOf(id));
+      const why = faultOf(match, this.target.digest, event);
+      if (why || match.record) this.#watched.delete(id);
+      if (!why) continue;
+      this.failed.set(id, why);
+      this.upgraded.delete(id);
+    }
+  }
+}
+
+/** @type {(id: string) => Promise<Api.Match>} */
+const viewOf = (id) => call("GET", path`matches/${id}`);
+
+/**
+ * Returns what has gone wrong with a match under a version, after an event.
+ * @param {Api.Match} match
+ * @param {string} digest
+ * @param {number} afterEvent
+ */
+function faultOf({ failures, upgrade, status, reason }, digest, afterEvent) {
+  const failure = failures?.findLast((failure) => failure.digest === digest && failure.event > afterEvent);
+  const faults = [
+    failure && `${failure.call} failed: ${failure.message}`,
+    upgrade?.state === "returned" && "it has returned to its old version",
+    upgrade?.state === "stuck" && `it could not return to its old version: ${upgrade.why}`,
+    status === "failed" && `it has failed for good: ${reason}`,
+  ];
+  return faults.filter(Boolean).join("; ");
+}

@@ -1,0 +1,136 @@
+//! The calls that sign in with a provider, and that list and change the credentials of the access token's player.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use axum::response::Response;
+use rookery_protocol::PlayerId;
+use rookery_store::{HeldCredential, Unlink};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::super::accounts::Accounts;
+use super::super::error::{AuthError, TokenError};
+use super::super::providers::Proof;
+use super::{Address, Body, bearer, ip, read, tokens_json, uncached};
+
+#[derive(Deserialize)]
+struct SignInRequest {
+    provider: String,
+    name: Option<String>,
+    #[serde(flatten)]
+    proof: Proof,
+}
+
+#[derive(Deserialize)]
+struct LinkRequest {
+    provider: Option<String>,
+    device: Option<String>,
+    #[serde(flatten)]
+    proof: Proof,
+}
+
+#[derive(Deserialize)]
+struct UnlinkRequest {
+    provider: Option<String>,
+    devices: Option<bool>,
+}
+
+pub(super) async fn sign_in(
+    State(accounts): State<Arc<Accounts>>,
+    address: Address,
+    body: Body,
+) -> Result<Response, AuthError> {
+    accounts.admit(ip(address))?;
+    let SignInRequest { provider, name, proof } = read(body)?;
+    let signed_in = accounts.sign_in_with(&normalized(&provider), proof, name).await?;
+    let mut answer = tokens_json(&signed_in.tokens);
+    answer["name"] = signed_in.tokens.player.name.into();
+    answer["created"] = signed_in.created.into();
+    Ok(with_provider_token(answer, signed_in.provider_token))
+}
+
+pub(super) async fn link(
+    State(accounts): State<Arc<Accounts>>,
+    address: Address,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, AuthError> {
+    let player = holder(&accounts, address, &headers).await?;
+    let request: LinkRequest = read(body)?;
+    let provider_token = match (request.provider, request.device) {
+        (Some(provider), None) => {
+            accounts
+                .link_provider(player, &normalized(&provider), request.proof)
+                .await?
+        }
+        (None, Some(device)) => accounts.link_device(player, &device).await.map(|()| None)?,
+        (Some(_), Some(_)) | (None, None) => {
+            return Err(AuthError::BadRequest("give either `provider` or `device`".into()));
+        }
+    };
+    Ok(with_provider_token(listed(&accounts, player).await?, provider_token))
+}
+
+pub(super) async fn unlink(
+    State(accounts): State<Arc<Accounts>>,
+    address: Address,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, AuthError> {
+    let player = holder(&accounts, address, &headers).await?;
+    let request: UnlinkRequest = read(body)?;
+    match (request.provider, request.devices == Some(true)) {
+        (Some(provider), false) => {
+            accounts
+                .unlink(player, Unlink::Provider(&normalized(&provider)))
+                .await?
+        }
+        (None, true) => accounts.unlink(player, Unlink::Devices).await?,
+        (Some(_), true) | (None, false) => {
+            return Err(AuthError::BadRequest(
+                "give either `provider` or `devices: true`".into(),
+            ));
+        }
+    }
+    Ok(uncached(listed(&accounts, player).await?))
+}
+
+pub(super) async fn credentials(
+    State(accounts): State<Arc<Accounts>>,
+    address: Address,
+    headers: HeaderMap,
+) -> Result<Response, AuthError> {
+    let player = holder(&accounts, address, &headers).await?;
+    Ok(uncached(listed(&accounts, player).await?))
+}
+
+async fn holder(accounts: &Accounts, address: Address, headers: &HeaderMap) -> Result<PlayerId, AuthError> {
+    accounts.admit(ip(address))?;
+    let token = bearer(headers).ok_or(TokenError::Malformed)?;
+    accounts.account_holder(token).await
+}
+
+/// The names of providers are in lower case.
+fn normalized(provider: &str) -> String {
+    provider.trim().to_lowercase()
+}
+
+async fn listed(accounts: &Accounts, player: PlayerId) -> Result<Value, AuthError> {
+    let shown = |held: &HeldCredential| match held.provider() {
+        Some((provider, subject)) => {
+            json!({"kind": "provider", "provider": provider, "subject": subject, "created_at": held.created_at})
+        }
+        None => json!({"kind": held.kind.as_str(), "created_at": held.created_at}),
+    };
+    let credentials: Vec<Value> = accounts.credentials(player).await?.iter().map(shown).collect();
+    Ok(json!({"credentials": credentials}))
+}
+
+fn with_provider_token(mut answer: Value, token: Option<String>) -> Response {
+    if let Some(token) = token {
+        answer["provider_token"] = token.into();
+    }
+    uncached(answer)
+}

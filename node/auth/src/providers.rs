@@ -1,0 +1,176 @@
+//! Asks sign-in providers who a player is. It knows no account: `accounts/linking.rs` finds or opens that.
+//!
+//! Each check blocks, so it runs on the blocking threads, a bounded number for each provider and under one deadline. A provider that
+//! hangs therefore delays no other. Nothing is fetched before a player needs it. No log line or refusal contains a secret or a proof.
+
+mod apple;
+mod discord;
+mod keys;
+mod openid;
+mod proof;
+mod revocation;
+mod steam;
+mod web;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::{Duration, Instant};
+
+use rookery_base::metrics::{Metrics, ProviderOutcome};
+use rookery_config::{ProviderKind, ProvidersSection};
+use rookery_protocol::ErrorCode;
+use rookery_protocol::error::Refusal;
+use tokio::sync::{Notify, Semaphore};
+
+use self::keys::Keys;
+use self::proof::Failure;
+pub(crate) use self::proof::{Proof, Verified};
+use self::web::{Service, Web};
+use super::error::AuthError;
+use super::external::is_subject;
+use super::issuer::RefreshIntervals;
+
+/// The time for one check, with its wait for a turn. Our clients wait 8 s for an answer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+
+/// The most checks at a time for one provider: 100 a second if it answers in 300 ms.
+const RUNNING_MAX: usize = 32;
+
+/// The most checks for one provider that run or wait. Further ones are refused at once.
+const ADMITTED_MAX: usize = 512;
+
+/// The sign-in providers of this node.
+pub struct Providers {
+    by_name: BTreeMap<String, Arc<Provider>>,
+    metrics: Arc<Metrics>,
+    answer_within: Duration,
+    revocation_due: Notify,
+}
+
+struct Provider {
+    service: Service,
+    /// Empty for a provider without ID tokens.
+    keys: Keys,
+    running: Arc<Semaphore>,
+    admitted: Semaphore,
+    /// The number of checks in a row that could not be made.
+    failed: AtomicU32,
+}
+
+impl Providers {
+    /// Prepares the providers of a configuration that has passed its checks. Makes no request.
+    pub fn new(config: &ProvidersSection, metrics: Arc<Metrics>) -> Self {
+        Self::with_times(config, metrics, RefreshIntervals::default(), ANSWER_WITHIN)
+    }
+
+    fn with_times(
+        config: &ProvidersSection,
+        metrics: Arc<Metrics>,
+        intervals: RefreshIntervals,
+        answer_within: Duration,
+    ) -> Self {
+        let providers = config.by_name.iter().filter_map(|(name, config)| {
+            let provider = Provider {
+                service: Service::new(name, config)?,
+                keys: Keys::new(intervals),
+                running: Arc::new(Semaphore::new(RUNNING_MAX)),
+                admitted: Semaphore::new(ADMITTED_MAX),
+                failed: AtomicU32::new(0),
+            };
+            Some((name.clone(), Arc::new(provider)))
+        });
+        Self {
+            by_name: providers.collect(),
+            metrics,
+            answer_within,
+            revocation_due: Notify::new(),
+        }
+    }
+
+    /// Refuses the name of a provider that this node does not have.
+    pub(crate) fn require(&self, name: &str) -> Result<(), AuthError> {
+        self.find(name).map(drop)
+    }
+
+    /// Returns whom a proof stands for.
+    pub(crate) async fn verify(&self, name: &str, proof: Proof) -> Result<Verified, AuthError> {
+        let provider = self.find(name)?;
+        let verified = self
+            .ask(provider, move |provider, web| provider.verify(web, &proof))
+            .await;
+        let outcome = match &verified {
+            Ok(_) => {
+                provider.failed.store(0, Ordering::Relaxed);
+                ProviderOutcome::Accepted
+            }
+            Err(Failure::BadRequest(_) | Failure::Refused { .. } | Failure::Forbidden { .. }) => {
+                ProviderOutcome::Refused
+            }
+            Err(Failure::Unavailable(problem)) => {
+                let in_a_row = provider.failed.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
+                // Logged for the first failure and then ever more rarely.
+                if in_a_row.is_power_of_two() {
+                    tracing::warn!(provider = name, problem, in_a_row, "a sign-in provider cannot be asked");
+                }
+                ProviderOutcome::Unavailable
+            }
+        };
+        self.metrics.provider_check(provider.service.kind, outcome);
+        verified.map_err(|failure| AuthError::Linking(failure.refusal().with("provider", name)))
+    }
+
+    fn find(&self, name: &str) -> Result<&Arc<Provider>, AuthError> {
+        let names = || self.by_name.keys().cloned().collect();
+        self.by_name.get(name).ok_or_else(|| unknown(names()))
+    }
+
+    /// Runs blocking requests to a provider when it is their turn.
+    async fn ask<T: Send + 'static>(
+        &self,
+        provider: &Arc<Provider>,
+        work: impl FnOnce(&Provider, Web<'_>) -> Result<T, Failure> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let busy = || Failure::Unavailable("too many requests wait for it".into());
+        let deadline = Instant::now() + self.answer_within;
+        let _admitted = provider.admitted.try_acquire().map_err(|_| busy())?;
+        let turn = tokio::time::timeout_at(deadline.into(), Arc::clone(&provider.running).acquire_owned());
+        let turn = turn.await.map_err(|_| busy())?;
+        let provider = Arc::clone(provider);
+        let worked = tokio::task::spawn_blocking(move || {
+            // The thread keeps the turn, because it goes on when the client has hung up.
+            let _turn = turn;
+            work(&provider, provider.service.until(deadline))
+        });
+        worked
+            .await
+            .unwrap_or_else(|_| Err(Failure::Unavailable("the request was cut short".into())))
+    }
+}
+
+impl Provider {
+    fn verify(&self, web: Web<'_>, proof: &Proof) -> Result<Verified, Failure> {
+        let verified = match self.service.kind {
+            ProviderKind::OpenId | ProviderKind::Google => openid::verify(web, &self.keys, proof)?.verified,
+            ProviderKind::Apple => apple::verify(web, &self.keys, proof)?,
+            ProviderKind::Steam => steam::verify(web, proof)?,
+            ProviderKind::Discord => discord::verify(web, proof)?,
+        };
+        if !is_subject(&verified.subject) {
+            return Err(Failure::refused(
+                "malformed",
+                "the provider's id of the player is empty, too long or has U+0000",
+            ));
+        }
+        Ok(verified)
+    }
+}
+
+/// Returns the error for a provider that is not among these.
+pub(crate) fn unknown(names: Vec<String>) -> AuthError {
+    let refusal = Refusal::new(ErrorCode::ProviderUnknown, "this server has no such sign-in provider");
+    AuthError::Linking(refusal.with("providers", names))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,74 @@
+//! Checks the ID token of an OpenID issuer, Google's and Apple's among them (OpenID Connect Core 1.0, section 3.1.3.7).
+
+use ring::digest::{SHA256, digest};
+use serde_json::Value;
+
+use super::keys::{Keys, is_issuer};
+use super::proof::{Failure, Proof, Verified, given};
+use super::web::{Web, quote};
+
+/// A valid ID token.
+pub(super) struct IdToken {
+    pub(super) verified: Verified,
+    /// The id of ours for which it was issued.
+    pub(super) client_id: String,
+}
+
+pub(super) fn verify(web: Web<'_>, keys: &Keys, proof: &Proof) -> Result<IdToken, Failure> {
+    let token = proof
+        .token()
+        .ok_or(Failure::BadRequest("`token` is needed: the provider's ID token"))?;
+    let claims: Value = keys.claims(web, token)?;
+    let text = |claim: &str| claims[claim].as_str();
+    let issuer = text("iss").unwrap_or_default();
+    if !is_issuer(web, issuer) {
+        return Err(Failure::refused(
+            "issuer",
+            format!("the ID token is from another issuer, `{}`", quote(issuer)),
+        ));
+    }
+    let config = &web.service.config;
+    let Some(client_id) = client_of(&claims, &config.client_id) else {
+        let message = format!(
+            "the ID token is for another application: {}",
+            quote(&claims["aud"].to_string())
+        );
+        return Err(Failure::refused("audience", message));
+    };
+    let sent = proof.nonce.as_deref().filter(|sent| !sent.is_empty());
+    let is_hash = |sent: &str| text("nonce").is_some_and(|claimed| claimed.eq_ignore_ascii_case(&sha256_hex(sent)));
+    // Anybody who has the token can read a nonce in it, so only the original of a hash proves something.
+    if config.require_nonce && !sent.is_some_and(is_hash) {
+        return Err(Failure::refused(
+            "nonce",
+            "the ID token's nonce must be the SHA-256 of `nonce`, in hexadecimal",
+        ));
+    }
+    if sent.is_some_and(|sent| text("nonce") != Some(sent) && !is_hash(sent)) {
+        return Err(Failure::refused(
+            "nonce",
+            "the ID token was not requested with this nonce",
+        ));
+    }
+    let verified = Verified {
+        subject: text("sub").unwrap_or_default().to_owned(),
+        name: given(text("name")).or(text("preferred_username")).map(str::to_owned),
+        ..Verified::default()
+    };
+    Ok(IdToken { verified, client_id })
+}
+
+/// Returns the id of ours that is among the token's audiences. A token for several must have been issued to us.
+fn client_of(claims: &Value, ours: &[String]) -> Option<String> {
+    let own = |id: &Value| ours.iter().find(|own| id == *own).cloned();
+    match &claims["aud"] {
+        Value::Array(all) if all.len() > 1 && !claims["azp"].is_null() && own(&claims["azp"]).is_none() => None,
+        Value::Array(all) => all.iter().find_map(own),
+        one => own(one),
+    }
+}
+
+pub(super) fn sha256_hex(text: &str) -> String {
+    let hash = digest(&SHA256, text.as_bytes());
+    hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+}

@@ -1,0 +1,193 @@
+//! Makes the requests to a provider. They block, end at a deadline, read a bounded answer and follow no redirect.
+
+use std::sync::OnceLock;
+use std::time::Instant;
+
+use rookery_config::{Provider, ProviderKind, Secret};
+use serde_json::Value;
+use ureq::http::Response;
+use ureq::{Agent, Body};
+use url::Url;
+
+use super::super::external::source;
+use super::proof::{Failure, Proof, given};
+
+/// The longest answers are key sets and discovery documents, of a few KiB.
+const ANSWER_BYTES_MAX: u64 = 256 * 1024;
+
+/// The most characters of a provider's explanation that are passed on.
+const QUOTE_LEN_MAX: usize = 120;
+
+/// A provider's settings and connections.
+pub(super) struct Service {
+    pub(super) name: String,
+    pub(super) kind: ProviderKind,
+    pub(super) config: Provider,
+    base: Url,
+    /// Made on first use, because it reads the system's certificates.
+    agent: OnceLock<Agent>,
+}
+
+/// A provider that may be asked until a deadline.
+#[derive(Clone, Copy)]
+pub(super) struct Web<'a> {
+    pub(super) service: &'a Service,
+    pub(super) deadline: Instant,
+}
+
+/// The answer of a provider.
+pub(super) struct Answer {
+    pub(super) status: u16,
+    /// Null if the body is not JSON.
+    pub(super) json: Value,
+    /// The path that was asked for. The query is left out, because it may have a proof.
+    path: String,
+}
+
+impl Service {
+    /// Returns none for settings that the configuration's rules refuse.
+    pub(super) fn new(name: &str, config: &Provider) -> Option<Self> {
+        Some(Self {
+            name: name.to_owned(),
+            kind: config.kind?,
+            base: config.base().ok()?,
+            config: config.clone(),
+            agent: OnceLock::new(),
+        })
+    }
+
+    pub(super) fn until(&self, deadline: Instant) -> Web<'_> {
+        Web {
+            service: self,
+            deadline,
+        }
+    }
+
+    pub(super) fn secret(&self) -> Option<&str> {
+        self.config.secret.as_ref().map(Secret::expose)
+    }
+
+    fn agent(&self) -> &Agent {
+        self.agent.get_or_init(|| {
+            let is_secure = self.base.scheme() == "https";
+            let version = env!("CARGO_PKG_VERSION");
+            let user_agent = match self.kind == ProviderKind::Discord {
+                // Discord may block requests whose agent has another form.
+                true => format!("DiscordBot (rookery, {version})"),
+                false => format!("rookery/{version}"),
+            };
+            let config = Agent::config_builder()
+                .https_only(is_secure)
+                .max_redirects(0)
+                .http_status_as_error(false)
+                .user_agent(user_agent)
+                .tls_config(source::tls());
+            // A URL without TLS is on this machine, where no proxy leads.
+            if is_secure { config } else { config.proxy(None) }.build().new_agent()
+        })
+    }
+}
+
+impl Web<'_> {
+    /// Returns the URL of one of the provider's paths.
+    pub(super) fn url(self, path: &str) -> Url {
+        let mut url = self.service.base.clone();
+        url.set_path(&format!("{}{path}", self.service.base.path().trim_end_matches('/')));
+        url
+    }
+
+    pub(super) fn get(self, url: &Url, header: Option<(&str, &str)>) -> Result<Answer, Failure> {
+        let mut request = self.service.agent().get(url.as_str());
+        if let Some((name, value)) = header {
+            request = request.header(name, value);
+        }
+        let left = self.deadline.saturating_duration_since(Instant::now());
+        Answer::read(url, request.config().timeout_global(Some(left)).build().call())
+    }
+
+    pub(super) fn post(self, path: &str, form: &[(&str, &str)]) -> Result<Answer, Failure> {
+        let url = self.url(path);
+        let request = self.service.agent().post(url.as_str());
+        let left = self.deadline.saturating_duration_since(Instant::now());
+        let request = request.config().timeout_global(Some(left)).build();
+        Answer::read(&url, request.send_form(form.iter().copied()))
+    }
+
+    /// Exchanges the proof's authorization code for tokens (RFC 6749, 4.1.3). `client` is our id and secret.
+    pub(super) fn exchange(self, path: &str, client: (&str, &str), proof: &Proof) -> Result<Answer, Failure> {
+        let mut form = vec![
+            ("grant_type", "authorization_code"),
+            ("client_id", client.0),
+            ("client_secret", client.1),
+        ];
+        for (field, value) in [
+            ("code", proof.code()),
+            ("redirect_uri", given(proof.redirect_uri.as_deref())),
+            ("code_verifier", given(proof.code_verifier.as_deref())),
+        ] {
+            form.extend(value.map(|value| (field, value)));
+        }
+        let answer = self.post(path, &form)?;
+        match (answer.status, answer.json["error"].as_str()) {
+            (400, Some("invalid_grant" | "invalid_request")) => Err(Failure::refused(
+                "rejected",
+                "the provider refuses the code: it has expired, was used, or belongs to another application or `redirect_uri`",
+            )),
+            _ => answer.success(),
+        }
+    }
+}
+
+impl Answer {
+    fn read(url: &Url, response: Result<Response<Body>, ureq::Error>) -> Result<Self, Failure> {
+        let path = url.path().to_owned();
+        let read = response.and_then(|mut response| {
+            let body = response
+                .body_mut()
+                .with_config()
+                .limit(ANSWER_BYTES_MAX)
+                .read_to_vec()?;
+            Ok((response.status().as_u16(), body))
+        });
+        let (status, body) = read.map_err(|error| match error {
+            // These quote the URL.
+            ureq::Error::BadUri(_) | ureq::Error::RequireHttpsOnly(_) => {
+                Failure::Unavailable(format!("{path}: not an https:// URL"))
+            }
+            error => Failure::Unavailable(format!("{path}: {error}")),
+        })?;
+        let json = serde_json::from_slice(&body).unwrap_or_default();
+        Ok(Self { status, json, path })
+    }
+
+    /// Returns the answer if its status is 200.
+    pub(super) fn success(self) -> Result<Self, Failure> {
+        let hint = match (self.status, self.json["error"].as_str()) {
+            (200, _) => return Ok(self),
+            (_, Some("invalid_client" | "unauthorized_client")) | (401 | 403, _) => {
+                "; check the provider's secret and ids"
+            }
+            (301..=308, _) => "; redirects are not followed",
+            _ => "",
+        };
+        Err(Failure::Unavailable(format!(
+            "{}: status {}{hint}",
+            self.path, self.status
+        )))
+    }
+
+    /// Returns a text that the answer must have, by its JSON pointer.
+    pub(super) fn text(&self, pointer: &str) -> Result<&str, Failure> {
+        let text = self.json.pointer(pointer).and_then(Value::as_str);
+        text.ok_or_else(|| self.lacks(pointer))
+    }
+
+    pub(super) fn lacks(&self, pointer: &str) -> Failure {
+        Failure::Unavailable(format!("{}: the answer is not JSON with {pointer}", self.path))
+    }
+}
+
+/// Shortens a provider's text for a message.
+pub(super) fn quote(text: &str) -> String {
+    text.chars().filter(|c| !c.is_control()).take(QUOTE_LEN_MAX).collect()
+}

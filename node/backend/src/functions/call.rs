@@ -1,0 +1,266 @@
+//! A call of a function, and why it may have no answer.
+
+use std::collections::BTreeMap;
+
+use rookery_config::Config;
+use rookery_hosting::declared::{Declared, Kind};
+use rookery_hosting::modules::unavailable;
+use rookery_owner::log_limit::one_line;
+use rookery_protocol::PlayerId;
+use rookery_protocol::client::JsonText;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_runtime::matches::event::TrapKind;
+use rookery_runtime::matches::machine::LogLevel;
+use rookery_runtime::wasm::Failure;
+use rookery_store::{CommitKey, Rejection, StoreError};
+use serde::Serialize;
+
+/// How long the key of a player's call is kept. Players choose how many there are.
+const PLAYERS_KEYS_FOR_MS: u64 = 7 * 86_400_000;
+
+/// The lines that a function has logged.
+pub type Log = Vec<(LogLevel, String)>;
+
+/// A call of a function.
+#[derive(Debug, Clone)]
+pub struct Call {
+    /// The module's name.
+    pub module: String,
+    pub function: String,
+    pub caller: Caller,
+    pub data: Option<JsonText>,
+    /// A repeat with this key, by this caller and of this function, gets the first answer. At most 256 bytes.
+    pub key: Option<String>,
+    /// The key was never sent before, so a call that writes nothing needs no receipt.
+    pub is_fresh: bool,
+}
+
+/// Who calls. This decides which of a module's functions can be called.
+#[derive(Debug, Clone)]
+pub enum Caller {
+    Player(Player),
+    /// The operator may act for a player.
+    Operator(Option<Player>),
+    Job {
+        attempt: u32,
+        due_ms: u64,
+    },
+    /// `name` is the hook's in the configuration.
+    Hook {
+        name: String,
+        headers: BTreeMap<String, String>,
+    },
+    Gate(Option<Player>),
+}
+
+/// A player, as a function gets it.
+#[derive(Debug, Clone, Serialize)]
+pub struct Player {
+    pub id: PlayerId,
+    pub name: String,
+}
+
+/// Why a call has no answer.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum CallError {
+    /// There is no such module or function, or not for this caller.
+    #[error("{0}")]
+    NotFound(Refusal),
+    /// The call is malformed.
+    #[error("{0}")]
+    Invalid(Refusal),
+    /// The function has refused with this reason, or a condition of its commit does not hold.
+    #[error("refused: {0}")]
+    Refused(String),
+    /// The function has thrown, exceeded a budget, or made a commit that is malformed.
+    #[error("{0}{frames}", frames = .0.frames())]
+    Failed(Failure),
+    /// A repeat may succeed. The commit may have happened, so the repeat needs the call's key.
+    #[error("{0}")]
+    Unavailable(Refusal),
+}
+
+impl Caller {
+    pub(super) fn player(&self) -> Option<&Player> {
+        match self {
+            Self::Player(player) => Some(player),
+            Self::Operator(player) | Self::Gate(player) => player.as_ref(),
+            Self::Job { .. } | Self::Hook { .. } => None,
+        }
+    }
+
+    /// The player behind whose other calls this one waits. A line of chat must not wait for a slow purchase.
+    pub(super) fn takes_turns(&self) -> Option<PlayerId> {
+        self.player()
+            .filter(|_| !matches!(self, Self::Gate(_)))
+            .map(|player| player.id)
+    }
+
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Player(_) => "player",
+            Self::Operator(_) => "operator",
+            Self::Job { .. } => "job",
+            Self::Hook { .. } => "hook",
+            Self::Gate(_) => "gate",
+        }
+    }
+
+    fn kinds(&self) -> &'static [Kind] {
+        match self {
+            Self::Player(_) => &[Kind::Function],
+            Self::Operator(_) => &[Kind::Function, Kind::Job, Kind::Hook],
+            Self::Job { .. } => &[Kind::Job],
+            Self::Hook { .. } => &[Kind::Hook],
+            Self::Gate(_) => &[Kind::Gate],
+        }
+    }
+}
+
+impl Call {
+    /// The key under which the call counts once.
+    pub(super) fn key(&self, module: &str, config: &Config) -> Result<Option<CommitKey>, CallError> {
+        let Some(key) = &self.key else { return Ok(None) };
+        let (function, mut keep_ms) = (&self.function, config.backend.keys_for.as_millis() as u64);
+        let scope = match &self.caller {
+            Caller::Player(player) => {
+                keep_ms = keep_ms.min(PLAYERS_KEYS_FOR_MS);
+                format!("player/{}/{module}/{function}", player.id)
+            }
+            Caller::Operator(Some(player)) => format!("operator/{}/{module}/{function}", player.id),
+            Caller::Hook { name, .. } => format!("hook/{name}"),
+            caller @ (Caller::Operator(None) | Caller::Job { .. } | Caller::Gate(_)) => {
+                format!("{}/{module}/{function}", caller.name())
+            }
+        };
+        let invalid = |why: Rejection| CallError::Invalid(Refusal::new(ErrorCode::BadMessage, why.message));
+        CommitKey::chosen(scope, key, keep_ms).map(Some).map_err(invalid)
+    }
+
+    /// The call as the guest gets it.
+    pub(super) fn json(&self, declared: &Declared) -> Result<String, CallError> {
+        #[derive(Serialize)]
+        struct Guests<'a> {
+            kind: Kind,
+            name: &'a str,
+            caller: &'static str,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            data: Option<&'a JsonText>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            player: Option<&'a Player>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            key: Option<&'a str>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            attempt: Option<u32>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            due: Option<u64>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            headers: Option<&'a BTreeMap<String, String>>,
+        }
+        let kinds = self.caller.kinds();
+        let Some(&kind) = kinds.iter().find(|kind| declared.has(**kind, &self.function)) else {
+            let message = format!("the module has no {} of this name", kinds[0].as_str());
+            return Err(CallError::NotFound(Refusal::new(ErrorCode::FunctionNotFound, message)));
+        };
+        let (attempt, due, headers) = match &self.caller {
+            Caller::Job { attempt, due_ms } => (Some(*attempt), Some(*due_ms), None),
+            Caller::Hook { headers, .. } => (None, None, Some(headers)),
+            Caller::Player(_) | Caller::Operator(_) | Caller::Gate(_) => (None, None, None),
+        };
+        let json = serde_json::to_string(&Guests {
+            kind,
+            name: &self.function,
+            caller: self.caller.name(),
+            data: self.data.as_ref(),
+            player: self.caller.player(),
+            key: self.key.as_deref(),
+            attempt,
+            due,
+            headers,
+        });
+        json.map_err(|error| CallError::Invalid(Refusal::new(ErrorCode::BadMessage, format!("data: {error}"))))
+    }
+
+    /// Writes the function's lines, and its failure, to the node's log. Only a declared function has run, so its name is plain.
+    pub(super) fn write_log(&self, log: &Log, error: Option<&CallError>) {
+        let (module, function) = (self.module.as_str(), self.function.as_str());
+        let player = self.caller.player().map(|player| tracing::field::display(player.id));
+        for (level, line) in log {
+            let line = one_line(line);
+            match level {
+                LogLevel::Debug => tracing::debug!(target: "module", module, function, player, "{line}"),
+                LogLevel::Info => tracing::info!(target: "module", module, function, player, "{line}"),
+                LogLevel::Warn => tracing::warn!(target: "module", module, function, player, "{line}"),
+                LogLevel::Error => tracing::error!(target: "module", module, function, player, "{line}"),
+            }
+        }
+        if let Some(CallError::Failed(failure)) = error {
+            let (kind, said, backtrace) = (failure.kind.as_str(), &failure.message, failure.backtrace.join(" < "));
+            tracing::warn!(
+                module,
+                call = function,
+                player,
+                kind,
+                said,
+                backtrace,
+                "a function failed"
+            );
+        }
+    }
+}
+
+impl CallError {
+    /// A failure that the host has found in what the guest has asked.
+    pub(super) fn bad_output(message: impl std::fmt::Display) -> Self {
+        Self::failed(TrapKind::BadOutput, message)
+    }
+
+    pub(super) fn failed(kind: TrapKind, message: impl std::fmt::Display) -> Self {
+        Self::Failed(Failure {
+            kind,
+            message: message.to_string(),
+            backtrace: Vec::new(),
+            is_system_error: false,
+        })
+    }
+
+    /// A condition that does not hold is an answer to the caller. A malformed commit is the author's fault.
+    pub(super) fn of_commit(rejection: &Rejection) -> Self {
+        match rejection.error.as_str() {
+            "invalid" | "not_found" => Self::bad_output(format_args!("its commit was refused, {rejection}")),
+            _ => Self::Refused(rejection.message.clone()),
+        }
+    }
+
+    /// The error as a player gets it, without anything of the module's code.
+    pub fn refusal(self) -> Refusal {
+        match self {
+            Self::NotFound(refusal) | Self::Invalid(refusal) | Self::Unavailable(refusal) => refusal,
+            Self::Refused(reason) => {
+                Refusal::new(ErrorCode::FunctionRefused, "the function has refused").with("reason", reason)
+            }
+            Self::Failed(failure) => {
+                let message = "the function has failed, and committed nothing; the node's log says why";
+                Refusal::new(ErrorCode::FunctionFailed, message).with("kind", failure.kind.as_str())
+            }
+        }
+    }
+}
+
+impl From<StoreError> for CallError {
+    fn from(error: StoreError) -> Self {
+        Self::Unavailable(unavailable(&error))
+    }
+}
+
+impl From<Failure> for CallError {
+    fn from(failure: Failure) -> Self {
+        match failure.is_system_error {
+            true => Self::Unavailable(Refusal::new(
+                ErrorCode::Unavailable,
+                "this node has no memory for the call",
+            )),
+            false => Self::Failed(failure),
+        }
+    }
+}

@@ -1,0 +1,315 @@
+//! The runs of one call: the guest is called, and its requests are answered until it returns or refuses.
+//!
+//! To wake a thread costs more than most functions do, so they run in the caller's task. One that takes long there is cut after 10 ms and
+//! runs again on a thread that may block.
+//!
+//! Invariant: a request with an effect outside of the commit (`http`, `create_match`) is made once in a call. A later run that asks the
+//! same gets the same answer. All runs draw the same random numbers.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use rookery_runtime::matches::event::TrapKind;
+use rookery_runtime::wasm::function::Run;
+use rookery_runtime::wasm::module::digest_of;
+use rookery_store::{Commit, CommitKey, Op, Receipt, Rejection, Seen, op};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
+
+use super::loaded::Loaded;
+use super::{Call, CallError, Log, busy};
+use crate::Backend;
+use crate::requests::{Fault, Way, answer_json};
+
+/// The requests of one run, and the bytes of their answers.
+const REQUESTS_MAX: usize = 1_000;
+const ANSWERS_BYTES_MAX: usize = 16 << 20;
+
+/// The values, counters and scores that one commit may depend on. All are locked.
+const SEEN_MAX: usize = 5_000;
+
+/// The requests of one run that are under way at the same time.
+const REQUESTS_AT_ONCE: usize = 8;
+
+/// The longest answer, and the longest reason of a refusal. They are kept with the call's key, and must fit a session's outbox.
+const ANSWER_BYTES_MAX: usize = 256 << 10;
+const REASON_CHARS_MAX: usize = 1_000;
+
+/// A run that uses more CPU time sends its module's runs to threads for a while. So many answers at once go there in any case.
+const BRIEF_CPU_MAX: Duration = Duration::from_millis(2);
+const BRIEF_INPUTS_MAX: usize = 4;
+
+/// The lines that are kept of one call.
+const LOG_LINES_MAX: usize = 100;
+
+/// The end of a run.
+pub(super) enum Verdict {
+    /// It has the answer as its receipt, and no key but that of `once`.
+    Commit(Box<Commit>),
+    /// An earlier call with this key has got this answer.
+    Repeat(Receipt),
+}
+
+pub(super) struct Runs<'a> {
+    backend: &'a Backend,
+    call: &'a Call,
+    loaded: &'a Loaded,
+    key: &'a CommitKey,
+    /// The key is the caller's, and the store was not asked for it yet.
+    may_be_repeat: bool,
+    json: Arc<str>,
+    seed: u64,
+    /// The answers from outside, by the id of their request.
+    outside: BTreeMap<String, String>,
+}
+
+/// The number and the JSON of a request.
+type Asked = (u32, String);
+
+/// One call of the guest.
+enum Input {
+    Call(Arc<str>),
+    Answer(u32, String),
+}
+
+/// How far the guest has got.
+enum Progress {
+    Asks(Vec<Asked>),
+    /// Its request `return` or `refuse`.
+    Over(String),
+}
+
+impl<'a> Runs<'a> {
+    pub(super) fn new(
+        backend: &'a Backend,
+        call: &'a Call,
+        loaded: &'a Loaded,
+        key: &'a CommitKey,
+        may_be_repeat: bool,
+    ) -> Result<Self, CallError> {
+        Ok(Self {
+            backend,
+            call,
+            loaded,
+            key,
+            may_be_repeat,
+            json: call.json(&loaded.declared)?.into(),
+            seed: rand::random(),
+            outside: BTreeMap::new(),
+        })
+    }
+
+    /// Runs the function once. Only the last run's lines stay in the log.
+    pub(super) async fn run(&mut self, log: &mut Log) -> Result<Verdict, CallError> {
+        let _instance = self.loaded.share.instances.acquire().await;
+        let may_be_brief = !self.loaded.share.is_slow(self.backend.context.now_ms());
+        match self.run_once(log, may_be_brief).await {
+            Err(CallError::Failed(failure)) if may_be_brief && failure.kind == TrapKind::Time => {
+                self.run_once(log, false).await
+            }
+            verdict => verdict,
+        }
+    }
+
+    async fn run_once(&mut self, log: &mut Log, may_be_brief: bool) -> Result<Verdict, CallError> {
+        log.clear();
+        let (limits, at_ms) = (self.backend.calls.limits.clone(), self.backend.context.unix_ms());
+        let mut run = Box::new(Run::new(&self.loaded.module, limits, self.seed, at_ms)?);
+        let (mut inputs, mut spent) = (vec![Input::Call(Arc::clone(&self.json))], Spent::default());
+        loop {
+            let progress;
+            (run, progress) = self.step(run, inputs, log, may_be_brief).await?;
+            let asked = match progress {
+                Progress::Asks(asked) => asked,
+                Progress::Over(json) => {
+                    // The caller need not wait until the instance is reset.
+                    self.backend.context.spawn(async move { run.retire() });
+                    return self
+                        .verdict(&json, at_ms, spent.seen)
+                        .map(|commit| Verdict::Commit(Box::new(commit)));
+                }
+            };
+            let acts = asked.iter().any(|(_, json)| Way::of(json) == Way::Outside);
+            if acts
+                && std::mem::take(&mut self.may_be_repeat)
+                && let Some(first) = self
+                    .backend
+                    .first_answer(self.call, self.loaded, Some(self.key))
+                    .await?
+            {
+                return Ok(Verdict::Repeat(first));
+            }
+            inputs = self.answer(asked, &mut spent).await?;
+        }
+    }
+
+    /// Gives the guest these inputs, until it is over: in this task while its module's runs are brief, and else on a thread.
+    async fn step(
+        &self,
+        mut run: Box<Run>,
+        inputs: Vec<Input>,
+        log: &mut Log,
+        may_be_brief: bool,
+    ) -> Result<(Box<Run>, Progress), CallError> {
+        let (share, now_ms) = (&self.loaded.share, self.backend.context.now_ms());
+        let is_brief = may_be_brief && inputs.len() <= BRIEF_INPUTS_MAX && !share.is_slow(now_ms);
+        run.set_brief(is_brief);
+        let work = move || {
+            let mut lines = Log::new();
+            let progress = go_on(&mut run, inputs, &mut lines);
+            (run, progress, lines)
+        };
+        let (run, progress, lines) = if is_brief {
+            work()
+        } else {
+            let thread = Arc::clone(&share.threads).acquire_owned().await;
+            let done = tokio::task::spawn_blocking(move || (work(), thread).0).await;
+            done.map_err(|_| busy("the node is stopping"))?
+        };
+        if run.cpu() > BRIEF_CPU_MAX {
+            share.set_slow(now_ms);
+        }
+        log.extend(lines.into_iter().take(LOG_LINES_MAX - log.len()));
+        Ok((run, progress?))
+    }
+
+    /// Performs requests, and returns their answers in the same order.
+    async fn answer(&mut self, asked: Vec<Asked>, spent: &mut Spent) -> Result<Vec<Input>, CallError> {
+        spent.requests += asked.len();
+        if spent.requests > REQUESTS_MAX {
+            let message = format!("more than {REQUESTS_MAX} requests in one call");
+            return Err(CallError::failed(TrapKind::HostCalls, message));
+        }
+        let (backend, module) = (self.backend, self.loaded.name.as_str());
+        let mut performing = Vec::new();
+        for (request, json) in asked {
+            let id = (Way::of(&json) == Way::Outside).then(|| spent.id_of(self.key, &json));
+            let known = id.as_ref().and_then(|id| self.outside.get(id)).cloned();
+            performing.push(async move {
+                let mut seen = Vec::new();
+                let answer = match (known, &id) {
+                    (Some(known), _) => known,
+                    (None, Some(id)) => answer_json(backend.act(module, id, &json).await),
+                    (None, None) => match backend.read(module, &json, &mut seen).await {
+                        Ok(result) => answer_json(Ok(result)),
+                        Err(Fault::Rejected(rejection)) => answer_json(Err(rejection)),
+                        Err(Fault::Store(error)) => return Err(error),
+                    },
+                };
+                Ok((request, answer, id, seen))
+            });
+        }
+        let (mut performed, mut answers) = (stream::iter(performing).buffered(REQUESTS_AT_ONCE), Vec::new());
+        while let Some(one) = performed.next().await {
+            let (request, answer, id, seen) = one?;
+            spent.bytes += answer.len();
+            if spent.bytes > ANSWERS_BYTES_MAX {
+                let message = format!("more than {ANSWERS_BYTES_MAX} bytes were read in one call");
+                return Err(CallError::failed(TrapKind::Bytes, message));
+            }
+            spent.seen.extend(seen);
+            self.outside.extend(id.map(|id| (id, answer.clone())));
+            answers.push(Input::Answer(request, answer));
+        }
+        Ok(answers)
+    }
+
+    /// Makes the commit of the request `return` or `refuse`.
+    fn verdict(&self, json: &str, at_ms: u64, seen: Vec<Seen>) -> Result<Commit, CallError> {
+        #[derive(Deserialize)]
+        #[serde(deny_unknown_fields)]
+        struct Over<'a> {
+            #[serde(rename = "op")]
+            _op: IgnoredAny,
+            reason: Option<String>,
+            #[serde(borrow)]
+            data: Option<&'a RawValue>,
+            once: Option<String>,
+            #[serde(borrow)]
+            ops: Option<Vec<&'a RawValue>>,
+        }
+        let malformed = |why: Rejection| CallError::of_commit(&why);
+        let (config, module) = (self.backend.context.config(), &self.loaded.name);
+        let source = format!("function:{module}.{}", self.call.function);
+        let mut commit = Commit::new(config.namespace(module), module, source, at_ms);
+        commit.player = self.call.caller.player().map(|player| player.id);
+        commit.social = rookery_hosting::commits::social_limits(config);
+        let over: Over = op::read(json).map_err(malformed)?;
+        if op::op_of(json).is_ok_and(|op| op == "refuse") {
+            let reason = over.reason.unwrap_or_default().chars().take(REASON_CHARS_MAX).collect();
+            commit.receipt = Some(Receipt::Refused(reason));
+            return Ok(commit);
+        }
+        let data = over.data.map_or("null", RawValue::get);
+        if data.len() > ANSWER_BYTES_MAX {
+            let message = format!(
+                "its answer has {} bytes, and the most is {ANSWER_BYTES_MAX}",
+                data.len()
+            );
+            return Err(CallError::failed(TrapKind::Bytes, message));
+        }
+        commit.receipt = Some(Receipt::Data(data.to_owned()));
+        commit.ops = Op::read_all(&commit.namespace, &over.ops.unwrap_or_default()).map_err(malformed)?;
+        if seen.len() > SEEN_MAX && !commit.ops.is_empty() {
+            let message = format!("a function that commits reads at most {SEEN_MAX} values, counters and scores");
+            return Err(CallError::failed(TrapKind::HostCalls, message));
+        }
+        let once = over
+            .once
+            .map(|once| CommitKey::once(&once, config.backend.keys_for.as_millis() as u64));
+        commit.keys.extend(once.transpose().map_err(malformed)?);
+        commit.seen = seen;
+        Ok(commit)
+    }
+}
+
+/// The reads and the costs of one run.
+#[derive(Default)]
+struct Spent {
+    seen: Vec<Seen>,
+    requests: usize,
+    bytes: usize,
+    /// How often each request to the outside was made.
+    acts: HashMap<String, u32>,
+}
+
+impl Spent {
+    /// The id of a request to the outside. It is the same in every run, and in every repeat of the call.
+    fn id_of(&mut self, key: &CommitKey, json: &str) -> String {
+        let count = self.acts.entry(json.to_owned()).or_default();
+        *count += 1;
+        digest_of(format!("{}\n{count}\n{json}", key.key).as_bytes()).to_string()[..32].to_owned()
+    }
+}
+
+/// Gives the guest its inputs, until it is over or has all.
+fn go_on(run: &mut Run, inputs: Vec<Input>, log: &mut Log) -> Result<Progress, CallError> {
+    let mut asked: Vec<Asked> = Vec::new();
+    for input in inputs {
+        let turn = match input {
+            Input::Call(json) => run.begin(&json),
+            Input::Answer(request, json) => run.answer(request, json),
+        };
+        log.extend(turn.log.into_iter().take(LOG_LINES_MAX - log.len()));
+        for (request, json) in turn.asked? {
+            if Way::of(&json) != Way::Over {
+                asked.push((request, json));
+            } else if asked.iter().any(|(_, json)| Way::of(json) == Way::Outside) {
+                let message = "it returned before a request to an endpoint or for a match was answered: await it";
+                return Err(CallError::bad_output(message));
+            } else {
+                return Ok(Progress::Over(json));
+            }
+        }
+        if asked.len() > REQUESTS_MAX {
+            break;
+        }
+    }
+    match asked.is_empty() {
+        true => Err(CallError::bad_output("it waits for something that will never happen")),
+        false => Ok(Progress::Asks(asked)),
+    }
+}

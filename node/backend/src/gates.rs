@@ -1,0 +1,163 @@
+//! Gates: functions that the node asks before a sign-in, a name, a line of chat or a ticket. The module of `backend.gates` has the first
+//! three, and a queue's module the last.
+//!
+//! Invariant: a gate that is declared and cannot answer refuses. So does a module that cannot be found.
+
+use std::sync::Arc;
+
+use rookery_auth::{Gates, Passed};
+use rookery_hosting::declared::{Declared, Kind};
+use rookery_protocol::client::{JsonText, QueueRequest};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_session::Session;
+use rookery_store::Json;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::requests::json_of;
+use crate::{Backend, Call, CallError, Caller, Player};
+
+impl Backend {
+    /// Whether sign-ins, names and chat have gates.
+    pub fn has_gates(&self) -> bool {
+        self.context.config().backend.gates.is_some()
+    }
+
+    /// Returns the line that is written in place of this one.
+    ///
+    /// # Errors
+    /// `forbidden` with the gate's `reason`, or `unavailable`.
+    pub async fn gate_chat(
+        self: &Arc<Self>,
+        session: &Session,
+        channel: &str,
+        text: String,
+    ) -> Result<String, Refusal> {
+        #[derive(Deserialize)]
+        struct Replaced {
+            text: Option<String>,
+        }
+        let Some(module) = &self.context.config().backend.gates else {
+            return Ok(text);
+        };
+        let data = json!({ "channel": channel, "text": text });
+        let replaced: Option<Replaced> = self.gate(module, "chat", Some(Player::of(session)), data).await?;
+        Ok(replaced.and_then(|replaced| replaced.text).unwrap_or(text))
+    }
+
+    /// Gives a request to join a queue the properties that the gate of its module has decided on.
+    ///
+    /// # Errors
+    /// As [`Backend::gate_chat`], or why the module cannot be used.
+    pub async fn gate_ticket(self: &Arc<Self>, session: &Session, request: &mut QueueRequest) -> Result<(), Refusal> {
+        #[derive(Serialize)]
+        struct Asked<'a> {
+            queue: &'a str,
+            properties: Option<JsonText>,
+        }
+        #[derive(Deserialize)]
+        struct Replaced {
+            properties: Option<Json>,
+        }
+        let QueueRequest::Join { queue, properties, .. } = request else {
+            return Ok(());
+        };
+        // The matchmaker refuses an unknown queue.
+        let rules = self.context.config().queues.by_name.get(queue);
+        let Some(reference) = rules.and_then(|rules| rules.module.as_ref()) else {
+            return Ok(());
+        };
+        let module = self.matches.modules().resolve(reference).await?.row.name;
+        let data = Asked {
+            queue,
+            properties: JsonText::new(properties),
+        };
+        let replaced: Option<Replaced> = self.gate(&module, "ticket", Some(Player::of(session)), data).await?;
+        if let Some(replaced) = replaced.and_then(|replaced| replaced.properties) {
+            if !replaced.get().starts_with('{') {
+                return Err(broken(&module, "ticket", &"`properties` is not an object"));
+            }
+            replaced.get().clone_into(properties);
+        }
+        Ok(())
+    }
+
+    /// Asks whether a player or a group (`of`) may take this name.
+    ///
+    /// # Errors
+    /// As [`Backend::gate_chat`].
+    pub async fn gate_name(self: &Arc<Self>, player: Option<Player>, of: &str, name: &str) -> Result<(), Refusal> {
+        self.ask("name", player, json!({ "name": name, "of": of })).await
+    }
+
+    async fn ask(self: &Arc<Self>, gate: &str, player: Option<Player>, data: impl Serialize) -> Result<(), Refusal> {
+        match &self.context.config().backend.gates {
+            Some(module) => self.gate::<IgnoredAny>(module, gate, player, data).await.map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the object that the gate has answered with, if any. A module without this gate lets everything pass.
+    async fn gate<T: DeserializeOwned>(
+        self: &Arc<Self>,
+        module: &str,
+        gate: &str,
+        player: Option<Player>,
+        data: impl Serialize,
+    ) -> Result<Option<T>, Refusal> {
+        let published = self.matches.modules().resolve(module).await;
+        let published = published.map_err(|refusal| broken(module, gate, &refusal))?;
+        if !Declared::of(&published.manifest).has(Kind::Gate, gate) {
+            return Ok(None);
+        }
+        let answer = self.call(Call {
+            module: module.to_owned(),
+            function: gate.to_owned(),
+            caller: Caller::Gate(player),
+            data: JsonText::new(&json_of(&data)),
+            key: None,
+            is_fresh: false,
+        });
+        let refused = || Refusal::new(ErrorCode::Forbidden, "the game does not allow this");
+        match answer.await.as_deref() {
+            Ok(b"false") => Err(refused()),
+            Ok(b"null" | b"true") => Ok(None),
+            Ok(object @ [b'{', ..]) => serde_json::from_slice(object).map_err(|error| broken(module, gate, &error)),
+            Ok(_) => Err(broken(
+                module,
+                gate,
+                &"its answer is not an object, a boolean or nothing",
+            )),
+            Err(CallError::Refused(reason)) => Err(refused().with("reason", reason.as_str())),
+            Err(error) => Err(broken(module, gate, error)),
+        }
+    }
+}
+
+impl Gates for Backend {
+    fn sign_in(self: Arc<Self>, player: rookery_store::Player, method: &'static str, is_new: bool) -> Passed {
+        let data = json!({ "method": method, "created": is_new });
+        Box::pin(async move { self.ask("signIn", Some(player.into()), data).await })
+    }
+
+    fn name(self: Arc<Self>, player: Option<rookery_store::Player>, name: String) -> Passed {
+        Box::pin(async move { self.gate_name(player.map(Player::from), "player", &name).await })
+    }
+}
+
+impl From<rookery_store::Player> for Player {
+    fn from(rookery_store::Player { id, name }: rookery_store::Player) -> Self {
+        Self { id, name }
+    }
+}
+
+fn broken(module: &str, gate: &str, why: &dyn std::fmt::Display) -> Refusal {
+    tracing::warn!(
+        module,
+        function = gate,
+        said = why.to_string(),
+        "a gate has no answer, and refuses"
+    );
+    Refusal::new(ErrorCode::Unavailable, format!("the game's gate {gate} has no answer"))
+}

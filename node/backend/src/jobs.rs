@@ -1,0 +1,196 @@
+//! The rules by which a node runs jobs: which to claim, when to renew their leases, when to try again and when to give up.
+//!
+//! Pure: `jobs/task.rs` talks to the store, and `jobs/attempt.rs` does the work. Each lane has its own limit, and a job is claimed only
+//! when it can begin at once, so a slow lane holds up no other. An outcome is kept until the store has confirmed it.
+
+#![deny(clippy::disallowed_methods)]
+
+mod attempt;
+// The driver reads the clock and draws random numbers.
+#[allow(clippy::disallowed_methods)]
+mod task;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use rookery_base::metrics::JobOutcome;
+use rookery_store::{JobLane, JobReport, JobRow, JobTurn, JobVerdict};
+
+pub use self::task::{end_listeners, start};
+
+/// How often an idle node looks for jobs that other nodes have left. Its own commits wake it.
+const POLL_MS: u64 = 5_000;
+
+/// The longest wait between two attempts, unless `jobs.retry_after` is longer.
+const WAIT_MAX_MS: u64 = 3_600_000;
+
+/// How many jobs of one function, or signals of one module, a node runs at a time.
+const AT_ONCE: u32 = 8;
+
+/// The most lanes that one turn claims from: each takes a statement.
+const LANES_A_TURN_MAX: usize = 16;
+
+/// The attempts of a job whose target this node does not know, but another node may: it has a newer module or configuration.
+const DOUBTED_ATTEMPTS: u32 = 4;
+
+#[derive(Debug, Clone)]
+struct Rules {
+    lease_ms: u64,
+    retry_after_ms: u64,
+    retry_for_ms: u64,
+    /// The lanes whose limit is not [`AT_ONCE`].
+    at_once: BTreeMap<String, u32>,
+}
+
+/// The result of an attempt. The texts say why it failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Outcome {
+    Done,
+    /// A later attempt may succeed.
+    Again(String),
+    /// An attempt on another node, or in a few seconds, may succeed.
+    Doubted(String),
+    /// No attempt will succeed until an operator has acted.
+    Refused(String),
+}
+
+/// A job that this node has claimed.
+#[derive(Debug)]
+struct Held {
+    lane: String,
+    claim: u64,
+    attempts: u32,
+    renew_at_ms: u64,
+    verdict: JobVerdict,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Next {
+    Turn(JobTurn),
+    /// There is nothing to do for this long, unless an attempt ends or a job is enqueued.
+    Wait {
+        ms: u64,
+    },
+}
+
+/// The jobs of one node.
+#[derive(Debug)]
+struct Runner {
+    rules: Rules,
+    held: BTreeMap<String, Held>,
+}
+
+impl Rules {
+    /// The wait after so many attempts have failed, before jitter. None if the job has failed for good.
+    fn wait_ms(&self, attempts: u32) -> Option<u64> {
+        let longest_ms = WAIT_MAX_MS.max(self.retry_after_ms);
+        let (mut wait_ms, mut waited_ms) = (self.retry_after_ms, self.retry_after_ms);
+        for _ in 1..attempts {
+            wait_ms = wait_ms.saturating_mul(2).min(longest_ms);
+            waited_ms = waited_ms.saturating_add(wait_ms);
+        }
+        (waited_ms <= self.retry_for_ms).then_some(wait_ms)
+    }
+
+    /// Two renewals may fail before a lease ends.
+    fn renew_at_ms(&self, asked_ms: u64) -> u64 {
+        asked_ms + self.lease_ms / 3
+    }
+}
+
+impl Runner {
+    fn new(rules: Rules) -> Self {
+        let held = BTreeMap::new();
+        Self { rules, held }
+    }
+
+    /// Decides what to ask of the store, given the lanes to claim from. `claim` is a random number.
+    fn next(&self, now_ms: u64, lanes: &[JobLane], claim: u64) -> Next {
+        let mut running: BTreeMap<&str, u32> = BTreeMap::new();
+        for held in self.held.values().filter(|held| held.verdict == JobVerdict::Running) {
+            *running.entry(&held.lane).or_default() += 1;
+        }
+        let room = |lane: &JobLane| {
+            let at_once = self.rules.at_once.get(&lane.name).copied().unwrap_or(AT_ONCE);
+            at_once.saturating_sub(running.get(lane.name.as_str()).copied().unwrap_or_default())
+        };
+        let mut open: Vec<&JobLane> = lanes.iter().filter(|lane| room(lane) > 0).collect();
+        // Those with the fewest running jobs come first, so that lanes with a backlog cannot fill every turn.
+        open.sort_by_key(|lane| (running.get(lane.name.as_str()), lane.due_in_ms));
+        let due = open.iter().filter(|lane| lane.due_in_ms <= 0).take(LANES_A_TURN_MAX);
+        let wanted: Vec<_> = due.map(|lane| (lane.name.clone(), room(lane))).collect();
+
+        let has_news = |(_, held): &(&String, &Held)| held.verdict != JobVerdict::Running || held.renew_at_ms <= now_ms;
+        let reports = self.held.iter().filter(has_news).map(|(id, held)| JobReport {
+            id: id.clone(),
+            claim: held.claim,
+            verdict: held.verdict.clone(),
+        });
+        let reports: Vec<_> = reports.collect();
+        if wanted.is_empty() && reports.is_empty() {
+            let due_in_ms = open.iter().map(|lane| lane.due_in_ms.unsigned_abs());
+            let renew_in_ms = self.held.values().map(|held| held.renew_at_ms - now_ms);
+            let ms = due_in_ms.chain(renew_in_ms).fold(POLL_MS, u64::min);
+            return Next::Wait { ms };
+        }
+        Next::Turn(JobTurn {
+            reports,
+            wanted,
+            claim,
+            lease_ms: self.rules.lease_ms,
+        })
+    }
+
+    /// Takes the store's answer to a turn that was asked at `asked_ms`, and returns the jobs to begin.
+    fn turned(&mut self, asked_ms: u64, turn: &JobTurn, mut claimed: Vec<JobRow>) -> Vec<JobRow> {
+        let renew_at_ms = self.rules.renew_at_ms(asked_ms);
+        for report in &turn.reports {
+            if report.verdict != JobVerdict::Running {
+                self.held.remove(&report.id);
+            } else if let Some(held) = self.held.get_mut(&report.id) {
+                held.renew_at_ms = renew_at_ms;
+            }
+        }
+        // After an outage a node may claim a job that it is still running. That attempt goes on under the new claim.
+        claimed.retain(|job| {
+            let earlier = self.held.remove(&job.id);
+            let is_new = earlier.is_none();
+            let held = Held {
+                lane: job.target.lane(&job.module),
+                claim: turn.claim,
+                attempts: job.attempts,
+                renew_at_ms,
+                verdict: earlier.map_or(JobVerdict::Running, |earlier| earlier.verdict),
+            };
+            self.held.insert(job.id.clone(), held);
+            is_new
+        });
+        claimed
+    }
+
+    /// Takes the outcome of an attempt, and returns what becomes of the job. `chance` is a random number from 0 to 1.
+    fn ended(&mut self, id: &str, outcome: Outcome, chance: f64) -> JobOutcome {
+        let held = self
+            .held
+            .get_mut(id)
+            .expect("a job is held until its outcome is written");
+        let (error, wait_ms) = match outcome {
+            Outcome::Done => {
+                held.verdict = JobVerdict::Done;
+                return JobOutcome::Done;
+            }
+            Outcome::Again(error) => (error, self.rules.wait_ms(held.attempts)),
+            Outcome::Doubted(error) if held.attempts < DOUBTED_ATTEMPTS => (error, self.rules.wait_ms(held.attempts)),
+            Outcome::Doubted(error) | Outcome::Refused(error) => (error, None),
+        };
+        let Some(wait_ms) = wait_ms else {
+            held.verdict = JobVerdict::Failed { error };
+            return JobOutcome::Failed;
+        };
+        // Jobs that have failed together should not return together.
+        let after_ms = (wait_ms as f64 * (0.75 + chance / 2.0)) as u64;
+        held.verdict = JobVerdict::Retry { after_ms, error };
+        JobOutcome::Retried
+    }
+}

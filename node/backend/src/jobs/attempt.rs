@@ -1,0 +1,107 @@
+//! One attempt of a job: calls its function, sends its webhook or signals its match.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_cluster::peers::Peers;
+use rookery_protocol::client::JsonText;
+use rookery_protocol::error::ErrorCode;
+use rookery_protocol::peer::{PeerAnswer, PeerRequest};
+use rookery_store::personal::PLAYER_ERASED;
+use rookery_store::{JobRow, JobTarget, MATCH_ENDED};
+
+use super::Outcome;
+use crate::endpoints::{EndpointError, Webhook};
+use crate::{Backend, Call, CallError, Caller};
+
+const SIGNAL_WITHIN: Duration = Duration::from_secs(10);
+
+pub(super) async fn attempt(backend: &Arc<Backend>, peers: &Peers, job: &JobRow) -> Outcome {
+    match &job.target {
+        JobTarget::Function { name } => call(backend, job, name).await,
+        JobTarget::Webhook { endpoint, event, path } => {
+            let webhook = Webhook {
+                id: &job.id,
+                module: &job.module,
+                endpoint,
+                event,
+                path: path.as_deref(),
+                data: &job.data,
+                at_ms: job.created_at_ms,
+            };
+            send(backend, webhook).await
+        }
+        JobTarget::Signal { target } => signal(backend, peers, job, target).await,
+    }
+}
+
+async fn call(backend: &Arc<Backend>, job: &JobRow, name: &str) -> Outcome {
+    let call = Call {
+        module: job.module.clone(),
+        function: name.to_owned(),
+        caller: Caller::Job {
+            attempt: job.attempts,
+            due_ms: job.due_at_ms,
+        },
+        data: JsonText::new(&job.data),
+        key: Some(job.id.clone()),
+        // An operator's retry counts the attempts anew, and keeps the error.
+        is_fresh: job.attempts == 1 && job.error.is_none(),
+    };
+    match backend.call(call).await {
+        Ok(_) => Outcome::Done,
+        Err(error @ (CallError::Refused(_) | CallError::Invalid(_))) => Outcome::Refused(error.to_string()),
+        Err(error @ CallError::NotFound(_)) => Outcome::Doubted(error.to_string()),
+        Err(error @ (CallError::Failed(_) | CallError::Unavailable(_))) => Outcome::Again(error.to_string()),
+    }
+}
+
+async fn send(backend: &Backend, webhook: Webhook<'_>) -> Outcome {
+    let name = webhook.endpoint;
+    let error = match backend.endpoints.send(webhook).await {
+        Ok(status) if status.is_success() => return Outcome::Done,
+        Ok(status) => return Outcome::Again(format!("the endpoint {name} answered with status {}", status.as_u16())),
+        Err(error) => error,
+    };
+    let cause = format!("the endpoint {name} {error}");
+    match error {
+        // The node that enqueued it has the endpoint, so this one will probably be restarted with it.
+        EndpointError::Unknown if [MATCH_ENDED, PLAYER_ERASED].contains(&webhook.event) => Outcome::Again(cause),
+        EndpointError::Unknown | EndpointError::Forbidden(_) | EndpointError::Private => Outcome::Refused(cause),
+        EndpointError::Redirect(_)
+        | EndpointError::Timeout(_)
+        | EndpointError::TooLarge(_)
+        | EndpointError::Unreachable(_)
+        | EndpointError::Busy => Outcome::Again(cause),
+    }
+}
+
+async fn signal(backend: &Backend, peers: &Peers, job: &JobRow, target: &str) -> Outcome {
+    let row = match backend.context.store().get_match(target).await {
+        Ok(Some(row)) => row,
+        Ok(None) => return Outcome::Doubted("no match has this id, and no live match this name".into()),
+        Err(error) => return Outcome::Again(error.to_string()),
+    };
+    // A match takes the signal for the operator's word, and may award something for it.
+    let config = backend.context.config();
+    if config.namespace(&row.module) != config.namespace(&job.module) {
+        let cause =
+            "a module signals its own matches, and those of modules that share its namespace (modules.NAME.namespace)";
+        return Outcome::Refused(cause.into());
+    }
+    if !row.status.is_live() {
+        return Outcome::Done;
+    }
+    let (target, data) = (row.id, job.data.clone());
+    let request = PeerRequest::Signal { target, data };
+    let refusal = match peers.ask(&row.configuration.owner.name, &request, SIGNAL_WITHIN).await {
+        Ok(PeerAnswer::Done) => return Outcome::Done,
+        Ok(PeerAnswer::Refused(refusal)) | Err(refusal) => refusal,
+        Ok(_) => return Outcome::Again("the match is not with its owner now".into()),
+    };
+    match refusal.code {
+        ErrorCode::MatchClosed => Outcome::Done,
+        ErrorCode::MatchInputFailed => Outcome::Refused(format!("{}; the match's log says why", refusal.message)),
+        _ => Outcome::Again(refusal.message),
+    }
+}

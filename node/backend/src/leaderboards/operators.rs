@@ -1,0 +1,144 @@
+//! Lists boards, removes an owner's scores and deletes boards for operators. A removal works for a bounded time, and says if more is left.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use rookery_base::metrics::ScoreRemoval;
+use rookery_store::boards::{self, Definition, Removal};
+use rookery_store::{ModuleRow, StoreError};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Leaderboards;
+use crate::requests::Fault;
+
+/// How long one request goes on removing.
+const REMOVE_FOR: Duration = Duration::from_secs(2);
+
+/// The pause between two steps, in which commits let go of their scores, and other processes get their turn on a SQLite file.
+const STEP_PAUSE: Duration = Duration::from_millis(10);
+
+/// A board in a list.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct BoardSummary {
+    pub namespace: String,
+    pub board: String,
+    #[serde(flatten)]
+    pub definition: Definition,
+    /// In all periods and buckets.
+    pub scores: u64,
+    /// The modules whose current version declares the board.
+    pub modules: Vec<String>,
+}
+
+/// The outcome of a removal.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Removed {
+    pub removed: u64,
+    /// Scores are left: repeat the request.
+    pub more: bool,
+    /// The stored versions, as `name@digest`, for whose sake a deleted board stays, empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub declared_by: Vec<String>,
+}
+
+impl Leaderboards {
+    /// Returns all boards, by namespace and name.
+    pub async fn list(&self) -> Result<Vec<BoardSummary>, Fault> {
+        let store = self.context.store();
+        let mut declaring = self.by_board(&store.list_module_heads().await?, |module| module.name.clone());
+        let mut summaries = Vec::new();
+        for board in store.list_boards().await? {
+            let scores = store.count_scores(&board).await?;
+            let key = (board.namespace, board.name);
+            summaries.push(BoardSummary {
+                modules: declaring.remove(&key).unwrap_or_default(),
+                namespace: key.0,
+                board: key.1,
+                definition: board.definition,
+                scores,
+            });
+        }
+        Ok(summaries)
+    }
+
+    /// Removes an owner's scores: in one period and one bucket, or in all.
+    pub async fn remove_owner(
+        &self,
+        (namespace, name): (&str, &str),
+        owner: &str,
+        period: Option<i64>,
+        bucket: Option<&str>,
+    ) -> Result<Removed, Fault> {
+        boards::check_owner(owner)?;
+        boards::check_bucket(bucket.unwrap_or_default())?;
+        let (store, board) = (self.context.store(), self.find(namespace, name).await?);
+        let period = period.map(|period| board.ranking("", period)).transpose()?;
+        let removed = self.removing(|| store.remove_scores(&board, owner, period.as_ref(), bucket));
+        let removed = removed.await?;
+        tracing::info!(
+            namespace,
+            board = name,
+            owner,
+            scores = removed.removed,
+            "an operator has removed scores"
+        );
+        Ok(removed)
+    }
+
+    /// Removes the scores of a board, and then the board. It stays, empty, while a stored version declares it: a match of that version
+    /// may still submit a score, and would lose its whole commit.
+    pub async fn delete(&self, namespace: &str, name: &str) -> Result<Removed, Fault> {
+        let (store, board) = (self.context.store(), self.find(namespace, name).await?);
+        let mut removed = self.removing(|| store.clear_board(&board)).await?;
+        tracing::info!(
+            namespace,
+            board = name,
+            scores = removed.removed,
+            "an operator is deleting a leaderboard"
+        );
+        if removed.more {
+            return Ok(removed);
+        }
+        let version = |module: &ModuleRow| format!("{}@{}", module.name, module.digest);
+        let mut declaring = self.by_board(&store.list_modules().await?, version);
+        match declaring.remove(&(board.namespace, board.name)) {
+            Some(versions) => removed.declared_by = versions,
+            None => removed.more = !store.forget_board(namespace, name).await?,
+        }
+        Ok(removed)
+    }
+
+    async fn removing<F>(&self, step: impl Fn() -> F) -> Result<Removed, StoreError>
+    where
+        F: Future<Output = Result<Removal, StoreError>>,
+    {
+        let (until, mut all) = (Instant::now() + REMOVE_FOR, Removed::default());
+        loop {
+            let Removal { removed, more } = step().await?;
+            self.context.metrics().scores_removed(ScoreRemoval::Operator, removed);
+            (all.removed, all.more) = (all.removed + removed, more);
+            if !more || Instant::now() >= until {
+                return Ok(all);
+            }
+            tokio::time::sleep(STEP_PAUSE).await;
+        }
+    }
+
+    /// Names the modules that declare each board, by its namespace and name.
+    fn by_board(
+        &self,
+        modules: &[ModuleRow],
+        name: impl Fn(&ModuleRow) -> String,
+    ) -> BTreeMap<(String, String), Vec<String>> {
+        let mut declaring = BTreeMap::<_, Vec<String>>::new();
+        for module in modules {
+            let definitions = self.modules.boards_of(module);
+            for board in definitions.boards.into_keys() {
+                let names = declaring.entry((definitions.namespace.clone(), board));
+                names.or_default().push(name(module));
+            }
+        }
+        declaring
+    }
+}

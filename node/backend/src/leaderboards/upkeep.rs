@@ -1,0 +1,75 @@
+//! The two tasks that every node runs for leaderboards: one folds changes of scores into the counts behind ranks, and one deletes old
+//! periods. Nodes that run them at the same time only share the work, so no leader is needed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_base::metrics::ScoreRemoval;
+use rookery_cluster::context::NodeContext;
+use rookery_store::StoreError;
+
+/// The pause before each pass over the changes. Reads add up those that wait, so it is short.
+const FOLD_AFTER: Duration = Duration::from_millis(250);
+
+/// How often a node looks for changes that another one has left behind.
+const LOOK_EVERY: Duration = Duration::from_secs(30);
+
+/// When a node first looks for old periods, how often after that, and its pause between two batches.
+const SWEEP_FIRST: Duration = Duration::from_secs(60);
+const SWEEP_EVERY: Duration = Duration::from_secs(3_600);
+const SWEEP_PAUSE: Duration = Duration::from_millis(100);
+
+pub(super) async fn fold(context: Arc<NodeContext>) {
+    let mut news = context.store().news();
+    loop {
+        tokio::time::sleep(FOLD_AFTER).await;
+        // The pass covers everything that has been written so far.
+        news = news.resubscribe();
+        match fold_once(&context).await {
+            Ok(true) => continue,
+            Ok(false) => {}
+            Err(error) => tracing::debug!(
+                error = &error as &dyn std::error::Error,
+                "changes of scores were not folded"
+            ),
+        }
+        let moved = async { while news.recv().await.is_ok_and(|news| !news.scores_moved) {} };
+        let _ = tokio::time::timeout(LOOK_EVERY, moved).await;
+    }
+}
+
+/// Makes one pass over the changes. Returns whether there were any.
+async fn fold_once(context: &NodeContext) -> Result<bool, StoreError> {
+    let any = context.store().has_moves().await?;
+    let mut next = any.then(Vec::new);
+    while let Some(from) = next {
+        let folded = context.store().fold_moves(&from).await?;
+        context.metrics().leaderboard_changes.inc_by(folded.moves);
+        next = folded.next;
+    }
+    Ok(any)
+}
+
+pub(super) async fn sweep(context: Arc<NodeContext>) {
+    tokio::time::sleep(SWEEP_FIRST).await;
+    loop {
+        if let Err(error) = sweep_once(&context).await {
+            tracing::debug!(error = &error as &dyn std::error::Error, "old periods were not swept");
+        }
+        tokio::time::sleep(SWEEP_EVERY).await;
+    }
+}
+
+async fn sweep_once(context: &NodeContext) -> Result<(), StoreError> {
+    for board in context.store().list_boards().await? {
+        loop {
+            let removed = context.store().sweep_board(&board).await?.removed;
+            if removed == 0 {
+                break;
+            }
+            context.metrics().scores_removed(ScoreRemoval::Expired, removed);
+            tokio::time::sleep(SWEEP_PAUSE).await;
+        }
+    }
+    Ok(())
+}

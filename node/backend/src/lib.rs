@@ -1,0 +1,70 @@
+//! The backend of a game: functions and gates, and the requests that matches and functions make of counters, leaderboards and the rest.
+//!
+//! It keeps nothing that must survive: all of that is in the store, whose commits count once. Any node serves any call.
+
+mod endpoints;
+pub mod functions;
+pub mod gates;
+pub mod hooks;
+pub mod jobs;
+pub mod leaderboards;
+pub mod players;
+pub mod requests;
+pub mod schedules;
+mod signing;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use rookery_cluster::context::NodeContext;
+use rookery_hosting::matches::Matches;
+use rookery_protocol::error::Refusal;
+
+use self::endpoints::Endpoints;
+use self::functions::Calls;
+pub use self::functions::{Call, CallError, Caller, Player};
+use self::leaderboards::Leaderboards;
+use self::requests::stored::Reads;
+
+/// Reads an item of shared content, by collection and key: its JSON and its version. The service stands on a higher floor.
+pub type ReadContent = Box<dyn Fn(&str, &str) -> Result<Option<(Bytes, u64)>, Refusal> + Send + Sync>;
+
+/// The parts of the node that the backend uses.
+pub struct BackendParts {
+    pub context: Arc<NodeContext>,
+    pub matches: Arc<Matches>,
+    pub content: ReadContent,
+}
+
+/// The backend on this node.
+pub struct Backend {
+    pub leaderboards: Leaderboards,
+    context: Arc<NodeContext>,
+    matches: Arc<Matches>,
+    content: ReadContent,
+    calls: Calls,
+    reads: Reads,
+    endpoints: Endpoints,
+}
+
+impl Backend {
+    pub fn start(parts: BackendParts) -> Arc<Self> {
+        Arc::new(Self {
+            leaderboards: Leaderboards::start(&parts.context, parts.matches.modules()),
+            calls: Calls::new(parts.context.config()),
+            reads: Reads::start(&parts.context),
+            endpoints: Endpoints::new(parts.context.config(), parts.context.shared_metrics()),
+            context: parts.context,
+            matches: parts.matches,
+            content: parts.content,
+        })
+    }
+
+    pub fn context(&self) -> &Arc<NodeContext> {
+        &self.context
+    }
+
+    pub fn matches(&self) -> &Arc<Matches> {
+        &self.matches
+    }
+}

@@ -1,0 +1,59 @@
+//! Gathers reads of one kind from many calls into one statement. Nothing waits for a batch to fill: a statement begins as soon as it has
+//! a place, with whatever has come meanwhile.
+
+use std::sync::Arc;
+
+use rookery_cluster::context::NodeContext;
+use rookery_store::{Store, StoreError};
+use tokio::sync::{Semaphore, mpsc, oneshot};
+
+/// The most reads in one statement. How large their values are is not known before.
+const READS_MAX: usize = 64;
+
+/// The statements that are under way at the same time.
+const STATEMENTS_MAX: usize = 2;
+
+type Reply<V> = oneshot::Sender<Result<V, StoreError>>;
+
+/// The queue is bounded by the requests that runs and matches may have under way.
+pub(crate) struct Gather<K, V>(mpsc::UnboundedSender<(K, Reply<V>)>);
+
+impl<K: Send + 'static, V: Send + 'static> Gather<K, V> {
+    /// `read` returns one value for each key, in their order.
+    pub(crate) fn start<F>(context: &Arc<NodeContext>, read: impl Fn(Store, Vec<K>) -> F + Send + 'static) -> Self
+    where
+        F: Future<Output = Result<Vec<V>, StoreError>> + Send + 'static,
+    {
+        let (sender, mut waiting) = mpsc::unbounded_channel::<(K, Reply<V>)>();
+        let (spawner, places) = (Arc::clone(context), Arc::new(Semaphore::new(STATEMENTS_MAX)));
+        context.spawn(async move {
+            let mut asked = Vec::new();
+            while let Ok(place) = Arc::clone(&places).acquire_owned().await
+                && waiting.recv_many(&mut asked, READS_MAX).await > 0
+            {
+                let (keys, replies): (Vec<K>, Vec<Reply<V>>) = asked.drain(..).unzip();
+                let reading = read(spawner.store().clone(), keys);
+                spawner.spawn(async move {
+                    let values = reading.await;
+                    drop(place);
+                    // Callers may have given up.
+                    match values {
+                        Ok(values) => replies
+                            .into_iter()
+                            .zip(values)
+                            .for_each(|(to, value)| drop(to.send(Ok(value)))),
+                        Err(error) => replies.into_iter().for_each(|to| drop(to.send(Err(error.clone())))),
+                    }
+                });
+            }
+        });
+        Self(sender)
+    }
+
+    pub(crate) async fn read(&self, key: K) -> Result<V, StoreError> {
+        let (reply, value) = oneshot::channel();
+        // While the node stops nobody receives, and the reply is dropped.
+        let _ = self.0.send((key, reply));
+        value.await.unwrap_or(Err(StoreError::Busy))
+    }
+}

@@ -1,0 +1,54 @@
+//! The request `create_match` of a function.
+
+use bytes::Bytes;
+use rookery_hosting::create::CreateRequest;
+use rookery_protocol::client::Payload;
+use rookery_store::{Json, Rejection, op};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::json;
+
+use crate::Backend;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Asked {
+    #[serde(rename = "op")]
+    _op: IgnoredAny,
+    module: Option<String>,
+    params: Option<Json>,
+    name: Option<String>,
+    private: Option<bool>,
+}
+
+impl Backend {
+    /// Creates a match of a module of the caller's namespace, also of one that only the server may create.
+    pub(super) async fn create_match(&self, caller: &str, json: &str) -> Result<String, Rejection> {
+        let asked: Asked = op::read(json)?;
+        let (config, module) = (self.context.config(), asked.module.unwrap_or_else(|| caller.to_owned()));
+        // The parameters of such a match may decide what it awards.
+        if module.contains('@') || config.namespace(&module) != config.namespace(caller) {
+            let message = "a function creates matches of its own module, and of those that share its namespace (modules.NAME.namespace)";
+            return Err(Rejection::new("forbidden", message));
+        }
+        let request = CreateRequest {
+            module,
+            params: asked.params.map_or(Payload::Absent, |params| {
+                Payload::Json(Bytes::from(params.get().to_owned()))
+            }),
+            private: asked.private.unwrap_or_default(),
+            name: asked.name,
+            quick_key: None,
+        };
+        match self.matches.create_for_operator(request).await {
+            Ok(id) => Ok(json!({ "match": id }).to_string()),
+            Err(refusal) => {
+                let reason = refusal.details.get("reason").and_then(|reason| reason.as_str());
+                Err(Rejection::new(
+                    refusal.code.as_str(),
+                    reason.unwrap_or(&refusal.message),
+                ))
+            }
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Follows the schedules of the modules' current versions, and enqueues their jobs. Without schedules it only asks for new publications.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rookery_base::backoff;
+use rookery_cluster::context::NodeContext;
+use rookery_hosting::declared::{Calendar, Declared, Schedule};
+use rookery_protocol::Digest;
+use rookery_runtime::wasm::Manifest;
+use rookery_store::{JobTarget, ModuleRow, NewJob, ScheduleRow, ScheduleStep, Store, StoreError};
+
+use super::{Due, due};
+
+/// How often the store is asked for new publications. A new schedule counts from its publication all the same.
+const ASK_EVERY: Duration = Duration::from_secs(5);
+
+/// How often the modules are read even if nothing seems new: two publications in one millisecond look like one.
+const READ_EVERY: Duration = Duration::from_secs(60);
+
+/// A schedule of a module's current version.
+#[derive(Debug, Clone)]
+pub struct Declaration {
+    pub module: String,
+    pub name: String,
+    pub schedule: Schedule,
+    pub calendar: Calendar,
+    digest: Digest,
+}
+
+/// The current versions, as they were when they were read.
+struct Published {
+    newest: (u64, u64),
+    read_at: Instant,
+    heads: Vec<ModuleRow>,
+    declarations: Vec<Declaration>,
+    /// Whether the store's rows are known to be those of the declarations.
+    is_declared: bool,
+}
+
+/// The schedules of these versions, by module and name.
+pub fn declarations(heads: &[ModuleRow]) -> Vec<Declaration> {
+    let mut all = Vec::new();
+    for head in heads {
+        let Ok(manifest) = serde_json::from_str::<Manifest>(&head.manifest) else {
+            continue;
+        };
+        let declared = Declared::of(&manifest);
+        for (name, schedule) in declared.schedules {
+            // A module without a backend is published unchecked.
+            let checked = schedule.check(|job| declared.jobs.contains(job));
+            all.extend(checked.ok().map(|calendar| Declaration {
+                module: head.name.clone(),
+                name,
+                schedule,
+                calendar,
+                digest: head.digest,
+            }));
+        }
+    }
+    all.sort_by(|a, b| (&a.module, &a.name).cmp(&(&b.module, &b.name)));
+    all
+}
+
+/// Follows the schedules until the node stops.
+pub fn start(context: &Arc<NodeContext>) {
+    let node = Arc::clone(context);
+    context.spawn(async move {
+        let (mut published, mut backoff) = (None, backoff::STORE);
+        loop {
+            match look(&node, &mut published).await {
+                Ok(wait) => {
+                    backoff.reset();
+                    tokio::time::sleep(wait).await;
+                }
+                Err(error) => {
+                    tracing::debug!(error = &error as &dyn std::error::Error, "schedules wait for the store");
+                    backoff.pause().await;
+                }
+            }
+        }
+    });
+}
+
+/// Takes a step of each schedule that is due, and returns how long to wait for the next look.
+async fn look(context: &NodeContext, published: &mut Option<Published>) -> Result<Duration, StoreError> {
+    let store = context.store();
+    let newest = store.newest_publication().await?;
+    published.take_if(|known| known.newest != newest || known.read_at.elapsed() > READ_EVERY);
+    let published = match published {
+        Some(known) => known,
+        None => published.insert(Published::read(store, newest).await?),
+    };
+    if !published.is_declared {
+        published.declare(store).await?;
+    }
+    if published.declarations.is_empty() {
+        return Ok(ASK_EVERY);
+    }
+    let (rows, mut wait) = (store.list_schedules().await?, ASK_EVERY);
+    let rows: BTreeMap<_, _> = rows.iter().map(|row| ((&row.module, &row.name), row)).collect();
+    for declaration in &published.declarations {
+        let Some(row) = rows.get(&(&declaration.module, &declaration.name)) else {
+            continue;
+        };
+        let missed = declaration.schedule.missed.unwrap_or_default();
+        let next = match due(&declaration.calendar, missed, row.done_until_ms, row.now_ms) {
+            Due::Never => continue,
+            Due::Later { at_ms } => Duration::from_millis(at_ms - row.now_ms),
+            Due::Step { due_ms, until_ms } => {
+                let step = declaration.step(row, due_ms, until_ms);
+                if store.step_schedule(&step).await? {
+                    context.metrics().schedule_jobs.inc_by(step.due_ms.len() as u64);
+                    Duration::ZERO
+                } else {
+                    // Another node was first, or the module has changed.
+                    Duration::from_millis(200)
+                }
+            }
+        };
+        wait = wait.min(next);
+    }
+    Ok(wait)
+}
+
+impl Published {
+    async fn read(store: &Store, newest: (u64, u64)) -> Result<Self, StoreError> {
+        let heads = store.list_module_heads().await?;
+        Ok(Self {
+            newest,
+            read_at: Instant::now(),
+            declarations: declarations(&heads),
+            heads,
+            is_declared: false,
+        })
+    }
+
+    /// Makes the store's rows those of the declarations. If a module has changed meanwhile the store refuses, and the next look sees it.
+    async fn declare(&mut self, store: &Store) -> Result<(), StoreError> {
+        let rows = store.list_schedules().await?;
+        for head in &self.heads {
+            let declared = self.declarations.iter().filter(|declared| declared.module == head.name);
+            let rules: Vec<_> = declared
+                .map(|declared| (declared.name.clone(), declared.rule()))
+                .collect();
+            let stored = rows.iter().filter(|row| row.module == head.name);
+            let stored: BTreeSet<_> = stored.map(|row| (row.name.clone(), row.rule.clone())).collect();
+            if !stored.iter().eq(&rules) {
+                store.declare_schedules(&head.name, &head.digest, &rules).await?;
+            }
+        }
+        self.is_declared = true;
+        Ok(())
+    }
+}
+
+impl Declaration {
+    fn rule(&self) -> String {
+        format!("{} {}", self.schedule.cron.trim(), self.schedule.zone_name())
+    }
+
+    fn step(&self, row: &ScheduleRow, due_ms: Vec<u64>, until_ms: u64) -> ScheduleStep {
+        let name = self.schedule.job.clone();
+        ScheduleStep {
+            name: self.name.clone(),
+            digest: self.digest,
+            from_ms: row.done_until_ms,
+            until_ms,
+            due_ms,
+            job: NewJob {
+                module: self.module.clone(),
+                target: JobTarget::Function { name },
+                data: self.schedule.data.to_string(),
+                after_ms: 0,
+            },
+        }
+    }
+}

@@ -1,0 +1,269 @@
+//! `rookery player …`: finds, shows, moderates, exports and erases players through any node. `data` has the commands for what is stored.
+
+mod data;
+
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::{Duration, SystemTime};
+
+use anyhow::Context as _;
+use clap::{Args, Subcommand};
+use rookery_admin::ops::players::view::{
+    DisconnectRequest, Disconnected, Erased, Imposed, Moment, PlayerPage, PlayerSummary, PlayerView, SanctionRequest,
+    SanctionView,
+};
+use rookery_tools::operator::{OpsOptions, segment};
+use serde::Serialize;
+use serde_json::Value;
+
+use super::records::time;
+use super::say;
+use super::table::{list, or_dash, table};
+
+/// Find, ban, mute, export and erase players.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  rookery player list ana")]
+pub(super) struct Player {
+    #[command(subcommand)]
+    command: PlayerCommand,
+}
+
+/// One player, and the node to ask.
+#[derive(Debug, Args)]
+struct Who {
+    /// The player's id; `rookery player list NAME` finds it.
+    player: String,
+    #[command(flatten)]
+    ops: OpsOptions,
+}
+
+#[derive(Debug, Args)]
+struct Imposing {
+    #[command(flatten)]
+    who: Who,
+    /// Why. The player reads it.
+    #[arg(long)]
+    reason: String,
+    /// How long, such as 7d or 12h. Without this or --until there is no end.
+    #[arg(long = "for", value_name = "DURATION", value_parser = humantime::parse_duration)]
+    lasts: Option<Duration>,
+    /// The end, such as 2030-01-31T12:00:00Z.
+    #[arg(long, value_name = "TIME", conflicts_with = "lasts")]
+    until: Option<String>,
+}
+
+#[derive(Debug, Subcommand)]
+enum PlayerCommand {
+    /// Find players by id or by the beginning of their name; without either, the newest.
+    #[command(after_help = "Example:\n  rookery player list ana")]
+    List {
+        /// An id, or the beginning of a name in any case.
+        query: Option<String>,
+        /// Only players under this sanction.
+        #[arg(long, value_parser = ["banned", "muted"], conflicts_with = "query")]
+        only: Option<String>,
+        /// The most players to list.
+        #[arg(long, default_value = "100", value_parser = clap::value_parser!(u32).range(1..))]
+        limit: u32,
+        #[command(flatten)]
+        ops: OpsOptions,
+    },
+    /// Show a player's account, sessions and live matches.
+    #[command(after_help = "Example:\n  rookery player show 01k6e4v7q2x9c8d3f5g0h1j2m4")]
+    Show(Who),
+    #[command(flatten)]
+    Data(data::DataCommand),
+    /// End a player's sessions, and refuse their tokens and sign-ins.
+    #[command(after_help = "Example:\n  rookery player ban 01k6e4v7q2x9c8d3f5g0h1j2m4 --reason cheating --for 7d")]
+    Ban(Imposing),
+    /// Lift a player's ban.
+    #[command(after_help = "Example:\n  rookery player unban 01k6e4v7q2x9c8d3f5g0h1j2m4")]
+    Unban(Who),
+    /// Refuse a player's chat lines in all channels.
+    #[command(after_help = "Example:\n  rookery player mute 01k6e4v7q2x9c8d3f5g0h1j2m4 --reason spam --for 1h")]
+    Mute(Imposing),
+    /// Lift a player's mute.
+    #[command(after_help = "Example:\n  rookery player unmute 01k6e4v7q2x9c8d3f5g0h1j2m4")]
+    Unmute(Who),
+    /// End a player's sessions. They lose their seats, and may come back at once.
+    #[command(after_help = "Example:\n  rookery player disconnect 01k6e4v7q2x9c8d3f5g0h1j2m4")]
+    Disconnect {
+        #[command(flatten)]
+        who: Who,
+        /// Why. The player reads it.
+        #[arg(long)]
+        reason: Option<String>,
+    },
+    /// Write all that is stored of a player as one JSON document.
+    #[command(after_help = "Example:\n  rookery player export 01k6e4v7q2x9c8d3f5g0h1j2m4 --out ana.json")]
+    Export {
+        #[command(flatten)]
+        who: Who,
+        /// The file to write. Without it the document is printed.
+        #[arg(long, value_name = "FILE")]
+        out: Option<PathBuf>,
+    },
+    /// Delete a player's account and all their data, for good.
+    #[command(after_help = "Example:\n  rookery player erase 01k6e4v7q2x9c8d3f5g0h1j2m4")]
+    Erase(Who),
+}
+
+impl Player {
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        match self.command {
+            PlayerCommand::List {
+                query,
+                only,
+                limit,
+                ops,
+            } => find(&ops, &query.unwrap_or_default(), only, limit as usize),
+            PlayerCommand::Show(who) => show(&who),
+            PlayerCommand::Data(command) => command.run(),
+            PlayerCommand::Ban(imposing) => impose(imposing, "/ban", "banned"),
+            PlayerCommand::Mute(imposing) => impose(imposing, "/mute", "muted"),
+            PlayerCommand::Unban(who) => lift(&who, "/ban", "banned"),
+            PlayerCommand::Unmute(who) => lift(&who, "/mute", "muted"),
+            PlayerCommand::Disconnect { who, reason } => {
+                let request = DisconnectRequest { reason };
+                let ended: Disconnected = who.ops.client()?.post(&who.path("/disconnect"), request)?;
+                print(&who.ops, &ended, format!("sessions ended: {}", ended.sessions))
+            }
+            PlayerCommand::Export { who, out } => export(&who, out.as_deref()),
+            PlayerCommand::Erase(who) => erase(&who),
+        }
+    }
+}
+
+impl Who {
+    fn path(&self, rest: &str) -> String {
+        format!("/v1/players/{}{rest}", segment(self.player.trim()))
+    }
+}
+
+fn find(ops: &OpsOptions, query: &str, only: Option<String>, limit: usize) -> anyhow::Result<ExitCode> {
+    let only = only.map(|only| format!("&only={only}")).unwrap_or_default();
+    let (client, mut all) = (ops.client()?, PlayerPage::default());
+    loop {
+        let (left, cursor) = (limit - all.players.len(), all.cursor.unwrap_or_default());
+        let path = format!(
+            "/v1/players?query={}{only}&limit={left}&cursor={cursor}",
+            segment(query)
+        );
+        let page: PlayerPage = client.get(&path)?;
+        all.players.extend(page.players);
+        all.cursor = page.cursor;
+        if all.cursor.is_none() || all.players.len() >= limit {
+            break;
+        }
+    }
+    if all.cursor.is_some() {
+        eprintln!("there may be more than {limit}: narrow the search, or raise --limit");
+    }
+    let row = |one: &PlayerSummary| {
+        let state = (one.ban.as_ref().map(|_| "banned")).or(one.mute.as_ref().map(|_| "muted"));
+        let (created, seen) = (time(one.created_at), or_dash(one.seen_at.map(time)));
+        vec![one.player.to_string(), created, seen, or_dash(state), plain(&one.name)]
+    };
+    let rows: Vec<_> = all.players.iter().map(row).collect();
+    print(ops, &all, table(&["PLAYER", "CREATED", "SEEN", "STATE", "NAME"], &rows))
+}
+
+fn show(who: &Who) -> anyhow::Result<ExitCode> {
+    let view: PlayerView = who.ops.client()?.get(&who.path(""))?;
+    let player = &view.summary;
+    let mut lines = vec![
+        ("player", player.player.to_string()),
+        ("name", plain(&player.name)),
+        ("created", time(player.created_at)),
+        ("seen", or_dash(player.seen_at.map(time))),
+    ];
+    lines.extend(player.ban.iter().map(|ban| ("banned", worded(ban))));
+    lines.extend(player.mute.iter().map(|mute| ("muted", worded(mute))));
+    for credential in &view.credentials {
+        let kind = credential.provider.as_ref().unwrap_or(&credential.kind);
+        let words = format!("{kind} {}", credential.subject.as_deref().unwrap_or_default());
+        lines.push(("credential", plain(words.trim_end())));
+    }
+    for sign_in in &view.sign_ins {
+        let (since, refreshed) = (time(sign_in.created_at), time(sign_in.refreshed_at));
+        lines.push(("sign-in", format!("since {since}, refreshed {refreshed}")));
+    }
+    for open in &view.sessions {
+        let since = time(open.opened_at);
+        lines.push(("session", format!("{} on {} since {since}", open.session, open.node)));
+    }
+    for live in &view.matches {
+        lines.push(("match", format!("{} of {} on {}", live.id, live.module, live.owner)));
+    }
+    print(&who.ops, &view, list(&lines))
+}
+
+fn impose(imposing: Imposing, route: &str, state: &str) -> anyhow::Result<ExitCode> {
+    let Imposing {
+        who,
+        reason,
+        lasts,
+        until,
+    } = imposing;
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let after = |lasts| Moment::UnixMs(now.saturating_add(lasts).as_millis().try_into().unwrap_or(u64::MAX));
+    let at = |text: String| text.parse().map_or(Moment::Text(text), Moment::UnixMs);
+    let until = lasts.map(after).or(until.map(at));
+    let body = serde_json::to_vec(&SanctionRequest { reason, until })?;
+    let imposed: Imposed = who.ops.client()?.put_bytes(&who.path(route), &body)?;
+    let text = format!("{} is {state} {}", imposed.player, worded(&imposed.sanction));
+    print(&who.ops, &imposed, text)
+}
+
+fn lift(who: &Who, route: &str, state: &str) -> anyhow::Result<ExitCode> {
+    let answer: Value = who.ops.client()?.delete(&who.path(route))?;
+    print(&who.ops, &answer, format!("{} is not {state} now", who.player))
+}
+
+fn export(who: &Who, out: Option<&Path>) -> anyhow::Result<ExitCode> {
+    let document = who.ops.client()?.get_bytes(&who.path("/export"))?;
+    match out {
+        Some(file) => {
+            std::fs::write(file, &document).with_context(|| format!("cannot write {}", file.display()))?;
+            say(format!("{} bytes written to {}", document.len(), file.display()));
+        }
+        None => std::io::stdout().write_all(&document)?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn erase(who: &Who) -> anyhow::Result<ExitCode> {
+    let (client, mut removed) = (who.ops.client()?, 0);
+    loop {
+        let erased: Erased = client.delete(&who.path(""))?;
+        removed += erased.removed;
+        if erased.done {
+            let text = format!("{} is erased", erased.player);
+            return print(&who.ops, &Erased { removed, ..erased }, text);
+        }
+        eprintln!("the account is gone, and {removed} rows so far");
+    }
+}
+
+fn worded(sanction: &SanctionView) -> String {
+    let end = sanction.until.map(|until| format!("until {}", time(until)));
+    let end = end.as_deref().unwrap_or("without an end");
+    plain(&format!("{end}, by {}: {}", sanction.author, sanction.reason))
+}
+
+/// A player's text on one line, without what would steer a terminal or turn the rest of the line around.
+fn plain(text: &str) -> String {
+    let steers = |c: char| c.is_control() || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    text.replace(steers, " ")
+}
+
+/// Stored JSON is printed as it was written, with all digits of its numbers.
+fn print(ops: &OpsOptions, answer: &impl Serialize, text: String) -> anyhow::Result<ExitCode> {
+    say(if ops.json {
+        serde_json::to_string_pretty(answer)?
+    } else {
+        text
+    });
+    Ok(ExitCode::SUCCESS)
+}

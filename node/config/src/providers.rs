@@ -1,0 +1,254 @@
+//! The keys of sign-in providers, their presets and their rules. No fault quotes a secret.
+
+use std::path::PathBuf;
+
+use ring::rand::SystemRandom;
+use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
+use rustls_pki_types::PrivatePkcs8KeyDer;
+use rustls_pki_types::pem::PemObject;
+use url::Url;
+
+use super::faults::Faults;
+use super::rules::read_secret_file;
+use super::setting::{section, words};
+use super::units::Secret;
+use super::{Config, KeySource, Registration, text, urls};
+
+section! {
+    /// Services with which players sign in.
+    ProvidersSection {
+        .. by_name: Provider,
+    }
+}
+
+section! {
+    /// One service with which players sign in. Accounts are stored under its name, so the name must not change.
+    Provider {
+        /// `openid`, `google`, `apple`, `steam` or `discord`. Without it the table's name, if that is one of these.
+        kind: Option<ProviderKind> = None,
+        /// The id that the provider has given your game, or a list of them where it has one for each platform. Tokens for others are
+        /// refused. Needed, except for Steam; Discord takes one.
+        client_id: Vec<String> = Vec::new(),
+        /// OpenID: the issuer's URL, below which `/.well-known/openid-configuration` is. Needed.
+        issuer: Option<String> = None,
+        /// OpenID, Google and Apple: further spellings of `iss` that the issuer uses in its tokens.
+        issuer_aliases: Vec<String> = Vec::new(),
+        /// OpenID, Google and Apple: whether a token's `nonce` must be the SHA-256 of the one that the client sends. Set it so that an ID
+        /// token that has leaked signs nobody in.
+        require_nonce: bool = false,
+        /// Steam's publisher key (needed), Discord's client secret (for codes), or the text of Apple's `.p8` key (for codes and for
+        /// revocation).
+        secret: Option<Secret> = None,
+        /// A file that holds `secret`.
+        secret_file: Option<PathBuf> = None,
+        /// Apple: your team's id. Needed with `secret`.
+        team_id: Option<String> = None,
+        /// Apple: the id of the key in `secret`. Needed with it.
+        key_id: Option<String> = None,
+        /// Steam: your game's App ID. Needed.
+        app_id: Option<u32> = None,
+        /// Steam: the text that the game passes to `GetAuthTicketForWebApi`. Tickets for other services are refused. Needed.
+        identity: Option<String> = None,
+        /// Steam: whom to refuse, of `publisher_ban`, `vac_ban` and `not_owned` (no licence for the game). `["publisher_ban"]` when it is
+        /// not set.
+        refuse: Option<Vec<SteamRefusal>> = None,
+        /// Where requests go in the place of the provider's own address. Set it for a mock or a relay; `http://` only on this machine.
+        url: Option<String> = None,
+    }
+}
+
+words! {
+    /// How a provider is asked.
+    ProviderKind {
+        OpenId = "openid",
+        Google = "google",
+        Apple = "apple",
+        Steam = "steam",
+        Discord = "discord",
+    }
+}
+
+words! {
+    /// A reason to refuse a player whose Steam ticket is valid.
+    SteamRefusal {
+        PublisherBan = "publisher_ban",
+        VacBan = "vac_ban",
+        NotOwned = "not_owned",
+    }
+}
+
+impl ProviderKind {
+    pub const ALL: [Self; 5] = [Self::OpenId, Self::Google, Self::Apple, Self::Steam, Self::Discord];
+}
+
+impl Provider {
+    /// Returns the URL to which the provider's paths are added, or its fault.
+    pub fn base(&self) -> Result<Url, &'static str> {
+        let own = match self.kind {
+            Some(ProviderKind::Google) => Some("https://accounts.google.com"),
+            Some(ProviderKind::Apple) => Some("https://appleid.apple.com"),
+            Some(ProviderKind::Steam) => Some("https://partner.steam-api.com"),
+            Some(ProviderKind::Discord) => Some("https://discord.com/api/v10"),
+            Some(ProviderKind::OpenId) | None => self.issuer.as_deref(),
+        };
+        let text = self
+            .url
+            .as_deref()
+            .or(own)
+            .ok_or("needed, such as `https://id.example.net`")?;
+        let Ok(KeySource::Url(url)) = text.parse() else {
+            return Err("must be a URL that begins with `https://`, or with `http://` on this machine");
+        };
+        if !url.username().is_empty() || url.password().is_some() || url.query().is_some() || url.fragment().is_some() {
+            return Err("must have no name, password, `?` or `#`");
+        }
+        if url.path().contains("/.well-known/openid-configuration") {
+            return Err("must end before `/.well-known/openid-configuration`");
+        }
+        Ok(url)
+    }
+
+    /// Returns all spellings of `iss` that ID tokens may have.
+    pub fn issuers(&self) -> Vec<String> {
+        let preset: &[&str] = match self.kind {
+            Some(ProviderKind::Google) => &["https://accounts.google.com", "accounts.google.com"],
+            // Apple has used its second host name as the issuer, too.
+            Some(ProviderKind::Apple) => &["https://appleid.apple.com", "https://account.apple.com"],
+            Some(ProviderKind::OpenId | ProviderKind::Steam | ProviderKind::Discord) | None => &[],
+        };
+        let preset = preset.iter().map(|issuer| (*issuer).to_owned());
+        preset
+            .chain(self.issuer.clone())
+            .chain(self.issuer_aliases.clone())
+            .collect()
+    }
+
+    /// Returns `secret` as PKCS #8, if it is a private key of P-256 as Apple issues them.
+    pub fn apple_key(&self) -> Option<Vec<u8>> {
+        // Variables often have their line ends written as `\n`.
+        let pem = self.secret.as_ref()?.expose().replace("\\n", "\n");
+        let key = PrivatePkcs8KeyDer::from_pem_slice(&text::pem(pem.as_bytes())).ok()?;
+        let key = key.secret_pkcs8_der();
+        EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, key, &SystemRandom::new()).ok()?;
+        Some(key.to_vec())
+    }
+
+    /// Whether Steam's players are refused for this reason.
+    pub fn refuses(&self, reason: SteamRefusal) -> bool {
+        let refused = self.refuse.as_deref().unwrap_or(&[SteamRefusal::PublisherBan]);
+        refused.contains(&reason)
+    }
+}
+
+/// Takes each provider's kind from its name, reads its secret, and removes quotation marks that a file of variables has left.
+pub(super) fn complete(config: &mut Config, faults: &mut Faults) {
+    for (name, provider) in &mut config.providers.by_name {
+        let named = ProviderKind::ALL.into_iter().find(|kind| kind.as_str() == name);
+        provider.kind = provider.kind.or(named);
+        read_secret_file(
+            &format!("providers.{name}.secret"),
+            &mut provider.secret,
+            &provider.secret_file,
+            faults,
+        );
+        if let Some(secret) = &mut provider.secret {
+            *secret = urls::unquoted(text::secret(secret.expose())).into();
+        }
+        let texts = [
+            &mut provider.issuer,
+            &mut provider.team_id,
+            &mut provider.key_id,
+            &mut provider.identity,
+            &mut provider.url,
+        ];
+        for text in texts.into_iter().flatten() {
+            *text = urls::unquoted(text).to_owned();
+        }
+    }
+}
+
+pub(super) fn check(config: &Config, faults: &mut Faults) {
+    for (name, provider) in &config.providers.by_name {
+        if config.auth.registration == Registration::External {
+            let problem = "has no effect with auth.registration = external, which accepts only that issuer's tokens";
+            faults.rule(&format!("providers.{name}"), problem);
+        }
+        let mut fault = |key: &str, problem: &str| faults.rule(&format!("providers.{name}.{key}"), problem);
+        let Some(kind) = provider.kind else {
+            fault("kind", "needed: `openid`, `google`, `apple`, `steam` or `discord`");
+            continue;
+        };
+        check_keys(provider, kind, &mut fault);
+        check_values(provider, kind, &mut fault);
+    }
+}
+
+/// Checks that the kind has the keys that it needs, and no others.
+fn check_keys(provider: &Provider, kind: ProviderKind, fault: &mut impl FnMut(&str, &str)) {
+    let has_secret = provider.secret.is_some() || provider.secret_file.is_some();
+    let has = |text: &Option<String>| text.as_ref().is_some_and(|text| !text.is_empty());
+    let (needed, optional): (&[&str], &[&str]) = match kind {
+        ProviderKind::OpenId => (&["client_id", "issuer"], &["issuer_aliases", "require_nonce"]),
+        ProviderKind::Apple if has_secret || has(&provider.team_id) || has(&provider.key_id) => (
+            &["client_id", "secret", "team_id", "key_id"],
+            &["issuer_aliases", "require_nonce"],
+        ),
+        ProviderKind::Google | ProviderKind::Apple => (&["client_id"], &["issuer_aliases", "require_nonce"]),
+        ProviderKind::Steam => (&["app_id", "identity", "secret"], &["refuse"]),
+        ProviderKind::Discord => (&["client_id"], &["secret"]),
+    };
+    for (key, is_set) in [
+        ("client_id", !provider.client_id.is_empty()),
+        ("issuer", has(&provider.issuer)),
+        ("issuer_aliases", !provider.issuer_aliases.is_empty()),
+        ("require_nonce", provider.require_nonce),
+        ("secret", has_secret),
+        ("team_id", has(&provider.team_id)),
+        ("key_id", has(&provider.key_id)),
+        ("app_id", provider.app_id.is_some()),
+        ("identity", has(&provider.identity)),
+        ("refuse", provider.refuse.is_some()),
+    ] {
+        match (is_set, needed.contains(&key)) {
+            (false, true) => fault(
+                key,
+                &format!("needed for `{}`; docs/accounts.md has an example", kind.as_str()),
+            ),
+            (true, false) if !optional.contains(&key) => fault(key, &format!("has no effect for `{}`", kind.as_str())),
+            (true | false, _) => {}
+        }
+    }
+}
+
+fn check_values(provider: &Provider, kind: ProviderKind, fault: &mut impl FnMut(&str, &str)) {
+    match (provider.base(), &provider.url, &provider.issuer) {
+        (Err(problem), Some(_), _) => fault("url", problem),
+        (Err(problem), None, Some(_)) => fault("issuer", problem),
+        (Ok(_), ..) | (Err(_), None, None) => {}
+    }
+    if provider.client_id.iter().any(String::is_empty) {
+        fault("client_id", "must not be empty");
+    }
+    if kind == ProviderKind::Discord && provider.client_id.len() > 1 {
+        fault(
+            "client_id",
+            "must be one id for `discord`; give each application a table of its own",
+        );
+    }
+    let Some(secret) = provider.secret.as_ref().map(Secret::expose) else {
+        return;
+    };
+    if kind == ProviderKind::Apple {
+        if provider.apple_key().is_none() {
+            fault(
+                "secret",
+                "is not the text of a `.p8` file from Apple, from `-----BEGIN PRIVATE KEY-----` on",
+            );
+        }
+    } else if secret.is_empty() || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
+        fault("secret", "must be one word of ASCII characters");
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,93 @@
+//! The leaderboards that a module declares. Whether they agree with boards that have scores is checked by the store.
+
+use std::collections::BTreeMap;
+
+use rookery_store::boards::{Definition, Keep, Order, Period};
+use rookery_store::op::WHOLE_MAX;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::{Declared, is_name};
+
+/// The most boards of one module. Levels and leagues are buckets of one board.
+const DECLARED_MAX: usize = 100;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "an object such as { keep: \"sum\" }")]
+struct Rules {
+    keep: Option<Keep>,
+    order: Option<Order>,
+    period: Option<Period>,
+    initial: Option<i64>,
+}
+
+impl Declared {
+    /// Returns the definitions of the boards, without those that have a fault.
+    pub fn boards(&self) -> BTreeMap<String, Definition> {
+        let named = self.leaderboards.iter().filter(|(name, _)| is_name(name));
+        let defined = named.filter_map(|(name, rules)| Some((name.clone(), definition(rules).ok()?)));
+        defined.collect()
+    }
+
+    pub(super) fn board_faults(&self) -> Vec<String> {
+        let fault = |(name, rules)| Some(format!("the leaderboard {name:?}: {}", definition(rules).err()?));
+        let mut faults: Vec<String> = self.leaderboards.iter().filter_map(fault).collect();
+        if self.leaderboards.len() > DECLARED_MAX {
+            faults.push(format!(
+                "a module has at most {DECLARED_MAX} leaderboards: give one board a bucket for each level or league"
+            ));
+        }
+        faults
+    }
+}
+
+fn definition(rules: &Value) -> Result<Definition, String> {
+    let rules = Rules::deserialize(rules).map_err(|error| error.to_string())?;
+    if (rules.initial).is_some_and(|initial| !(-WHOLE_MAX..=WHOLE_MAX).contains(&initial)) {
+        return Err(format!("initial is between -{WHOLE_MAX} and {WHOLE_MAX}"));
+    }
+    Ok(Definition {
+        keep: rules.keep.unwrap_or_default(),
+        order: rules.order.unwrap_or_default(),
+        period: rules.period,
+        initial: rules.initial,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn declared(boards: Value) -> Declared {
+        serde_json::from_value(json!({ "leaderboards": boards })).unwrap()
+    }
+
+    #[test]
+    fn a_wrong_board_is_named_with_its_fault_and_defines_nothing() {
+        let plain = declared(json!({"wins": {"period": null}}));
+        assert_eq!(
+            (plain.faults(), plain.boards()["wins"]),
+            (vec![], Definition::default())
+        );
+        for (rules, says) in [
+            (json!({"keep": "max"}), "`best`, `latest`, `sum`"),
+            (json!({"period": "Week"}), "`day`, `week`, `month`"),
+            (json!({"reset": "week"}), "unknown field `reset`"),
+            (json!({"initial": 1_i64 << 53}), "initial is between"),
+            (json!("sum"), "an object such as"),
+        ] {
+            let wrong = declared(json!({ "wins": rules }));
+            let faults = wrong.faults().join("; ");
+            assert!(faults.contains("\"wins\"") && faults.contains(says), "{faults}");
+            assert!(wrong.boards().is_empty());
+        }
+        let many = declared(
+            (0..=DECLARED_MAX)
+                .map(|number| (format!("b{number}"), json!({})))
+                .collect(),
+        );
+        assert!(many.faults()[0].contains("at most 100"));
+    }
+}

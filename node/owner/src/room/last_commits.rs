@@ -1,0 +1,37 @@
+//! Players hear of the end of a match after its last commits are written, so that what they read next has their reward. They do not wait for
+//! a database that is away. Pure.
+
+#![deny(clippy::disallowed_methods)]
+
+use rookery_runtime::matches::effect::Effect;
+use rookery_store::op;
+
+use super::Room;
+
+/// How long players wait for the end at most.
+const END_HELD_FOR_MS: u64 = 1_000;
+
+/// Whether an effect is a commit.
+pub(crate) fn is_commit(effect: &Effect) -> bool {
+    matches!(effect, Effect::Backend { json, .. } if op::op_of(json).is_ok_and(|op| op == "commit"))
+}
+
+impl Room {
+    /// The match is over. Its players are told now, unless a commit is outstanding.
+    pub(super) fn hold_or_tell_end(&mut self, now_ms: u64) {
+        self.end_held_until_ms = Some(now_ms + END_HELD_FOR_MS);
+        if !self.game.part().outbox().values().any(is_commit) {
+            self.tell_end();
+        }
+    }
+
+    /// Tells the players of an end that was held back, if there is one.
+    pub fn tell_end(&mut self) {
+        if let (Some(_), Some(match_end)) = (self.end_held_until_ms.take(), &self.match_end) {
+            let end_seq = self.game.part().last_seq() + 1;
+            for stream in &mut self.streams {
+                stream.finish(match_end.over(), end_seq);
+            }
+        }
+    }
+}

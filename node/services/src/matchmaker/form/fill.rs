@@ -1,0 +1,208 @@
+//! Finds tickets for running matches that ask for players. The oldest ticket chooses first: the match in its nearest region, and there
+//! the oldest one.
+//!
+//! Pure. Invariants: a match gets no more players than it asks for, and each of them fits everyone who is in it or is sent with them.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::BTreeMap;
+
+use rookery_protocol::PlayerId;
+use rookery_protocol::peer::backfill::Vacancy;
+
+use super::{COMPARISONS_MAX, COMPARISONS_MIN, Conditions, Group, Rules, Waiting, key_of};
+use crate::matchmaker::property::{Properties, Query};
+
+/// A running match that asks for players.
+#[derive(Debug, Clone)]
+pub struct Opening {
+    pub vacancy: Vacancy,
+    /// The region of its node, as in [`Conditions::regions`]. Every ticket accepts a match without one.
+    pub region: Option<usize>,
+}
+
+/// Tickets for a running match.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Filled {
+    /// The index of the opening.
+    pub opening: usize,
+    /// Single tickets and whole parties: indices into the pool, and their team.
+    pub groups: Vec<(Vec<usize>, u32)>,
+}
+
+/// Returns the tickets for each opening that gets any, and the groups that are left.
+pub(super) fn fill(
+    rules: &Rules,
+    pool: &[Waiting],
+    conditions: &Conditions,
+    openings: &[Opening],
+    mut groups: Vec<Group>,
+) -> (Vec<Filled>, Vec<Group>) {
+    let roster = |opening| Roster::new(rules, pool, conditions, opening);
+    let mut rosters: Vec<Roster> = openings.iter().map(roster).collect();
+    adopt(&mut rosters, conditions, &mut groups);
+    let mut open: Vec<usize> = (0..rosters.len()).filter(|place| rosters[*place].seats > 0).collect();
+    let comparisons = (COMPARISONS_MAX / groups.len().max(1)).max(COMPARISONS_MIN);
+    groups.retain(|group| {
+        let regions = conditions.regions_of(group.members[0]);
+        let near = regions.iter().flat_map(|region| {
+            let is_there = |place: &&usize| rosters[**place].opening.region.unwrap_or(regions[0]) == *region;
+            open.iter().filter(is_there)
+        });
+        let with_room = near.filter_map(|place| Some((*place, rosters[*place].team_for(group)?)));
+        let found = with_room
+            .take(comparisons)
+            .find(|(place, _)| rosters[*place].agrees(group));
+        let Some((place, team)) = found else { return true };
+        rosters[place].add(group, team);
+        open.retain(|place| rosters[*place].seats > 0);
+        false
+    });
+    let filled = rosters.into_iter().enumerate().map(|(opening, roster)| Filled {
+        opening,
+        groups: roster.sent,
+    });
+    (filled.filter(|filled| !filled.groups.is_empty()).collect(), groups)
+}
+
+/// Sends groups to the seats that are reserved for them already: the answer to that was lost, or the node that had asked has died.
+fn adopt(rosters: &mut [Roster], conditions: &Conditions, groups: &mut Vec<Group>) {
+    let mut awaited: BTreeMap<PlayerId, (usize, u32, Properties)> = BTreeMap::new();
+    for (place, roster) in rosters.iter().enumerate() {
+        for member in roster.opening.vacancy.members.iter().filter(|member| member.is_awaited) {
+            if let (Some(player), Some(team), Some((properties, _))) = (member.player, member.team, &member.ticket) {
+                awaited.insert(player, (place, team, Properties::read_stored(properties)));
+            }
+        }
+    }
+    groups.retain(|group| {
+        let mut seats = group.members.iter().map(|ticket| {
+            let (place, team, properties) = awaited.get(conditions.players.get(*ticket)?)?;
+            (*properties == rosters[*place].pool[*ticket].properties).then_some((*place, *team))
+        });
+        let first = seats.next().flatten();
+        let Some((place, team)) = first.filter(|_| seats.all(|seat| seat == first)) else {
+            return true;
+        };
+        rosters[place].sent.push((group.members.clone(), team));
+        false
+    });
+}
+
+/// A running match, with the groups that this pass has given it.
+struct Roster<'a> {
+    rules: &'a Rules,
+    pool: &'a [Waiting],
+    conditions: &'a Conditions,
+    opening: &'a Opening,
+    seats: usize,
+    /// The values of the `match_on` properties. None until a queue has sent somebody: the match's label counts then.
+    key: Option<Vec<String>>,
+    /// The lowest and the highest skill.
+    skills: Option<(f64, f64)>,
+    teams: Vec<usize>,
+    team_max: usize,
+    players: Vec<PlayerId>,
+    tickets: Vec<(Properties, Query)>,
+    sent: Vec<(Vec<usize>, u32)>,
+}
+
+impl<'a> Roster<'a> {
+    fn new(rules: &'a Rules, pool: &'a [Waiting], conditions: &'a Conditions, opening: &'a Opening) -> Self {
+        let vacancy = &opening.vacancy;
+        let tickets = vacancy.members.iter().filter_map(|member| member.ticket.as_ref());
+        let tickets: Vec<_> = tickets
+            .map(|(properties, query)| {
+                (
+                    Properties::read_stored(properties),
+                    Query::read(query).unwrap_or_default(),
+                )
+            })
+            .collect();
+        let skills = rules.skill.iter().flat_map(|skill| {
+            let own = tickets.iter().map(|(properties, _)| properties.number(&skill.property));
+            own.map(Option::unwrap_or_default)
+        });
+        let mut teams = vec![0; rules.teams.max(1)];
+        for team in vacancy.members.iter().filter_map(|member| member.team) {
+            if let Some(size) = teams.get_mut(team as usize) {
+                *size += 1;
+            }
+        }
+        let (seats, first) = (vacancy.seats as usize, vacancy.first.as_ref());
+        Self {
+            rules,
+            pool,
+            conditions,
+            opening,
+            seats,
+            key: first.map(|first| key_of(rules, &Properties::read_stored(&first.properties))),
+            skills: skills.fold(None, |range, skill| Some(widened(range, skill))),
+            // A match may ask for more players than its queue forms matches of.
+            team_max: rules
+                .party_max()
+                .max((teams.iter().sum::<usize>() + seats).div_ceil(teams.len())),
+            teams,
+            players: vacancy.players().collect(),
+            tickets,
+            sent: Vec::new(),
+        }
+    }
+
+    /// The smallest team, if the group fits by all that takes no comparison with each player.
+    fn team_for(&self, group: &Group) -> Option<u32> {
+        let size = group.members.len();
+        if size > self.seats || !self.has_skill_of(group) || !self.has_key_of(group) {
+            return None;
+        }
+        let (team, has) = self.teams.iter().enumerate().min_by_key(|(_, has)| **has)?;
+        (has + size <= self.team_max).then_some(team as u32)
+    }
+
+    /// The match may have been formed with a wider window than the group has. It is enough then that the group does not widen it.
+    fn has_skill_of(&self, group: &Group) -> bool {
+        let (Some(skill), Some((low, high))) = (&self.rules.skill, self.skills) else {
+            return true;
+        };
+        let (lowest, highest) = widened(self.skills, group.skill);
+        highest - lowest <= skill.window_after(group.waited_ms).max(high - low)
+    }
+
+    fn has_key_of(&self, group: &Group) -> bool {
+        if let Some(key) = &self.key {
+            return *key == group.key;
+        }
+        self.rules.match_on.iter().zip(&group.key).all(|(name, own)| {
+            let mut labelled = self.opening.vacancy.label.iter().filter(|(key, _)| key == name);
+            labelled.all(|(_, value)| own == value || serde_json::from_str(own).is_ok_and(|own: String| own == *value))
+        })
+    }
+
+    /// Whether the group and the players of the match accept each other.
+    fn agrees(&self, group: &Group) -> bool {
+        let newcomers = self.conditions.players_of(&group.members);
+        let accepts = |waiting: &Waiting| {
+            let mut tickets = self.tickets.iter();
+            tickets.all(|(properties, query)| query.accepts(&waiting.properties) && waiting.query.accepts(properties))
+        };
+        !newcomers.clone().any(|player| self.players.contains(&player))
+            && !self.conditions.blocks.separate(newcomers, self.players.iter().copied())
+            && group.members.iter().all(|member| accepts(&self.pool[*member]))
+    }
+
+    fn add(&mut self, group: &Group, team: u32) {
+        self.seats -= group.members.len();
+        self.teams[team as usize] += group.members.len();
+        self.key.get_or_insert_with(|| group.key.clone());
+        self.skills = Some(widened(self.skills, group.skill));
+        self.players.extend(self.conditions.players_of(&group.members));
+        let tickets = group.members.iter().map(|member| &self.pool[*member]);
+        self.tickets
+            .extend(tickets.map(|waiting| (waiting.properties.clone(), waiting.query.clone())));
+        self.sent.push((group.members.clone(), team));
+    }
+}
+
+fn widened(range: Option<(f64, f64)>, skill: f64) -> (f64, f64) {
+    range.map_or((skill, skill), |(low, high)| (low.min(skill), high.max(skill)))
+}

@@ -1,0 +1,133 @@
+//! Friends, blocks, groups and notifications, as the players on this node meet them.
+//!
+//! The rules and the data are the store's (`store::relations`, `store::inboxes`). A node that has changed something announces whose inboxes
+//! these are, and each node reads those of its own players. It also reads them when a session opens, and all of them every few seconds, so a
+//! lost announcement only delays a push. Presence, chat and parties are told from here when a block or a membership has changed.
+//!
+//! Parts: `deliveries`* what each session has been sent, `task` the reading and the sweeps, `requests` what clients ask for, `orders` what
+//! operators ask for. The starred one is pure.
+
+mod deliveries;
+mod orders;
+mod requests;
+mod task;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use rookery_backend::Backend;
+use rookery_cluster::context::NodeContext;
+use rookery_gossip::Membership;
+use rookery_protocol::peer::{self, SocialNews};
+use rookery_session::Session;
+use rookery_session::listener::Listener;
+use rookery_session::registry::Sessions;
+
+use self::deliveries::Deliveries;
+pub use self::requests::{group_id, player_id};
+use crate::changes::Changes;
+use crate::chat::Chat;
+use crate::party::Parties;
+use crate::presence::Presence;
+
+/// The group of all nodes. Changes of inboxes are announced to it.
+pub const GROUP: &str = "social";
+
+/// Entries of each list in one announcement, which keeps it below 150 KB.
+const ANNOUNCED_MAX: usize = 1_000;
+
+/// The parts of the node that [`Social`] calls.
+pub struct SocialParts {
+    pub context: Arc<NodeContext>,
+    pub sessions: Arc<Sessions>,
+    pub backend: Arc<Backend>,
+    pub presence: Arc<Presence>,
+    pub chat: Arc<Chat>,
+    pub parties: Arc<Parties>,
+}
+
+/// Relations and notifications on this node.
+pub struct Social {
+    parts: SocialParts,
+    deliveries: Mutex<Deliveries>,
+    /// Players whose inboxes are to be read.
+    changes: Changes,
+    /// Keeps this node in the group. None if the mesh refused the group: changes are then found by the periodic reading.
+    _group: Option<Membership>,
+}
+
+impl Social {
+    pub fn start(parts: SocialParts) -> Arc<Self> {
+        let group = parts.context.cluster().join(GROUP).map_err(|error| {
+            tracing::warn!(%error, "notifications and changes of relations will be noticed late");
+        });
+        let social = Arc::new(Self {
+            parts,
+            deliveries: Mutex::default(),
+            changes: Changes::default(),
+            _group: group.ok(),
+        });
+        task::start(&social);
+        social
+    }
+
+    /// A session was opened here: it is sent its unread notifications. Presence must know of the session already.
+    pub fn session_opened(&self, session: &Session) {
+        let now_ms = self.parts.context.now_ms();
+        self.deliveries.lock().opened(now_ms, session.player(), session.id());
+        self.changes.add([session.player()]);
+    }
+
+    /// A session's socket is closed.
+    pub fn session_closed(&self, session: &Session) {
+        self.deliveries.lock().closed(session.player(), session.id());
+    }
+
+    /// Another node has changed inboxes.
+    pub fn announced(&self, bytes: &Bytes) {
+        match peer::decode::<SocialNews>(bytes) {
+            Ok(news) => self.take(&news),
+            Err(_) => self.parts.context.metrics().peer_undecodable.inc(),
+        }
+    }
+
+    /// Announces a committed change to all nodes, this one included. A node that does not get it finds the change within seconds.
+    fn announce(&self, news: &SocialNews) {
+        self.take(news);
+        let (mut players, mut blocked, mut removed) = (news.players.iter(), news.blocked.iter(), news.removed.iter());
+        loop {
+            let part = SocialNews {
+                players: players.by_ref().take(ANNOUNCED_MAX).copied().collect(),
+                blocked: blocked.by_ref().take(ANNOUNCED_MAX).copied().collect(),
+                removed: removed.by_ref().take(ANNOUNCED_MAX).copied().collect(),
+            };
+            if part == SocialNews::default() {
+                return;
+            }
+            let _ = self.parts.context.cluster().broadcast(GROUP, &peer::encode(&part));
+        }
+    }
+
+    /// Blocks and removals take effect before anything is read: the player who made one may write the next line at once.
+    fn take(&self, news: &SocialNews) {
+        for (player, group) in &news.removed {
+            self.parts.chat.remove_from_group(*player, *group);
+        }
+        let mut deliveries = self.deliveries.lock();
+        for &(one, other) in &news.blocked {
+            for (player, other) in [(one, other), (other, one)] {
+                if deliveries.doubt_access(player) {
+                    self.parts.presence.keep_apart(player, other);
+                    self.changes.add([player]);
+                }
+            }
+        }
+        let here = news
+            .players
+            .iter()
+            .copied()
+            .filter(|player| deliveries.is_here(*player));
+        self.changes.add(here);
+    }
+}

@@ -1,0 +1,209 @@
+//! Reads scores: pages with ranks, and the scores of some owners. A page and its ranks come from one statement, so they agree.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rookery_protocol::client::{JsonText, LeaderboardEntry, LeaderboardPage};
+
+use super::counts::{RANK_EXACT_MAX, ahead, counting};
+use super::{Board, Ranking};
+use crate::sql::{Arg, Row, Sql, args};
+use crate::{Store, StoreError, is_storable};
+
+/// The scores of some owners.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BoardScores {
+    pub initial: Option<i64>,
+    /// For each owner the score, or else `initial`.
+    pub scores: Vec<Option<i64>>,
+}
+
+/// The columns of an entry, from the scores `s`.
+macro_rules! entry {
+    () => {
+        "select s.owner, s.score, s.at, s.data, (select name from players where id = s.owner) as name"
+    };
+}
+
+/// At most $4 entries from the place $3 on, of the ranking from $1 to $2.
+const TOP: Sql = Sql::both(concat!(
+    counting!("select $3 as place"),
+    entry!(),
+    ", by_marks, by_scores from (
+         select * from board_scores where place >= (select $3) and place < (select $2) order by place limit (select $4)) as s, ahead
+     order by s.place"
+));
+
+/// The entry of the owner $5, and fewer than $8 on each side of it.
+const AROUND: Sql = Sql::both(concat!(
+    counting!(
+        "select place from board_scores where namespace = $3 and board = $4 and owner = $5 and period = $6 and bucket = $7"
+    ),
+    entry!(),
+    ", by_marks, by_scores from (
+         select * from (
+             select * from board_scores where place >= (select $1) and place < (select place from anchor)
+             order by place desc limit (select $8 - 1)) as better
+         union all
+         select * from (
+             select * from board_scores where place >= (select place from anchor) and place < (select $2)
+             order by place limit (select $8)) as worse) as s, ahead
+     order by s.place"
+));
+
+/// A statement on the scores `s` of the owners in the list $3. The limit keeps PostgreSQL to one look-up for each owner.
+macro_rules! of_owners {
+    ($select:expr, $rest:literal) => {
+        Sql {
+            sqlite: concat!(
+                $select,
+                " from json_each($3) as r cross join board_scores s
+                  where s.namespace = $1 and s.board = $2 and s.owner = r.value and s.period = $4 and s.bucket = $5 ",
+                $rest
+            ),
+            postgres: concat!(
+                $select,
+                " from jsonb_array_elements_text($3::jsonb) as r (v), lateral (
+                      select * from board_scores
+                      where namespace = $1 and board = $2 and owner = r.v and period = $4 and bucket = $5 limit 1) as s ",
+                $rest
+            ),
+        }
+    };
+}
+
+const AMONG: Sql = of_owners!(entry!(), "order by s.place limit $6");
+const SCORES: Sql = of_owners!("select s.owner, s.score", "");
+
+impl Store {
+    /// Returns the first entries of a ranking.
+    pub async fn top_scores(&self, ranking: &Ranking<'_>, limit: u32) -> Result<LeaderboardPage, StoreError> {
+        self.scores_from(ranking, ranking.places().start, limit).await
+    }
+
+    /// Returns the entries after a cursor, in the cursor's period; none if this board gives no such cursor.
+    pub async fn next_scores(
+        &self,
+        board: &Board,
+        bucket: &str,
+        cursor: &str,
+        limit: u32,
+    ) -> Result<Option<LeaderboardPage>, StoreError> {
+        match board.after_cursor(bucket, cursor) {
+            Some((ranking, from)) => self.scores_from(&ranking, from, limit).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    async fn scores_from(
+        &self,
+        ranking: &Ranking<'_>,
+        from: Vec<u8>,
+        limit: u32,
+    ) -> Result<LeaderboardPage, StoreError> {
+        let places = ranking.places();
+        let args = args![places.start, places.end, from, limit + 1];
+        let rows = self.read("read_scores", &TOP, args).await?;
+        let (shown, more) = rows.split_at(rows.len().min(limit as usize));
+        let mut page = page(ranking, shown, rows.first().map_or(Ok(0), ahead)?)?;
+        let last = page.entries.last().filter(|_| !more.is_empty());
+        page.cursor = last.map(|last| ranking.cursor(last.score, last.at as i64, &last.owner));
+        Ok(page)
+    }
+
+    /// Returns `limit` entries with the owner's in the middle, as far as the ends of the ranking allow; none for an owner without a score.
+    pub async fn scores_around(
+        &self,
+        ranking: &Ranking<'_>,
+        owner: &str,
+        limit: u32,
+    ) -> Result<LeaderboardPage, StoreError> {
+        let (places, limit) = (ranking.places(), limit.max(1));
+        let mut args = args![places.start, places.end];
+        args.extend(key(ranking, owner.into()));
+        args.push(limit.into());
+        let rows = self.read("read_scores", &AROUND, args).await?;
+        let is_own = |row: &Row| row.get::<String>("owner").is_ok_and(|found| found == owner);
+        let Some(own) = rows.iter().position(is_own) else {
+            return page(ranking, &[], 0);
+        };
+        let limit = rows.len().min(limit as usize);
+        let first = own.saturating_sub((limit - 1) / 2).min(rows.len() - limit);
+        let before = ahead(&rows[own])?.saturating_sub((own - first) as u64);
+        page(ranking, &rows[first..first + limit], before)
+    }
+
+    /// Returns the first entries of these owners, ranked among themselves.
+    pub async fn scores_among(
+        &self,
+        ranking: &Ranking<'_>,
+        owners: &[String],
+        limit: u32,
+    ) -> Result<LeaderboardPage, StoreError> {
+        let mut args = key(ranking, list(owners));
+        args.push(limit.into());
+        page(ranking, &self.read("read_scores", &AMONG, args).await?, 0)
+    }
+
+    /// Returns for each owner the score, or else the board's `initial`.
+    pub async fn scores_of(&self, ranking: &Ranking<'_>, owners: &[String]) -> Result<Vec<Option<i64>>, StoreError> {
+        let mut found = BTreeMap::<String, i64>::new();
+        for row in self.read("read_scores", &SCORES, key(ranking, list(owners))).await? {
+            found.insert(row.get("owner")?, row.get("score")?);
+        }
+        let score = |owner| found.get(owner).copied().or(ranking.board.definition.initial);
+        Ok(owners.iter().map(score).collect())
+    }
+
+    /// Finds a board and returns the scores of some owners; none if there is no such board, or no such period.
+    pub async fn board_scores(
+        &self,
+        namespace: &str,
+        board: &str,
+        bucket: &str,
+        period: i64,
+        owners: &[String],
+    ) -> Result<Option<BoardScores>, StoreError> {
+        let board = self.find_board(namespace, board).await?;
+        let Some(ranking) = board.as_ref().and_then(|board| board.ranking(bucket, period).ok()) else {
+            return Ok(None);
+        };
+        Ok(Some(BoardScores {
+            initial: ranking.board.definition.initial,
+            scores: self.scores_of(&ranking, owners).await?,
+        }))
+    }
+}
+
+/// The columns of the primary key, in their order.
+fn key(ranking: &Ranking<'_>, owner: Arg) -> Vec<Arg> {
+    let Board { namespace, name, .. } = ranking.board;
+    args![namespace.as_str(), name.as_str(), owner, ranking.period, ranking.bucket]
+}
+
+fn list(owners: &[String]) -> Arg {
+    let owners: BTreeSet<&String> = owners.iter().filter(|owner| is_storable(owner)).collect();
+    Arg::list(owners)
+}
+
+/// Makes a page of rows that have `before` others ahead of them.
+fn page(ranking: &Ranking<'_>, rows: &[Row], before: u64) -> Result<LeaderboardPage, StoreError> {
+    let entry = |(row, rank): (&Row, u64)| {
+        Ok(LeaderboardEntry {
+            owner: row.get("owner")?,
+            name: row.get::<Option<String>>("name")?.filter(|name| !name.is_empty()),
+            score: row.get("score")?,
+            rank,
+            estimated: rank > RANK_EXACT_MAX,
+            at: row.unsigned("at")?,
+            data: row.get::<Option<String>>("data")?.as_deref().and_then(JsonText::new),
+        })
+    };
+    let entries: Result<_, StoreError> = rows.iter().zip(before + 1..).map(entry).collect();
+    let length = ranking.board.definition.period;
+    Ok(LeaderboardPage {
+        entries: entries?,
+        from: length.map(|_| ranking.period as u64),
+        until: length.map(|length| length.start(ranking.period, 1) as u64),
+        cursor: None,
+    })
+}

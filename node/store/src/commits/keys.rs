@@ -1,0 +1,175 @@
+//! The keys of commits. A key is locked by inserting its row, so of two transactions with one key the second waits for the first.
+
+use std::collections::BTreeMap;
+
+use rookery_protocol::PlayerId;
+use serde_json::Value;
+
+use super::{Commit, Receipt};
+use crate::by_clock::DELETION_PAUSE;
+use crate::sql::{Arg, Row, Sql, Transaction, args};
+use crate::{Store, StoreError};
+
+/// Each row `[namespace, key, answer, how long it is kept, player]`, in order. Returns the keys that are new.
+const LOCK: Sql = Sql {
+    sqlite: "insert into commit_keys (namespace, key, answer, expires_at, player)
+             select r.value ->> 0, r.value ->> 1, r.value ->> 2, (select now_ms from clock) + (r.value ->> 3), r.value ->> 4
+             from jsonb_each($1) as r where true on conflict do nothing returning namespace, key",
+    postgres: "insert into commit_keys (namespace, key, answer, expires_at, player)
+               select r.v ->> 0, r.v ->> 1, r.v ->> 2, (select now_ms from clock) + (r.v ->> 3)::bigint, r.v ->> 4
+               from jsonb_array_elements($1::jsonb) with ordinality as r (v, no) order by no
+               on conflict do nothing returning namespace, key",
+};
+
+/// Each row `[namespace, key]`.
+const READ: Sql = Sql {
+    sqlite: "select k.namespace, k.key, k.answer from jsonb_each($1) as r
+             cross join commit_keys k on k.namespace = r.value ->> 0 and k.key = r.value ->> 1",
+    postgres: "select k.namespace, k.key, k.answer from jsonb_array_elements($1::jsonb) as r (v), lateral (
+                   select * from commit_keys where namespace = r.v ->> 0 and key = r.v ->> 1 limit 1) as k",
+};
+
+/// Each row `[namespace, key, answer]`. The rows exist; an insert finds them by the index, whatever the planner thinks of the table.
+const ANSWER: Sql = Sql {
+    sqlite: "insert into commit_keys (namespace, key, answer, expires_at)
+             select r.value ->> 0, r.value ->> 1, r.value ->> 2, 0 from jsonb_each($1) as r where true
+             on conflict (namespace, key) do update set answer = excluded.answer",
+    postgres: "insert into commit_keys (namespace, key, answer, expires_at)
+               select r.v ->> 0, r.v ->> 1, r.v ->> 2, 0 from jsonb_array_elements($1::jsonb) as r (v)
+               on conflict (namespace, key) do update set answer = excluded.answer",
+};
+
+/// Each row `[namespace, key]`.
+const FREE: Sql = Sql {
+    sqlite: "delete from commit_keys where (namespace, key) in (select value ->> 0, value ->> 1 from json_each($1))",
+    postgres: "delete from commit_keys where ctid = any (array(
+                   select k.ctid from jsonb_array_elements($1::jsonb) as r (v), lateral (
+                       select ctid from commit_keys where namespace = r.v ->> 0 and key = r.v ->> 1 limit 1) as k))",
+};
+
+const SWEEP: Sql = Sql {
+    sqlite: "delete from commit_keys where (namespace, key) in (
+                 select namespace, key from commit_keys where expires_at < (select now_ms from clock) limit $1)",
+    postgres: "delete from commit_keys where ctid = any (array(
+                   select ctid from commit_keys where expires_at < (select now_ms from clock) order by expires_at limit $1))",
+};
+
+/// A namespace and a key.
+type Name = (String, String);
+
+#[derive(Debug, Default)]
+struct Key {
+    /// The answer in the row, if this transaction has inserted it.
+    inserted: Option<String>,
+    /// None while the key is free.
+    receipt: Option<Receipt>,
+}
+
+/// The locked keys of a transaction.
+pub(super) struct Keys(BTreeMap<Name, Key>);
+
+impl Keys {
+    pub(super) async fn lock(transaction: &mut Transaction, commits: &[&Commit]) -> Result<Self, StoreError> {
+        // A function's answer is known already, which mostly saves a statement.
+        let mut asked: BTreeMap<Name, (String, u64, Option<PlayerId>)> = BTreeMap::new();
+        for commit in commits {
+            for (name, key) in names(commit).zip(&commit.keys) {
+                let answer = || commit.receipt.as_ref().map(encode).unwrap_or_default();
+                asked
+                    .entry(name)
+                    .or_insert_with(|| (answer(), key.keep_ms, commit.player));
+            }
+        }
+        let mut keys = BTreeMap::new();
+        if !asked.is_empty() {
+            let rows = asked
+                .iter()
+                .map(|((namespace, key), (answer, keep_ms, player))| (namespace, key, answer, keep_ms, player));
+            for row in transaction.rows(&LOCK, vec![Arg::list(rows)]).await? {
+                let name = name_of(&row)?;
+                let (inserted, receipt) = (asked.remove(&name).map(|(answer, ..)| answer), None);
+                keys.insert(name, Key { inserted, receipt });
+            }
+        }
+        if !asked.is_empty() {
+            // A key that was swept between the two statements has no row to lock, and its commit counts as new.
+            for row in transaction.rows(&READ, vec![Arg::list(asked.keys())]).await? {
+                let (inserted, receipt) = (None, Some(receipt_of(&row)?));
+                keys.insert(name_of(&row)?, Key { inserted, receipt });
+            }
+        }
+        Ok(Self(keys))
+    }
+
+    /// The first answer, if the commit is a repeat.
+    pub(super) fn receipt(&self, commit: &Commit) -> Option<&Receipt> {
+        names(commit).find_map(|name| self.0.get(&name)?.receipt.as_ref())
+    }
+
+    /// The commit is applied.
+    pub(super) fn take(&mut self, commit: &Commit, results: &[Value]) {
+        for name in names(commit) {
+            let receipt = commit
+                .receipt
+                .clone()
+                .unwrap_or_else(|| Receipt::Results(results.to_vec()));
+            self.0.entry(name).or_default().receipt = Some(receipt);
+        }
+    }
+
+    pub(super) async fn write(self, transaction: &mut Transaction) -> Result<(), StoreError> {
+        let (mut answered, mut free) = (Vec::new(), Vec::new());
+        for ((namespace, key), Key { inserted, receipt }) in self.0 {
+            let Some(inserted) = inserted else { continue };
+            match receipt.as_ref().map(encode) {
+                Some(answer) if answer == inserted => {}
+                Some(answer) => answered.push((namespace, key, answer)),
+                None => free.push((namespace, key)),
+            }
+        }
+        if !answered.is_empty() {
+            transaction.change(&ANSWER, vec![Arg::list(answered)]).await?;
+        }
+        if !free.is_empty() {
+            transaction.change(&FREE, vec![Arg::list(free)]).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Store {
+    /// The first answer under a key, if a commit has used it.
+    pub async fn read_receipt(&self, namespace: &str, key: &str) -> Result<Option<Receipt>, StoreError> {
+        let rows = self
+            .read("read_receipt", &READ, vec![Arg::list([(namespace, key)])])
+            .await?;
+        rows.first().map(receipt_of).transpose()
+    }
+
+    /// Deletes at most `limit` keys whose time is over, and returns how many.
+    pub async fn sweep_commit_keys(&self, limit: u32) -> Result<u64, StoreError> {
+        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+            transaction.change(&SWEEP, args![limit]).await
+        })
+        .await
+    }
+}
+
+fn names(commit: &Commit) -> impl Iterator<Item = Name> {
+    commit
+        .keys
+        .iter()
+        .map(|key| (commit.namespace.clone(), key.key.clone()))
+}
+
+fn name_of(row: &Row) -> Result<Name, StoreError> {
+    Ok((row.get("namespace")?, row.get("key")?))
+}
+
+fn encode(receipt: &Receipt) -> String {
+    serde_json::to_string(receipt).expect("a receipt is plain data")
+}
+
+fn receipt_of(row: &Row) -> Result<Receipt, StoreError> {
+    serde_json::from_str(&row.get::<String>("answer")?).map_err(|_| StoreError::Damaged { column: "answer" })
+}

@@ -1,0 +1,391 @@
+//! Players' inboxes: their notifications, and the numbers by which a node notices that it has something to send them.
+//!
+//! A writer locks a player's inbox before it numbers anything, so numbers follow the order of commits and have no gaps. The row stays, so
+//! that no number is used twice. Notifications are deleted by their count when a new one is written, and by their age in sweeps.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rookery_protocol::PlayerId;
+use rookery_protocol::client::{JsonText, Notification, NotificationPage};
+
+use super::by_clock::DELETION_PAUSE;
+use super::commits::op::check_text;
+use super::sql::{Arg, Row, Sql, Transaction, args};
+use super::tombstones::Excluded;
+use super::{Rejection, SocialLimits, Store, StoreError};
+
+/// The longest kind of a notification, and its largest data, in bytes.
+const KIND_BYTES_MAX: usize = 64;
+const DATA_BYTES_MAX: usize = 4 << 10;
+
+/// The default and the largest length of a page: 400 KiB of data at most.
+const PAGE_LEN_MAX: u32 = 100;
+
+/// A notification that is to be sent, and is within the limits.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Notify {
+    pub(crate) player: PlayerId,
+    kind: String,
+    data: Option<JsonText>,
+}
+
+impl Notify {
+    /// # Errors
+    /// `invalid`: the kind or the data is too large.
+    pub fn new(player: PlayerId, kind: String, data: Option<JsonText>) -> Result<Self, Rejection> {
+        check_text("a notification's kind", &kind, 1..=KIND_BYTES_MAX)?;
+        let bytes = data.as_ref().map_or(0, |data| data.as_str().len());
+        if bytes > DATA_BYTES_MAX {
+            let message = format!("a notification's data is at most {DATA_BYTES_MAX} bytes of JSON, not {bytes}");
+            return Err(Rejection::invalid(message));
+        }
+        Ok(Self { player, kind, data })
+    }
+}
+
+/// A notification to be written.
+#[derive(Debug, Clone)]
+pub(crate) struct NewNotification {
+    pub(crate) notify: Notify,
+    pub(crate) module: Option<String>,
+    /// How many of the player's newest notifications are kept.
+    pub(crate) keep: u32,
+    /// Another player, whose call has sent it.
+    pub(crate) author: Option<PlayerId>,
+}
+
+/// The numbers of a player's inbox.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Inbox {
+    /// The number of the last notification.
+    pub last: u64,
+    /// The number up to which notifications are read.
+    pub read: u64,
+    /// The number of the last change of a relation that the player is to be sent.
+    pub changes: u64,
+    /// Rises with each change of a block by or of the player, and when the player is out of a group.
+    pub access: u64,
+}
+
+/// The inboxes of some players. Those who never had anything are left out.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Inboxes {
+    pub by_player: BTreeMap<PlayerId, Inbox>,
+    /// The time of the database's clock, or 0 if there is no inbox.
+    pub now_ms: u64,
+}
+
+/// The numbers of a player's notifications or changes that are to be read: above `after`, up to `through`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Unsent {
+    pub player: PlayerId,
+    pub after: u64,
+    pub through: u64,
+}
+
+/// The players are sorted. The time is read after the lock was taken, so that it follows the numbers.
+const LOCK: Sql = Sql {
+    sqlite: "insert into inboxes (player) select value from json_each($1) where true
+             on conflict (player) do update set last = inboxes.last
+             returning *, (select now_ms from clock) as now_ms",
+    postgres: "insert into inboxes (player) select v from jsonb_array_elements_text($1::jsonb) with ordinality as p (v, no) order by no
+               on conflict (player) do update set last = inboxes.last
+               returning *, (extract(epoch from clock_timestamp()) * 1000)::bigint as now_ms",
+};
+
+/// Each row `[player, last, changes, access]`. The rows exist; an insert finds them by the index whatever the statistics say.
+const WRITE: Sql = Sql {
+    sqlite: "insert into inboxes (player, last, changes, access)
+             select value ->> 0, value ->> 1, value ->> 2, value ->> 3 from json_each($1) where true
+             on conflict (player) do update set last = excluded.last, changes = excluded.changes, access = excluded.access",
+    postgres: "insert into inboxes (player, last, changes, access)
+               select v ->> 0, (v ->> 1)::bigint, (v ->> 2)::bigint, (v ->> 3)::bigint from jsonb_array_elements($1::jsonb) as r (v)
+               on conflict (player) do update set last = excluded.last, changes = excluded.changes, access = excluded.access",
+};
+
+/// Each row `[player, number, kind, data, module, at, author]`, with `data` as a string.
+const INSERT: Sql = Sql {
+    sqlite: "insert into notifications (player, number, kind, data, module, at, author)
+             select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6 from json_each($1)",
+    postgres: "insert into notifications (player, number, kind, data, module, at, author)
+               select v ->> 0, (v ->> 1)::bigint, v ->> 2, v ->> 3, v ->> 4, (v ->> 5)::bigint, v ->> 6
+               from jsonb_array_elements($1::jsonb) as r (v)",
+};
+
+/// Each row `[player, through]`.
+const TRIM: Sql = Sql {
+    sqlite: "delete from notifications where rowid in (
+                 select n.rowid from json_each($1) as p
+                 cross join notifications n on n.player = p.value ->> 0 and n.number <= p.value ->> 1)",
+    postgres: "delete from notifications where ctid = any (array(
+                   select n.ctid from jsonb_array_elements($1::jsonb) as p (v), lateral (
+                       select ctid from notifications where player = p.v ->> 0 and number <= (p.v ->> 1)::bigint offset 0) as n))",
+};
+
+const READ: Sql = Sql {
+    sqlite: "select i.*, (select now_ms from clock) as now_ms from json_each($1) as p cross join inboxes i on i.player = p.value",
+    postgres:
+        "select i.*, (select now_ms from clock) as now_ms from jsonb_array_elements_text($1::jsonb) as p (v), lateral (
+                   select * from inboxes where player = p.v offset 0) as i",
+};
+
+/// Each row `[player, after, through]`.
+const UNSENT: Sql = Sql {
+    sqlite: "select n.* from json_each($1) as p cross join notifications n
+             on n.player = p.value ->> 0 and n.number > p.value ->> 1 and n.number <= p.value ->> 2 order by n.number",
+    postgres: "select n.* from jsonb_array_elements($1::jsonb) as p (v), lateral (
+                   select * from notifications
+                   where player = p.v ->> 0 and number > (p.v ->> 1)::bigint and number <= (p.v ->> 2)::bigint offset 0) as n
+               order by n.number",
+};
+
+const FIRST_KEPT: Sql = Sql {
+    sqlite: "select p.value as player, (select min(number) from notifications where player = p.value) as number from json_each($1) as p",
+    postgres: "select p.v as player, (select min(number) from notifications where player = p.v) as number
+               from jsonb_array_elements_text($1::jsonb) as p (v)",
+};
+
+/// One statement, so that the numbers and the notifications are from the same moment.
+const PAGE: Sql = Sql::both(
+    "select i.last, i.read, n.number, n.kind, n.data, n.module, n.at from inboxes i
+     left join (select * from notifications
+                where player = $1 and number > coalesce($2, (select read from inboxes where player = $1))
+                order by number limit $3) n on true
+     where i.player = $1 order by n.number",
+);
+
+const MARK: Sql = Sql {
+    sqlite: "update inboxes set read = max(read, min(last, $2)) where player = $1 returning read",
+    postgres: "update inboxes set read = greatest(read, least(last, $2)) where player = $1 returning read",
+};
+
+/// Deletes at most $2 rows that are older than $1. It waits for no lock, so it cannot be part of a deadlock.
+macro_rules! sweep {
+    ($table:literal) => {
+        Sql {
+            sqlite: concat!(
+                "delete from ",
+                $table,
+                " where rowid in (select rowid from ",
+                $table,
+                " where at < (select now_ms from clock) - $1 limit $2)"
+            ),
+            postgres: concat!(
+                "delete from ",
+                $table,
+                " where ctid = any (array(select ctid from ",
+                $table,
+                " where at < (select now_ms from clock) - $1 order by at limit $2 for update skip locked))"
+            ),
+        }
+    };
+}
+
+const SWEEP_NOTIFICATIONS: Sql = sweep!("notifications");
+const SWEEP_CHANGES: Sql = sweep!("relation_changes");
+
+/// How long changes of relations are kept for nodes that have not read them yet.
+const CHANGES_KEPT_MS: u64 = 600_000;
+
+/// Rows of each table that one sweep deletes.
+const SWEPT_AT_ONCE: u32 = 2_000;
+
+/// The highest number that the database takes.
+const NUMBER_MAX: u64 = u64::MAX >> 1;
+
+impl Store {
+    /// Writes an operator's notification, and returns its number: 0 for a player who is erased.
+    pub async fn notify(&self, notify: Notify, limits: SocialLimits) -> Result<u64, StoreError> {
+        let (player, module, keep) = (notify.player, None, limits.notifications);
+        self.write("notify", async |transaction| {
+            if Excluded::erased(transaction, vec![player.to_string()])
+                .await?
+                .has_player(player)
+            {
+                return Ok(0);
+            }
+            let (mut inboxes, now_ms) = lock(transaction, &BTreeSet::from([player])).await?;
+            append(
+                transaction,
+                &mut inboxes,
+                &[NewNotification {
+                    notify,
+                    module,
+                    keep,
+                    author: None,
+                }],
+                now_ms,
+            )
+            .await?;
+            write(transaction, &inboxes).await?;
+            Ok(of(&mut inboxes, player)?.last)
+        })
+        .await
+    }
+
+    /// A player's first `limit` notifications above `after`, or else above the last one that is read.
+    pub async fn notifications_of(
+        &self,
+        player: PlayerId,
+        after: Option<u64>,
+        limit: Option<u32>,
+    ) -> Result<NotificationPage, StoreError> {
+        let limit = limit.unwrap_or(PAGE_LEN_MAX).clamp(1, PAGE_LEN_MAX);
+        let args = args![player.to_string(), after.map(|after| after.min(NUMBER_MAX)), limit];
+        let mut page = NotificationPage::default();
+        for row in self.read("read_notifications", &PAGE, args).await? {
+            (page.read, page.last) = (row.unsigned("read")?, row.unsigned("last")?);
+            if row.get::<Option<i64>>("number")?.is_some() {
+                page.notifications.push(notification(&row)?);
+            }
+        }
+        Ok(page)
+    }
+
+    /// Marks a player's notifications up to a number as read. Returns the mark, which never falls and never passes the last one.
+    pub async fn mark_read(&self, player: PlayerId, number: u64) -> Result<u64, StoreError> {
+        let args = args![player.to_string(), number.min(NUMBER_MAX)];
+        let mark = async |transaction: &mut Transaction| transaction.row(&MARK, args).await;
+        self.write("mark_read", mark)
+            .await?
+            .map_or(Ok(0), |row| row.unsigned("read"))
+    }
+
+    pub async fn read_inboxes(&self, players: &[PlayerId]) -> Result<Inboxes, StoreError> {
+        let (by_player, now_ms) = inboxes(&self.read("read_inboxes", &READ, vec![Arg::list(players)]).await?)?;
+        Ok(Inboxes { by_player, now_ms })
+    }
+
+    /// The number of each player's oldest notification that is kept. Players without one are left out.
+    pub async fn first_notifications(&self, players: &[PlayerId]) -> Result<BTreeMap<PlayerId, u64>, StoreError> {
+        let mut firsts = BTreeMap::new();
+        if !players.is_empty() {
+            for row in self.read("read_inboxes", &FIRST_KEPT, vec![Arg::list(players)]).await? {
+                if let Some(number) = row.get::<Option<i64>>("number")? {
+                    firsts.insert(row.parse("player")?, number as u64);
+                }
+            }
+        }
+        Ok(firsts)
+    }
+
+    /// The notifications in these ranges that are still kept, each player's in order.
+    pub async fn unsent_notifications(&self, ranges: &[Unsent]) -> Result<Vec<(PlayerId, Notification)>, StoreError> {
+        let rows = self.read_unsent(&UNSENT, ranges).await?;
+        rows.iter()
+            .map(|row| Ok((row.parse("player")?, notification(row)?)))
+            .collect()
+    }
+
+    pub(crate) async fn read_unsent(&self, sql: &Sql, ranges: &[Unsent]) -> Result<Vec<Row>, StoreError> {
+        if ranges.is_empty() {
+            return Ok(Vec::new());
+        }
+        let ranges = Arg::list(ranges.iter().map(|range| (range.player, range.after, range.through)));
+        self.read("read_inboxes", sql, vec![ranges]).await
+    }
+
+    /// Deletes some notifications that are older than `keep_ms`, and old changes of relations. Returns whether more may be left.
+    pub async fn sweep_inboxes(&self, keep_ms: u64) -> Result<bool, StoreError> {
+        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+            let notifications = transaction
+                .change(&SWEEP_NOTIFICATIONS, args![keep_ms, SWEPT_AT_ONCE])
+                .await?;
+            let changes = transaction
+                .change(&SWEEP_CHANGES, args![CHANGES_KEPT_MS, SWEPT_AT_ONCE])
+                .await?;
+            Ok(notifications.max(changes) >= u64::from(SWEPT_AT_ONCE))
+        })
+        .await
+    }
+}
+
+/// Locks the inboxes of these players, and creates those that are missing. Returns them with the database's time.
+pub(crate) async fn lock(
+    transaction: &mut Transaction,
+    players: &BTreeSet<PlayerId>,
+) -> Result<(BTreeMap<PlayerId, Inbox>, u64), StoreError> {
+    inboxes(&transaction.rows(&LOCK, vec![Arg::list(players)]).await?)
+}
+
+/// The inbox of a player who must be locked.
+pub(crate) fn of(locked: &mut BTreeMap<PlayerId, Inbox>, player: PlayerId) -> Result<&mut Inbox, StoreError> {
+    locked.get_mut(&player).ok_or(StoreError::Damaged { column: "player" })
+}
+
+/// Numbers and inserts notifications to locked players, and deletes those that are too many. [`write()`] must follow.
+pub(crate) async fn append(
+    transaction: &mut Transaction,
+    locked: &mut BTreeMap<PlayerId, Inbox>,
+    notifications: &[NewNotification],
+    now_ms: u64,
+) -> Result<(), StoreError> {
+    let (mut rows, mut surplus) = (Vec::new(), BTreeMap::new());
+    for NewNotification {
+        notify,
+        module,
+        keep,
+        author,
+    } in notifications
+    {
+        let Notify { player, kind, data } = notify;
+        let inbox = of(locked, *player)?;
+        inbox.last += 1;
+        rows.push((
+            player,
+            inbox.last,
+            kind,
+            data.as_ref().map(JsonText::as_str),
+            module,
+            now_ms,
+            author,
+        ));
+        if inbox.last > u64::from(*keep) {
+            surplus.insert(player, inbox.last - u64::from(*keep));
+        }
+    }
+    if !rows.is_empty() {
+        transaction.change(&INSERT, vec![Arg::list(rows)]).await?;
+    }
+    if !surplus.is_empty() {
+        transaction.change(&TRIM, vec![Arg::list(surplus)]).await?;
+    }
+    Ok(())
+}
+
+/// Writes the numbers of locked inboxes.
+pub(crate) async fn write(transaction: &mut Transaction, locked: &BTreeMap<PlayerId, Inbox>) -> Result<(), StoreError> {
+    if !locked.is_empty() {
+        let rows = locked
+            .iter()
+            .map(|(player, inbox)| (player, inbox.last, inbox.changes, inbox.access));
+        transaction.change(&WRITE, vec![Arg::list(rows)]).await?;
+    }
+    Ok(())
+}
+
+fn inboxes(rows: &[Row]) -> Result<(BTreeMap<PlayerId, Inbox>, u64), StoreError> {
+    let (mut inboxes, mut now_ms) = (BTreeMap::new(), 0);
+    for row in rows {
+        let inbox = Inbox {
+            last: row.unsigned("last")?,
+            read: row.unsigned("read")?,
+            changes: row.unsigned("changes")?,
+            access: row.unsigned("access")?,
+        };
+        inboxes.insert(row.parse("player")?, inbox);
+        now_ms = now_ms.max(row.unsigned("now_ms")?);
+    }
+    Ok((inboxes, now_ms))
+}
+
+fn notification(row: &Row) -> Result<Notification, StoreError> {
+    let json = |text: String| JsonText::new(&text).ok_or(StoreError::Damaged { column: "data" });
+    Ok(Notification {
+        number: row.unsigned("number")?,
+        kind: row.get("kind")?,
+        data: row.get::<Option<String>>("data")?.map(json).transpose()?,
+        module: row.get("module")?,
+        at: row.unsigned("at")?,
+    })
+}

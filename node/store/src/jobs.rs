@@ -1,0 +1,346 @@
+//! The queue of jobs: functions, webhooks and signals that follow a commit.
+//!
+//! A node claims a job by moving its `run_at` to the end of a lease, so a job whose node died is simply due again. The claim has a
+//! number, and the outcome of an attempt counts only under it. A job is therefore run at least once, and may be run again.
+
+mod ended;
+mod operating;
+
+pub use self::ended::MATCH_ENDED;
+pub(super) use self::ended::enqueue_ended;
+pub use self::operating::JobQuery;
+use super::sql::{Arg, Row, Sql, Transaction, args};
+use super::text::readable;
+use super::{Store, StoreError};
+
+/// The longest cause that is kept of a failed attempt.
+const ERROR_CHARS_MAX: usize = 1_000;
+
+/// The work of a job.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum JobTarget {
+    /// One of the module's `jobs`, in its current version.
+    Function { name: String },
+    Webhook {
+        endpoint: String,
+        event: String,
+        path: Option<String>,
+    },
+    /// The signal `operator` to a match, by its id or name.
+    Signal { target: String },
+}
+
+impl JobTarget {
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Function { .. } => "function",
+            Self::Webhook { .. } => "webhook",
+            Self::Signal { .. } => "signal",
+        }
+    }
+
+    /// The function, the endpoint or the match.
+    pub fn name(&self) -> &str {
+        match self {
+            Self::Function { name } => name,
+            Self::Webhook { endpoint, .. } => endpoint,
+            Self::Signal { target } => target,
+        }
+    }
+
+    /// The lane of a module's jobs for this target. Jobs wait only for those of their own lane.
+    pub fn lane(&self, module: &str) -> String {
+        match self {
+            Self::Function { name } => format!("function/{module}/{name}"),
+            Self::Webhook { endpoint, .. } => webhook_lane(endpoint),
+            Self::Signal { .. } => format!("signal/{module}"),
+        }
+    }
+}
+
+/// The lane of an endpoint's webhooks.
+pub fn webhook_lane(endpoint: &str) -> String {
+    format!("webhook/{endpoint}")
+}
+
+/// A job to be enqueued. Its texts must be storable.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewJob {
+    pub module: String,
+    pub target: JobTarget,
+    /// JSON.
+    pub data: String,
+    pub after_ms: u64,
+}
+
+/// A job's row.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct JobRow {
+    pub id: String,
+    pub module: String,
+    pub target: JobTarget,
+    /// JSON. Empty in lists.
+    pub data: String,
+    pub created_at_ms: u64,
+    pub due_at_ms: u64,
+    /// The time of the next attempt; while one runs, the end of its lease.
+    pub run_at_ms: u64,
+    /// Attempts that were begun since it was enqueued, or since an operator had it retried.
+    pub attempts: u32,
+    /// Whether an attempt was begun and its outcome is not written.
+    pub is_claimed: bool,
+    /// Why the last attempt failed.
+    pub error: Option<String>,
+    pub failed_at_ms: Option<u64>,
+}
+
+/// A lane that has jobs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct JobLane {
+    pub name: String,
+    /// When its first job may be claimed, by the database's clock. Negative if that time has passed.
+    pub due_in_ms: i64,
+}
+
+/// The state of an attempt, as its node reports it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum JobVerdict {
+    /// The attempt goes on, and its lease is renewed.
+    Running,
+    Done,
+    Retry {
+        after_ms: u64,
+        error: String,
+    },
+    Failed {
+        error: String,
+    },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct JobReport {
+    pub id: String,
+    /// The [`JobTurn::claim`] under which the attempt began.
+    pub claim: u64,
+    pub verdict: JobVerdict,
+}
+
+/// One transaction of a node's runner: it reports on attempts and claims further jobs.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct JobTurn {
+    pub reports: Vec<JobReport>,
+    /// Lanes, and the most jobs to claim of each.
+    pub wanted: Vec<(String, u32)>,
+    /// A number that no other turn has.
+    pub claim: u64,
+    pub lease_ms: u64,
+}
+
+macro_rules! columns {
+    ($data:literal) => {
+        concat!(
+            "id, kind, module, target, event, path, created_at, due_at, run_at, attempts, claim, error, failed_at, ",
+            $data
+        )
+    };
+}
+use columns;
+
+/// Each row `[id, lane, kind, module, target, event, path, data, delay, due time or null, player]`.
+const INSERT: Sql = Sql {
+    sqlite: "insert into jobs (id, lane, kind, module, target, event, path, data, created_at, due_at, run_at, attempts, player)
+             select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, r.value ->> 5, r.value ->> 6,
+                 r.value ->> 7, c.now_ms, coalesce(r.value ->> 9, c.now_ms + (r.value ->> 8)), c.now_ms + (r.value ->> 8), 0,
+                 r.value ->> 10
+             from jsonb_each($1) as r, clock c where true
+             on conflict do nothing",
+    postgres: "insert into jobs (id, lane, kind, module, target, event, path, data, created_at, due_at, run_at, attempts, player)
+               select r.v ->> 0, r.v ->> 1, r.v ->> 2, r.v ->> 3, r.v ->> 4, r.v ->> 5, r.v ->> 6, r.v ->> 7, c.now_ms,
+                   coalesce((r.v ->> 9)::bigint, c.now_ms + (r.v ->> 8)::bigint), c.now_ms + (r.v ->> 8)::bigint, 0, r.v ->> 10
+               from jsonb_array_elements($1::jsonb) as r (v), clock c
+               on conflict do nothing",
+};
+
+/// Steps through the index from lane to lane, so that the number of jobs in a lane costs nothing.
+const LANES: Sql = Sql::both(
+    "with recursive lanes (lane) as (
+         select (select lane from jobs where failed_at is null order by lane limit 1)
+         union all
+         select (select j.lane from jobs j where j.failed_at is null and j.lane > lanes.lane order by j.lane limit 1)
+         from lanes where lanes.lane is not null)
+     select lane, (select j.run_at from jobs j where j.failed_at is null and j.lane = lanes.lane order by j.run_at limit 1)
+         - (select now_ms from clock) as due_in
+     from lanes where lane is not null",
+);
+
+/// The table is usually empty and sometimes huge. A plan that PostgreSQL has kept from the first state reads all rows in the second.
+const PLAN_ANEW: Sql = Sql {
+    sqlite: "select 1",
+    postgres: "set local plan_cache_mode = force_custom_plan",
+};
+
+macro_rules! claim {
+    ($lock:literal) => {
+        concat!(
+            "with due as materialized (
+                 select id from jobs where failed_at is null and lane = $1 and run_at <= (select now_ms from clock)
+                 order by run_at limit $2 ",
+            $lock,
+            ") update jobs set run_at = (select now_ms from clock) + $4, attempts = attempts + 1, claim = $3
+             where id in (select id from due) returning ",
+            columns!("data")
+        )
+    };
+}
+
+const CLAIM: Sql = Sql {
+    sqlite: claim!(""),
+    postgres: claim!("for update skip locked"),
+};
+
+/// A job that is done is deleted whoever has claimed it since: it needs no further attempt.
+const DELETE_DONE: Sql = Sql {
+    sqlite: "delete from jobs where id in (select value from json_each($1))",
+    postgres: "delete from jobs where id = any (array(select jsonb_array_elements_text($1::jsonb)))",
+};
+
+/// Each row `[id, claim, delay, error, has failed]`. A row without an error renews the lease.
+const REPORT: Sql = Sql {
+    sqlite: "update jobs set run_at = (select now_ms from clock) + (r.value ->> 2), error = coalesce(r.value ->> 3, jobs.error),
+                 claim = case when r.value ->> 3 is null then jobs.claim end,
+                 failed_at = case when r.value ->> 4 then (select now_ms from clock) end
+             from jsonb_each($1) as r
+             where jobs.id = r.value ->> 0 and jobs.claim = r.value ->> 1",
+    postgres: "update jobs set run_at = (select now_ms from clock) + (r.v ->> 2)::bigint, error = coalesce(r.v ->> 3, jobs.error),
+                   claim = case when r.v ->> 3 is null then jobs.claim end,
+                   failed_at = case when (r.v ->> 4)::boolean then (select now_ms from clock) end
+               from jsonb_array_elements($1::jsonb) as r (v)
+               where jobs.id = r.v ->> 0 and jobs.claim = (r.v ->> 1)::bigint",
+};
+
+impl Store {
+    /// Returns when a transaction of this process may have made a job due. For one waiter.
+    pub async fn job_enqueued(&self) {
+        self.inner.database.jobs().enqueued.notified().await;
+    }
+
+    /// All lanes that have jobs which have not failed.
+    pub async fn job_lanes(&self) -> Result<Vec<JobLane>, StoreError> {
+        let rows = self.read("read_jobs", &LANES, args![]).await?;
+        let lane = |row: &Row| {
+            Ok(JobLane {
+                name: row.get("lane")?,
+                due_in_ms: row.get("due_in")?,
+            })
+        };
+        rows.iter().map(lane).collect()
+    }
+
+    /// Writes a turn's reports, and returns the jobs that it has claimed, the earliest first. Reports may be repeated. Jobs that
+    /// were claimed by a turn without an answer are due again after their lease.
+    pub async fn turn_jobs(&self, turn: &JobTurn) -> Result<Vec<JobRow>, StoreError> {
+        let (mut done, mut others) = (Vec::new(), Vec::new());
+        for JobReport { id, claim, verdict } in &turn.reports {
+            let cause = |error: &str| Some(readable(error.chars().take(ERROR_CHARS_MAX).collect()));
+            let claim = *claim as i64;
+            match verdict {
+                JobVerdict::Done => done.push(id),
+                JobVerdict::Running => others.push((id, claim, turn.lease_ms, None, false)),
+                JobVerdict::Retry { after_ms, error } => others.push((id, claim, *after_ms, cause(error), false)),
+                JobVerdict::Failed { error } => others.push((id, claim, 0, cause(error), true)),
+            }
+        }
+        self.write("claim_jobs", async |transaction| {
+            transaction.script(&PLAN_ANEW).await?;
+            if !done.is_empty() {
+                transaction.change(&DELETE_DONE, vec![Arg::list(&done)]).await?;
+            }
+            if !others.is_empty() {
+                transaction.change(&REPORT, vec![Arg::list(&others)]).await?;
+            }
+            let mut claimed = Vec::new();
+            for (lane, count) in &turn.wanted {
+                let args = args![lane.as_str(), *count, turn.claim, turn.lease_ms];
+                for row in transaction.rows(&CLAIM, args).await? {
+                    claimed.push(job_row(&row)?);
+                }
+            }
+            claimed.sort_by(|a, b| (a.due_at_ms, &a.id).cmp(&(b.due_at_ms, &b.id)));
+            Ok(claimed)
+        })
+        .await
+    }
+}
+
+/// A job with its id, ready to be inserted.
+pub(super) struct Entry<'a> {
+    pub(super) id: String,
+    pub(super) job: &'a NewJob,
+    /// The due time of a schedule, which has passed.
+    pub(super) due_at_ms: Option<u64>,
+    /// The player with whom the job is erased.
+    pub(super) player: Option<rookery_protocol::PlayerId>,
+}
+
+/// Inserts jobs, but none whose id is in the queue already.
+pub(super) async fn insert(transaction: &mut Transaction, entries: &[Entry<'_>]) -> Result<(), StoreError> {
+    if entries.is_empty() {
+        return Ok(());
+    }
+    let rows = Arg::list(entries.iter().map(
+        |Entry {
+             id,
+             job,
+             due_at_ms,
+             player,
+         }| {
+            let (event, path) = match &job.target {
+                JobTarget::Webhook { event, path, .. } => (Some(event), path.as_ref()),
+                JobTarget::Function { .. } | JobTarget::Signal { .. } => (None, None),
+            };
+            let (lane, kind, name) = (job.target.lane(&job.module), job.target.kind(), job.target.name());
+            (
+                id,
+                lane,
+                kind,
+                &job.module,
+                name,
+                event,
+                path,
+                &job.data,
+                job.after_ms,
+                due_at_ms,
+                player,
+            )
+        },
+    ));
+    transaction.bell().is_set = true;
+    transaction.change(&INSERT, vec![rows]).await.map(|_| ())
+}
+
+fn job_row(row: &Row) -> Result<JobRow, StoreError> {
+    let name: String = row.get("target")?;
+    let target = match row.get::<String>("kind")?.as_str() {
+        "function" => JobTarget::Function { name },
+        "webhook" => JobTarget::Webhook {
+            endpoint: name,
+            event: row.get("event")?,
+            path: row.get("path")?,
+        },
+        "signal" => JobTarget::Signal { target: name },
+        _ => return Err(StoreError::Damaged { column: "kind" }),
+    };
+    Ok(JobRow {
+        id: row.get("id")?,
+        module: row.get("module")?,
+        target,
+        data: row.get("data")?,
+        created_at_ms: row.unsigned("created_at")?,
+        due_at_ms: row.unsigned("due_at")?,
+        run_at_ms: row.unsigned("run_at")?,
+        attempts: row.unsigned("attempts")? as u32,
+        is_claimed: row.get::<Option<i64>>("claim")?.is_some(),
+        error: row.get("error")?,
+        failed_at_ms: row.get::<Option<i64>>("failed_at")?.map(|at| at as u64),
+    })
+}

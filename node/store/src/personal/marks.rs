@@ -1,0 +1,44 @@
+//! Marks the matches of erased players. A match's logic may have put their names and words anywhere into its record, so the record is
+//! emptied as a whole, once the match has ended.
+
+use crate::StoreError;
+use crate::sql::{Arg, Sql, Transaction};
+
+/// A statement with the condition that a column is in the JSON list $1.
+macro_rules! in_list {
+    ($before:expr) => {
+        in_list!($before, "")
+    };
+    ($before:expr, $after:literal) => {
+        Sql {
+            sqlite: concat!($before, " in (select value from json_each($1)) ", $after),
+            postgres: concat!(
+                $before,
+                " = any (array(select jsonb_array_elements_text($1::jsonb))) ",
+                $after
+            ),
+        }
+    };
+}
+pub(super) use in_list;
+
+const MARK: Sql = in_list!(
+    "insert into erased_matches (match_id, due_at) select id, 0 from matches where id",
+    "order by id on conflict (match_id) do update set due_at = 0"
+);
+
+/// Only a match that is saved can be started from its row again.
+const FORGET_START: Sql = in_list!(
+    "update matches set params = $2, invited = '[]' where id",
+    "and status = 'running' and kind = 'match' and durability <> 'stored'"
+);
+
+/// Marks those of these matches that exist.
+pub(crate) async fn mark(transaction: &mut Transaction, matches: &[String]) -> Result<(), StoreError> {
+    if !matches.is_empty() {
+        let args = vec![Arg::list(matches), Vec::<u8>::new().into()];
+        transaction.change(&FORGET_START, args).await?;
+        transaction.change(&MARK, vec![Arg::list(matches)]).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,111 @@
+//! The tokens that a sign-in provider wants revoked when its player leaves.
+//!
+//! Invariant: a row has a player who has that provider's credential, or else a time at which it is to be revoked.
+
+use rookery_protocol::PlayerId;
+
+use super::links::lock_credentials;
+use super::sql::{Arg, Sql, args};
+use super::{Store, StoreError};
+
+/// A refresh token of a provider.
+#[derive(Clone, PartialEq, Eq)]
+pub struct ProviderToken {
+    /// Equal for all tokens of one subject and client. The newest replaces the others.
+    pub id: String,
+    pub provider: String,
+    /// The application to which the provider has issued it.
+    pub client_id: String,
+    pub token: String,
+}
+
+/// A token that this node is to revoke now.
+pub struct DueToken {
+    pub token: ProviderToken,
+    /// The number of this attempt, from 1.
+    pub attempt: u64,
+}
+
+/// A subject that returns before its old token is revoked keeps its authorization: the new token takes the row.
+const KEEP: Sql = Sql::both(
+    "insert into provider_tokens (id, provider, client_id, token, player, revoke_at)
+     values ($1, $2, $3, $4, $5, case when $5 = '' then (select now_ms from clock) end)
+     on conflict (id) do update
+     set token = excluded.token, player = excluded.player, revoke_at = excluded.revoke_at, attempts = 0",
+);
+
+/// Moves the time of a due row on, so that no other node takes it meanwhile, and so that any node repeats an attempt that fails.
+const CLAIM: Sql = Sql {
+    sqlite: "update provider_tokens
+             set attempts = attempts + 1, revoke_at = (select now_ms from clock) + min($2 * (attempts + 1) * (attempts + 1), $3)
+             where id = (select id from provider_tokens
+                         where revoke_at <= (select now_ms from clock) and provider in (select value from json_each($1))
+                         order by revoke_at limit 1)
+             returning id, provider, client_id, token, attempts",
+    postgres: "update provider_tokens
+               set attempts = attempts + 1, revoke_at = (select now_ms from clock) + least($2 * (attempts + 1) * (attempts + 1), $3)
+               where id = (select id from provider_tokens
+                           where revoke_at <= (select now_ms from clock) and provider in (select jsonb_array_elements_text($1::jsonb))
+                           order by revoke_at limit 1 for update skip locked)
+               returning id, provider, client_id, token, attempts",
+};
+
+const DELETE: Sql = Sql::both("delete from provider_tokens where id = $1 and token = $2 and revoke_at is not null");
+
+impl Store {
+    /// Keeps a token for the player who has the credential `key`. If they have lost it meanwhile, the token is due at once.
+    pub async fn keep_provider_token(
+        &self,
+        player: PlayerId,
+        key: &str,
+        token: &ProviderToken,
+    ) -> Result<(), StoreError> {
+        self.write("provider_tokens", async |transaction| {
+            let held = lock_credentials(transaction, player).await?.unwrap_or_default();
+            let holder = held.iter().any(|held| held.key == key).then(|| player.to_string());
+            let row = args![
+                &*token.id,
+                &*token.provider,
+                &*token.client_id,
+                &*token.token,
+                holder.unwrap_or_default()
+            ];
+            transaction.rows(&KEEP, row).await.map(drop)
+        })
+        .await
+    }
+
+    /// Takes one due token of these providers. It is due again after `wait_ms` times the square of the attempt's number, or after
+    /// `wait_ms_max`.
+    pub async fn claim_provider_token(
+        &self,
+        providers: &[&str],
+        wait_ms: u64,
+        wait_ms_max: u64,
+    ) -> Result<Option<DueToken>, StoreError> {
+        let args = vec![Arg::list(providers), wait_ms.into(), wait_ms_max.into()];
+        let claim = self.write("provider_tokens", async |transaction| {
+            transaction.row(&CLAIM, args).await
+        });
+        let Some(row) = claim.await? else { return Ok(None) };
+        let token = ProviderToken {
+            id: row.get("id")?,
+            provider: row.get("provider")?,
+            client_id: row.get("client_id")?,
+            token: row.get("token")?,
+        };
+        let attempt = row.unsigned("attempts")?;
+        Ok(Some(DueToken { token, attempt }))
+    }
+
+    /// Deletes a token that was revoked, unless a new one has taken its row.
+    pub async fn delete_provider_token(&self, token: &ProviderToken) -> Result<(), StoreError> {
+        self.write("provider_tokens", async |transaction| {
+            transaction
+                .rows(&DELETE, args![&*token.id, &*token.token])
+                .await
+                .map(drop)
+        })
+        .await
+    }
+}

@@ -1,0 +1,403 @@
+//! Locks and reads what some changes of relations and some notifications need, lets them happen in memory, and writes the result.
+//!
+//! The number of statements does not depend on the number of changes. The rules are not here. The invariant: every player whose relations
+//! change, or who is told of a change, is locked.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rookery_protocol::client::{GroupRole, Relation, RelationState};
+use rookery_protocol::peer::SocialNews;
+use rookery_protocol::{GroupId, PlayerId, SessionId};
+
+use super::change::{Relate, RelateRefusal, SocialLimits, Target};
+use super::graph::{Graph, Link, Told};
+use super::{rows, rules};
+use crate::StoreError;
+use crate::inboxes::{self, Inbox, NewNotification};
+use crate::sql::{Arg, Sql, Transaction};
+use crate::tombstones::Excluded;
+
+const LOCK_NAMES: Sql = Sql {
+    sqlite: "select 1",
+    postgres: "select pg_advisory_xact_lock(h) from (
+                   select distinct hashtextextended(v, 15) as h from jsonb_array_elements_text($1::jsonb) as a (v) order by h
+               ) as names",
+};
+
+const NAMESAKES: Sql = Sql {
+    sqlite: "select g.* from json_each($1) as n cross join player_groups g on g.name_key = n.value",
+    postgres: "select g.* from jsonb_array_elements_text($1::jsonb) as n (v), lateral (
+                   select * from player_groups where name_key = n.v offset 0) as g",
+};
+
+/// The ids are sorted.
+const LOCK_GROUPS: Sql = Sql {
+    sqlite: "select g.* from json_each($1) as i cross join player_groups g on g.id = i.value",
+    postgres: "select g.* from jsonb_array_elements_text($1::jsonb) as i (v), lateral (
+                   select * from player_groups where id = i.v for update) as g",
+};
+
+const PLAYERS_OF_GROUPS: Sql = Sql {
+    sqlite: "select r.* from json_each($1) as i cross join relations r on r.target = i.value
+             where r.kind <> 'friend' and r.kind = 'member' and r.state <> 'none'",
+    postgres: "select r.* from jsonb_array_elements_text($1::jsonb) as i (v), lateral (
+                   select * from relations where target = i.v and kind = 'member' and state <> 'none' offset 0) as r",
+};
+
+/// Each row `[player, id]`: the player's relations with that player or group, and that player's invitations.
+const LINKS: Sql = Sql {
+    sqlite: "select r.* from json_each($1) as p cross join relations r on r.player = p.value ->> 0
+             where p.value ->> 1 in (+r.target, r.inviter)",
+    postgres: "select r.* from jsonb_array_elements($1::jsonb) as p (v), lateral (
+                   select * from relations where player = p.v ->> 0 and p.v ->> 1 in (target, inviter) offset 0) as r",
+};
+
+const COUNTS: Sql = Sql {
+    sqlite: "select r.player, r.kind, r.state, count(*) as count
+             from json_each($1) as p cross join relations r on r.player = p.value group by 1, 2, 3",
+    postgres: "select p.v as player, r.* from jsonb_array_elements_text($1::jsonb) as p (v), lateral (
+                   select kind, state, count(*) as count from relations where player = p.v group by 1, 2) as r",
+};
+
+/// Each row `[player, kind, target, state, role, inviter, tries, at]`.
+const PUT_LINKS: Sql = Sql {
+    sqlite: "insert into relations (player, kind, target, state, role, inviter, tries, at)
+             select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7
+             from json_each($1) where true
+             on conflict (player, kind, target) do update
+             set state = excluded.state, role = excluded.role, inviter = excluded.inviter, tries = excluded.tries, at = excluded.at",
+    postgres: "insert into relations (player, kind, target, state, role, inviter, tries, at)
+               select v ->> 0, v ->> 1, v ->> 2, v ->> 3, v ->> 4, v ->> 5, (v ->> 6)::bigint, (v ->> 7)::bigint
+               from jsonb_array_elements($1::jsonb) as r (v)
+               on conflict (player, kind, target) do update
+               set state = excluded.state, role = excluded.role, inviter = excluded.inviter, tries = excluded.tries, at = excluded.at",
+};
+
+/// Each row `[player, kind, target]`.
+const DELETE_LINKS: Sql = Sql {
+    sqlite: "delete from relations where rowid in (
+                 select r.rowid from json_each($1) as k
+                 cross join relations r on (r.player, r.kind, r.target) = (k.value ->> 0, k.value ->> 1, k.value ->> 2))",
+    postgres: "delete from relations where ctid = any (array(
+                   select r.ctid from jsonb_array_elements($1::jsonb) as k (v), lateral (
+                       select ctid from relations where (player, kind, target) = (k.v ->> 0, k.v ->> 1, k.v ->> 2) offset 0) as r))",
+};
+
+/// Each row `[id, name, name_key, open, max_members, created_at, founder]`.
+const INSERT_GROUPS: Sql = Sql {
+    sqlite: "insert into player_groups (id, name, name_key, open, max_members, created_at, founder)
+             select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6 from json_each($1)",
+    postgres: "insert into player_groups (id, name, name_key, open, max_members, created_at, founder)
+               select v ->> 0, v ->> 1, v ->> 2, (v ->> 3)::bigint, (v ->> 4)::bigint, (v ->> 5)::bigint, v ->> 6
+               from jsonb_array_elements($1::jsonb) as r (v)",
+};
+
+const DELETE_GROUPS: Sql = Sql {
+    sqlite: "delete from player_groups where id in (select value from json_each($1))",
+    postgres: "delete from player_groups where id = any (array(select jsonb_array_elements_text($1::jsonb)))",
+};
+
+/// Each row `[player, number, subject, kind, target, state, role, answered, at]`.
+const INSERT_CHANGES: Sql = Sql {
+    sqlite: "insert into relation_changes (player, number, subject, kind, target, state, role, answered, at)
+             select value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7, value ->> 8
+             from json_each($1)",
+    postgres: "insert into relation_changes (player, number, subject, kind, target, state, role, answered, at)
+               select v ->> 0, (v ->> 1)::bigint, v ->> 2, v ->> 3, v ->> 4, v ->> 5, v ->> 6, v ->> 7, (v ->> 8)::bigint
+               from jsonb_array_elements($1::jsonb) as r (v)",
+};
+
+const DELETE_INBOXES: Sql = Sql {
+    sqlite: "delete from inboxes where player in (select value from json_each($1))",
+    postgres: "delete from inboxes where player = any (array(select jsonb_array_elements_text($1::jsonb)))",
+};
+
+/// Relations and notifications within one transaction.
+#[derive(Debug, Default)]
+pub(crate) struct SocialDraft {
+    graph: Graph,
+    /// The inboxes of the players who are locked, as they were read.
+    inboxes: BTreeMap<PlayerId, Inbox>,
+    notifications: Vec<NewNotification>,
+    notifications_kept: usize,
+    /// The erased ones among the locked players. They get no relation, are told nothing, and keep no inbox.
+    erased: Excluded,
+    /// The session that gets a relation as its answer: its player, and the relation's player and target.
+    answered: Option<(SessionId, (PlayerId, PlayerId, Target))>,
+}
+
+impl SocialDraft {
+    /// Locks and reads all that these changes, in any order, and notifications to these players need.
+    pub(crate) async fn lock(
+        transaction: &mut Transaction,
+        changes: &[&Relate],
+        notified: &[PlayerId],
+    ) -> Result<Self, StoreError> {
+        let mut draft = Self::default();
+        draft.lock_groups(transaction, changes).await?;
+        let named: BTreeSet<PlayerId> = changes.iter().flat_map(|change| change.players()).collect();
+        let mut locked = draft.reached_in_groups(changes);
+        locked.extend(named.iter().chain(notified));
+        if !locked.is_empty() {
+            (draft.inboxes, draft.graph.now_ms) = inboxes::lock(transaction, &locked).await?;
+            let ids = locked.iter().map(PlayerId::to_string).collect();
+            draft.erased = Excluded::erased(transaction, ids).await?;
+        }
+        if !named.is_empty() {
+            draft.read_links(transaction, changes).await?;
+            for row in transaction.rows(&COUNTS, vec![Arg::list(&named)]).await? {
+                let (player, count) = (row.parse("player")?, row.unsigned("count")? as u32);
+                draft
+                    .graph
+                    .load_count(player, rows::kind(&row)?, rows::state(&row)?, count);
+            }
+        }
+        Ok(draft)
+    }
+
+    async fn lock_groups(&mut self, transaction: &mut Transaction, changes: &[&Relate]) -> Result<(), StoreError> {
+        let mut names = Vec::new();
+        for change in changes {
+            if let Relate::Found { group, .. } = change {
+                names.push(&group.name_key);
+            }
+        }
+        let ids: BTreeSet<GroupId> = changes.iter().filter_map(|change| change.group()).collect();
+        if ids.is_empty() {
+            return Ok(());
+        }
+        if !names.is_empty() {
+            transaction.rows(&LOCK_NAMES, vec![Arg::list(&names)]).await?;
+        }
+        let mut groups = transaction.rows(&LOCK_GROUPS, vec![Arg::list(&ids)]).await?;
+        if !names.is_empty() {
+            // After the locks: a namesake that a change names is then locked, or gone.
+            groups.extend(transaction.rows(&NAMESAKES, vec![Arg::list(&names)]).await?);
+        }
+        for row in groups {
+            self.graph.load_group(rows::group(&row)?);
+        }
+        self.load_links(transaction, &PLAYERS_OF_GROUPS, Arg::list(&ids)).await
+    }
+
+    /// The players of the locked groups whom the changes may reach without naming them.
+    fn reached_in_groups(&self, changes: &[&Relate]) -> BTreeSet<PlayerId> {
+        let mut reach_all: BTreeMap<GroupId, bool> = BTreeMap::new();
+        for change in changes {
+            if let Some(group) = change.group() {
+                *reach_all.entry(group).or_default() |= change.may_reach_all(self.graph.owner_of(group));
+            }
+        }
+        let mut reached = BTreeSet::new();
+        for (group, all) in reach_all {
+            let players = self.graph.players_of(group).filter(|(_, link)| all || link.leads());
+            reached.extend(players.map(|(player, _)| player));
+        }
+        reached
+    }
+
+    /// Reads the relations among the players and the group of each change.
+    async fn read_links(&mut self, transaction: &mut Transaction, changes: &[&Relate]) -> Result<(), StoreError> {
+        let mut pairs: BTreeSet<(PlayerId, String)> = BTreeSet::new();
+        for change in changes {
+            for player in change.players() {
+                let others = change.players().filter(|other| *other != player);
+                pairs.extend(others.map(|other| (player, other.to_string())));
+                pairs.extend(change.group().map(|group| (player, group.to_string())));
+            }
+        }
+        self.load_links(transaction, &LINKS, Arg::list(&pairs)).await
+    }
+
+    async fn load_links(&mut self, transaction: &mut Transaction, sql: &Sql, list: Arg) -> Result<(), StoreError> {
+        for row in transaction.rows(sql, vec![list]).await? {
+            self.graph
+                .load_link(row.parse("player")?, rows::target(&row)?, rows::link(&row)?);
+        }
+        Ok(())
+    }
+
+    /// Applies one of the changes for which the draft was locked.
+    pub(crate) fn relate(&mut self, change: &Relate, limits: SocialLimits) -> Result<(), RelateRefusal> {
+        if !change.only_ends() && change.players().any(|player| self.erased.has_player(player)) {
+            return Ok(());
+        }
+        rules::apply(&mut self.graph, change, limits)
+    }
+
+    /// Adds a notification to one of the players for whom the draft was locked.
+    pub(crate) fn notify(&mut self, notification: NewNotification) {
+        if !self.erased.has_player(notification.notify.player) {
+            self.notifications.push(notification);
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.graph.now_ms
+    }
+
+    pub(crate) fn notification_count(&self) -> usize {
+        self.notifications.len()
+    }
+
+    /// Keeps what was done so far from being undone.
+    pub(crate) fn keep(&mut self) {
+        self.graph.keep();
+        self.notifications_kept = self.notifications.len();
+    }
+
+    /// Undoes what was done since [`SocialDraft::keep`].
+    pub(crate) fn undo(&mut self) {
+        self.graph.undo();
+        self.notifications.truncate(self.notifications_kept);
+    }
+
+    /// The name of the group that a change is about.
+    pub(super) fn group_name(&self, change: &Relate) -> Option<String> {
+        if let Relate::Found { group, .. } = change {
+            return Some(group.name.clone());
+        }
+        Some(self.graph.group(change.group()?)?.name.clone())
+    }
+
+    /// A relation as it is now, without its names. One that has ended has the present time, which says nothing of its past.
+    pub(super) fn relation(&self, player: PlayerId, target: Target) -> Relation {
+        let link = self.graph.link(player, target);
+        let at_ms = if link.state == RelationState::None {
+            self.graph.now_ms
+        } else {
+            link.at_ms
+        };
+        rows::unnamed(player, target, Link { at_ms, ..link })
+    }
+
+    /// Notes that a session gets the relation that its change names as the answer.
+    pub(super) fn set_answered(&mut self, change: &Relate, session: SessionId) {
+        let named = change.actor().zip(change.subject());
+        self.answered = named.map(|(actor, (player, target))| (session, (actor, player, target)));
+    }
+
+    /// Writes all that was not undone.
+    pub(crate) async fn write(&self, transaction: &mut Transaction) -> Result<SocialNews, StoreError> {
+        let mut after = self.inboxes.clone();
+        self.write_graph(transaction).await?;
+        self.write_changes(transaction, &mut after).await?;
+        inboxes::append(transaction, &mut after, &self.notifications, self.graph.now_ms).await?;
+        after.retain(|player, inbox| self.inboxes.get(player) != Some(inbox));
+        inboxes::write(transaction, &after).await?;
+        if !self.erased.all().is_empty() {
+            transaction
+                .change(&DELETE_INBOXES, vec![Arg::list(self.erased.all())])
+                .await?;
+        }
+        let mut news = SocialNews {
+            players: after.into_keys().collect(),
+            ..SocialNews::default()
+        };
+        for (player, target) in self.graph.changed().0 {
+            match (target, self.graph.link(player, target).state) {
+                (Target::Block(other), RelationState::Active) => news.blocked.push((player, other)),
+                (Target::Group(group), RelationState::None) => news.removed.push((player, group)),
+                (Target::Friend(_) | Target::Block(_) | Target::Group(_), _) => {}
+            }
+        }
+        Ok(news)
+    }
+
+    async fn write_graph(&self, transaction: &mut Transaction) -> Result<(), StoreError> {
+        let (links, groups) = self.graph.changed();
+        let (mut put, mut deleted) = (Vec::new(), Vec::new());
+        for (player, target) in links {
+            let (link, kind, id) = (self.graph.link(player, target), target.kind(), target.to_string());
+            match link.is_void() {
+                true => deleted.push((player, kind, id)),
+                false => put.push((
+                    player,
+                    kind,
+                    id,
+                    link.state,
+                    link.role,
+                    link.inviter,
+                    link.tries,
+                    link.at_ms,
+                )),
+            }
+        }
+        let (mut founded, mut dissolved) = (Vec::new(), Vec::new());
+        for id in groups {
+            match self.graph.group(id) {
+                Some(group) => {
+                    let open = u8::from(group.open);
+                    founded.push((
+                        id,
+                        &group.name,
+                        &group.name_key,
+                        open,
+                        group.max_members,
+                        self.graph.now_ms,
+                        self.graph.owner_of(id),
+                    ));
+                }
+                None => dissolved.push(id),
+            }
+        }
+        let statements = [
+            (&DELETE_GROUPS, dissolved.len(), Arg::list(dissolved)),
+            (&INSERT_GROUPS, founded.len(), Arg::list(founded)),
+            (&DELETE_LINKS, deleted.len(), Arg::list(deleted)),
+            (&PUT_LINKS, put.len(), Arg::list(put)),
+        ];
+        for (sql, count, list) in statements {
+            if count > 0 {
+                transaction.change(sql, vec![list]).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn write_changes(
+        &self,
+        transaction: &mut Transaction,
+        after: &mut BTreeMap<PlayerId, Inbox>,
+    ) -> Result<(), StoreError> {
+        let mut changes = Vec::new();
+        for &Told {
+            to,
+            player,
+            target,
+            state,
+            role,
+        } in self.graph.told()
+        {
+            let loses_group = target.group().is_some() && to == player && state == RelationState::None;
+            if let Target::Block(other) = target {
+                inboxes::of(after, other)?.access += 1;
+            }
+            if self.erased.has_player(to) {
+                continue;
+            }
+            let inbox = inboxes::of(after, to)?;
+            inbox.access += u64::from(loses_group || matches!(target, Target::Block(_)));
+            inbox.changes += 1;
+            let answered = self.answered.filter(|(_, relation)| *relation == (to, player, target));
+            let (answered, role) = (answered.map(|(session, _)| session), role.map(GroupRole::as_str));
+            let (kind, id) = (target.kind(), target.to_string());
+            changes.push((
+                to,
+                inbox.changes,
+                player,
+                kind,
+                id,
+                state,
+                role,
+                answered,
+                self.graph.now_ms,
+            ));
+        }
+        if !changes.is_empty() {
+            transaction.change(&INSERT_CHANGES, vec![Arg::list(changes)]).await?;
+        }
+        Ok(())
+    }
+}

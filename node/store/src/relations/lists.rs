@@ -1,0 +1,215 @@
+//! Pages of relations and groups, as clients, modules and operators get them, and the changes that players are to be sent. Only reads.
+
+use std::collections::BTreeMap;
+
+use rookery_protocol::client::{Group, GroupPage, Relation, RelationKind, RelationPage};
+use rookery_protocol::{GroupId, PlayerId, SessionId};
+
+use super::change::GroupRow;
+use super::rows::{self, named};
+use crate::inboxes::Unsent;
+use crate::sql::{Arg, Row, Sql, args};
+use crate::{Store, StoreError};
+
+/// The default and the largest length of a page.
+const PAGE_LEN: u32 = 100;
+const PAGE_LEN_MAX: u32 = 1_000;
+
+/// The page of a list that is asked for.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Paging {
+    pub limit: Option<u32>,
+    /// The cursor of the page before.
+    pub cursor: Option<String>,
+}
+
+impl Paging {
+    /// The key after which the page begins, and its length.
+    fn bounds(self) -> (String, u32) {
+        (
+            self.cursor.unwrap_or_default(),
+            self.limit.unwrap_or(PAGE_LEN).clamp(1, PAGE_LEN_MAX),
+        )
+    }
+}
+
+/// The players of a group whom a list shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Shown {
+    Members,
+    /// Also those who are invited or have asked.
+    All,
+    /// This player, if they are a member, are invited or have asked.
+    One(PlayerId),
+}
+
+/// A change of a relation that a player is to be sent.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RelationChange {
+    pub number: u64,
+    pub relation: Relation,
+    /// The session that has it as the answer to its request.
+    pub answered: Option<SessionId>,
+}
+
+const OF_PLAYER: Sql = Sql::both(concat!(
+    "select r.target as cursor, ",
+    named!("r.player"),
+    "from relations r where r.player = $1 and r.kind = $2 and r.target > $3 and r.state <> 'none' order by r.target limit $4"
+));
+
+const OF_GROUP: Sql = Sql::both(concat!(
+    "select r.player as cursor, ",
+    named!("r.player"),
+    "from relations r where r.target = $1 and r.kind <> 'friend' and r.kind = 'member' and r.player > $3
+         and r.state <> 'none' and (r.state = 'active' or $2 > 0) order by r.player limit $4"
+));
+
+const ONE_OF_GROUP: Sql = Sql::both(concat!(
+    "select ",
+    named!("r.player"),
+    "from relations r where r.player = $1 and r.kind = 'member' and r.target = $2 and r.state <> 'none'"
+));
+
+macro_rules! groups {
+    ($rest:literal) => {
+        concat!(
+            "select g.*, (select count(*) from relations r
+                          where r.target = g.id and r.kind <> 'friend' and r.kind = 'member' and r.state = 'active') as members
+             from player_groups g ",
+            $rest
+        )
+    };
+}
+
+const GROUP: Sql = Sql::both(groups!("where g.id = $1"));
+
+/// The names that begin with $1: no character is above U+10FFFF, which is in $2.
+const GROUPS: Sql = Sql::both(groups!(
+    "where g.name_key >= $1 and g.name_key < $2 and g.name_key > $3 order by g.name_key limit $4"
+));
+
+/// Each row `[player, after, through]`.
+const CHANGES: Sql = Sql {
+    sqlite: concat!(
+        "select r.player, r.number, r.answered, ",
+        named!("r.subject"),
+        "from json_each($1) as p cross join relation_changes r
+         on r.player = p.value ->> 0 and r.number > p.value ->> 1 and r.number <= p.value ->> 2 order by r.number"
+    ),
+    postgres: concat!(
+        "select r.player, r.number, r.answered, ",
+        named!("r.subject"),
+        "from jsonb_array_elements($1::jsonb) as p (v), lateral (
+             select * from relation_changes
+             where player = p.v ->> 0 and number > (p.v ->> 1)::bigint and number <= (p.v ->> 2)::bigint offset 0) as r
+         order by r.number"
+    ),
+};
+
+/// Each row `[player, time]`.
+const FIRST_CHANGES: Sql = Sql {
+    sqlite: "select r.player, min(r.number) as number from json_each($1) as p cross join relation_changes r
+             on r.player = p.value ->> 0 and +r.at >= p.value ->> 1 group by r.player",
+    postgres: "select p.v ->> 0 as player, r.number from jsonb_array_elements($1::jsonb) as p (v), lateral (
+                   select min(number) as number from relation_changes
+                   where player = p.v ->> 0 and at + 0 >= (p.v ->> 1)::bigint) as r
+               where r.number is not null",
+};
+
+impl Store {
+    /// A page of a player's relations of one kind, in the order of the others' ids.
+    pub async fn relations_of(
+        &self,
+        player: PlayerId,
+        kind: RelationKind,
+        paging: Paging,
+    ) -> Result<RelationPage, StoreError> {
+        let (after, limit) = paging.bounds();
+        let args = args![player.to_string(), kind.as_str(), after, limit + 1];
+        relation_page(self.read("read_relations", &OF_PLAYER, args).await?, limit)
+    }
+
+    /// A page of a group's players, in the order of their ids. None if there is no such group.
+    pub async fn members_of(
+        &self,
+        group: GroupId,
+        shown: Shown,
+        paging: Paging,
+    ) -> Result<Option<RelationPage>, StoreError> {
+        let (after, limit) = paging.bounds();
+        let (sql, args) = match shown {
+            Shown::One(player) => (&ONE_OF_GROUP, args![player.to_string(), group.to_string()]),
+            Shown::Members | Shown::All => (
+                &OF_GROUP,
+                args![group.to_string(), u32::from(shown == Shown::All), after, limit + 1],
+            ),
+        };
+        let page = relation_page(self.read("read_relations", sql, args).await?, limit)?;
+        let exists = !page.relations.is_empty() || self.read_group(group).await?.is_some();
+        Ok(exists.then_some(page))
+    }
+
+    pub async fn read_group(&self, id: GroupId) -> Result<Option<Group>, StoreError> {
+        let rows = self.read("read_relations", &GROUP, args![id.to_string()]).await?;
+        rows.first().map(group).transpose()
+    }
+
+    /// A page of the groups whose names begin with `query`, in the order of their names. Case does not count.
+    pub async fn list_groups(&self, query: &str, paging: Paging) -> Result<GroupPage, StoreError> {
+        let (prefix, (after, limit)) = (GroupRow::key_of(query), paging.bounds());
+        let args = args![prefix.as_str(), format!("{prefix}{}", char::MAX), after, limit + 1];
+        let mut rows = self.read("read_relations", &GROUPS, args).await?;
+        let cursor = cut(&mut rows, limit, "name_key")?;
+        let groups = rows.iter().map(group).collect::<Result<_, _>>()?;
+        Ok(GroupPage { groups, cursor })
+    }
+
+    /// The changes in these ranges that are still kept, each player's in order.
+    pub async fn relation_changes(&self, ranges: &[Unsent]) -> Result<Vec<(PlayerId, RelationChange)>, StoreError> {
+        let read = |row: &Row| {
+            let change = RelationChange {
+                number: row.unsigned("number")?,
+                relation: rows::relation(row)?,
+                answered: row.parse_opt("answered")?,
+            };
+            Ok((row.parse("player")?, change))
+        };
+        self.read_unsent(&CHANGES, ranges).await?.iter().map(read).collect()
+    }
+
+    /// The number of each player's first change since a time of the database's clock. Players without one are left out.
+    pub async fn first_relation_changes(
+        &self,
+        since: &[(PlayerId, u64)],
+    ) -> Result<BTreeMap<PlayerId, u64>, StoreError> {
+        if since.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let rows = self
+            .read("read_inboxes", &FIRST_CHANGES, vec![Arg::list(since)])
+            .await?;
+        rows.iter()
+            .map(|row| Ok((row.parse("player")?, row.unsigned("number")?)))
+            .collect()
+    }
+}
+
+fn relation_page(mut rows: Vec<Row>, limit: u32) -> Result<RelationPage, StoreError> {
+    let cursor = cut(&mut rows, limit, "cursor")?;
+    let relations = rows.iter().map(rows::relation).collect::<Result<_, _>>()?;
+    Ok(RelationPage { relations, cursor })
+}
+
+/// Cuts rows to a page. Returns the page's cursor if there were more.
+fn cut(rows: &mut Vec<Row>, limit: u32, column: &str) -> Result<Option<String>, StoreError> {
+    if rows.len() <= limit as usize {
+        return Ok(None);
+    }
+    rows.truncate(limit as usize);
+    rows.last().map(|row| row.get(column)).transpose()
+}
+
+fn group(row: &Row) -> Result<Group, StoreError> {
+    Ok(rows::group(row)?.with_members(row.unsigned("members")? as u32))
+}

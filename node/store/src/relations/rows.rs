@@ -1,0 +1,94 @@
+//! Reads the columns of relations and groups, and turns them into what clients get.
+
+use rookery_protocol::PlayerId;
+use rookery_protocol::client::{GroupRole, Relation, RelationKind, RelationState};
+
+use super::change::{GroupRow, Target};
+use super::graph::Link;
+use crate::StoreError;
+use crate::sql::Row;
+
+pub(crate) fn kind(row: &Row) -> Result<RelationKind, StoreError> {
+    RelationKind::parse(&row.get::<String>("kind")?).ok_or(StoreError::Damaged { column: "kind" })
+}
+
+pub(crate) fn state(row: &Row) -> Result<RelationState, StoreError> {
+    RelationState::parse(&row.get::<String>("state")?).ok_or(StoreError::Damaged { column: "state" })
+}
+
+fn role(row: &Row) -> Result<Option<GroupRole>, StoreError> {
+    let read = |role: String| GroupRole::parse(&role).ok_or(StoreError::Damaged { column: "role" });
+    row.get::<Option<String>>("role")?.map(read).transpose()
+}
+
+pub(crate) fn target(row: &Row) -> Result<Target, StoreError> {
+    Ok(match kind(row)? {
+        RelationKind::Friend => Target::Friend(row.parse("target")?),
+        RelationKind::Block => Target::Block(row.parse("target")?),
+        RelationKind::Member => Target::Group(row.parse("target")?),
+    })
+}
+
+pub(crate) fn link(row: &Row) -> Result<Link, StoreError> {
+    Ok(Link {
+        state: state(row)?,
+        role: role(row)?,
+        inviter: row.parse_opt("inviter")?,
+        tries: row.unsigned("tries")? as u32,
+        at_ms: row.unsigned("at")?,
+    })
+}
+
+pub(crate) fn group(row: &Row) -> Result<GroupRow, StoreError> {
+    Ok(GroupRow {
+        id: row.parse("id")?,
+        name: row.get("name")?,
+        name_key: row.get("name_key")?,
+        open: row.unsigned("open")? != 0,
+        max_members: row.unsigned("max_members")? as u32,
+    })
+}
+
+/// A relation without its names.
+pub(crate) fn unnamed(player: PlayerId, target: Target, link: Link) -> Relation {
+    Relation {
+        kind: target.kind(),
+        player: target.shown(player),
+        name: None,
+        group: target.group().map(|group| group.to_string()),
+        group_name: None,
+        state: link.state,
+        role: link.role,
+        at: link.at_ms,
+    }
+}
+
+/// Reads a row of [`named`].
+pub(crate) fn relation(row: &Row) -> Result<Relation, StoreError> {
+    let link = Link {
+        state: state(row)?,
+        role: role(row)?,
+        at_ms: row.unsigned("at")?,
+        ..Link::NONE
+    };
+    Ok(Relation {
+        name: row.get("name")?,
+        group_name: row.get("group_name")?,
+        ..unnamed(row.parse("subject")?, target(row)?, link)
+    })
+}
+
+/// The columns of a relation `r` with the names of its player and its group. The argument is the column of its player.
+macro_rules! named {
+    ($subject:literal) => {
+        concat!(
+            $subject,
+            " as subject, r.kind, r.target, r.state, r.role, r.at,
+             (select name from players where id = case when r.kind = 'member' then ",
+            $subject,
+            " else r.target end) as name,
+             (select name from player_groups where id = r.target and r.kind = 'member') as group_name "
+        )
+    };
+}
+pub(super) use named;

@@ -1,0 +1,70 @@
+//! The recent figures of all nodes. They are in the database so that those of a node outlive it.
+
+use super::sql::{Arg, Sql, args};
+use super::{Store, StoreError};
+
+/// How long a sample is kept.
+pub const SAMPLES_KEPT_MS: u64 = 3_600_000;
+
+/// Each row `[age_ms, figures]`. Times are the database's, so that nodes with different clocks share one axis.
+const APPEND: Sql = Sql {
+    sqlite: "insert into node_samples (at, node, figures)
+             select (select now_ms from clock) - (r.value ->> 0), $2, r.value ->> 1 from jsonb_each($1) as r where true
+             on conflict do nothing",
+    postgres: "insert into node_samples (at, node, figures)
+               select (select now_ms from clock) - (r.v ->> 0)::bigint, $2, r.v ->> 1
+               from jsonb_array_elements($1::jsonb) as r (v)
+               on conflict do nothing",
+};
+
+/// A node that finds the rows locked leaves them to the one that has the lock.
+const SWEEP: Sql = Sql {
+    sqlite: "delete from node_samples where at < (select now_ms from clock) - $1",
+    postgres:
+        "delete from node_samples where (at, node) in (
+                   select at, node from node_samples where at < (select now_ms from clock) - $1 for update skip locked)",
+};
+
+const READ: Sql = Sql::both(
+    "select now_ms, at, node, figures from (select now_ms from clock limit 1) as c
+     left join node_samples on at > $1 and at >= now_ms - $2 order by at, node",
+);
+
+/// The figures of one node at one time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SampleRow {
+    /// Unix milliseconds of the database's clock.
+    pub at: u64,
+    pub node: String,
+    /// JSON.
+    pub figures: String,
+}
+
+impl Store {
+    /// Adds samples of a node, each with its age in milliseconds, and deletes old ones of all nodes.
+    pub async fn append_samples(&self, node: &str, samples: &[(u64, String)]) -> Result<(), StoreError> {
+        let rows = Arg::list(samples);
+        self.write("append_samples", async |transaction| {
+            transaction.rows(&APPEND, vec![rows, node.into()]).await?;
+            transaction.rows(&SWEEP, args![SAMPLES_KEPT_MS]).await.map(|_| ())
+        })
+        .await
+    }
+
+    /// Returns the database's time, and the samples after `after_ms`, the oldest first.
+    pub async fn read_samples(&self, after_ms: u64) -> Result<(u64, Vec<SampleRow>), StoreError> {
+        let (mut now_ms, mut samples) = (0, Vec::new());
+        let after_ms = after_ms.min(i64::MAX as u64);
+        for row in self
+            .read("read_samples", &READ, args![after_ms, SAMPLES_KEPT_MS])
+            .await?
+        {
+            now_ms = row.unsigned("now_ms")?;
+            if let Some(node) = row.get::<Option<String>>("node")? {
+                let (at, figures) = (row.unsigned("at")?, row.get("figures")?);
+                samples.push(SampleRow { at, node, figures });
+            }
+        }
+        Ok((now_ms, samples))
+    }
+}

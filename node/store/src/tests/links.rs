@@ -1,0 +1,145 @@
+//! Linking and unlinking credentials, and the tokens of providers.
+
+use super::*;
+
+suite! {
+    of_links_that_race_one_wins,
+    of_unlinks_that_race_one_leaves_the_last_credential,
+    a_token_is_due_after_unlinking_and_one_node_gets_it,
+}
+
+const EXTERNAL: CredentialKind = CredentialKind::External;
+
+async fn guest(store: &Store) -> PlayerId {
+    let player = player_id();
+    let account = NewAccount {
+        player,
+        name: "guest".into(),
+        rename: false,
+        credential: None,
+        on_existing: OnExisting::Adopt,
+        family: None,
+    };
+    store.open_account(account).await.unwrap();
+    player
+}
+
+async fn of_links_that_race_one_wins(place: &Place) {
+    let (a, b) = (place.open().await, place.open().await);
+    for round in 0..8 {
+        let (ana, ben, key) = (
+            guest(&a).await,
+            guest(&a).await,
+            provider_key("steam", &format!("{round}")),
+        );
+        let outcomes = tokio::join!(
+            a.link_credential(ana, EXTERNAL, &key),
+            b.link_credential(ben, EXTERNAL, &key)
+        );
+        let (winner, loser) = match (outcomes.0.unwrap(), outcomes.1.unwrap()) {
+            (Linking::Done, Linking::Taken) => (ana, ben),
+            (Linking::Taken, Linking::Done) => (ben, ana),
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(
+            a.find_credential(EXTERNAL, &key).await.unwrap().unwrap().player.id,
+            winner
+        );
+        assert_eq!(a.link_credential(winner, EXTERNAL, &key).await.unwrap(), Linking::Done);
+
+        // Two subjects of one provider, for one player.
+        let [one, two] = ["a", "b"].map(|subject| provider_key("steam", &format!("{subject}{round}")));
+        let outcomes = tokio::join!(
+            a.link_credential(loser, EXTERNAL, &one),
+            b.link_credential(loser, EXTERNAL, &two)
+        );
+        let outcomes = [outcomes.0.unwrap(), outcomes.1.unwrap()];
+        assert!(
+            outcomes.contains(&Linking::Done) && outcomes.contains(&Linking::HasOther),
+            "{outcomes:?}"
+        );
+        assert_eq!(a.held_credentials(loser).await.unwrap().len(), 1);
+    }
+    let nobody = a.link_credential(player_id(), CredentialKind::Device, "phone").await;
+    assert_eq!(nobody.unwrap(), Linking::UnknownPlayer);
+    let ana = guest(&a).await;
+    for device in 0..=16 {
+        let linked = a
+            .link_credential(ana, CredentialKind::Device, &device.to_string())
+            .await;
+        assert_eq!(
+            linked.unwrap(),
+            if device < 16 {
+                Linking::Done
+            } else {
+                Linking::TooManyDevices
+            }
+        );
+    }
+}
+
+async fn of_unlinks_that_race_one_leaves_the_last_credential(place: &Place) {
+    let (a, b) = (place.open().await, place.open().await);
+    for round in 0..8 {
+        let (ana, id) = (guest(&a).await, round.to_string());
+        a.link_credential(ana, EXTERNAL, &provider_key("steam", &id))
+            .await
+            .unwrap();
+        a.link_credential(ana, CredentialKind::Device, &id).await.unwrap();
+        let outcomes = tokio::join!(
+            a.unlink_credentials(ana, Unlink::Provider("steam")),
+            b.unlink_credentials(ana, Unlink::Devices)
+        );
+        let outcomes = [outcomes.0.unwrap(), outcomes.1.unwrap()];
+        assert!(
+            outcomes.contains(&Unlinking::Done) && outcomes.contains(&Unlinking::Last),
+            "{outcomes:?}"
+        );
+        assert_eq!(
+            a.unlink_credentials(ana, Unlink::Provider("other\0")).await.unwrap(),
+            Unlinking::Done
+        );
+        assert_eq!(a.held_credentials(ana).await.unwrap().len(), 1);
+    }
+}
+
+async fn a_token_is_due_after_unlinking_and_one_node_gets_it(place: &Place) {
+    let (a, b) = (place.open().await, place.open().await);
+    let (ana, key) = (guest(&a).await, provider_key("apple", "1"));
+    let token = |text: &str| ProviderToken {
+        id: "id".into(),
+        provider: "apple".into(),
+        client_id: "app".into(),
+        token: text.into(),
+    };
+    let claim = async |store: &Store, wait_ms| {
+        let due = store.claim_provider_token(&["apple"], wait_ms, wait_ms).await.unwrap();
+        due.map(|due| (due.token.token, due.attempt))
+    };
+    let link = async |text: &str| {
+        a.link_credential(ana, EXTERNAL, &key).await.unwrap();
+        a.keep_provider_token(ana, &key, &token(text)).await.unwrap();
+    };
+    a.link_credential(ana, CredentialKind::Device, "phone").await.unwrap();
+    link("first").await;
+    link("second").await;
+    assert_eq!(claim(&a, 0).await, None);
+    a.unlink_credentials(ana, Unlink::Provider("apple")).await.unwrap();
+    assert!(a.claim_provider_token(&["other"], 0, 0).await.unwrap().is_none());
+    assert_eq!(claim(&a, 0).await, Some(("second".into(), 1)));
+    let (here, there) = tokio::join!(claim(&a, 600_000), claim(&b, 600_000));
+    assert_eq!(here.xor(there), Some(("second".into(), 2)));
+
+    // The player returns while the revocation is under way.
+    link("third").await;
+    a.delete_provider_token(&token("second")).await.unwrap();
+    assert_eq!(claim(&a, 0).await, None);
+    a.unlink_credentials(ana, Unlink::Provider("apple")).await.unwrap();
+    assert_eq!(claim(&a, 0).await, Some(("third".into(), 1)));
+    a.delete_provider_token(&token("third")).await.unwrap();
+    assert_eq!(claim(&a, 0).await, None);
+
+    // A sign-in that an unlinking has overtaken.
+    a.keep_provider_token(ana, &key, &token("late")).await.unwrap();
+    assert_eq!(claim(&a, 0).await, Some(("late".into(), 1)));
+}

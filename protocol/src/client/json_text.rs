@@ -1,0 +1,60 @@
+//! Authors' JSON within a message, such as the `data` of a notification. It is passed on as it was written, and never parsed into a tree.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use serde_json::value::RawValue;
+
+use super::decode::is_json_text;
+
+/// The text of exactly one JSON value. Clients get it as a payload. Serde embeds it in JSON, and writes it as a string in binary formats.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct JsonText(Arc<str>);
+
+impl JsonText {
+    /// Returns the text as JSON; none if it is not one JSON value.
+    pub fn new(text: &str) -> Option<Self> {
+        is_json_text(text.as_bytes()).then(|| Self(text.into()))
+    }
+
+    /// Returns the bytes as JSON; none if they are not one JSON value.
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        Self::new(std::str::from_utf8(bytes).ok()?)
+    }
+
+    /// Returns the JSON text.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl From<&serde_json::Value> for JsonText {
+    fn from(value: &serde_json::Value) -> Self {
+        Self(value.to_string().into())
+    }
+}
+
+impl From<&RawValue> for JsonText {
+    fn from(value: &RawValue) -> Self {
+        Self(value.get().into())
+    }
+}
+
+impl Serialize for JsonText {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if !serializer.is_human_readable() {
+            return serializer.serialize_str(&self.0);
+        }
+        let raw: &RawValue = serde_json::from_str(&self.0).map_err(ser::Error::custom)?;
+        raw.serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for JsonText {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        if deserializer.is_human_readable() {
+            return Ok(Self::from(&*Box::<RawValue>::deserialize(deserializer)?));
+        }
+        Self::new(&String::deserialize(deserializer)?).ok_or_else(|| de::Error::custom("not one JSON value"))
+    }
+}

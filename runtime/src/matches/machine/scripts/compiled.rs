@@ -1,0 +1,155 @@
+//! A script does the same compiled and interpreted. The other tests of scripts run compiled.
+
+mod programs;
+
+use super::{BUDGET, ENGINE, class, engine, module, project, started};
+use crate::wasm::Module;
+
+const PRELUDE: &str = include_str!("compiled/prelude.js");
+
+/// More of them: `ROOKERY_PROGRAMS=5000`.
+const PROGRAMS: u64 = 80;
+const PROGRAMS_IN_A_MODULE: u64 = 40;
+
+const SHARED: &str = "let outer = 3;
+const FIXED = 1.25, root = Math.sqrt;
+function twice(a, b) { a += b; return a; }
+function dot(a, b) { return a.x * b.x + a.y * b.y + outer; }
+function mix(into, from, by) { into.x = from.y * by; into.y = twice(into.x, from.x); return into; }
+";
+
+fn interpreted(text: &str) -> Module {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("match.ts"), text).unwrap();
+    let bundle = project(dir.path()).match_logic("match.ts").unwrap();
+    let component = engine().preinit(ENGINE, &bundle, BUDGET, |_| ()).unwrap();
+    engine().compile(&component).unwrap()
+}
+
+/// What a new match answers.
+fn answer(module: &Module, input: &str) -> String {
+    started(module, 1).run(input)
+}
+
+#[test]
+fn random_programs_do_the_same_compiled_and_interpreted() {
+    let count = std::env::var("ROOKERY_PROGRAMS").map_or(PROGRAMS, |count| count.parse().unwrap());
+    let (mut observations, mut cut_off) = (0, 0);
+    for first in (0..count).step_by(PROGRAMS_IN_A_MODULE as usize) {
+        let seeds = first..count.min(first + PROGRAMS_IN_A_MODULE);
+        let names: Vec<String> = seeds.clone().map(|seed| format!("p{seed}")).collect();
+        let all: Vec<String> = names
+            .iter()
+            .zip(seeds)
+            .map(|(name, seed)| programs::program(name, seed))
+            .collect();
+        let members = format!(
+            "message(ctx, from, name) {{ ctx.send(from, play({{ {} }}[name])); }}",
+            names.join(", ")
+        );
+        let text = format!("{PRELUDE}{SHARED}{}{}", all.concat(), class(&members));
+        let modules = [interpreted(&text), module(&text)];
+        for (name, program) in names.iter().zip(&all) {
+            let [expected, got] = modules.each_ref().map(|module| answer(module, name));
+            // Texts and big numbers can grow beyond a match's budgets.
+            let Ok(expected) = serde_json::from_str::<Vec<String>>(&expected) else {
+                cut_off += 1;
+                continue;
+            };
+            let got: Vec<String> = serde_json::from_str(&got).unwrap_or_else(|_| panic!("{got}\n{program}"));
+            let same = expected
+                .iter()
+                .zip(&got)
+                .take_while(|(one, other)| one == other)
+                .count();
+            assert_eq!(
+                got.get(same),
+                expected.get(same),
+                "after {:?}\n{program}",
+                &got[same.saturating_sub(5)..same]
+            );
+            observations += expected.len() as u64;
+        }
+    }
+    assert!(
+        observations > 100 * count && cut_off <= count / 20,
+        "{observations} {cut_off}"
+    );
+}
+
+/// Each is the body of a function, with what it returns. Random programs seldom come to these.
+const CASES: &[(&str, &str)] = &[
+    // Calls that are translated in place, with objects that are one and guards that fail half-way.
+    ("const a = { x: 1, y: 2 }; swap(a, [a][0]); return [a.x, a.y];", "[2,2]"),
+    ("const a = { x: 1, y: 2 }; return [bump(a, [a][0]), a.x];", "[2,2]"),
+    ("const a = { x: 1 }; move(a, 5); return [a.x, a.y];", "[6,5]"),
+    (
+        "const a = Object.defineProperty({ x: 1 }, 'y', { value: 0 }); try { move(a, 5); } catch {} return a.x;",
+        "6",
+    ),
+    ("const a = { x: [7] }; return [a.x, replace(a), a.x];", "[[7],[7],0]"),
+    // Variables of the module that look constant.
+    ("const before = late; setLate()(); return [before, late];", "[1,2]"),
+    (
+        "const before = evaluated; setByEval(); return [before, evaluated];",
+        "[1,2]",
+    ),
+    ("const before = awaited; setLater(); return [before, awaited];", "[1,2]"),
+    // Arrays that change under a loop.
+    (
+        "const a = [1, 2, 3], seen = []; for (const e of a) { seen.push(e); a.length = 2; } return seen;",
+        "[1,2]",
+    ),
+    (
+        "const a = [1, 2], seen = []; for (const e of a) { seen.push(e); a[3] = 9; } return seen;",
+        "[1,2,null,9]",
+    ),
+    (
+        "const a = [1]; a[Symbol.iterator] = function* () { yield 5; }; for (const e of a) return e;",
+        "5",
+    ),
+    ("Object.prototype[2] = 7; return [0][2];", "7"),
+    ("Array.prototype[0] = 7; const a = []; a[5] = 1; return a[0];", "7"),
+    // The text of a symbol or a private name is no atom of a string.
+    (
+        "class A { static #f = () => 1; static is = (text) => A.#f.name === text; } return A.is('#f');",
+        "true",
+    ),
+    // The shortcuts of built-in functions.
+    (
+        "class Row extends Array {} return new Row(1, 2).map((e) => e) instanceof Row;",
+        "true",
+    ),
+    (
+        "const a = [1, 2]; a.pop(); Object.defineProperty(a, 'length', { writable: false }); try { a.push(3); } catch { return a; }",
+        "[1]",
+    ),
+    (
+        "const a = [1, , 3].map((e) => e * 2); return [a.length, 1 in a, a[2]];",
+        "[3,false,6]",
+    ),
+    (
+        "return [-4 % 2, 4 % -2, 5.5 % 2, 2 ** 53 % 3, 1 % Infinity].map((e) => Object.is(e, -0) ? '-0' : e);",
+        r#"["-0",0,1.5,2,1]"#,
+    ),
+];
+
+const CALLED: &str = "
+function swap(a, b) { a.x = b.y; a.y = b.x; }
+function bump(a, b) { a.x += 1; return b.x; }
+function move(a, by) { a.x += by; a.y = by; }
+function replace(a) { const old = a.x; a.x = 0; return old; }
+let late = 1, evaluated = 1, awaited = 1;
+const setLate = () => () => late++, setByEval = () => eval('evaluated++');
+async function setLater() { awaited++; }
+";
+
+#[test]
+fn what_compiled_code_takes_for_granted_is_checked() {
+    let cases: String = CASES.iter().map(|(body, _)| format!("() => {{ {body} }},\n")).collect();
+    let members = "message(ctx, from, index) { ctx.send(from, cases[index]()); }";
+    let module = module(&format!("{CALLED} const cases = [{cases}]; {}", class(members)));
+    for (index, (body, expected)) in CASES.iter().enumerate() {
+        assert_eq!(answer(&module, &index.to_string()), *expected, "{body}");
+    }
+}

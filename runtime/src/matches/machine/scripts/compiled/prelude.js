@@ -1,0 +1,167 @@
+// What the random programs of programs.rs play with. All that they can observe goes to `said`.
+
+const said = [];
+const made = [];
+const kept = [];
+
+const isObject = (value) => (typeof value === "object" && value !== null) || typeof value === "function";
+const names = new WeakMap();
+
+function show(value) {
+  if (isObject(value)) return names.get(value) ?? typeof value;
+  return Object.is(value, -0) ? "-0" : `${typeof value}:${String(value).slice(0, 60)}`;
+}
+
+function say(value) {
+  said.push(show(value));
+  return value;
+}
+
+function caught(error) {
+  said.push(error instanceof Error ? `${error.message} ${error.stack.split("\n").slice(0, 3)}` : show(error));
+}
+
+/** An object is freed with its last reference, so a count that is wrong in either direction shows in `made`. */
+function track(object) {
+  names.set(object, `#${made.push(new WeakRef(object))}`);
+  return object;
+}
+
+class Point {
+  #secret = 1;
+  z = 3;
+
+  constructor(x, y) {
+    this.x = x;
+    this.y = y;
+  }
+
+  m(by) {
+    this.#secret += 1;
+    return this.x * by + this.#secret;
+  }
+
+  get w() {
+    return say(this.y);
+  }
+
+  set w(value) {
+    this.y = say(value);
+  }
+}
+
+class Child extends Point {
+  constructor(x, ...rest) {
+    super(x, rest.length);
+    this.q = new.target === Child;
+  }
+
+  m(by) {
+    return super.m(by) - 1;
+  }
+}
+
+function Old(x) {
+  this.y = x;
+  this.x = 2;
+}
+
+let base;
+let middle;
+
+const makers = [
+  () => ({ x: 1, y: 2.5 }),
+  () => ({ y: 4, x: -3, m: (by) => by }),
+  () => new Point(2, 0.5),
+  () => new Child(3, 4),
+  () => new Old(7),
+  () => Object.create(middle),
+  () => Object.create(base),
+  () => [1, 2.5, 3],
+  () => [track({ x: 5 }), "two", track([4])],
+  () => Object.assign([], { 0: 1, 2: 3 }),
+  () => new Float64Array([1.5, 2, 3]),
+  () => new Uint8Array(3),
+  () => new Map([[1, 2]]),
+  () => Object.freeze({ x: 1, y: 2 }),
+  () => Object.preventExtensions({ x: 1 }),
+  () => Object.create(null),
+  () => ({ x: 9, valueOf: () => say(4) }),
+  () => new Proxy({ x: 6 }, { get: (target, key) => target[say(key)] }),
+  () => ({
+    [Symbol.iterator]: () => ({
+      left: 2,
+      next() {
+        return { done: this.left-- < 1, value: 8 };
+      },
+      return: () => ({ said: say("closed") }),
+    }),
+  }),
+];
+
+const make = (kind) => track(makers[kind % makers.length]());
+
+const arrayIterators = Object.getPrototypeOf([][Symbol.iterator]());
+
+/** Changes that a cache must notice. */
+const upsets = [
+  (object) => delete object.x,
+  (object) => Object.freeze(object),
+  (object) => Object.setPrototypeOf(object, base),
+  (object) => Object.defineProperty(object, "y", { get: () => say(11), configurable: true }),
+  (object) => Object.defineProperty(object, "x", { value: 12, writable: false, configurable: true }),
+  (object) => {
+    object.length = 1;
+  },
+  (object) => {
+    object[7] = 13;
+  },
+  () => {
+    middle.m = () => 14;
+  },
+  () => delete middle.m,
+  () => {
+    base.m = () => 15;
+  },
+  () => Object.defineProperty(base, "z", { set: say, configurable: true }),
+  () => Object.defineProperty(middle, "q", { value: 16, configurable: true }),
+  () => Object.setPrototypeOf(middle, { m: () => 17 }),
+  () => {
+    Old.prototype = { m: () => 18 };
+  },
+  () => {
+    globalThis.shared = 19;
+  },
+  () => delete globalThis.shared,
+  () => {
+    Math.abs = () => 20;
+  },
+  () => {
+    arrayIterators.return = () => ({ said: say("array closed") });
+  },
+  () => Object.defineProperty(Array.prototype, 5, { value: 21, writable: true, configurable: true }),
+];
+
+export const upset = (kind, object) => upsets[kind % upsets.length](object);
+
+const ODD = [0, -0, 2147483647, -2147483648, 2 ** 31, 2 ** 53, 1e21, NaN, Infinity, "3", "x", "", null, undefined, true, 5n, 2n ** 70n];
+
+/** Calls a program with numbers, so that caches are warm, and then with more and more of the unusual. */
+export function play(program) {
+  base = { m: () => 1, y: 1 };
+  middle = Object.create(base);
+  globalThis.shared = 1;
+  for (let round = 0; round < 24; round++) {
+    const value = (place) => (round > 7 && (round + place) % 3 === 0 ? ODD[(round * 5 + place * 7) % ODD.length] : (round - 3) * place);
+    const objects = [0, 1].map((place) => make(round < 4 ? place : round * 2 + place));
+    kept.push(objects[0]);
+    try {
+      say(program.call(objects[1], objects[0], objects[1], value(1), ...(round % 5 ? [value(1.5), value(2)] : [])));
+    } catch (error) {
+      caught(error);
+    }
+  }
+  for (const object of kept) for (const key of Object.getOwnPropertyNames(object)) say(Object.getOwnPropertyDescriptor(object, key).value);
+  said.push(made.map((reference) => Number(reference.deref() !== undefined)).join(""));
+  return said;
+}

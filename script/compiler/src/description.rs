@@ -1,0 +1,71 @@
+//! What the engine says about an evaluated script. Fields named `at` are addresses in its memory.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize;
+
+/// The number of a property's name.
+pub(crate) type Atom = u32;
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Description {
+    pub(crate) current_frame_at: u32,
+    /// A frame below this address is a stack overflow.
+    pub(crate) stack_limit: u32,
+    pub(crate) epoch_at: u32,
+    pub(crate) bounds_of_caches_at: u32,
+    /// The place in the engine's table through which it calls compiled code.
+    pub(crate) dispatcher: u32,
+    pub(crate) empty_text: Atom,
+    pub(crate) opcodes: Vec<Opcode>,
+    /// The original functions of `Math`, as values.
+    pub(crate) math: BTreeMap<String, u64>,
+    /// The atoms of their names, and of some globals.
+    pub(crate) names: BTreeMap<String, Atom>,
+    /// The address of each atom's string, or 0.
+    pub(crate) texts: Vec<u32>,
+    pub(crate) modules: Vec<Module>,
+    /// Each object that has a getter in JavaScript, with its name.
+    pub(crate) getters: BTreeSet<(u32, Atom)>,
+    pub(crate) functions: Vec<Function>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Opcode {
+    pub(crate) name: String,
+    pub(crate) format: String,
+    pub(crate) size: usize,
+    pub(crate) pops: u16,
+    pub(crate) pushes: u16,
+}
+
+/// A JavaScript module.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Module {
+    /// Its top level.
+    pub(crate) function: u32,
+    pub(crate) has_run: bool,
+    /// Where each variable that it declares or imports has its value, or 0.
+    pub(crate) variables: Vec<u32>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Function {
+    pub(crate) at: u32,
+    pub(crate) code_at: u32,
+    pub(crate) code_len: u32,
+    pub(crate) is_strict: bool,
+    /// Neither `async` nor a generator.
+    pub(crate) is_plain: bool,
+    pub(crate) arguments: u16,
+    /// The greatest depth of its operand stack.
+    pub(crate) stack: u16,
+    /// How many of its locals closures can refer to.
+    pub(crate) references: u16,
+    pub(crate) file: Vec<u8>,
+    /// For each local: the arguments, and then the variables.
+    pub(crate) captured: Vec<bool>,
+    pub(crate) constants: Vec<u64>,
+    /// For each variable from outside: its number in the enclosing function, if that has it from outside too.
+    pub(crate) inherited: Vec<Option<u16>>,
+}

@@ -1,0 +1,202 @@
+//! Translates one function step by step, and decides where its entries are.
+
+mod calls;
+mod inlining;
+mod operators;
+mod properties;
+mod variables;
+
+use wasm_encoder::Function;
+use wasm_encoder::ValType::I32;
+
+use crate::body::{Exit, RESULT};
+use crate::bytecode::Op;
+use crate::code::Build;
+use crate::image::Additions;
+use crate::layout::{tag, value};
+use crate::script::{Script, Unit};
+use crate::translator::Translator;
+
+/// After so much bytecode the next statement begins with an entry, so that one failed guard does not leave much to the interpreter.
+const RUN_BYTES: u32 = 160;
+
+/// An entry also frees all registers, whose number the time to make machine code grows with.
+const REGISTERS_MAX: usize = 160;
+
+pub(crate) struct Translated {
+    pub(crate) body: Function,
+    /// The places in the bytecode at which the interpreter hands back.
+    pub(crate) entries: Vec<u16>,
+}
+
+/// How compiled code goes on after a step.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum After {
+    Directly,
+    /// By an entry, if the next step is worth one.
+    Entry,
+    /// It has left, and begins again at the next entry.
+    Gone,
+}
+
+pub(crate) fn translate(script: &Script, unit: &Unit, additions: &mut Additions) -> Translated {
+    let mut it = Translator::new(script, unit, additions);
+    let is_left = left_to_the_interpreter(unit);
+    let first = if it.frame.this.is_some() { 2 } else { 0 };
+    let (mut after, mut entered_at) = (After::Gone, 0);
+    it.index = first;
+    while let Some(step) = unit.steps.get(it.index) {
+        let index = it.index;
+        let begins = index == 0 || unit.steps[index - 1].at != step.at;
+        if let Some(depth) = unit.flow.depths[index].filter(|_| begins) {
+            let is_long = (depth == 0 && step.at - entered_at > RUN_BYTES) || it.body.taken() > REGISTERS_MAX;
+            let is_wanted = !is_left[index] && (after != After::Directly || is_long);
+            if is_wanted || index == first || unit.flow.targets.contains(&step.at) {
+                if after != After::Gone {
+                    it.flush();
+                }
+                it.enter(step.at, depth.into());
+                (after, entered_at) = (After::Directly, step.at);
+            }
+        }
+        if after != After::Gone {
+            let compiled = if is_left[index] { None } else { it.translate(step.op) };
+            after = compiled.unwrap_or_else(|| {
+                it.body.leave(Exit::Slow);
+                After::Gone
+            });
+        }
+        it.note_write(step.op);
+        it.index += 1;
+    }
+    let (prologue, epilogue) = it.frame.around(&mut it.body, script.description);
+    let (body, entries) = it.body.finish(prologue, epilogue);
+    Translated { body, entries }
+}
+
+/// For each step, whether it has no fast path or leads straight to a `throw`.
+fn left_to_the_interpreter(unit: &Unit) -> Vec<bool> {
+    let (mut is_left, mut throws) = (vec![false; unit.steps.len()], false);
+    for (index, step) in unit.steps.iter().enumerate().rev() {
+        let falls_through = step.op.goes_on() && step.op.target().is_none() && !unit.flow.targets.contains(&step.next);
+        throws = step.op == Op::Throw || (throws && falls_through);
+        is_left[index] = throws || step.op.is_interpreted();
+    }
+    is_left
+}
+
+impl Translator<'_> {
+    /// None if the step is certain to need the interpreter. Nothing has been committed then.
+    fn translate(&mut self, op: Op) -> Option<After> {
+        match op {
+            Op::Catch(handler) => self.push_constant(value(tag::CATCH, handler)),
+            Op::This => self.this()?,
+            Op::NewTarget => self.new_target(),
+            Op::CheckConstructor => self.check_constructor(),
+            Op::Read(variable, check) => self.read(variable, check),
+            Op::Write(variable, check) => self.write(variable, check),
+            Op::Uninitialize(local) => self.uninitialize(local),
+            Op::Close(local) => self.close(local),
+            Op::Field(name) if self.expects_getter(name) => self.get(name),
+            Op::SetField(name) => self.set_field(name)?,
+            Op::DefineField(name) => self.define_field(name)?,
+            Op::SetElement => self.set_element()?,
+            Op::SetPrivate => self.set_private()?,
+            Op::Arithmetic(operator) if self.joins_text(operator) && self.ends_instruction() => self.join_text(),
+            Op::Object => self.new_object(),
+            Op::Array(count) => self.new_array(count),
+            Op::Closure(function) => self.new_closure(function),
+            Op::Call(kind, count) => {
+                if self.math(kind, count).is_none() && !self.inline(kind, count) {
+                    self.call(kind, count);
+                    return Some(After::Entry);
+                }
+            }
+            Op::BeginLoop => self.begin_loop(),
+            Op::StepLoop(above) => self.step_loop(above.into()),
+            Op::EndLoop => self.end_loop(),
+            Op::Branch(when, target) => self.branch(when, target),
+            Op::Jump(target) => return Some(self.jump(target)),
+            Op::Return => return Some(self.leave()),
+            op => self.compute(op)?,
+        }
+        Some(After::Directly)
+    }
+
+    /// Only then may the step have an effect.
+    fn ends_instruction(&self) -> bool {
+        self.unit.steps[self.index + 1].at != self.step().at
+    }
+
+    /// The steps that have no effect, and need nothing of their function. None for any other.
+    fn compute(&mut self, op: Op) -> Option<()> {
+        match op {
+            Op::Push(bits) => self.push_constant(bits),
+            Op::Shuffle(count, order) => {
+                let operands = self.pop_many(count.into());
+                for operand in order.iter().map(|from| operands[usize::from(*from)]) {
+                    self.push_from(operand.value, operand.origin);
+                }
+            }
+            Op::Global(name) => self.global(name),
+            Op::Field(name) if !self.expects_getter(name) => self.field(name)?,
+            Op::Method(name) => self.method(name),
+            Op::Length => self.length(),
+            Op::Element => self.element(),
+            Op::Private => self.private()?,
+            Op::CheckKey => self.check_key(),
+            Op::CheckObject => self.check_object(0)?,
+            Op::CheckObjectAndKey => self.check_object(1).map(|()| self.check_key())?,
+            Op::Arithmetic(operator) if !self.joins_text(operator) => self.arithmetic(operator)?,
+            Op::Bitwise(operator) => self.bitwise(operator)?,
+            Op::Compare(order) => self.compare(order)?,
+            Op::Equal { is_strict } => self.equal(is_strict)?,
+            Op::Test(test) => self.test(test),
+            Op::InstanceOf => self.instance_of(),
+            Op::TypeOf => self.type_of(),
+            Op::Negate | Op::ToNumber => self.sign(op == Op::Negate)?,
+            Op::Count(by) => self.count(by)?,
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn jump(&mut self, target: u32) -> After {
+        self.flush();
+        if target > self.step().at {
+            self.body.leave(Exit::Forward(target));
+        } else {
+            self.body.emit(self.place());
+            self.body.go_back(target);
+        }
+        After::Gone
+    }
+
+    fn branch(&mut self, when: bool, target: u32) {
+        let condition = self.pop().value;
+        let truth = self.values.truth(&mut self.body, condition);
+        let jumps = self.body.bind(I32, if when { truth } else { truth.zero() });
+        self.flush();
+        if target > self.step().at {
+            self.body.leave_if(jumps, Exit::Forward(target));
+        } else {
+            let place = self.place();
+            self.body.when(jumps.expr(), |body| {
+                body.emit(place);
+                body.go_back(target);
+            });
+        }
+        self.complete(Vec::new());
+    }
+
+    fn leave(&mut self) -> After {
+        let result = self.pop().value;
+        self.pop_many(self.depth());
+        let boxed = self.boxed(result);
+        let spare = self.commit(&[result]);
+        self.body.set(RESULT, boxed);
+        self.release(spare);
+        self.body.leave(Exit::Return);
+        After::Gone
+    }
+}

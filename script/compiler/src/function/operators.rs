@@ -1,0 +1,319 @@
+//! Operators, and the functions of `Math`. Arithmetic is that of floats, whatever the tags.
+
+use wasm_encoder::ValType::{F64, I32, I64};
+
+use crate::bytecode::{Arithmetic, Bitwise, CallKind, Order, Test};
+use crate::code::{Build, Code, Expr, call};
+use crate::helpers::{Helper, UNKNOWN};
+use crate::layout::{number_of, tag, tag_of};
+use crate::translator::{Operand, Origin, Translator};
+use crate::values::{Value, as_float, int_of};
+
+fn is_number(value: Value) -> bool {
+    match value {
+        Value::Constant(bits) => number_of(bits).is_some(),
+        Value::Int(_) | Value::Number(_) => true,
+        Value::Bool(_) | Value::Boxed(_) => false,
+    }
+}
+
+fn is_int(value: Value) -> bool {
+    matches!(value, Value::Int(_)) || has_tag(value, &[tag::INT])
+}
+
+fn has_tag(value: Value, tags: &[i32]) -> bool {
+    matches!(value, Value::Constant(bits) if tags.contains(&tag_of(bits)))
+}
+
+/// Whether it is strictly equal to nothing with other bits.
+fn is_unique(value: Value) -> bool {
+    matches!(value, Value::Bool(_)) || has_tag(value, &[tag::OBJECT, tag::BOOL, tag::NULL, tag::UNDEFINED, tag::SYMBOL])
+}
+
+impl Translator<'_> {
+    fn float(&mut self, value: Value) -> Option<Expr> {
+        self.values.float(&mut self.body, value)
+    }
+
+    fn pop_two(&mut self) -> (Value, Value) {
+        let second = self.pop().value;
+        (self.pop().value, second)
+    }
+
+    fn push_bool(&mut self, truth: Expr) {
+        let truth = self.body.bind(I32, truth);
+        self.push(Value::Bool(truth));
+    }
+
+    fn push_derived(&mut self, operands: &[Value], result: Expr) {
+        let result = self.values.derive(&mut self.body, operands, result);
+        self.push(result);
+    }
+
+    pub(super) fn joins_text(&mut self, operator: Arithmetic) -> bool {
+        operator == Arithmetic::Add && [0, 1].into_iter().any(|it| self.peek(it).origin == Origin::Text)
+    }
+
+    pub(super) fn join_text(&mut self) {
+        let (a, b) = self.pop_two();
+        let both = [self.boxed(a), self.boxed(b)];
+        let spare = self.commit(&[a, b]);
+        self.let_others_run();
+        self.complete_with(call(Helper::Add, both), Origin::Text, spare);
+    }
+
+    pub(super) fn arithmetic(&mut self, operator: Arithmetic) -> Option<()> {
+        let (a, b) = self.pop_two();
+        let (x, y) = (self.float(a)?, self.float(b)?);
+        let result = match operator {
+            Arithmetic::Add => x.with(Code::F64Add, y),
+            Arithmetic::Subtract => x.with(Code::F64Sub, y),
+            Arithmetic::Multiply => x.with(Code::F64Mul, y),
+            Arithmetic::Divide => x.with(Code::F64Div, y),
+            Arithmetic::Remainder => call(Helper::Remainder, [x, y]),
+            Arithmetic::Power => {
+                // NaN to the power of 0 is 1.
+                self.values.settle(&mut self.body);
+                call(Helper::Power, [x, y])
+            }
+        };
+        self.push_derived(&[a, b], result);
+        Some(())
+    }
+
+    pub(super) fn sign(&mut self, negates: bool) -> Option<()> {
+        let value = self.pop().value;
+        let float = self.float(value)?;
+        self.push_derived(&[value], if negates { float.then(Code::F64Neg) } else { float });
+        Some(())
+    }
+
+    /// `++` and `--`, which mostly count with small whole numbers.
+    pub(super) fn count(&mut self, by: i32) -> Option<()> {
+        let value = self.pop().value;
+        let Value::Boxed(boxed) = value else {
+            // `true++` would leave the old value a boolean.
+            let float = self.float(value).filter(|_| is_number(value))?;
+            self.push_derived(&[value], float.with(Code::F64Add, f64::from(by)));
+            return Some(());
+        };
+        let last = if by > 0 { i32::MAX } else { i32::MIN };
+        let (misses, hit) = (
+            vec![boxed.tag(), boxed.payload().equals(last)],
+            boxed.payload().plus(by),
+        );
+        let counted = self.look_up(
+            misses,
+            hit.tagged(tag::INT),
+            call(Helper::Count, [boxed.expr(), by.expr()]),
+        );
+        for number in [value, counted] {
+            self.values.note_uncounted(number);
+        }
+        self.push(counted);
+        Some(())
+    }
+
+    pub(super) fn bitwise(&mut self, operator: Bitwise) -> Option<()> {
+        let (a, b) = self.pop_two();
+        let (a, b) = (self.values.int(&mut self.body, a)?, self.values.int(&mut self.body, b)?);
+        let code = match operator {
+            Bitwise::And => Code::I32And,
+            Bitwise::Or => Code::I32Or,
+            Bitwise::Xor => Code::I32Xor,
+            Bitwise::Left => Code::I32Shl,
+            Bitwise::Right => Code::I32ShrS,
+            Bitwise::UnsignedRight => Code::I32ShrU,
+        };
+        let result = match operator {
+            Bitwise::UnsignedRight => Value::Number(self.body.bind(F64, a.with(code, b).then(Code::F64ConvertI32U))),
+            _ => Value::Int(self.body.bind(I32, a.with(code, b))),
+        };
+        self.push(result);
+        Some(())
+    }
+
+    pub(super) fn compare(&mut self, order: Order) -> Option<()> {
+        let codes = match order {
+            Order::Less => (Code::I32LtS, Code::F64Lt),
+            Order::AtMost => (Code::I32LeS, Code::F64Le),
+            Order::Greater => (Code::I32GtS, Code::F64Gt),
+            Order::AtLeast => (Code::I32GeS, Code::F64Ge),
+        };
+        let (a, b) = self.pop_two();
+        let truth = self.as_numbers(a, b, codes)?;
+        self.push_bool(truth);
+        Some(())
+    }
+
+    /// Compares two values that must be numbers, by the code for whole numbers or by that for floats.
+    fn as_numbers(&mut self, a: Value, b: Value, codes: (Code, Code)) -> Option<Expr> {
+        if is_int(a) && is_int(b) {
+            return Some(
+                self.values
+                    .int(&mut self.body, a)?
+                    .with(codes.0, self.values.int(&mut self.body, b)?),
+            );
+        }
+        let truth = self.float(a)?.with(codes.1, self.float(b)?);
+        self.values.settle(&mut self.body);
+        Some(truth)
+    }
+
+    pub(super) fn equal(&mut self, is_strict: bool) -> Option<()> {
+        let (mut known, mut other) = (self.pop(), self.pop());
+        if matches!(known.value, Value::Boxed(_)) {
+            std::mem::swap(&mut known, &mut other);
+        }
+        let truth = match is_strict {
+            _ if is_number(known.value) && (is_number(other.value) || !is_strict) => {
+                self.as_numbers(known.value, other.value, (Code::I32Eq, Code::F64Eq))?
+            }
+            true => self.strictly_equal(known, other)?,
+            false => self.loosely_equal(known.value, other.value),
+        };
+        self.push_bool(truth);
+        Some(())
+    }
+
+    fn strictly_equal(&mut self, known: Operand, other: Operand) -> Option<Expr> {
+        if is_number(known.value) {
+            let (number, boxed) = (self.float(known.value)?, self.boxed(other.value));
+            self.values.settle(&mut self.body);
+            return Some(number.with(Code::F64Eq, as_float(boxed)));
+        }
+        let (a, b) = (self.boxed(known.value), self.boxed(other.value));
+        let same = a.clone().with(Code::I64Eq, b.clone());
+        if is_unique(known.value) || self.values.is_object(known.value) || self.values.is_object(other.value) {
+            return Some(same);
+        }
+        let needs_helper = match known.value {
+            Value::Constant(bits) if tag_of(bits) == tag::STRING => {
+                // The engine has one string for each name.
+                if self.values.is_name(other.value) && self.script.description.texts.contains(&(bits as u32)) {
+                    return Some(same);
+                }
+                b.clone().tag_within(tag::STRING, tag::ROPE).both(same.clone().zero())
+            }
+            _ => {
+                let is_simple = |boxed: &Expr| boxed.clone().tag_within(tag::OBJECT, tag::UNDEFINED);
+                is_simple(&a).both(is_simple(&b)).zero()
+            }
+        };
+        let truth = self.body.bind(I32, same);
+        self.body.when(needs_helper, |body| {
+            body.set(truth, call(Helper::StrictlyEqual, [a, b]))
+        });
+        Some(truth.expr())
+    }
+
+    fn loosely_equal(&mut self, known: Value, other: Value) -> Expr {
+        let (a, b) = (self.boxed(known), self.boxed(other));
+        if has_tag(known, &[tag::NULL, tag::UNDEFINED]) {
+            return b.tag_within(tag::NULL, tag::UNDEFINED);
+        }
+        let truth = self.body.bind(I32, a.clone().with(Code::I64Eq, b.clone()));
+        let is_alike = a.clone().tag().equals(b.clone().tag());
+        let is_simple = is_alike.both(a.clone().tag_within(tag::OBJECT, tag::UNDEFINED));
+        self.body.when(is_simple.zero(), |body| {
+            body.set(truth, call(Helper::LooselyEqual, [a, b]));
+            body.guard(truth.equals(UNKNOWN));
+        });
+        truth.expr()
+    }
+
+    pub(super) fn test(&mut self, test: Test) {
+        let value = self.pop().value;
+        let truth = match test {
+            Test::False => self.values.truth(&mut self.body, value).zero(),
+            Test::Undefined => self.boxed(value).tag().equals(tag::UNDEFINED),
+            Test::Null => self.boxed(value).tag().equals(tag::NULL),
+            Test::Nullish => self.boxed(value).tag_within(tag::NULL, tag::UNDEFINED),
+            Test::Function => call(Helper::IsFunction, [self.boxed(value)]),
+        };
+        self.push_bool(truth);
+    }
+
+    pub(super) fn instance_of(&mut self) {
+        let (value, class) = self.pop_two();
+        let both = [self.boxed(value), self.boxed(class)];
+        let truth = self.body.bind(I32, call(Helper::InstanceOf, both));
+        self.body.guard(truth.equals(UNKNOWN));
+        self.push(Value::Bool(truth));
+    }
+
+    pub(super) fn type_of(&mut self) {
+        let value = self.pop().value;
+        let boxed = self.boxed(value);
+        let name = Value::Boxed(self.body.bind(I64, call(Helper::TypeOf, [boxed])));
+        self.values.note_name(name);
+        self.push_from(name, Origin::Text);
+    }
+
+    /// Computes a call of one of `Math`'s functions without a call. None, with nothing done, if it does not look like one.
+    pub(super) fn math(&mut self, kind: CallKind, count: u16) -> Option<()> {
+        let (description, count) = (self.script.description, usize::from(count));
+        let callee = self.peek(count);
+        let (name, original) = description.math.iter().find(|(name, original)| {
+            callee.value == Value::Constant(**original) || callee.origin == Origin::Math(description.names[*name])
+        })?;
+        let wanted = match name.as_str() {
+            "min" | "max" => count.max(2),
+            "atan2" | "pow" | "hypot" | "imul" => 2,
+            _ => 1,
+        };
+        let operands: Vec<Value> = (0..count).rev().map(|below| self.peek(below).value).collect();
+        let may_be_number =
+            |it: &Value| is_number(*it) || (matches!(it, Value::Boxed(_)) && !self.values.is_object(*it));
+        if kind == CallKind::Constructor || count != wanted || !operands.iter().all(may_be_number) {
+            return None;
+        }
+        if name == "imul"
+            && operands
+                .iter()
+                .any(|it| matches!(it, Value::Constant(bits) if int_of(*bits).is_none()))
+        {
+            return None;
+        }
+        self.pop_many(count + 1 + usize::from(kind == CallKind::Method));
+        if callee.value != Value::Constant(*original) {
+            let boxed = self.boxed(callee.value);
+            self.body.guard(boxed.with(Code::I64Ne, *original));
+        }
+        self.math_of(name, *original as u32, &operands)
+            .expect("the operands may be numbers");
+        Some(())
+    }
+
+    fn math_of(&mut self, name: &str, function: u32, operands: &[Value]) -> Option<()> {
+        if name == "imul" {
+            let a = self.values.int(&mut self.body, operands[0])?;
+            let product = a.with(Code::I32Mul, self.values.int(&mut self.body, operands[1])?);
+            let product = self.body.bind(I32, product);
+            self.push(Value::Int(product));
+            return Some(());
+        }
+        let floats: Option<Vec<Expr>> = operands.iter().map(|operand| self.float(*operand)).collect();
+        let mut floats = floats?.into_iter();
+        let first = floats.next()?;
+        let result = match name {
+            "abs" => first.then(Code::F64Abs),
+            "ceil" => first.then(Code::F64Ceil),
+            "floor" => first.then(Code::F64Floor),
+            "fround" => first.then(Code::F32DemoteF64).then(Code::F64PromoteF32),
+            "sqrt" => first.then(Code::F64Sqrt),
+            "trunc" => first.then(Code::F64Trunc),
+            "min" => floats.fold(first, |least, next| least.with(Code::F64Min, next)),
+            "max" => floats.fold(first, |most, next| most.with(Code::F64Max, next)),
+            _ => {
+                self.values.settle(&mut self.body);
+                call(
+                    Helper::Math,
+                    [function.expr(), first, floats.next().unwrap_or(0.0.expr())],
+                )
+            }
+        };
+        self.push_derived(operands, result);
+        Some(())
+    }
+}

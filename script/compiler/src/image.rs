@@ -1,0 +1,67 @@
+//! Reads the engine's memory, and adds pages to it: the caches, side by side since a match copies each page that it writes to, and then the
+//! entries of the functions.
+
+use std::collections::BTreeMap;
+
+use crate::description::{Atom, Description};
+use crate::layout::{Cache, bytecode};
+
+const PAGE_BYTES: usize = 1 << 16;
+
+/// After a function's last entry.
+const NO_ENTRY: u16 = u16::MAX;
+
+/// A number of `N` bytes; 0 outside of the memory.
+pub(crate) fn read<const N: usize>(memory: &[u8], at: u32) -> u64 {
+    let bytes = memory.get(at as usize..at as usize + N).unwrap_or_default();
+    bytes
+        .iter()
+        .rev()
+        .fold(0, |number, byte| number << 8 | u64::from(*byte))
+}
+
+pub(crate) struct Additions {
+    begin: u32,
+    end: u32,
+    globals: BTreeMap<Atom, u32>,
+}
+
+impl Additions {
+    pub(crate) fn after(memory: &[u8]) -> Self {
+        let begin = memory.len() as u32;
+        let (end, globals) = (begin, BTreeMap::new());
+        Self { begin, end, globals }
+    }
+
+    /// The address of a new cache.
+    pub(crate) fn cache(&mut self, kind: Cache) -> u32 {
+        self.end += kind.bytes();
+        self.end - kind.bytes()
+    }
+
+    /// All functions share the cache of a global.
+    pub(crate) fn global(&mut self, name: Atom) -> u32 {
+        if !self.globals.contains_key(&name) {
+            let at = self.cache(Cache::Global);
+            self.globals.insert(name, at);
+        }
+        self.globals[&name]
+    }
+
+    /// Marks these functions as compiled, in their order. Each has the address of its bytecode's header, and its entries.
+    pub(crate) fn write(self, memory: &mut Vec<u8>, description: &Description, functions: &[(u32, &[u16])]) {
+        let put =
+            |memory: &mut [u8], at: u32, bytes: &[u8]| memory[at as usize..][..bytes.len()].copy_from_slice(bytes);
+        memory.resize(self.end as usize, 0);
+        put(memory, description.bounds_of_caches_at, &self.begin.to_le_bytes());
+        put(memory, description.bounds_of_caches_at + 4, &self.end.to_le_bytes());
+        for (number, (at, entries)) in (1_u16..).zip(functions) {
+            let list_at = memory.len() as u32;
+            put(memory, at + bytecode::COMPILED, &number.to_le_bytes());
+            put(memory, at + bytecode::ENTRIES, &list_at.to_le_bytes());
+            let list = [&[entries.len() as u16], *entries, &[NO_ENTRY]].concat();
+            memory.extend(list.into_iter().flat_map(u16::to_le_bytes));
+        }
+        memory.resize(memory.len().next_multiple_of(PAGE_BYTES), 0);
+    }
+}

@@ -1,0 +1,58 @@
+//! Compiles the bytecode of an evaluated script to WebAssembly. `docs/compiler.md` explains the design.
+//!
+//! The input is the engine's memory with its description (`script/engine/describe.h`). The output is a core module that imports the
+//! engine's exports, and changes to that memory. Compiled code has fast paths only: where a guard fails, the interpreter goes on from
+//! the last checkpoint.
+//!
+//! Invariant: a script does the same compiled and interpreted, and the same input gives the same output.
+
+#![deny(clippy::disallowed_methods)]
+
+mod bindings;
+mod body;
+mod bytecode;
+mod code;
+mod description;
+mod flow;
+mod frame;
+mod function;
+mod helpers;
+mod image;
+mod layout;
+mod module;
+mod script;
+mod selection;
+mod translator;
+mod values;
+
+use self::description::Description;
+use self::image::Additions;
+use self::script::Script;
+
+/// The name under which the module imports the engine's exports.
+pub const ENGINE: &str = "engine";
+
+/// The engine's description is not one that this compiler knows.
+#[derive(Debug, thiserror::Error)]
+#[error("the engine's description of the script cannot be read: {0}")]
+pub struct CompileError(String);
+
+/// Returns the core module for the script in this memory, which grows by the caches and tables that the code needs.
+///
+/// # Errors
+/// The description does not fit the memory or this compiler. The memory is unchanged then.
+pub fn compile(memory: &mut Vec<u8>, description: &str) -> Result<Vec<u8>, CompileError> {
+    let description: Description =
+        serde_json::from_str(description).map_err(|error| CompileError(error.to_string()))?;
+    let script = Script::read(memory, &description).map_err(CompileError)?;
+    let mut additions = Additions::after(memory);
+    let translate = |unit| function::translate(&script, unit, &mut additions);
+    let functions: Vec<_> = script.units.iter().map(translate).collect();
+    let module = module::assemble(&description, functions.iter().map(|function| &function.body));
+    let entries = script.units.iter().zip(&functions);
+    let entries: Vec<_> = entries
+        .map(|(unit, function)| (unit.function.at, &function.entries[..]))
+        .collect();
+    additions.write(memory, &description, &entries);
+    Ok(module)
+}

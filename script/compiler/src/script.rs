@@ -1,0 +1,76 @@
+//! A script as the translation of each function sees it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::bindings::{self, Binding};
+use crate::bytecode::{Op, Step, decode};
+use crate::description::{Atom, Description, Function};
+use crate::flow::Flow;
+use crate::image::read;
+use crate::layout::{class, object, tag, tag_of};
+use crate::selection;
+
+pub(crate) struct Script<'a> {
+    memory: &'a [u8],
+    pub(crate) description: &'a Description,
+    pub(crate) units: Vec<Unit<'a>>,
+    /// The names of getters that no function assigns to or puts into a literal.
+    only_getters: BTreeSet<Atom>,
+    /// The number of each unit, by the address of its function.
+    numbers: BTreeMap<u32, u32>,
+}
+
+/// A function that is compiled.
+pub(crate) struct Unit<'a> {
+    pub(crate) function: &'a Function,
+    pub(crate) steps: Vec<Step>,
+    pub(crate) flow: Flow,
+    pub(crate) bindings: Vec<Binding>,
+}
+
+impl<'a> Script<'a> {
+    pub(crate) fn read(memory: &'a [u8], description: &'a Description) -> Result<Self, String> {
+        let functions = &description.functions;
+        let steps = functions.iter().map(|function| decode(memory, description, function));
+        let mut steps = steps.collect::<Result<Vec<_>, _>>()?;
+        let mut bindings = bindings::of(memory, description, &steps);
+        let mut only_getters: BTreeSet<Atom> = description.getters.iter().map(|getter| getter.1).collect();
+        for step in steps.iter().flatten() {
+            if let Op::SetField(name) | Op::DefineField(name) = step.op {
+                only_getters.remove(&name);
+            }
+        }
+        let top_levels: Vec<u32> = description.modules.iter().map(|module| module.function).collect();
+        let chosen = selection::choose(functions, &steps, &top_levels).into_iter();
+        let unit = |index: usize| {
+            Some(Unit {
+                function: &functions[index],
+                flow: Flow::of(&functions[index], &steps[index])?,
+                steps: std::mem::take(&mut steps[index]),
+                bindings: std::mem::take(&mut bindings[index]),
+            })
+        };
+        let units: Vec<Unit> = chosen.filter_map(unit).collect();
+        Ok(Self {
+            memory,
+            description,
+            only_getters,
+            numbers: units.iter().map(|unit| unit.function.at).zip(0..).collect(),
+            units,
+        })
+    }
+
+    /// Whether reading this property is likely to call a getter. The object may be known as a constant.
+    pub(crate) fn expects_getter(&self, object: Option<u64>, name: Atom) -> bool {
+        let has_it = |object: u64| self.description.getters.contains(&(object as u32, name));
+        self.only_getters.contains(&name) || object.is_some_and(has_it)
+    }
+
+    /// The number of the unit that runs when this constant is called.
+    pub(crate) fn unit_of(&self, callee: u64) -> Option<u32> {
+        let at = (tag_of(callee) == tag::OBJECT).then_some(callee as u32)?;
+        let is_function = read::<2>(self.memory, at + object::CLASS) == class::FUNCTION as u64;
+        let bytecode = is_function.then(|| read::<4>(self.memory, at + object::BYTECODE) as u32)?;
+        self.numbers.get(&bytecode).copied()
+    }
+}

@@ -1,0 +1,284 @@
+//! The state of a translation: the operand stack as the compiler knows it, beside the frame as it was at the last checkpoint.
+//!
+//! Between two checkpoints code only reads, computes and guards, so the interpreter can do it all again. Then comes one effect, with which
+//! the stack is committed to the frame. References are counted only there.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wasm_encoder::ValType::I64;
+
+use crate::body::{Body, FRAME};
+use crate::bytecode::{DROP, Step, Variable};
+use crate::code::{Build, Expr};
+use crate::description::Atom;
+use crate::frame::Frame;
+use crate::image::Additions;
+use crate::layout::{Cache, frame, tag, tag_of};
+use crate::script::{Script, Unit};
+use crate::values::{Value, Values};
+
+/// Functions with so little bytecode tend to be called often.
+const SMALL_BYTES: u32 = 200;
+
+/// Where a value has come from. It only guides guesses, each of which has its guard.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Origin {
+    #[default]
+    Unknown,
+    Variable(Variable),
+    Constant(u64),
+    Global(Atom),
+    Field(Atom),
+    /// A method of the global `Math`.
+    Math(Atom),
+    Text,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Operand {
+    pub(crate) value: Value,
+    pub(crate) origin: Origin,
+}
+
+pub(crate) struct Translator<'a> {
+    pub(crate) script: &'a Script<'a>,
+    pub(crate) unit: &'a Unit<'a>,
+    pub(crate) additions: &'a mut Additions,
+    pub(crate) frame: Frame<'a>,
+    pub(crate) body: Body,
+    pub(crate) values: Values,
+    /// The step that is being translated.
+    pub(crate) index: usize,
+    /// Without a value it is in its slot, unread.
+    stack: Vec<(Option<Value>, Origin)>,
+    /// The stack in the frame, each with a reference.
+    slots: Vec<Option<Value>>,
+    /// What variables and fields are known to hold.
+    pub(crate) variables: BTreeMap<Variable, Value>,
+    pub(crate) fields: BTreeMap<(Value, Atom), Value>,
+    /// For each local, whether an earlier step writes to it.
+    pub(crate) written: Vec<bool>,
+    /// The variables to which an earlier step has given a text.
+    pub(crate) texts: BTreeSet<Variable>,
+    /// The steps of other functions that have been translated in this one.
+    pub(crate) inlined_steps: usize,
+    caches: BTreeMap<(Cache, Atom, Origin), u32>,
+}
+
+impl<'a> Translator<'a> {
+    pub(crate) fn new(script: &'a Script<'a>, unit: &'a Unit<'a>, additions: &'a mut Additions) -> Self {
+        Self {
+            script,
+            unit,
+            additions,
+            frame: Frame::of(unit),
+            body: Body::default(),
+            values: Values::default(),
+            index: 0,
+            stack: Vec::new(),
+            slots: Vec::new(),
+            variables: BTreeMap::new(),
+            fields: BTreeMap::new(),
+            written: vec![false; unit.function.captured.len()],
+            texts: BTreeSet::new(),
+            inlined_steps: 0,
+            caches: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn step(&self) -> Step {
+        self.unit.steps[self.index]
+    }
+
+    /// Begins the code to which jumps and the interpreter come. Nothing is known there.
+    pub(crate) fn enter(&mut self, at: u32, depth: usize) {
+        self.body.entry(at);
+        self.body.checkpoint(at, depth);
+        self.stack.resize(depth, (None, Origin::Unknown));
+        self.stack.iter_mut().for_each(|operand| operand.0 = None);
+        self.slots = vec![None; depth];
+        self.values = Values::default();
+        self.variables.clear();
+        self.fields.clear();
+    }
+
+    /// Whether this translation, which commits nothing, has succeeded. Otherwise it is taken back.
+    pub(crate) fn attempt(&mut self, translate: impl FnOnce(&mut Self) -> Option<()>) -> bool {
+        let mark = self.body.mark();
+        let known = (
+            self.values.clone(),
+            self.stack.clone(),
+            self.slots.clone(),
+            self.fields.clone(),
+        );
+        let has_succeeded = translate(self).is_some();
+        if !has_succeeded {
+            self.body.rewind(mark);
+            (self.values, self.stack, self.slots, self.fields) = known;
+        }
+        has_succeeded
+    }
+
+    pub(crate) fn depth(&self) -> usize {
+        self.stack.len()
+    }
+
+    pub(crate) fn push(&mut self, value: Value) {
+        self.push_from(value, Origin::Unknown);
+    }
+
+    pub(crate) fn push_constant(&mut self, bits: u64) {
+        let is_text = tag_of(bits) == tag::STRING;
+        self.push_from(
+            Value::Constant(bits),
+            if is_text { Origin::Text } else { Origin::Constant(bits) },
+        );
+    }
+
+    pub(crate) fn push_from(&mut self, value: Value, origin: Origin) {
+        self.stack.push((Some(value), origin));
+    }
+
+    /// The operand that so many lie on.
+    pub(crate) fn peek(&mut self, below: usize) -> Operand {
+        let depth = self.stack.len() - 1 - below;
+        let value = self.stack[depth].0.unwrap_or_else(|| {
+            let value = Value::Boxed(self.body.bind(I64, FRAME.load64(self.frame.slot_at(depth))));
+            (self.stack[depth].0, self.slots[depth]) = (Some(value), Some(value));
+            value
+        });
+        let origin = self.stack[depth].1;
+        Operand { value, origin }
+    }
+
+    pub(crate) fn pop(&mut self) -> Operand {
+        let operand = self.peek(0);
+        self.stack.pop();
+        operand
+    }
+
+    /// The lowest comes first.
+    pub(crate) fn pop_many(&mut self, count: usize) -> Vec<Operand> {
+        let mut operands: Vec<_> = (0..count).map(|_| self.pop()).collect();
+        operands.reverse();
+        operands
+    }
+
+    pub(crate) fn boxed(&mut self, value: Value) -> Expr {
+        self.values.boxed(&mut self.body, value)
+    }
+
+    /// Sites of a function share a cache if their objects have one origin.
+    pub(crate) fn cache(&mut self, kind: Cache, name: Atom, origin: Origin) -> u32 {
+        if origin == Origin::Unknown {
+            return self.additions.cache(kind);
+        }
+        let cache = self.caches.entry((kind, name, origin));
+        *cache.or_insert_with(|| self.additions.cache(kind))
+    }
+
+    /// Takes a `drop` after this step with it, so that the value of an assignment is never stored.
+    pub(crate) fn absorb_drop(&mut self) {
+        let next = self.unit.steps.get(self.index + 1);
+        if next.is_some_and(|next| next.op == DROP && !self.unit.flow.targets.contains(&next.at)) {
+            self.pop();
+            self.index += 1;
+        }
+    }
+
+    /// Writes the stack to the frame, and counts a reference to each of `taken`. No guard may follow before the next checkpoint.
+    /// Returns the references that the frame has lost, for [`Self::complete`].
+    #[must_use]
+    pub(crate) fn commit(&mut self, taken: &[Value]) -> Vec<Value> {
+        self.values.settle(&mut self.body);
+        let now: Vec<Option<Value>> = self.stack.iter().map(|operand| operand.0).collect();
+        let before = std::mem::replace(&mut self.slots, now.clone());
+        let changed = |one: &[Option<Value>], other: &[Option<Value>]| -> Vec<(usize, Value)> {
+            let differing = (0..one.len()).filter(|depth| other.get(*depth) != Some(&one[*depth]));
+            differing.filter_map(|depth| Some((depth, one[depth]?))).collect()
+        };
+        let mut spare: Vec<Value> = changed(&before, &now).into_iter().map(|slot| slot.1).collect();
+        let stored = changed(&now, &before);
+        for value in stored.iter().map(|slot| &slot.1).chain(taken) {
+            match spare.iter().position(|other| other == value) {
+                Some(position) => drop(spare.swap_remove(position)),
+                None => self.values.retain(&mut self.body, *value),
+            }
+        }
+        for (depth, value) in stored {
+            let boxed = self.boxed(value);
+            self.body.emit(FRAME.store64(self.frame.slot_at(depth), boxed));
+        }
+        spare
+    }
+
+    pub(crate) fn release(&mut self, values: impl IntoIterator<Item = Value>) {
+        for value in values {
+            let is_busy = self.unit.flow.repeats[self.index] || self.unit.function.code_len <= SMALL_BYTES;
+            let is_inline = is_busy || self.values.is_object(value);
+            self.values.release(&mut self.body, value, is_inline);
+        }
+    }
+
+    /// Ends an effect: releases these references, and makes the checkpoint after this step.
+    pub(crate) fn complete(&mut self, spare: Vec<Value>) {
+        self.release(spare);
+        self.body.checkpoint(self.step().next, self.stack.len());
+    }
+
+    /// Commits the stack before this step, which the frame then has whole.
+    pub(crate) fn flush(&mut self) {
+        let spare = self.commit(&[]);
+        self.release(spare);
+    }
+
+    /// Pushes a slot that a helper has written.
+    pub(crate) fn push_slot(&mut self) {
+        self.stack.push((None, Origin::Unknown));
+        self.slots.push(None);
+    }
+
+    /// Gives the topmost slot, which has just been committed, a cheaper form of its value.
+    pub(crate) fn refine_top(&mut self, value: Value) {
+        let top = self.stack.len() - 1;
+        (self.stack[top].0, self.slots[top]) = (Some(value), Some(value));
+    }
+
+    /// Forgets what the slots from this depth on hold, since a helper may change them.
+    pub(crate) fn forget_slots(&mut self, from: usize) {
+        for depth in from..self.stack.len() {
+            (self.stack[depth].0, self.slots[depth]) = (None, None);
+        }
+    }
+
+    /// Ends an effect whose helper has returned a new reference, or the exception.
+    pub(crate) fn complete_with(&mut self, result: Expr, origin: Origin, spare: Vec<Value>) -> Value {
+        let result = self.body.bind(I64, result);
+        self.body
+            .emit(FRAME.store64(self.frame.slot_at(self.stack.len()), result));
+        self.stack.push((Some(Value::Boxed(result)), origin));
+        self.slots.push(Some(Value::Boxed(result)));
+        self.complete(spare);
+        self.body.guard(result.tag().equals(tag::EXCEPTION));
+        Value::Boxed(result)
+    }
+
+    /// The code that tells stack traces and profiles that the function is at this step.
+    pub(crate) fn place(&self) -> Expr {
+        FRAME.store32(frame::PC, self.unit.function.code_at + self.step().next)
+    }
+
+    /// Before a helper that may run JavaScript.
+    pub(crate) fn let_others_run(&mut self) {
+        self.body.emit(self.place());
+        self.forget_shared();
+    }
+
+    /// Forgets all that other functions can change.
+    pub(crate) fn forget_shared(&mut self) {
+        let captured = &self.unit.function.captured;
+        let is_private = |variable: &Variable| matches!(variable, Variable::Local(it) if !captured[usize::from(*it)]);
+        self.variables.retain(|variable, _| is_private(variable));
+        self.fields.clear();
+    }
+}

@@ -1,0 +1,245 @@
+//! What compiled code holds in registers between two entries: values in their cheapest form, and what guards have shown about them.
+//!
+//! Arithmetic has no guard for each operand. What is no number reads as NaN and makes the result NaN, so one guard covers an expression.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use wasm_encoder::ValType::{F64, I32, I64};
+
+use crate::body::Body;
+use crate::code::{Build, Code, Expr, Register, call, select};
+use crate::frame::count_up;
+use crate::helpers::Helper;
+use crate::layout::{COUNT_BEFORE, FLOAT_ADDEND, is_counted, number_of, tag, tag_of};
+
+/// Below this the low bits of a float's whole part survive its conversion to 64 bits.
+const EXACT_BELOW: f64 = (1_u64 << 63) as f64;
+
+/// A value of the script. Holding one counts no reference.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Value {
+    Constant(u64),
+    Int(Register),
+    Bool(Register),
+    /// It is a number, and not NaN, once [`Values::settle`] has been passed.
+    Number(Register),
+    Boxed(Register),
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Values {
+    /// Floats whose guard is still to come.
+    unsettled: Vec<Register>,
+    /// The float of a boxed value, and the reverse.
+    unboxed: BTreeMap<Register, Register>,
+    boxed: BTreeMap<Register, Register>,
+    objects: BTreeSet<Value>,
+    /// Boxed values without a reference count.
+    uncounted: BTreeSet<Value>,
+    /// Strings that are atoms.
+    names: BTreeSet<Value>,
+}
+
+/// The float of a boxed number; NaN for anything else.
+pub(crate) fn as_float(boxed: Expr) -> Expr {
+    let float = boxed
+        .clone()
+        .with(Code::I64Add, FLOAT_ADDEND)
+        .then(Code::F64ReinterpretI64);
+    select(boxed.clone().tag(), float, boxed.payload().then(Code::F64ConvertI32S))
+}
+
+/// A constant as the operand of a bitwise operator.
+pub(crate) fn int_of(bits: u64) -> Option<i32> {
+    Some(number_of(bits).filter(|number| number.abs() < EXACT_BELOW)? as i64 as i32)
+}
+
+impl Values {
+    pub(crate) fn note_object(&mut self, value: Value) {
+        self.objects.insert(value);
+    }
+
+    pub(crate) fn note_uncounted(&mut self, value: Value) {
+        self.uncounted.insert(value);
+    }
+
+    pub(crate) fn note_name(&mut self, value: Value) {
+        self.names.insert(value);
+    }
+
+    pub(crate) fn is_name(&self, value: Value) -> bool {
+        self.names.contains(&value)
+    }
+
+    pub(crate) fn is_object(&self, value: Value) -> bool {
+        matches!(value, Value::Constant(bits) if tag_of(bits) == tag::OBJECT) || self.objects.contains(&value)
+    }
+
+    /// Only after [`Self::settle`].
+    pub(crate) fn may_be_counted(&self, value: Value) -> bool {
+        match value {
+            Value::Constant(bits) => is_counted(bits),
+            Value::Boxed(register) => !self.uncounted.contains(&value) && !self.unboxed.contains_key(&register),
+            Value::Int(_) | Value::Bool(_) | Value::Number(_) => false,
+        }
+    }
+
+    /// Guards all arithmetic so far. It must come before a float is used for anything but more arithmetic.
+    pub(crate) fn settle(&mut self, body: &mut Body) {
+        for float in self.unsettled.drain(..) {
+            body.guard(float.with(Code::F64Ne, float));
+        }
+    }
+
+    /// The result of arithmetic that gives NaN whenever one of these operands is NaN.
+    pub(crate) fn derive(&mut self, body: &mut Body, operands: &[Value], result: Expr) -> Value {
+        let floats: Vec<_> = operands.iter().filter_map(|operand| self.float_of(*operand)).collect();
+        self.unsettled.retain(|float| !floats.contains(float));
+        let result = body.bind(F64, result);
+        self.unsettled.push(result);
+        Value::Number(result)
+    }
+
+    fn float_of(&self, value: Value) -> Option<Register> {
+        match value {
+            Value::Number(float) => Some(float),
+            Value::Boxed(boxed) => self.unboxed.get(&boxed).copied(),
+            Value::Constant(_) | Value::Int(_) | Value::Bool(_) => None,
+        }
+    }
+
+    /// None if it is certainly no number.
+    pub(crate) fn float(&mut self, body: &mut Body, value: Value) -> Option<Expr> {
+        Some(match value {
+            Value::Constant(bits) => number_of(bits)?.expr(),
+            Value::Int(int) | Value::Bool(int) => int.then(Code::F64ConvertI32S),
+            Value::Number(float) => float.expr(),
+            Value::Boxed(_) if self.is_object(value) => return None,
+            Value::Boxed(boxed) => {
+                let unbox = || {
+                    let float = body.bind(F64, as_float(boxed.expr()));
+                    self.unsettled.push(float);
+                    float
+                };
+                self.unboxed.entry(boxed).or_insert_with(unbox).expr()
+            }
+        })
+    }
+
+    /// The operand of a bitwise operator.
+    pub(crate) fn int(&mut self, body: &mut Body, value: Value) -> Option<Expr> {
+        let truncate = |body: &mut Body, float: Register, int: Register| {
+            body.guard(float.then(Code::F64Abs).with(Code::F64Lt, EXACT_BELOW).zero());
+            body.set(int, float.then(Code::I64TruncSatF64S).payload());
+        };
+        Some(match value {
+            Value::Constant(bits) => int_of(bits)?.expr(),
+            Value::Int(int) | Value::Bool(int) => int.expr(),
+            Value::Number(float) => {
+                let int = body.register(I32);
+                truncate(body, float, int);
+                self.unsettled.retain(|other| *other != float);
+                int.expr()
+            }
+            Value::Boxed(boxed) => {
+                // The payloads of booleans, null and undefined are right too.
+                let int = body.bind(I32, boxed.payload());
+                body.when(boxed.tag().with(Code::I32GtU, tag::UNDEFINED), |body| {
+                    let float = body.bind(
+                        F64,
+                        boxed.with(Code::I64Add, FLOAT_ADDEND).then(Code::F64ReinterpretI64),
+                    );
+                    truncate(body, float, int);
+                });
+                self.uncounted.insert(value);
+                int.expr()
+            }
+        })
+    }
+
+    /// A whole number gets the tag of one, which the engine's fast paths ask for.
+    pub(crate) fn boxed(&mut self, body: &mut Body, value: Value) -> Expr {
+        match value {
+            Value::Constant(bits) => bits.expr(),
+            Value::Int(int) => int.tagged(tag::INT),
+            Value::Bool(bool) => bool.tagged(tag::BOOL),
+            Value::Boxed(boxed) => boxed.expr(),
+            Value::Number(float) => {
+                self.settle(body);
+                let make = || {
+                    let (int, bits) = (
+                        body.bind(I32, float.then(Code::I32TruncSatF64S)),
+                        Code::I64ReinterpretF64,
+                    );
+                    let again = int.then(Code::F64ConvertI32S).then(bits.clone());
+                    let is_whole = again.with(Code::I64Eq, float.then(bits.clone()));
+                    let as_float = float.then(bits).with(Code::I64Sub, FLOAT_ADDEND);
+                    body.bind(I64, select(is_whole, int.tagged(tag::INT), as_float))
+                };
+                self.boxed.entry(float).or_insert_with(make).expr()
+            }
+        }
+    }
+
+    /// The address of an object, behind a guard. None if it is certainly no object.
+    pub(crate) fn object(&mut self, body: &mut Body, value: Value) -> Option<Expr> {
+        match value {
+            Value::Constant(bits) if tag_of(bits) == tag::OBJECT => Some((bits as u32).expr()),
+            Value::Boxed(boxed) => {
+                if self.objects.insert(value) {
+                    body.guard(boxed.tag().differs(tag::OBJECT));
+                }
+                Some(boxed.payload())
+            }
+            _ => None,
+        }
+    }
+
+    /// Not 0 if the value is truthy.
+    pub(crate) fn truth(&mut self, body: &mut Body, value: Value) -> Expr {
+        match value {
+            Value::Int(int) | Value::Bool(int) => int.expr(),
+            Value::Number(float) => {
+                self.settle(body);
+                float.with(Code::F64Ne, 0.0)
+            }
+            Value::Constant(bits) if (tag::OBJECT..=tag::UNDEFINED).contains(&tag_of(bits)) => (bits as u32).expr(),
+            Value::Constant(bits) => body.bind(I32, call(Helper::IsTrue, [bits.expr()])).expr(),
+            Value::Boxed(boxed) => {
+                let truth = body.bind(I32, boxed.payload());
+                body.when(boxed.tag_within(tag::OBJECT, tag::UNDEFINED).zero(), |body| {
+                    body.set(truth, call(Helper::IsTrue, [boxed.expr()]));
+                });
+                truth.expr()
+            }
+        }
+    }
+
+    /// Does something with the address of a value if that has a reference count.
+    fn if_counted(&self, body: &mut Body, value: Value, act: impl FnOnce(&mut Body, Expr)) {
+        match value {
+            _ if !self.may_be_counted(value) => {}
+            Value::Constant(bits) => act(body, bits.expr()),
+            Value::Boxed(boxed) if self.is_object(value) => act(body, boxed.expr()),
+            Value::Boxed(boxed) => body.when(boxed.counted(), |body| act(body, boxed.expr())),
+            Value::Int(_) | Value::Bool(_) | Value::Number(_) => {}
+        }
+    }
+
+    pub(crate) fn retain(&self, body: &mut Body, value: Value) {
+        self.if_counted(body, value, |body, boxed| count_up(body, boxed.payload()));
+    }
+
+    /// Inline it is faster, and takes three times the code.
+    pub(crate) fn release(&self, body: &mut Body, value: Value, is_inline: bool) {
+        self.if_counted(body, value, |body, boxed| {
+            if !is_inline {
+                return body.emit(call(Helper::Release, [boxed]));
+            }
+            let at = body.bind(I32, boxed.clone().payload().with(Code::I32Sub, COUNT_BEFORE));
+            let count = body.bind(I32, at.load32(0).with(Code::I32Sub, 1));
+            body.emit(at.store32(0, count));
+            body.when(count.zero(), |body| body.emit(call(Helper::Destroy, [boxed])));
+        });
+    }
+}

@@ -1,0 +1,15 @@
+/* Near the top of quickjs.c: the functions of shortcuts.h, which `build` has its built-in functions try first. */
+
+static inline JSValue call_borrowing(JSContext *ctx, JSValueConst function, JSValueConst this, int argc, JSValueConst *argv);
+static inline int append_quickly(JSValueConst array, JSValueConst key, JSValueConst value);
+static inline bool has_standard_species(JSValueConst array);
+static JSValue array_of_length(JSValueConst length);
+
+/* The length of an array, unless it is so large that it is a float. */
+#define ROOKERY_LENGTH(array, length) \
+    if (JS_IsObject(array) && JS_VALUE_GET_OBJ(array)->class_id == JS_CLASS_ARRAY && JS_VALUE_GET_OBJ(array)->prop[0].u.value <= INT32_MAX) \
+        return *(length) = JS_VALUE_GET_OBJ(array)->prop[0].u.value, 0;
+
+#define ROOKERY_ELEMENT(list, index, element) \
+    if (JS_IsObject(list) && JS_VALUE_GET_OBJ(list)->class_id == JS_CLASS_ARRAY && (uint64_t)index < JS_VALUE_GET_OBJ(list)->u.array.count) \
+        return *(element) = js_dup(JS_VALUE_GET_OBJ(list)->u.array.u.values[index]), true;

@@ -1,0 +1,196 @@
+/* The end of quickjs.c: operators, new objects and loops for compiled code (../compiler/src/helpers.rs has the list). Arguments are borrowed
+ * unless a comment says otherwise. */
+
+/* The answer of a test that only the interpreter can make. */
+#define UNKNOWN 2
+
+ROOKERY_HELPER void compiled_destroy(JSValue value) { js_free_value_rt(js->rt, value); }
+
+ROOKERY_HELPER void compiled_release(JSValue value) { JS_FreeValueRT(js->rt, value); }
+
+ROOKERY_HELPER void compiled_release_all(JSValue *values, JSValue *end) {
+    for (; values < end; values++) JS_FreeValueRT(js->rt, *values);
+}
+
+/* ---- Operators ---- */
+
+ROOKERY_HELPER int compiled_is_true(JSValue value) { return JS_ToBoolFree(js, js_dup(value)); }
+
+ROOKERY_HELPER int compiled_strictly_equal(JSValue a, JSValue b) {
+    if (JS_VALUE_GET_TAG(a) != JS_TAG_STRING || JS_VALUE_GET_TAG(b) != JS_TAG_STRING) return js_strict_eq(js, a, b);
+    JSString *one = JS_VALUE_GET_STRING(a), *other = JS_VALUE_GET_STRING(b);
+    bool are_atoms = one->atom_type == JS_ATOM_TYPE_STRING && other->atom_type == JS_ATOM_TYPE_STRING;
+    return one == other || (!are_atoms && js_string_eq(one, other));
+}
+
+ROOKERY_HELPER int compiled_loosely_equal(JSValue a, JSValue b) {
+    bool a_is_none = JS_IsNull(a) || JS_IsUndefined(a), b_is_none = JS_IsNull(b) || JS_IsUndefined(b);
+    if (a_is_none || b_is_none) return a_is_none && b_is_none;
+    bool is_alike = JS_VALUE_GET_TAG(a) == JS_VALUE_GET_TAG(b) || (JS_IsNumber(a) && JS_IsNumber(b));
+    return is_alike ? compiled_strictly_equal(a, b) : UNKNOWN;
+}
+
+ROOKERY_HELPER int compiled_instance_of(JSValue value, JSValue class) {
+    if (!is_object(class)) return UNKNOWN;
+    JSObject *function = JS_VALUE_GET_OBJ(class);
+    if (function->class_id != JS_CLASS_BYTECODE_FUNCTION && function->class_id != JS_CLASS_C_FUNCTION) return UNKNOWN;
+    JSValue test = cached_method(function, JS_ATOM_Symbol_hasInstance, &own_caches.has_instance);
+    if (!is_object(test) || !is_c_function(JS_VALUE_GET_OBJ(test), js_function_hasInstance)) return UNKNOWN;
+    if (!is_object(value)) return false;
+    JSValue prototype = look_up(class, function, JS_ATOM_prototype);
+    if (!is_object(prototype)) return UNKNOWN;
+    JSObject *object = JS_VALUE_GET_OBJ(value);
+    while (object->shape->proto)
+        if ((object = object->shape->proto) == JS_VALUE_GET_OBJ(prototype)) return true;
+    return object->class_id == JS_CLASS_PROXY ? UNKNOWN : false;
+}
+
+ROOKERY_HELPER JSValue compiled_type_of(JSValue value) { return JS_MKPTR(JS_TAG_STRING, js->rt->atom_array[js_operator_typeof(js, value)]); }
+
+ROOKERY_HELPER int compiled_is_function(JSValue value) { return js_operator_typeof(js, value) == JS_ATOM_function; }
+
+ROOKERY_HELPER JSValue compiled_count(JSValue value, int by) {
+    double number;
+    return js_arith_to_float64(value, &number) ? js_number(number + by) : ASK;
+}
+
+/* `fmod` takes a step for each bit between the two exponents. */
+ROOKERY_HELPER double compiled_remainder(double a, double b) {
+    int64_t whole_a = a, whole_b = b;
+    if (fabs(a) < 0x1p53 && b >= 1 && b < 0x1p53 && whole_a == a && whole_b == b) return copysign(whole_a % whole_b, a);
+    /* The difference of two floats within a factor of two is exact. */
+    if (b <= a && a < 2 * b) return a - b;
+    return fabs(a) < fabs(b) ? a : fmod(a, b);
+}
+
+ROOKERY_HELPER double compiled_power(double a, double b) { return js_math_pow(a, b); }
+
+/* Calls a function of `Math`. */
+ROOKERY_HELPER double compiled_math(JSObject *function, double a, double b) {
+    JSCFunctionType code = function->u.cfunc.c_function;
+    if (function->u.cfunc.cproto == JS_CFUNC_f_f) return code.f_f(a);
+    return function->u.cfunc.cproto == JS_CFUNC_f_f_f ? code.f_f_f(a, b) : hypot(a, b);
+}
+
+/* Takes both values, which may be anything. */
+ROOKERY_HELPER JSValue compiled_add(JSValue a, JSValue b) {
+    JSValue both[] = {a, b};
+    return js_add_slow(js, both + 2) ? JS_EXCEPTION : both[0];
+}
+
+/* Reads a property that is likely to have a getter. It returns a new reference. */
+ROOKERY_HELPER JSValue compiled_get(JSValue receiver, JSAtom atom) {
+    JSObject *holder = is_object(receiver) ? JS_VALUE_GET_OBJ(receiver) : NULL;
+    for (; holder && !holder->is_exotic; holder = holder->shape->proto) {
+        JSProperty *property;
+        JSShapeProperty *about = find_own_property(&property, holder, atom);
+        if (!about) continue;
+        if ((about->flags & JS_PROP_TMASK) != JS_PROP_GETSET || !property->u.getset.getter) break;
+        JSValue getter = js_dup(JS_MKPTR(JS_TAG_OBJECT, property->u.getset.getter)), value = call_borrowing(js, getter, receiver, 0, NULL);
+        JS_FreeValue(js, getter);
+        return value;
+    }
+    return JS_GetProperty(js, receiver, atom);
+}
+
+/* ---- New objects ---- */
+
+/* An empty object with room for so many properties. */
+__attribute__((flatten)) static inline JSValue new_object(JSShape *shape, int properties) {
+    int size = shape->prop_size;
+    while (size < properties) size = size * 3 / 2;
+    js_trigger_gc(js->rt, sizeof(JSObject) + size * sizeof(JSProperty));
+    JSObject *object = js_malloc(js, sizeof(JSObject));
+    JSProperty *values = object ? js_malloc(js, size * sizeof(JSProperty)) : NULL;
+    if (unlikely(!values)) return js_free(js, object), js_free_shape(js->rt, shape), JS_EXCEPTION;
+    *object = (JSObject){.extensible = true, .class_id = JS_CLASS_OBJECT, .shape = shape, .prop = values};
+    JS_REF_COUNT(object) = 1;
+    add_gc_object(js->rt, &object->header, JS_GC_OBJ_TYPE_JS_OBJECT);
+    return JS_MKPTR(JS_TAG_OBJECT, object);
+}
+
+static inline JSValue new_instance(JSValue prototype, int properties) {
+    JSShape *shape = find_hashed_shape_proto(js->rt, JS_VALUE_GET_OBJ(prototype));
+    return shape ? new_object(js_dup_shape(shape), properties) : JS_NewObjectProto(js, prototype);
+}
+
+ROOKERY_HELPER JSValue compiled_object(int properties) { return new_instance(js->class_proto[JS_CLASS_OBJECT], properties); }
+
+/* Takes the values. */
+ROOKERY_HELPER JSValue compiled_array(JSValue *values, int count) { return JS_NewArrayFrom(js, count, values); }
+
+/* ---- `for … of` and destructuring ---- */
+
+/* QuickJS keeps an iterator and its method `next` on the stack. For an array that is iterated as the standard has it, compiled code keeps the
+ * array itself and a cursor. The iterator is made only if the script could come to see it. */
+#define CURSOR(index) JS_MKVAL(JS_TAG_UNINITIALIZED, index)
+
+static inline JSObject *array_iterators(void) { return JS_VALUE_GET_OBJ(js->class_proto[JS_CLASS_ARRAY_ITERATOR]); }
+
+static JSValue array_iterator_next = JS_UNDEFINED;
+
+static int make_iterator(JSValue *loop) {
+    JSValue iterator = js_create_array_iterator(js, loop[0], 0, NULL, JS_ITERATOR_KIND_VALUE);
+    if (JS_IsException(iterator)) return -1;
+    JS_VALUE_GET_OBJ(iterator)->u.array_iterator_data->idx = JS_VALUE_GET_INT(loop[1]);
+    set_value(js, &loop[0], iterator);
+    loop[1] = js_dup(array_iterator_next);
+    return 0;
+}
+
+static int begin_loop(JSValue *loop) {
+    JSObject *array = JS_VALUE_GET_OBJ(loop[0]);
+    if (!is_object(loop[0]) || array->class_id != JS_CLASS_ARRAY ||
+        cached_method(array, JS_ATOM_Symbol_iterator, &own_caches.iterator) != js->array_proto_values ||
+        cached_method(array_iterators(), JS_ATOM_next, &own_caches.next) != array_iterator_next)
+        return js_for_of_start(js, loop + 1, false);
+    loop[1] = CURSOR(0);
+    return 0;
+}
+
+/* Puts the value and whether the loop is done at `top`. */
+static int step_loop(JSValue *loop, JSValue *top) {
+    if (JS_IsUninitialized(loop[1])) {
+        JSObject *array = JS_VALUE_GET_OBJ(loop[0]);
+        uint32_t index = JS_VALUE_GET_INT(loop[1]);
+        if (index < array->u.array.count) {
+            loop[1] = CURSOR(index + 1), top[0] = js_dup(array->u.array.u.values[index]), top[1] = JS_FALSE;
+            return 0;
+        }
+        if (array->prop[0].u.value <= index) {
+            set_value(js, &loop[0], JS_UNDEFINED);
+            loop[1] = JS_UNDEFINED;
+        } else if (make_iterator(loop)) {
+            return -1;
+        }
+    }
+    return js_for_of_next(js, top, loop - top);
+}
+
+/* Whether a loop that has not ended can be left without a call of `return`. */
+ROOKERY_HELPER int compiled_may_leave(JSValue next) {
+    return JS_IsUninitialized(next) && JS_IsUndefined(cached_method(array_iterators(), JS_ATOM_return, &own_caches.return_));
+}
+
+/* The interpreter has dropped `next` already. */
+static int close_loop(JSValue *loop, bool is_throwing) {
+    if (compiled_may_leave(loop[1])) return 0;
+    if (JS_IsUninitialized(loop[1])) {
+        if (make_iterator(loop)) return -1;
+        JS_FreeValue(js, loop[1]);
+    }
+    return JS_IteratorClose(js, loop[0], is_throwing);
+}
+
+/* These two return the last value that the instruction pushes. */
+ROOKERY_HELPER JSValue compiled_begin_loop(JSValue *loop) {
+    if (!begin_loop(loop)) return JS_NewCatchOffset(js, 0);
+    loop[1] = JS_UNDEFINED;
+    return JS_EXCEPTION;
+}
+
+ROOKERY_HELPER JSValue compiled_step_loop(JSValue *loop, JSValue *top) {
+    if (!step_loop(loop, top)) return top[1];
+    top[0] = JS_UNDEFINED;
+    return JS_EXCEPTION;
+}

@@ -1,0 +1,88 @@
+// Checks of what authors pass to awaited requests and commits. They throw in the call, so the error has the author's line.
+
+import { inspect } from "./inspect.ts";
+
+/** Returns a value as the node takes it. `what` names it in the error. */
+export type Check<V> = (what: string, value: unknown) => V;
+
+function wrong(what: string, wanted: string, value: unknown): TypeError {
+  const given = value instanceof Promise ? "a promise: is an `await` missing?" : inspect(value).slice(0, 80);
+  return new TypeError(`${what} must be ${wanted}, not ${given}`);
+}
+
+export function text(what: string, value: unknown): string {
+  if (typeof value === "string") return value;
+  throw wrong(what, "a string", value);
+}
+
+export function texts(what: string, value: unknown): string[] {
+  if (Array.isArray(value) && value.every((item) => typeof item === "string")) return value;
+  throw wrong(what, "an array of strings", value);
+}
+
+export function flag(what: string, value: unknown): boolean {
+  if (typeof value === "boolean") return value;
+  throw wrong(what, "true or false", value);
+}
+
+export function whole(what: string, value: unknown): number {
+  if (Number.isSafeInteger(value)) return value as number;
+  throw wrong(what, "a whole number within ±(2^53 - 1)", value);
+}
+
+export function natural(what: string, value: unknown): number {
+  if (Number.isSafeInteger(value) && (value as number) >= 0) return value as number;
+  throw wrong(what, "a whole number from 0", value);
+}
+
+/** `undefined` is refused: it is nearly always a player who is missing, and would mean what all players share. */
+export function ownerOf(what: string, value: unknown): string | null {
+  if (typeof value === "string" || value === null) return value;
+  throw wrong(what, "a string, or null for the namespace's own", value);
+}
+
+export function oneOf(...choices: string[]): Check<string> {
+  return (what, value) => {
+    if (choices.includes(value as string)) return value as string;
+    throw wrong(what, choices.map((choice) => `"${choice}"`).join(" or "), value);
+  };
+}
+
+/** For the author's own data, which `toJson` checks. */
+export function any(_what: string, value: unknown): unknown {
+  return value;
+}
+
+/** Returns the options that are set. One that `checks` lacks is refused, so that no condition is lost to a wrong spelling. */
+export function optionsOf<O>(method: string, given: unknown, checks: { [K in keyof O]: Check<O[K]> }): Partial<O> {
+  const options: Partial<O> = {};
+  if (given === undefined) return options;
+  if (typeof given !== "object" || given === null) throw wrong(`the options of ${method}`, "an object", given);
+  for (const key in given) {
+    if (!Object.hasOwn(checks, key)) throw new TypeError(`${method} has no option \`${key}\`, only ${Object.keys(checks).join(", ")}`);
+    const value = (given as O)[key as keyof O];
+    if (value !== undefined) options[key as keyof O] = checks[key as keyof O](`\`${key}\` of ${method}`, value);
+  }
+  return options;
+}
+
+const { stringify } = JSON;
+const { toString: kindOf } = Object.prototype;
+
+/** As `JSON.stringify`, but it refuses what that would turn into `null` or `{}`. */
+export function toJson(what: string, value: unknown): string {
+  if (typeof value === "boolean" || value === null) return `${value}`;
+  const replace = (key: string, item: unknown): unknown => {
+    const kind = typeof item;
+    if (kind === "string") return (item as string).toWellFormed();
+    const isFit =
+      kind === "object"
+        ? item === null || Array.isArray(item) || kindOf.call(item) === "[object Object]"
+        : kind === "number"
+          ? Number.isFinite(item)
+          : kind === "boolean" || (kind === "undefined" && key !== "");
+    if (isFit) return item;
+    throw wrong(key === "" ? what : `\`${key}\` in ${what}`, "JSON", item);
+  };
+  return stringify(value, replace);
+}

@@ -1,0 +1,73 @@
+// The backend of one instance of a script. Only a script that uses the backend evaluates this module and those that it alone imports.
+
+import type { Awaited } from "./awaited.ts";
+import { KeyedCommit } from "./commit.ts";
+import { CALLED, type Declarations } from "./declarations.ts";
+import { NAME } from "./facts.ts";
+import type { Host } from "./host.ts";
+import { Invocation } from "./invocation.ts";
+import { Refusal } from "./refusal.ts";
+import { Requests } from "./requests.ts";
+import type { Context, MatchClass, Script } from "./rookery.d.ts";
+
+const ALONE_KEYS = ["name", "version", "cpuMs"];
+
+/** The classes that stand in for a match. */
+const standIns = new WeakSet<object>();
+
+export class Backend {
+  readonly invocation: Invocation;
+
+  constructor(
+    private readonly declared: Declarations,
+    private readonly host: Host,
+    private readonly awaited: Awaited,
+  ) {
+    this.invocation = new Invocation(host, awaited, declared);
+  }
+
+  /** Gives the context of a match its methods for the backend. */
+  equip(ctx: Context): void {
+    const requests = new Requests(this.host, this.awaited, this.declared);
+    Object.assign(ctx, requests.services());
+    ctx.commit = (key) => new KeyedCommit(requests, this.host, key);
+  }
+
+  /** The declarations for the manifest. */
+  describe(logic: MatchClass): string {
+    const { declared } = this;
+    const json: Record<string, unknown> = {};
+    for (const name of Object.values(CALLED)) json[name] = declared[name] && Object.keys(declared[name]);
+    for (const name of ["leaderboards", "schedules"] as const) {
+      json[name] =
+        declared[name] && Object.fromEntries(Object.entries(declared[name]).map(([key, one]) => [key, inSnakeCase(one as object)]));
+    }
+    return JSON.stringify({ ...json, match: standIns.has(logic) ? false : undefined });
+  }
+
+  /** Called at the end of each call but `save`, after the jobs of its promises. */
+  settled(): void {
+    this.awaited.release();
+    this.invocation.settled();
+  }
+}
+
+/** The class for a script that has functions alone. */
+export function standInFor({ manifest = { name: NAME } }: Script): MatchClass {
+  const odd = Object.keys(Object(manifest)).find((key) => !ALONE_KEYS.includes(key));
+  if (odd) throw new TypeError(`the manifest of functions without a match has no \`${odd}\`, only ${ALONE_KEYS.join(", ")}`);
+  if (!manifest?.name) throw new TypeError('the script needs `export const manifest = { name: "my-shop" }`');
+  class FunctionsAlone {
+    static manifest = { ...manifest, quickPlay: false, listed: false };
+
+    start(): void {
+      throw new Refusal(`the module ${manifest.name} has functions and no match`);
+    }
+  }
+  standIns.add(FunctionsAlone);
+  return FunctionsAlone;
+}
+
+function inSnakeCase(fields: object): object {
+  return Object.fromEntries(Object.entries(fields).map(([key, value]) => [key.replace(/[A-Z]/g, (big) => `_${big.toLowerCase()}`), value]));
+}

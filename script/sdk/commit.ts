@@ -1,0 +1,165 @@
+// Commits as authors write them. Each operation is checked and copied when it is added.
+
+import { any, flag, natural, oneOf, optionsOf, ownerOf, text, toJson, whole } from "./arguments.ts";
+import type { Answer } from "./awaited.ts";
+import { type Host, LEVELS } from "./host.ts";
+import { RELATION_KIND, type Requests, resultOf } from "./requests.ts";
+import type { Commit, Committed, MatchCommit } from "./rookery.d.ts";
+
+const OPERATIONS_MAX = 1_000;
+
+const VERSION = { version: text };
+const ADD = { floor: whole, ceiling: whole, reason: text };
+const SUBMIT = { bucket: text, data: any };
+const FOUND = { name: text, open: flag, maxMembers: natural };
+const RELATE = {
+  kind: RELATION_KIND,
+  player: text,
+  other: text,
+  group: text,
+  role: oneOf("owner", "admin", "member"),
+  remove: flag,
+  ...FOUND,
+};
+const JOB = { afterMs: natural };
+const WEBHOOK = { path: text };
+
+const { stringify } = JSON;
+
+/** The commit of a function, and the part of a match's that collects. */
+export class Operations implements Commit {
+  readonly #requests: Requests;
+  /** JSON texts with commas between them. */
+  #json = "";
+  #count = 0;
+  #once: string | undefined;
+  /** Why it can no longer be changed. */
+  #closed: string | undefined;
+
+  constructor(requests: Requests) {
+    this.#requests = requests;
+  }
+
+  add(owner: unknown, name: unknown, amount: unknown, options?: unknown): this {
+    const fields = { op: "add", owner: ownerOf("the owner of add", owner), name: text("a counter's name", name) };
+    return this.#push({ ...fields, amount: whole("the amount of add", amount), ...optionsOf("add", options, ADD) });
+  }
+
+  put(owner: unknown, collection: unknown, key: unknown, value: unknown, options?: unknown): this {
+    if (value === undefined) throw new TypeError("the value of put must be JSON, not undefined");
+    return this.#push({ ...placeOf("put", owner, collection, key), value, ...optionsOf("put", options, VERSION) });
+  }
+
+  delete(owner: unknown, collection: unknown, key: unknown, options?: unknown): this {
+    return this.#push({ ...placeOf("delete", owner, collection, key), ...optionsOf("delete", options, VERSION) });
+  }
+
+  submit(board: unknown, owner: unknown, score: unknown, options?: unknown): this {
+    const fields = { op: "submit", board: this.#requests.board("the board", board), owner: text("the owner of submit", owner) };
+    return this.#push({ ...fields, score: whole("the score of submit", score), ...optionsOf("submit", options, SUBMIT) });
+  }
+
+  notify(player: unknown, kind: unknown, data?: unknown): this {
+    return this.#push({ op: "notify", player: text("the player of notify", player), kind: text("the kind of notify", kind), data });
+  }
+
+  relate(change: unknown): this {
+    const { maxMembers, ...options } = optionsOf("relate", change, RELATE);
+    const to = RELATION_KIND("`kind` of relate", options.kind) !== "member" ? "other" : options.name === undefined ? "group" : "name";
+    text("`player` of relate", options.player);
+    text(`\`${to}\` of relate`, options[to]);
+    return this.#push({ op: "relate", ...options, max_members: maxMembers });
+  }
+
+  job(name: unknown, data?: unknown, options?: unknown): this {
+    return this.#push({ op: "job", function: this.#requests.job("the job", name), data, after_ms: optionsOf("job", options, JOB).afterMs });
+  }
+
+  webhook(endpoint: unknown, type: unknown, data?: unknown, options?: unknown): this {
+    const fields = { op: "webhook", endpoint: text("the name of an endpoint", endpoint), type: text("the type of a webhook", type) };
+    return this.#push({ ...fields, data, ...optionsOf("webhook", options, WEBHOOK) });
+  }
+
+  signal(match: unknown, data?: unknown): this {
+    return this.#push({ op: "signal", match: text("the match of signal", match), data });
+  }
+
+  once(key: unknown): this {
+    if (this.#closed) throw new Error(this.#closed);
+    const once = text("the key of once", key).toWellFormed();
+    if (this.#once !== undefined && this.#once !== once) throw new Error(`a commit has one key of once, and this one has "${this.#once}"`);
+    this.#once = once;
+    return this;
+  }
+
+  /** Ends the changes. Returns the fields `once` and `ops` as JSON after a comma, or nothing if it has neither. */
+  close(why: string): string {
+    this.#closed ??= why;
+    if (this.#once !== undefined) return `,"once":${stringify(this.#once)},"ops":[${this.#json}]`;
+    return this.#count > 0 ? `,"ops":[${this.#json}]` : "";
+  }
+
+  #push(operation: { op: string; [field: string]: unknown }): this {
+    if (this.#closed) throw new Error(this.#closed);
+    if (this.#count === OPERATIONS_MAX) throw new RangeError(`a commit has at most ${OPERATIONS_MAX} operations`);
+    const json = toJson(operation.op, operation);
+    this.#json = this.#count++ > 0 ? `${this.#json},${json}` : json;
+    return this;
+  }
+}
+
+function placeOf(op: string, owner: unknown, collection: unknown, key: unknown): { op: string; [field: string]: unknown } {
+  return {
+    op,
+    owner: ownerOf(`the owner of ${op}`, owner),
+    collection: text("a collection", collection),
+    key: text(`the key of ${op}`, key),
+  };
+}
+
+/** The commit of a match. It is sent when the call settles, in its place among the awaited requests. */
+export class KeyedCommit extends Operations implements MatchCommit {
+  readonly #name: string;
+  readonly #outcome: Promise<Committed>;
+  #isAwaited = false;
+
+  constructor(requests: Requests, host: Host, given: unknown) {
+    super(requests);
+    const key = stringify(text("the key of a commit", given).toWellFormed());
+    const { awaited } = requests;
+    this.#name = `the commit ${key}`;
+    const send = (request: number): void => {
+      const fields = this.#close("its call ended");
+      // Sent, a commit without operations would use up its key.
+      if (fields || this.#isAwaited) host.ask(request, `{"op":"commit","key":${key}${fields || ',"ops":[]'}}`);
+      else awaited.answer(request, [["", '{"ok":{"results":[],"repeat":false}}', ""]]);
+    };
+    const read = (answer: Answer): Committed => {
+      // The node logs what the backend refuses. This one has not come that far.
+      if (typeof answer === "string" && !this.#isAwaited) host.log(LEVELS.error, `${this.#name} was not made: ${answer}`);
+      return resultOf(this.#name, answer);
+    };
+    awaited.hold();
+    this.#outcome = awaited.ask(send, read, new Error());
+    // A refusal that nobody awaits fails no call.
+    this.#outcome.catch(() => {});
+  }
+
+  // biome-ignore lint/suspicious/noThenProperty: a commit can be awaited.
+  then<A = Committed, B = never>(
+    done?: ((committed: Committed) => A | PromiseLike<A>) | null,
+    refused?: ((error: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    this.#isAwaited = true;
+    this.#close("it was awaited");
+    return this.#outcome.then(done, refused);
+  }
+
+  catch<B = never>(refused?: ((error: unknown) => B | PromiseLike<B>) | null): Promise<Committed | B> {
+    return this.then(undefined, refused);
+  }
+
+  #close(when: string): string {
+    return this.close(`${this.#name} was sent when ${when}, and cannot be changed: await what it needs before \`ctx.commit\``);
+  }
+}

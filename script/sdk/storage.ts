@@ -1,0 +1,118 @@
+// Storage and content in a match, by numbered requests or awaited. Both use match.wit alone, so they need no backend.
+
+import { natural, optionsOf, text } from "./arguments.ts";
+import { type Answer, type Awaited, type EntryRow, entriesOf } from "./awaited.ts";
+import { type Codec, decodeForeign } from "./codec.ts";
+import { type Host, type Payload, SCAN } from "./host.ts";
+import type { Storage, Stored, StoredPage } from "./rookery.d.ts";
+
+/** The options of `list`, and its default limit. */
+export const LIST = { prefix: text, limit: natural, cursor: text };
+export const LIST_LIMIT = 100;
+
+const VERSION = { version: text };
+
+/** What a match's requests are made with. */
+export interface Channel {
+  host: Host;
+  codec: Codec;
+  awaited: Awaited;
+}
+
+export function storageOf(channel: Channel, owner: string | undefined, collection: string): Storage {
+  const { host, codec } = channel;
+  return {
+    read: (request, key) => host.read(request, owner, collection, key),
+    write: (request, key, value, ifVersion) => host.write(request, owner, collection, key, codec.encode(value), ifVersion),
+    delete: ((first: number | string, second: unknown, ifVersion?: string) =>
+      typeof first === "string"
+        ? remove(channel, { owner, collection, key: first }, second)
+        : host.write(first, owner, collection, second as string, undefined, ifVersion)) as Storage["delete"],
+    scan(request, prefix, limit, cursor) {
+      if (cursor !== undefined && typeof cursor !== "string") throw new TypeError(`scan takes the cursor of an outcome, not ${cursor}`);
+      host.scan(request, owner, collection, startOf(prefix, cursor), limit);
+    },
+    get: (key) => get(channel, { owner, collection, key }),
+    list: (options) => list(channel, owner, collection, options),
+    put: (key, value, options) => put(channel, { owner, collection, key }, value, options),
+  };
+}
+
+export function content<V>({ host, codec, awaited }: Channel, collection: string, key: string): Promise<Stored<V> | null> {
+  const what = `content ${text("a collection", collection)}/${text("a key", key)}`;
+  return awaited.ask(
+    (request) => host.readContent(request, collection, key),
+    (answer) => storedOf(codec, entriesOf(what, answer)[0]),
+  );
+}
+
+/** Takes the entry that brings the cursor of a scan off the entries. */
+export function takeCursor(rows: EntryRow[]): string | undefined {
+  return rows.length > 1 && rows.at(-1)?.[0] === SCAN.more ? rows.pop()?.[2] : undefined;
+}
+
+interface Place {
+  owner: string | undefined;
+  collection: string;
+  key: string;
+}
+
+function nameOf(method: string, { collection, key }: Place): string {
+  return `${method} ${text("a collection", collection)}/${text(`the key of ${method}`, key)}`;
+}
+
+function startOf(prefix: string, cursor: string | undefined): string {
+  return cursor === undefined ? prefix : prefix + SCAN.after + cursor;
+}
+
+function storedOf<V>(codec: Codec, row: EntryRow | undefined): Stored<V> | null {
+  return row ? { value: decodeForeign(codec.decode, row[1]) as V, version: row[2] } : null;
+}
+
+function get<V>({ host, codec, awaited }: Channel, place: Place): Promise<Stored<V> | null> {
+  const what = nameOf("get", place);
+  return awaited.ask(
+    (request) => host.read(request, place.owner, place.collection, place.key),
+    (answer) => storedOf(codec, entriesOf(what, answer)[0]),
+  );
+}
+
+function list<V>({ host, codec, awaited }: Channel, owner: string | undefined, collection: string, given: unknown): Promise<StoredPage<V>> {
+  const what = `list ${text("a collection", collection)}`;
+  const { prefix = "", limit = LIST_LIMIT, cursor } = optionsOf("list", given, LIST);
+  return awaited.ask(
+    (request) => host.scan(request, owner, collection, startOf(prefix, cursor), Math.min(limit, SCAN.max)),
+    (answer) => {
+      const rows = entriesOf(what, answer);
+      const next = takeCursor(rows);
+      const entries = rows.map((row) => ({ key: row[0], ...(storedOf(codec, row) as Stored<V>) }));
+      return next === undefined ? { entries } : { entries, cursor: next };
+    },
+  );
+}
+
+function put(channel: Channel, place: Place, value: unknown, given: unknown): Promise<{ version: string }> {
+  const what = nameOf("put", place);
+  const { version } = optionsOf("put", given, VERSION);
+  // Bytes are copied, since the request may be held.
+  const data = channel.codec.encode(value).slice();
+  return write(channel, place, { data, version }, (answer) => ({ version: entriesOf(what, answer)[0][2] }));
+}
+
+function remove(channel: Channel, place: Place, given: unknown): Promise<void> {
+  const what = nameOf("delete", place);
+  const { version } = optionsOf("delete", given, VERSION);
+  return write(channel, place, { version }, (answer) => {
+    // As in a commit, a value that is not there is deleted already.
+    if (answer !== "not_found") entriesOf(what, answer);
+  });
+}
+
+function write<V>(
+  { host, awaited }: Channel,
+  { owner, collection, key }: Place,
+  { data, version }: { data?: Payload; version: string | undefined },
+  read: (answer: Answer) => V,
+): Promise<V> {
+  return awaited.ask((request) => host.write(request, owner, collection, key, data, version), read, new Error());
+}

@@ -1,0 +1,28 @@
+// The shop: functions that the page calls by `game.call`. They run on the server, outside of any match.
+
+import { type FunctionContext, type Functions, Refusal } from "rookery";
+import { BACKS, type Back, type Look, PRICES } from "./shared/backs.ts";
+
+export async function lookOf(ctx: Pick<FunctionContext, "storageOf">, player: string): Promise<Look> {
+  return (await ctx.storageOf(player, "shop").get<Look>("look"))?.value ?? { owned: ["red"], worn: "red" };
+}
+
+export const functions = {
+  async shop(ctx) {
+    const [gold, look] = await Promise.all([ctx.counter(ctx.player.id, "gold"), lookOf(ctx, ctx.player.id)]);
+    return { gold, ...look };
+  },
+
+  /** Puts a back on, and pays for it the first time. Two calls at once cannot spend the same gold. */
+  async wear(ctx, back: Back) {
+    if (!BACKS.includes(back)) throw new Refusal("The shop has no such back");
+    const { id } = ctx.player;
+    const { owned } = await lookOf(ctx, id);
+    if (!owned.includes(back)) {
+      if ((await ctx.counter(id, "gold")) < PRICES[back]) throw new Refusal("Not enough gold. Win a round!");
+      ctx.commit.add(id, "gold", -PRICES[back], { reason: back });
+      owned.push(back);
+    }
+    ctx.commit.put(id, "shop", "look", { owned, worn: back });
+  },
+} satisfies Functions;
