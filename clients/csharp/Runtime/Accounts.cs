@@ -1,0 +1,188 @@
+// The calls that make and renew an account's tokens, and where these are kept.
+//
+// A refresh token works once, and the server revokes the whole sign-in when it sees one again. So the stored account is the only truth:
+// renewals take turns, each reads it first and stores the result at once, and a write replaces only the account that was read.
+
+#nullable enable
+
+using System;
+using System.Collections.Generic;
+using System.Linq;
+
+namespace Rookery
+{
+    internal sealed class Accounts
+    {
+        private readonly AuthCalls calls;
+        private readonly ITokenStore? store;
+        private readonly string key;
+        private readonly Action<Identity, Identity, string> replaced;
+        private readonly Queue<Action> turns = new Queue<Action>();
+        // The account while the store does not have it.
+        private Identity? held;
+        private bool isHeld;
+        private int logouts;
+
+        /// <summary><paramref name="replaced"/> hears that a new guest is stored in the place of another player.</summary>
+        public Accounts(AuthCalls calls, ITokenStore? store, string key, Action<Identity, Identity, string> replaced) =>
+            (this.calls, this.store, this.key, this.replaced) = (calls, store, key, replaced);
+
+        public Identity? Kept
+        {
+            get => isHeld ? held : Load();
+            set
+            {
+                (held, isHeld) = (value, !Save(value));
+                // Older tokens must not stay behind.
+                if (isHeld && value != null) Save(null);
+            }
+        }
+
+        /// <summary>Replaces the kept account if it still has the tokens of <paramref name="old"/>.</summary>
+        public void Swap(Identity old, Identity? next)
+        {
+            if (old.RefreshToken != null && Kept?.RefreshToken == old.RefreshToken) Kept = next;
+        }
+
+        public void Resume(Action<Identity?> done) => InTurn(() => EndTurn(done, Kept));
+
+        /// <summary>Finds the kept guest, or makes one. That takes the place of another account only if it is still wanted by then.</summary>
+        public void Guest(Json who, Func<bool> isWanted, Action<Identity> done, Action<RookeryException> failed)
+        {
+            var logoutsBefore = logouts;
+            InTurn(() =>
+            {
+                var (before, device) = (Kept, who["device"].AsStringOrNull());
+                if (before?.Guest != null && (device is null || (before.Device ?? device) == device)) EndTurn(done, before);
+                else if (!isWanted()) EndTurn(failed, RookeryException.Overtaken());
+                else calls.Post("guest", who, null, tokens => EndTurn(done, Keep(before, tokens)), error => EndTurn(failed, error));
+            });
+
+            Identity Keep(Identity? before, Json tokens)
+            {
+                var (made, now) = (new Identity(tokens, who["name"].AsStringOrNull(), who), Kept);
+                var hasOtherSignedIn = now != null && now.Player != before?.Player;
+                if (hasOtherSignedIn || logoutsBefore != logouts || (now != null && !isWanted())) return made;
+                Kept = made;
+                if (now != null && now.Player != made.Player) replaced(now, made, "other");
+                return made;
+            }
+        }
+
+        /// <summary>Signs in with a password or a provider.</summary>
+        public void Named(string call, Json body, Action<Identity, Json> done, Action<RookeryException> failed) =>
+            calls.Post(call, body, null, answer => done(new Identity(answer, answer["name"].AsStringOrNull() ?? body["name"].AsStringOrNull()), answer), failed);
+
+        /// <summary>Makes a call with the holder's access token, which is renewed once if it has expired.</summary>
+        public void Authorized(SignedIn holder, string call, Json body, Action<Json> done, Action<RookeryException> failed)
+        {
+            void Ask(Action<RookeryException> refused) => calls.Post(call, body, holder.Identity.AccessToken, done, refused);
+            Ask(error =>
+            {
+                // With `provider` it is the provider's token that was refused.
+                if (error.Code != "unauthenticated" || error.Details["provider"].HasValue || holder.Identity.RefreshToken is null) failed(error);
+                else Renew(holder, _ => Ask(failed), failed);
+            });
+        }
+
+        /// <summary>Gives a guest a name and a password.</summary>
+        public void Promote(SignedIn holder, string name, string password, Action<Identity> done, Action<RookeryException> failed)
+        {
+            Authorized(holder, "claim", new Json { ["name"] = name, ["password"] = password }, tokens => InTurn(() => Keep(tokens)), failed);
+
+            void Keep(Json tokens)
+            {
+                holder.Identity = new Identity(tokens, name);
+                if (Kept?.Player == holder.Identity.Player) Kept = holder.Identity;
+                EndTurn(done, holder.Identity);
+            }
+        }
+
+        /// <summary>Gives the holder a fresh access token. An account that the server does not know any more is forgotten.</summary>
+        public void Renew(SignedIn holder, Action<Identity> done, Action<RookeryException> failed) => InTurn(() =>
+        {
+            var old = Kept is { } kept && kept.Player == holder.Identity.Player ? kept : holder.Identity;
+            calls.Post("refresh", new Json { ["refresh_token"] = old.RefreshToken }, null, Renewed, Refused);
+
+            void Renewed(Json tokens)
+            {
+                holder.Identity = new Identity(tokens, tokens["name"].AsStringOrNull() ?? old.Name, old.Guest);
+                Swap(old, holder.Identity);
+                EndTurn(done, holder.Identity);
+            }
+
+            void Refused(RookeryException error)
+            {
+                if (error.Code == "unauthenticated") Swap(old, null);
+                EndTurn(failed, error);
+            }
+        });
+
+        /// <summary>Forgets the kept account, unless it is another player's than <paramref name="own"/>, and revokes the tokens of both.</summary>
+        public void Logout(Identity? own, Action done, Action<RookeryException> failed)
+        {
+            logouts++;
+            var kept = own is null || Kept?.Player == own.Player ? Kept : null;
+            if (kept != null) Kept = null;
+            var tokens = new[] { own?.RefreshToken, kept?.RefreshToken }.OfType<string>().Distinct().ToList();
+            var left = tokens.Count;
+            if (left == 0) done();
+            foreach (var token in tokens) Revoke(token, Revoked, failed);
+
+            void Revoked()
+            {
+                if (--left == 0) done();
+            }
+        }
+
+        public void Revoke(string? refreshToken, Action done, Action<RookeryException> failed) =>
+            calls.Post("logout", new Json { ["refresh_token"] = refreshToken }, null, _ => done(), failed);
+
+        // Runs the work when all earlier work has called EndTurn.
+        private void InTurn(Action work)
+        {
+            turns.Enqueue(work);
+            if (turns.Count == 1) work();
+        }
+
+        private void EndTurn<T>(Action<T> then, T outcome)
+        {
+            try
+            {
+                then(outcome);
+            }
+            finally
+            {
+                turns.Dequeue();
+                if (turns.Count > 0) turns.Peek()();
+            }
+        }
+
+        private Identity? Load()
+        {
+            try
+            {
+                return Identity.Read(Json.Parse(store?.Load(key) ?? "null"));
+            }
+            catch (Exception)
+            {
+                // A store that is damaged or cannot be read has no account.
+                return null;
+            }
+        }
+
+        private bool Save(Identity? identity)
+        {
+            try
+            {
+                store?.Save(key, identity?.ToJson().ToString());
+                return store != null;
+            }
+            catch (Exception)
+            {
+                // A game that may not write still plays.
+                return false;
+            }
+        }
+    }
+}

@@ -1,0 +1,108 @@
+// Posts to `/v1/auth/…`, at one node after the other until one answers. No caller can cancel: an answer with new tokens must not be lost.
+
+#nullable enable
+
+using System;
+using System.Collections.Generic;
+using Rookery.Machine;
+
+namespace Rookery
+{
+    internal sealed class AuthCalls
+    {
+        private const double AnswerMs = 8000;
+        // An export has all that a player has stored, which the default limits let be 32 MB.
+        private const double ExportMs = 120_000;
+
+        private readonly Places places;
+        private readonly IHttp http;
+        private readonly Loop loop;
+
+        public AuthCalls(Places places, IHttp http, Loop loop) => (this.places, this.http, this.loop) = (places, http, loop);
+
+        /// <summary>Calls one of the two callbacks, later and inside Poll.</summary>
+        public void Post(string call, Json body, string? token, Action<Json> done, Action<RookeryException> failed)
+        {
+            var (text, left) = (body.ToString(), new Queue<string>(places.All));
+            RookeryException? refusal = null;
+            Next();
+
+            void Next()
+            {
+                var place = left.Dequeue();
+                Send($"{place}/v1/auth/{call}", text, token, call == "export" ? ExportMs : AnswerMs, (status, response) => Hear(place, status, response));
+            }
+
+            void Hear(string place, int status, string response)
+            {
+                var answer = Read(response);
+                if (status is >= 200 and < 300 && answer != null && (!GivesTokens(call) || Identity.Read(answer) != null))
+                {
+                    done(answer);
+                    return;
+                }
+                var isRefusal = status >= 400 && answer?["code"].Kind == JsonKind.String;
+                if (isRefusal) refusal = RookeryException.Of(answer!);
+                var cause = status == 0 ? response : $"HTTP {status}, and not the answer of a Rookery server";
+                if (loop.IsClosed) failed(RookeryException.Disposed());
+                // The answer to a registration may be lost after the name was taken by it.
+                else if (left.Count > 0 && (isRefusal ? status >= 500 : call != "register")) Next();
+                else failed(refusal ?? new RookeryException("network", $"no node answers ({place}: {cause})"));
+            }
+        }
+
+        private static bool GivesTokens(string call) => call is "guest" or "register" or "login" or "provider" or "claim" or "refresh";
+
+        private static Json? Read(string response)
+        {
+            try
+            {
+                return Json.Parse(response);
+            }
+            catch (FormatException)
+            {
+                return null;
+            }
+        }
+
+        private void Send(string url, string body, string? token, double withinMs, Action<int, string> ended)
+        {
+            IHttpCall request;
+            try
+            {
+                request = loop.IsClosed ? throw RookeryException.Disposed() : http.Post(url, body, token);
+            }
+            catch (Exception error)
+            {
+                loop.Post(() => ended(0, error.Message));
+                return;
+            }
+            var dueAt = loop.Now + withinMs;
+            loop.Watch(() =>
+            {
+                // The response comes before the deadline: it may have waited through a pause.
+                if (!HasEnded(request, out var status, out var response))
+                {
+                    if (loop.Now < dueAt && !loop.IsClosed) return false;
+                    (status, response) = (0, "no response in time");
+                }
+                loop.Post(() => ended(status, response));
+                request.Dispose();
+                return true;
+            });
+        }
+
+        private static bool HasEnded(IHttpCall request, out int status, out string response)
+        {
+            try
+            {
+                return request.TryGetResponse(out status, out response);
+            }
+            catch (Exception error)
+            {
+                (status, response) = (0, error.Message);
+                return true;
+            }
+        }
+    }
+}

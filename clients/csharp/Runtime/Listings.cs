@@ -1,0 +1,129 @@
+// What the server says about matches and worlds that the player has not joined.
+
+#nullable enable
+
+using System.Collections.Generic;
+using System.Linq;
+
+namespace Rookery
+{
+    /// <summary>A private match with a short code.</summary>
+    public sealed class Room
+    {
+        internal Room(Json json)
+        {
+            Match = json["match"].AsString();
+            Code = json["code"].AsString(Match);
+        }
+
+        /// <summary>The match's id.</summary>
+        public string Match { get; }
+
+        /// <summary>The code by which others join. A node of an earlier version draws none, and this is the id.</summary>
+        public string Code { get; }
+    }
+
+    /// <summary>A page of public matches.</summary>
+    public sealed class MatchPage
+    {
+        internal MatchPage(Json json)
+        {
+            Matches = json["matches"].Items.Select(item => new ListedMatch(item)).ToList();
+            Cursor = json["cursor"].AsStringOrNull();
+        }
+
+        /// <summary>The matches.</summary>
+        public IReadOnlyList<ListedMatch> Matches { get; }
+
+        /// <summary>What asks for the next page; <c>null</c> on the last.</summary>
+        public string? Cursor { get; }
+    }
+
+    /// <summary>A public match.</summary>
+    public sealed class ListedMatch
+    {
+        internal ListedMatch(Json json)
+        {
+            Match = json["match"].AsString();
+            Module = json["module"].AsString();
+            Players = json["players"].AsInt();
+            MaxPlayers = json["max_players"].AsInt();
+            Label = json["label"];
+            IsJoinable = json["joinable"].AsBool();
+            Node = json["node"].AsString();
+        }
+
+        /// <summary>The match's id.</summary>
+        public string Match { get; }
+
+        /// <summary>The name of its module.</summary>
+        public string Module { get; }
+
+        /// <summary>How many players it has.</summary>
+        public int Players { get; }
+
+        /// <summary>How many players it takes.</summary>
+        public int MaxPlayers { get; }
+
+        /// <summary>Its label: an object of texts.</summary>
+        public Json Label { get; }
+
+        /// <summary>Whether it takes more players.</summary>
+        public bool IsJoinable { get; }
+
+        /// <summary>The node that runs it.</summary>
+        public string Node { get; }
+    }
+
+    /// <summary>A world.</summary>
+    public sealed class WorldInfo
+    {
+        internal WorldInfo(Json json)
+        {
+            World = json["world"].AsString();
+            IsOnline = json["online"].AsBool();
+            Why = json["why"].AsStringOrNull();
+            Zones = json["zones"].Items.Select(item => new ZoneInfo(item)).ToList();
+        }
+
+        /// <summary>The world's name.</summary>
+        public string World { get; }
+
+        /// <summary>Whether it can be entered.</summary>
+        public bool IsOnline { get; }
+
+        /// <summary>Why it is not online.</summary>
+        public string? Why { get; }
+
+        /// <summary>Its zones.</summary>
+        public IReadOnlyList<ZoneInfo> Zones { get; }
+    }
+
+    /// <summary>A zone of a world.</summary>
+    public sealed class ZoneInfo
+    {
+        internal ZoneInfo(Json json)
+        {
+            Zone = json["zone"].AsString();
+            Match = json["match"].AsStringOrNull();
+            State = json["state"].AsString();
+            Players = json["players"].AsInt();
+            Neighbours = json["neighbours"].Items.Select(item => item.AsString()).ToList();
+        }
+
+        /// <summary>The zone's name.</summary>
+        public string Zone { get; }
+
+        /// <summary>The id of the match that runs the zone now.</summary>
+        public string? Match { get; }
+
+        /// <summary><c>running</c>, <c>moving</c> or <c>missing</c>.</summary>
+        public string State { get; }
+
+        /// <summary>How many players are in it.</summary>
+        public int Players { get; }
+
+        /// <summary>The zones that a player can walk to from here.</summary>
+        public IReadOnlyList<string> Neighbours { get; }
+    }
+}

@@ -1,0 +1,201 @@
+// Which socket the session has, whether its other end still lives, and when to try another one. It is told the time and what happened,
+// and says what to do next. It knows nothing of what is said over the socket.
+
+#nullable enable
+
+using System;
+using System.Collections.Generic;
+
+namespace Rookery.Machine
+{
+    internal enum Phase
+    {
+        /// <summary>Nothing is tried.</summary>
+        Stopped,
+        /// <summary>Until the next attempt.</summary>
+        Waiting,
+        /// <summary>A socket is being opened, and then the session.</summary>
+        Connecting,
+        /// <summary>The access token is too old, and the driver asks for another.</summary>
+        Renewing,
+        Open,
+    }
+
+    internal enum LinkDuty
+    {
+        Connect,
+        Ping,
+        /// <summary>Nobody answers.</summary>
+        Dead,
+        /// <summary>The connection is silent, and the node that is now the current place answers.</summary>
+        Move,
+    }
+
+    internal sealed class Link
+    {
+        // A node that takes longer than this is overloaded, stopped or unreachable, and another one will be faster.
+        private const double ConnectMs = 6000;
+        private const double RenewMs = 20_000;
+        private const double FirstRetryMs = 250;
+        private const double LastRetryMs = 8000;
+        private const int PingsMax = 3;
+        // After the network or the application came back, two pings of this length tell whether the socket survived.
+        private const double ProbeMs = 1500;
+        // A wake that is this late was held back, and so was perhaps what the server said.
+        private const double LateMs = 1200;
+
+        private double heartbeatMs;
+        private double dueAt = double.PositiveInfinity;
+        private int lastSocket;
+        private int attempts;
+        private int pings;
+        private double everyMs;
+        private uint seed;
+
+        /// <summary>The seed decides the jitter of the pauses between attempts.</summary>
+        public Link(Places places, uint seed) => (Places, Lookout, this.seed) = (places, new Lookout(places), seed);
+
+        public Places Places { get; }
+        public Lookout Lookout { get; }
+        public Phase Phase { get; private set; } = Phase.Stopped;
+
+        /// <summary>The number of the current socket. What is heard of others is old.</summary>
+        public int Socket { get; private set; }
+
+        public double NextWake(bool isSeated) => Math.Min(dueAt, Lookout.NextWake(isSeated));
+
+        /// <summary>Something is wanted of the server: the first attempt is made at once.</summary>
+        public void Start(double now)
+        {
+            if (Phase != Phase.Stopped) return;
+            attempts = 0;
+            Enter(Phase.Waiting, now);
+        }
+
+        public void Stop()
+        {
+            Enter(Phase.Stopped, double.PositiveInfinity);
+            Socket = Number();
+        }
+
+        /// <summary>What was in the way is gone: the same node is tried again at once.</summary>
+        public void Retry(double now) => Enter(Phase.Waiting, now);
+
+        /// <summary>The driver opens a socket. Returns its number.</summary>
+        public int Connecting(double now)
+        {
+            Enter(Phase.Connecting, now + ConnectMs);
+            return Socket = Number();
+        }
+
+        /// <summary>Returns a number that no socket has had.</summary>
+        public int Number() => ++lastSocket;
+
+        /// <summary>The session goes on with a socket that was opened beside the current one.</summary>
+        public void Adopt(double now, int socket, string url)
+        {
+            Places.Prefer(url);
+            Connecting(now);
+            Socket = socket;
+        }
+
+        public void Renewing(double now) => Enter(Phase.Renewing, now + RenewMs);
+
+        public void Opened(double now, double heartbeatMs, IEnumerable<string> nodes)
+        {
+            Places.Learn(nodes, Chance());
+            attempts = 0;
+            this.heartbeatMs = heartbeatMs;
+            Phase = Phase.Open;
+            Heard(now);
+        }
+
+        /// <summary>The server said something, so it lives.</summary>
+        public void Heard(double now)
+        {
+            if (Phase != Phase.Open) return;
+            Lookout.Heard(now);
+            pings = 0;
+            everyMs = heartbeatMs / 6;
+            dueAt = now + heartbeatMs / 3;
+        }
+
+        /// <summary>Something was asked on the open connection, and an answer is due: silence now tells more than at rest.</summary>
+        public void Asked(double now)
+        {
+            Lookout.Asked(now);
+            if (Phase == Phase.Open && pings == 0) dueAt = Math.Min(dueAt, now + everyMs);
+        }
+
+        /// <summary>The socket is gone. A session that was open is tried again where it was; a failed attempt, elsewhere.</summary>
+        public void Lost(double now, double atLeastMs = 0)
+        {
+            var wasOpen = Phase == Phase.Open;
+            Socket = Number();
+            if (!wasOpen)
+            {
+                Places.Next();
+                attempts++;
+            }
+            // Each node is tried once before the pauses grow.
+            var rounds = attempts / Places.All.Count;
+            var pause = Math.Min(FirstRetryMs * Math.Pow(2, rounds), LastRetryMs);
+            Enter(Phase.Waiting, now + Math.Max(atLeastMs, wasOpen ? pause * Chance() : pause * (0.5 + Chance() / 2)));
+        }
+
+        /// <summary>The network changed, or the application is in front again: finds out at once how things are.</summary>
+        public void Hint(double now)
+        {
+            if (Phase == Phase.Waiting)
+            {
+                attempts = 0;
+                dueAt = now;
+            }
+            else if (Phase == Phase.Connecting)
+            {
+                // An attempt from before the change may be waiting for packets that were lost.
+                dueAt = Math.Min(dueAt, now + ConnectMs / 2);
+            }
+            else if (Phase == Phase.Open)
+            {
+                pings = Math.Max(pings, PingsMax - 2);
+                everyMs = ProbeMs;
+                dueAt = now;
+            }
+        }
+
+        /// <summary>Returns what is due now.</summary>
+        public LinkDuty? Wake(double now, bool isSeated)
+        {
+            var early = Lookout.Wake(now, isSeated);
+            var duty = early == LinkDuty.Move ? early : Due(now) ?? early;
+            if (duty == LinkDuty.Ping) Lookout.Pinged(now, Chance());
+            return duty;
+        }
+
+        private LinkDuty? Due(double now)
+        {
+            if (now < dueAt || Phase == Phase.Stopped) return null;
+            if (Phase != Phase.Open) return Phase == Phase.Waiting ? LinkDuty.Connect : LinkDuty.Dead;
+            // Time alone proves nothing: the application may have slept. Unanswered pings do, and after a late wake one more is sent.
+            if (pings >= PingsMax + (now > dueAt + LateMs ? 1 : 0)) return LinkDuty.Dead;
+            pings++;
+            dueAt = now + everyMs;
+            return LinkDuty.Ping;
+        }
+
+        private void Enter(Phase phase, double until)
+        {
+            Lookout.Stop();
+            Phase = phase;
+            dueAt = until;
+        }
+
+        // A number from 0 to 1 that the seed decides. Every client has this generator, so that transcripts hold for all of them.
+        private double Chance()
+        {
+            seed = unchecked(seed * 1664525 + 1013904223);
+            return seed / 4294967296.0;
+        }
+    }
+}

@@ -1,0 +1,116 @@
+// Where the cluster's nodes take clients, and which of them is next.
+
+#nullable enable
+
+using System;
+using System.Collections.Generic;
+using System.Linq;
+
+namespace Rookery.Machine
+{
+    internal sealed class Places
+    {
+        private readonly Place given;
+        private readonly string first;
+        // The nodes that have failed or gone away since a session was last opened, the latest at the end.
+        private readonly List<string> failed = new List<string>();
+        // In this order they are tried, round and round.
+        private List<string> order;
+        private int at;
+
+        /// <summary>The first URL stays for good: it may be a load balancer's. Without learning it is the only one.</summary>
+        /// <exception cref="ArgumentException">It is not the URL of a server.</exception>
+        public Places(string first, bool learns = true)
+        {
+            given = Place.Parse(first, out var cause)
+                ?? throw new ArgumentException($"\"{first}\" is not the URL of a server, such as http://127.0.0.1:7700: {cause}");
+            this.first = given.ToString();
+            order = new List<string> { this.first };
+            Learns = learns;
+        }
+
+        public bool Learns { get; }
+
+        public string Current => order[at];
+
+        /// <summary>Every node that is known, the current one first.</summary>
+        public List<string> All => Once(order.Skip(at).Concat(order));
+
+        /// <summary>Every node that is known, in the order in which they are tried after the current one.</summary>
+        public List<string> Upcoming => Once(order.Skip(at + 1).Concat(order));
+
+        /// <summary>
+        /// The cluster's nodes are these now. The current one stays the current one. The chance, from 0 to 1, decides which comes next: the
+        /// players of a node that dies are to spread over the others.
+        /// </summary>
+        public void Learn(IEnumerable<string> nodes, double chance = 0)
+        {
+            failed.Clear();
+            var here = Current;
+            var others = Reachable(nodes).FindAll(node => node != here && node != first);
+            var next = (int)(chance * others.Count);
+            Line(others.Skip(next).Concat(others.Take(next)));
+            order.Insert(0, here);
+        }
+
+        /// <summary>The current node does not answer: the next one is tried.</summary>
+        public void Next()
+        {
+            Fail(Current);
+            at = (at + 1) % order.Count;
+        }
+
+        /// <summary>The next attempt is at this node, whether it was known or not.</summary>
+        public void Prefer(string node)
+        {
+            if (!order.Contains(node)) order.Add(node);
+            at = order.IndexOf(node);
+        }
+
+        /// <summary>A node goes away, and these take its clients. Failed ones come last, or a dead one would always be next.</summary>
+        public void Leave(IEnumerable<string> nodes, string? here = null)
+        {
+            here ??= Current;
+            Fail(here);
+            // OrderBy is stable, which List.Sort is not.
+            Line(Once(Reachable(nodes).Concat(All)).Where(node => node != here).OrderBy(node => failed.IndexOf(node)));
+            order.Add(here);
+        }
+
+        /// <summary>Returns the nodes' URLs as this client must write them, without those that cannot be reached from here.</summary>
+        public List<string> Reachable(IEnumerable<string> nodes)
+        {
+            var urls = new List<string>();
+            foreach (var node in nodes)
+            {
+                var place = Learns ? Place.Parse(node, out _) : null;
+                // A client that came over TLS does not send its token to a node without it.
+                if (place is null || (given.IsSecure && !place.IsSecure)) continue;
+                // A node that was not told its address says where it listens: from here that is on the host that we know.
+                urls.Add((place.IsLoopback && !given.IsLoopback ? place.On(given.Host) : place).ToString());
+            }
+            return urls;
+        }
+
+        private static List<string> Once(IEnumerable<string> nodes)
+        {
+            var seen = new HashSet<string>(StringComparer.Ordinal);
+            return nodes.Where(seen.Add).ToList();
+        }
+
+        private void Fail(string node)
+        {
+            failed.Remove(node);
+            failed.Add(node);
+        }
+
+        // After each of the others the first URL has its turn: the nodes may have told addresses that only they can reach, and each of
+        // those takes seconds to fail.
+        private void Line(IEnumerable<string> others)
+        {
+            order = others.SelectMany(node => node == first ? new[] { node } : new[] { node, first }).ToList();
+            if (order.Count == 0) order.Add(first);
+            at = 0;
+        }
+    }
+}

@@ -1,0 +1,43 @@
+// Why something was not done: the server's codes, and the few that only a client can say.
+
+#nullable enable
+
+namespace Rookery.Machine
+{
+    internal sealed class Reason
+    {
+        public Reason(string code, string message, Json? details = null, bool? retry = null) =>
+            (Code, Message, Details, Retry) = (code, message, details is { HasValue: true } ? details : new Json(), retry);
+
+        public string Code { get; }
+        public string Message { get; }
+        public Json Details { get; }
+
+        /// <summary>The server's word on a retry. The client's own codes and nodes of earlier versions have none.</summary>
+        public bool? Retry { get; }
+
+        /// <summary>Whether the same call may succeed later.</summary>
+        public bool IsTemporary => Retry ?? Code is "rate_limited" or "not_ready" or "draining" or "unavailable" or "internal"
+            or "queue.full" or "world.not_online" or "network" or "backlog_full" or "connection_lost" or "timeout";
+
+        /// <summary>Reads an <c>error</c> message.</summary>
+        public static Reason Of(Json error) => new Reason(
+            error["code"].AsString(),
+            error["message"].AsString(),
+            error["details"],
+            error["retry"].HasValue ? error["retry"].AsBool() : (bool?)null);
+
+        /// <summary>Returns the pause that the server asks for, or the fallback.</summary>
+        public double RetryMs(double fallback) => Details["retry_ms"].AsDouble(fallback);
+
+        /// <summary>Returns the reason as an <c>error</c> message.</summary>
+        public Json ToMessage() => new Json
+        {
+            ["type"] = "error",
+            ["code"] = Code,
+            ["message"] = Message,
+            ["details"] = Details,
+            ["retry"] = Retry is bool retry ? retry : Json.Absent,
+        };
+    }
+}

@@ -1,0 +1,360 @@
+// One seat in a match, over all connections: which outputs were heard, and how it comes back. An output without a key is told once and
+// in order, or a reset is. Seat.Inputs.cs has the other direction.
+
+#nullable enable
+
+using System;
+
+namespace Rookery.Machine
+{
+    internal sealed partial class Seat
+    {
+        private const double Never = double.PositiveInfinity;
+        private const double RetryMs = 1000;
+        // The server answers a join after 30 s at the latest.
+        private const double JoinMs = 40_000;
+
+        private readonly ISeatHost host;
+        // The `seq` of each key's value.
+        private readonly OrderedMap<long> values = new OrderedMap<long>();
+        // The fields of the join that the seat needs when it has to join again.
+        private readonly Json role;
+        private Json ctx;
+        private long number;
+        private string codec;
+        private Status status = Status.Seated;
+        // How many joins of the application have this seat and have not left it.
+        private int holders = 1;
+        // The call that gives the seat up; 0 when nobody waits for it.
+        private long? leaving;
+        // When `match.leave` may be sent; never while it is under way.
+        private double leaveAt = Never;
+        private bool isWaiting;
+        // Keys that the server has not named since the seat came back.
+        private OrderedMap<bool> unconfirmed = new OrderedMap<bool>();
+        private double joinAt = Never;
+
+        public Seat(ISeatHost host, int key, Json joined, Json request)
+        {
+            this.host = host;
+            Key = key;
+            role = request["role"];
+            ctx = request["ctx"];
+            Match = joined["match"].AsString();
+            Seq = joined["seq"].AsLong();
+            number = joined["seat"].AsLong();
+            codec = joined["codec"].AsString();
+            last = sent = joined["n"].AsLong();
+        }
+
+        private enum Status
+        {
+            Seated,
+            // The connection is lost, or the seat is being asked for again.
+            Away,
+            Over,
+        }
+
+        public int Key { get; }
+        public string Match { get; private set; }
+
+        /// <summary>The highest <c>seq</c> that was heard without a key.</summary>
+        public long Seq { get; private set; }
+
+        public double NextWake => status == Status.Over ? Never : Math.Min(Math.Min(joinAt, SendAt), leaveAt > host.Now ? leaveAt : Never);
+
+        public bool IsLeaving => leaving != null;
+
+        /// <summary>Another join of the application has the seat. A leave that still waits is then done without giving it up.</summary>
+        public void Hold()
+        {
+            holders++;
+            if (leaving is long call) host.Settle(call);
+            leaving = null;
+            // The current values follow every join, and the new holder has heard none of them.
+            foreach (var key in values.Keys()) values.Set(key, -1);
+        }
+
+        /// <summary>One holder leaves. The last one gives the seat up.</summary>
+        public void Leave(long call)
+        {
+            if (--holders != 0) host.Settle(call);
+            else (leaving, leaveAt) = (call, 0);
+        }
+
+        /// <summary>Sends a leave that waits. The session calls it when no join is under way that may lead here.</summary>
+        public void SendLeave()
+        {
+            if (leaving is null || status != Status.Seated || host.Now < leaveAt) return;
+            leaveAt = Never;
+            host.Ask(new Json { ["type"] = "match.leave", ["match"] = Match }, answer =>
+            {
+                var refusal = Reason.Of(answer);
+                if (answer["type"].AsString() == "match.left" || refusal.Code == "match.not_joined") Left();
+                else if (leaving is long call) NotLeft(call, refusal);
+            });
+        }
+
+        /// <summary>The connection is lost.</summary>
+        public void Away()
+        {
+            if (status == Status.Seated) status = Status.Away;
+            joinAt = Never;
+        }
+
+        /// <summary>There will be no other connection, unless the application asks for one.</summary>
+        public void Stop()
+        {
+            Away();
+            Abandon();
+            if (IsLeaving) Left();
+        }
+
+        /// <summary>A session is open again, and this is what it says of the match; absent if nothing.</summary>
+        public void Resume(Json found)
+        {
+            var (why, to) = (found["why"].AsString(), found["to"].AsString());
+            if (!found["seat"].IsAbsent)
+            {
+                codec = found["codec"].AsString();
+                Sit(found["seat"].AsLong(), found["n"].AsLong());
+            }
+            else if (why is "ended" or "failed" or "lost") End(why, Frames.ReadPayload(codec, Or(found["result"], Json.Null)));
+            // The seat is given up when its time is over.
+            else if (IsLeaving) Left();
+            else if (why == "moving") host.OpenAgain();
+            else Join(why == "moved" && to.Length > 0 ? to : Match);
+        }
+
+        /// <summary>The session sat down in this match once more, because the application asked for it or this seat did.</summary>
+        public void Joined(Json joined)
+        {
+            if (status == Status.Over) return;
+            joinAt = Never;
+            if (joined["match"].AsString() != Match)
+            {
+                Move(joined);
+                return;
+            }
+            var isSameSeat = joined["seat"].AsLong() == number;
+            codec = joined["codec"].AsString();
+            host.Tell(this, new MatchEvent.Seated(joined));
+            if (joined["seq"].AsLong() > Seq || !isSameSeat) Reset(joined["seq"].AsLong(), Json.Absent);
+            // Whether the seat before applied them is not known, and its numbers are void.
+            if (!isSameSeat) Abandon();
+            Sit(joined["seat"].AsLong(), joined["n"].AsLong());
+        }
+
+        public void Wake()
+        {
+            if (host.Now >= joinAt) Join(Match);
+            if (host.Now < SendAt) return;
+            heldUntil = 0;
+            SendFrom(0);
+        }
+
+        public void Hear(Json push)
+        {
+            if (status == Status.Over) return;
+            var type = push["type"].AsString();
+            if (type != "match.waiting") GoOn();
+            switch (type)
+            {
+                case "match.data":
+                    HearData(push);
+                    break;
+                case "match.players":
+                    if (IsNew(push["seq"].AsLong())) host.Tell(this, new MatchEvent.Players(push));
+                    break;
+                case "match.ack":
+                    Acknowledge(push["n"].AsLong());
+                    break;
+                case "match.frame":
+                    TakeCompact(push["n"].AsLong());
+                    break;
+                case "match.resend":
+                    Renumber(push["n"].AsLong());
+                    SendFrom(push["n"].AsLong());
+                    break;
+                case "match.waiting":
+                    isWaiting = true;
+                    host.Tell(this, new MatchEvent.Waiting(push["why"].AsString()));
+                    break;
+                case "match.reset":
+                    Reset(push["seq"].AsLong(), Or(push["players"], Json.Absent));
+                    Sit(number, push["n"].AsLong());
+                    break;
+                case "match.moved":
+                    Move(push.With("match", push["to"]));
+                    break;
+                case "match.kicked":
+                    // A match that goes on from an older save has forgotten the seat, and gives out another one.
+                    if (push["reason"].AsString() == "restored") Join(Match);
+                    else End(push["reason"].AsString() == "replaced" ? "replaced" : "kicked", push["reason"]);
+                    break;
+                case "match.ended":
+                    End("ended", Frames.ReadPayload(codec, push["result"]));
+                    break;
+                case "match.failed":
+                    End("failed", push["reason"]);
+                    break;
+                case "match.lost":
+                    End("lost", Json.Null);
+                    break;
+            }
+        }
+
+        /// <summary>The seat is given up.</summary>
+        public void Left()
+        {
+            status = Status.Over;
+            Abandon();
+            host.Tell(this, new MatchEvent.Over("left", Json.Null));
+            host.Forget(this);
+            if (leaving is long call) host.Settle(call);
+            leaving = null;
+        }
+
+        private static Json Or(Json value, Json fallback) => value.HasValue ? value : fallback;
+
+        private void NotLeft(long call, Reason refusal)
+        {
+            if (refusal.Code == "rate_limited" || (call == 0 && refusal.IsTemporary))
+            {
+                leaveAt = host.Now + refusal.RetryMs(RetryMs);
+                return;
+            }
+            leaving = null;
+            if (call != 0) holders++;
+            host.Settle(call, refusal);
+            Flush();
+        }
+
+        private void GoOn()
+        {
+            if (!isWaiting) return;
+            isWaiting = false;
+            host.Tell(this, new MatchEvent.Waiting(null));
+        }
+
+        private void HearData(Json push)
+        {
+            var (key, seq, at) = (push["key"].AsStringOrNull(), push["seq"].AsLong(), push["at"].AsDouble());
+            if (key is null)
+            {
+                if (IsNew(seq)) host.Tell(this, new MatchEvent.Data(Frames.ReadPayload(codec, push["data"]), seq, at));
+                return;
+            }
+            unconfirmed.Remove(key);
+            if (seq <= values.Get(key, -1)) return;
+            var isRemoved = push["removed"].AsBool();
+            if (isRemoved) values.Remove(key);
+            else values.Set(key, seq);
+            host.Tell(this, new MatchEvent.Value(key, isRemoved ? Json.Absent : Frames.ReadPayload(codec, push["data"]), isRemoved, at));
+        }
+
+        private bool IsNew(long seq)
+        {
+            if (seq <= Seq) return false;
+            Seq = seq;
+            return true;
+        }
+
+        private void Join(string match)
+        {
+            status = Status.Away;
+            joinAt = host.Now + JoinMs;
+            var request = new Json { ["type"] = "match.join", ["match"] = match, ["role"] = role, ["ctx"] = ctx };
+            if (match == Match) request["since"] = Seq;
+            host.Ask(request, answer =>
+            {
+                if (answer["type"].AsString() == "error") Refused(answer);
+                else Joined(answer);
+            });
+        }
+
+        private void Refused(Json answer)
+        {
+            var refusal = Reason.Of(answer);
+            var (code, details) = (refusal.Code, refusal.Details);
+            if (refusal.IsTemporary) joinAt = host.Now + refusal.RetryMs(RetryMs);
+            else if (code == "match.closed" && details["status"].AsString().Length > 0)
+            {
+                End(details["status"].AsString(), Frames.ReadPayload(codec, Or(details["result"], Or(details["reason"], Json.Null))));
+            }
+            else if (code is "match.not_found" or "match.closed") End("lost", Json.Null);
+            else if (code == "forbidden") End("replaced", "replaced");
+            else End("refused", answer);
+        }
+
+        // The connection has the seat, and `n` of its inputs are applied.
+        private void Sit(long seat, long n)
+        {
+            status = Status.Seated;
+            GoOn();
+            number = seat;
+            heldUntil = 0;
+            foreach (var (_, value) in latest) value!.IsSent = false;
+            SettleUpTo(n);
+            // The match was restored from before inputs that it had acknowledged: what is open takes the numbers from there.
+            Renumber(n + 1);
+            if (values.Count > 0) ConfirmValues();
+            leaveAt = 0;
+            SendFrom(n + 1);
+        }
+
+        // All current values are on their way now, and the answer to a ping comes behind them: what is not among them was removed.
+        private void ConfirmValues()
+        {
+            var keys = unconfirmed = new OrderedMap<bool>();
+            foreach (var (key, _) in values) keys.Set(key, true);
+            host.Ask(new Json { ["type"] = "session.ping" }, answer =>
+            {
+                if (keys != unconfirmed) return;
+                foreach (var (key, _) in keys)
+                {
+                    values.Remove(key);
+                    host.Tell(this, new MatchEvent.Value(key, Json.Absent, true, null));
+                }
+            });
+        }
+
+        private void Reset(long seq, Json players)
+        {
+            Seq = seq;
+            ForgetValues();
+            host.Tell(this, new MatchEvent.Reset(players));
+        }
+
+        private void ForgetValues()
+        {
+            values.Clear();
+            unconfirmed = new OrderedMap<bool>();
+        }
+
+        private void Move(Json joined)
+        {
+            Abandon();
+            latest.Clear();
+            ForgetValues();
+            ctx = Json.Absent;
+            Match = joined["match"].AsString();
+            Seq = joined["seq"].AsLong();
+            codec = joined["codec"].AsString();
+            joinAt = Never;
+            host.Tell(this, new MatchEvent.Moved(joined));
+            Sit(joined["seat"].AsLong(), joined["n"].AsLong());
+        }
+
+        private void End(string why, Json result)
+        {
+            status = Status.Over;
+            foreach (var input in inputs) host.Settle(input.Call, Closed());
+            inputs.Clear();
+            latest.Clear();
+            host.Tell(this, new MatchEvent.Over(why, result));
+            if (IsLeaving) Left();
+            else host.Forget(this);
+        }
+    }
+}

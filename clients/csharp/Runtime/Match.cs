@@ -1,0 +1,236 @@
+// A match as the application sees it.
+
+#nullable enable
+
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using Rookery.Machine;
+using Rookery.State;
+
+namespace Rookery
+{
+    /// <summary>
+    /// The player's seat in a match. It stays the same object when the connection, the node or the match itself changes. Its events begin with
+    /// the <see cref="RookeryClient.Poll"/> after the one that completed the join, so handlers that are attached in between miss nothing.
+    /// </summary>
+    public sealed class Match
+    {
+        private readonly Driver driver;
+        private readonly int key;
+        private readonly List<Match> listeners;
+        private readonly Action forget;
+        private Queue<MatchEvent>? held = new Queue<MatchEvent>();
+        private List<Pending<bool>>? leaving;
+        private bool hasLeft;
+
+        /// <summary><paramref name="listeners"/> are the objects that hear the seat's events; <paramref name="forget"/> is called when the last has left.</summary>
+        internal Match(Driver driver, int key, Json joined, List<Match> listeners, Action forget)
+        {
+            (this.driver, this.key, this.listeners, this.forget) = (driver, key, listeners, forget);
+            Values = new MatchValues(Loop);
+            Sit(joined);
+            // Nodes of earlier versions do not send `rejoined`.
+            Rejoined = joined["rejoined"].AsBool(listeners.Exists(other => other.Seat == Seat));
+            listeners.Add(this);
+            Loop.Watch(() =>
+            {
+                Loop.Post(Release);
+                return true;
+            });
+        }
+
+        /// <summary>A message from the match logic. Each arrives once and in order.</summary>
+        public event Action<MatchData>? Data;
+
+        /// <summary>Players have joined, left, disconnected or reconnected. <see cref="Players"/> is up to date already.</summary>
+        public event Action<PlayersChange>? PlayersChanged;
+
+        /// <summary>The match is paused for this reason, or goes on (<c>null</c>).</summary>
+        public event Action<string?>? Waiting;
+
+        /// <summary>Missed outputs are no longer available: discard all local state of the match. Its values and a full view follow.</summary>
+        public event Action? Reset;
+
+        /// <summary>The player was transferred to another match, which this object now represents.</summary>
+        public event Action? Moved;
+
+        /// <summary>
+        /// The match is over for this client: <c>ended</c>, <c>failed</c>, <c>lost</c>, <c>kicked</c>, <c>replaced</c>, <c>refused</c> or
+        /// <c>left</c>. With <c>ended</c> comes its result.
+        /// </summary>
+        public event Action<string, Json>? Over;
+
+        /// <summary>This object's own <see cref="LeaveAsync"/> has succeeded.</summary>
+        public event Action? Left;
+
+        /// <summary>The match's id.</summary>
+        public string Id { get; private set; } = "";
+
+        /// <summary>The name of the match's module.</summary>
+        public string Module { get; private set; } = "";
+
+        /// <summary>This player's seat.</summary>
+        public int Seat { get; private set; }
+
+        /// <summary>The match's ticks in a second.</summary>
+        public double TickHz { get; private set; }
+
+        /// <summary>Whether payloads are bytes and not JSON values.</summary>
+        public bool IsBinary { get; private set; }
+
+        /// <summary>Whether the module has synced state, which <c>SyncAsync</c> reads.</summary>
+        public bool IsSynced { get; private set; }
+
+        /// <summary>Whether the match is over for this object, or is being left.</summary>
+        public bool IsOver { get; private set; }
+
+        /// <summary>Whether the player had this seat before the join. The match logic's <c>join</c> then did not run.</summary>
+        public bool Rejoined { get; }
+
+        /// <summary>The players in the match, by seat. Every change makes a new dictionary.</summary>
+        public IReadOnlyDictionary<int, PlayerInfo> Players { get; private set; } = new Dictionary<int, PlayerInfo>();
+
+        /// <summary>What the match publishes.</summary>
+        public MatchValues Values { get; }
+
+        internal Loop Loop => driver.Loop;
+
+        internal double Now => Loop.Now;
+
+        internal Receiver Receiver => driver.Receiver;
+
+        /// <summary>
+        /// Sends an input, and completes when the match has applied it. Inputs are applied once and in order, across reconnects. Cancelling
+        /// stops only the waiting.
+        /// </summary>
+        /// <exception cref="ArgumentException">The data cannot be written as JSON.</exception>
+        public Task SendAsync(Json data, CancellationToken cancellation = default) => Submit(new SeatInput { Data = CopyPayload(data) }, cancellation);
+
+        /// <summary>
+        /// Sends an input that supersedes earlier ones of the same name, such as a steering direction. It does not overtake other inputs, and
+        /// does not wait for them. While disconnected, only the newest is kept. It may be applied twice.
+        /// </summary>
+        /// <exception cref="ArgumentException">The data cannot be written as JSON.</exception>
+        public void Latest(string name, Json data)
+        {
+            if (!IsOver) driver.Feed(new Input.Latest(key, name ?? throw new ArgumentNullException(nameof(name)), CopyPayload(data)));
+        }
+
+        /// <summary>
+        /// Leaves the match. If it was joined more than once, the player keeps the seat until each of those objects has left. Cancelling stops
+        /// only the waiting.
+        /// </summary>
+        public Task LeaveAsync(CancellationToken cancellation = default) => Loop.Start<bool>(cancellation, pending =>
+        {
+            if (hasLeft) pending.Resolve(true);
+            else if (leaving != null) leaving.Add(pending);
+            else Leave(leaving = new List<Pending<bool>> { pending });
+        });
+
+        internal static Json CopyPayload(Json? data) => Frames.CopyPayload(data);
+
+        /// <summary>Sends an input whose data is a copy already.</summary>
+        internal Task Submit(SeatInput input, CancellationToken cancellation = default) =>
+            Loop.Start<bool>(cancellation, pending => driver.Ask(call => Send(call, input), _ => true, pending));
+
+        internal void Submit(SeatInput input, Action<RookeryException?> settled) => driver.Ask(call => Send(call, input), _ => settled(null), settled);
+
+        internal void Hear(MatchEvent heard)
+        {
+            if (held is null) Tell(heard);
+            else held.Enqueue(heard);
+        }
+
+        // No seat has the key 0, so the session refuses the input.
+        private Input Send(long call, SeatInput input) => new Input.Send(IsOver ? 0 : key, call, input);
+
+        private void Leave(List<Pending<bool>> callers)
+        {
+            IsOver = true;
+            driver.Ask(call => new Input.Leave(key, call), Done, Refused);
+
+            void Done(Effect.Answer answer)
+            {
+                hasLeft = true;
+                listeners.Remove(this);
+                if (listeners.Count == 0) forget();
+                Loop.Raise(Left);
+                foreach (var caller in callers) caller.Resolve(true);
+            }
+
+            void Refused(RookeryException error)
+            {
+                (IsOver, leaving) = (false, null);
+                foreach (var caller in callers) caller.Reject(error);
+            }
+        }
+
+        private void Release()
+        {
+            while (held!.Count > 0) Tell(held.Dequeue());
+            held = null;
+        }
+
+        private void Tell(MatchEvent heard)
+        {
+            if (IsOver) return;
+            switch (heard)
+            {
+                case MatchEvent.Seated seated:
+                    Sit(seated.Joined);
+                    break;
+                case MatchEvent.Data data:
+                    Loop.Raise(Data, new MatchData(data.Payload, data.At, data.Seq));
+                    break;
+                case MatchEvent.Value value:
+                    Values.Set(value.Key, value.IsRemoved ? Json.Absent : value.Payload);
+                    break;
+                case MatchEvent.Players players:
+                    Change(new PlayersChange(players.Change));
+                    break;
+                case MatchEvent.Waiting waiting:
+                    Loop.Raise(Waiting, waiting.Why);
+                    break;
+                case MatchEvent.Reset reset:
+                    if (reset.Roster.HasValue) Players = BySeat(PlayerInfo.ListOf(reset.Roster));
+                    Loop.Raise(Reset);
+                    Values.Clear();
+                    break;
+                case MatchEvent.Moved moved:
+                    Sit(moved.Joined);
+                    Values.Clear();
+                    Loop.Raise(Moved);
+                    break;
+                case MatchEvent.Over over:
+                    IsOver = true;
+                    Loop.Raise(Over, over.Why, over.Result);
+                    break;
+            }
+        }
+
+        private void Change(PlayersChange change)
+        {
+            var players = BySeat(Players.Values.Concat(change.Joined));
+            foreach (var departure in change.Left) players.Remove(departure.Seat);
+            Players = players;
+            Loop.Raise(PlayersChanged, change);
+        }
+
+        private void Sit(Json joined)
+        {
+            (Id, Module, Seat) = (joined["match"].AsString(), joined["module"].AsString(), joined["seat"].AsInt());
+            (TickHz, IsBinary, IsSynced) = (joined["tick_hz"].AsDouble(), joined["codec"].AsString() == "binary", joined["synced"].AsBool());
+            Players = BySeat(PlayerInfo.ListOf(joined["players"]));
+        }
+
+        private static Dictionary<int, PlayerInfo> BySeat(IEnumerable<PlayerInfo> players)
+        {
+            var seated = new Dictionary<int, PlayerInfo>();
+            foreach (var player in players) seated[player.Seat] = player;
+            return seated;
+        }
+    }
+}

@@ -1,0 +1,40 @@
+// The values that a match publishes.
+
+#nullable enable
+
+using System;
+using System.Collections.Generic;
+using System.Linq;
+
+namespace Rookery
+{
+    /// <summary>The values that a match publishes, by key: always the newest of each.</summary>
+    public sealed class MatchValues
+    {
+        private readonly Loop loop;
+        private readonly Dictionary<string, Json> values = new Dictionary<string, Json>(StringComparer.Ordinal);
+
+        internal MatchValues(Loop loop) => this.loop = loop;
+
+        /// <summary>The value of a key has changed. That of a removed key is absent.</summary>
+        public event Action<string, Json>? Changed;
+
+        /// <summary>Every key with its value.</summary>
+        public IReadOnlyDictionary<string, Json> All => values;
+
+        /// <summary>The value of a key; absent if there is none.</summary>
+        public Json this[string key] => values.TryGetValue(key, out var value) ? value : Json.Absent;
+
+        internal void Set(string key, Json value)
+        {
+            if (value.IsAbsent) values.Remove(key);
+            else values[key] = value;
+            loop.Raise(Changed, key, value);
+        }
+
+        internal void Clear()
+        {
+            foreach (var key in values.Keys.ToList()) Set(key, Json.Absent);
+        }
+    }
+}

@@ -1,0 +1,81 @@
+// Finding, creating and joining matches and worlds. A join that is cancelled gives up the seat that it may get.
+
+#nullable enable
+
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using Rookery.Machine;
+
+namespace Rookery
+{
+    public sealed partial class RookeryClient
+    {
+        /// <summary>Joins the module's fullest match that has room, or creates one.</summary>
+        /// <param name="module">The module's name.</param>
+        /// <param name="ctx">What the match logic's <c>join</c> gets.</param>
+        /// <param name="label">An object of texts that the match's label must have.</param>
+        /// <param name="parameters">What a new match starts with.</param>
+        /// <param name="cancellation">Gives up the join.</param>
+        public Task<Match> QuickMatchAsync(string module, Json? ctx = null, Json? label = null, Json? parameters = null, CancellationToken cancellation = default) =>
+            JoinAsync("match.quick", new Json { ["module"] = module, ["ctx"] = ctx, ["label"] = label, ["params"] = parameters }, cancellation);
+
+        /// <summary>Joins a match by its id, its name or its room code. The <paramref name="role"/> is <c>player</c> or <c>spectator</c>.</summary>
+        public Task<Match> JoinMatchAsync(string match, Json? ctx = null, string? role = null, CancellationToken cancellation = default) =>
+            JoinAsync("match.join", new Json { ["match"] = match, ["ctx"] = ctx, ["role"] = role }, cancellation);
+
+        /// <summary>Enters a world: the given zone, the zone in which the player still has a seat, or else the world's entry.</summary>
+        public Task<Match> EnterWorldAsync(string world, Json? ctx = null, string? zone = null, CancellationToken cancellation = default) =>
+            JoinAsync("world.enter", new Json { ["world"] = world, ["ctx"] = ctx, ["zone"] = zone }, cancellation);
+
+        /// <summary>Creates a match and returns its id. It seats nobody: join it next.</summary>
+        public Task<string> CreateMatchAsync(
+            string module, Json? parameters = null, string? name = null, bool isPrivate = false, CancellationToken cancellation = default)
+        {
+            var fields = new Json { ["module"] = module, ["params"] = parameters, ["name"] = name, ["private"] = isPrivate ? true : Json.Absent };
+            return RequestAsync("match.create", fields, answer => answer["match"].AsString(), cancellation);
+        }
+
+        /// <summary>Creates a private match with a short code. It seats nobody: everybody joins by <see cref="JoinMatchAsync"/> with the code.</summary>
+        public Task<Room> CreateRoomAsync(string module, Json? parameters = null, CancellationToken cancellation = default)
+        {
+            var fields = new Json { ["module"] = module, ["params"] = parameters, ["private"] = true, ["code"] = true };
+            return RequestAsync("match.create", fields, answer => new Room(answer), cancellation);
+        }
+
+        /// <summary>Lists public matches. The <paramref name="label"/> is an object of texts, and the <paramref name="cursor"/> that of the page before.</summary>
+        public Task<MatchPage> ListMatchesAsync(
+            string? module = null, Json? label = null, int? limit = null, string? cursor = null, CancellationToken cancellation = default)
+        {
+            var fields = new Json { ["module"] = module, ["label"] = label, ["limit"] = (double?)limit, ["cursor"] = cursor };
+            return RequestAsync("match.list", fields, answer => new MatchPage(answer), cancellation);
+        }
+
+        /// <summary>Lists the worlds with their zones.</summary>
+        public Task<IReadOnlyList<WorldInfo>> ListWorldsAsync(CancellationToken cancellation = default) =>
+            RequestAsync<IReadOnlyList<WorldInfo>>("world.list", null, answer => answer["worlds"].Items.Select(world => new WorldInfo(world)).ToList(), cancellation);
+
+        internal void Join(Json message, Pending<Match> pending) => Ask(message, Seat, pending);
+
+        private static Match Seat(SignedIn asker, Effect.Answer joined)
+        {
+            var key = joined.Seat!.Value;
+            if (!asker.Matches.TryGetValue(key, out var listeners)) asker.Matches[key] = listeners = new List<Match>();
+            return new Match(asker.Driver, key, joined.Message, listeners, () => asker.Matches.Remove(key));
+        }
+
+        private static void HearMatch(SignedIn from, Effect.Match effect)
+        {
+            if (!from.Matches.TryGetValue(effect.Seat, out var listeners)) return;
+            foreach (var match in listeners) match.Hear(effect.Event);
+            if (effect.Event is MatchEvent.Over) from.Matches.Remove(effect.Seat);
+        }
+
+        private Task<Match> JoinAsync(string type, Json fields, CancellationToken cancellation)
+        {
+            var message = MessageOf(type, fields);
+            return Loop.Start<Match>(cancellation, pending => Join(message, pending));
+        }
+    }
+}

@@ -1,0 +1,197 @@
+// Signing in. Requests wait for a sign-in that is under way. Of sign-ins that overlap, Close and LogoutAsync, the last call wins: earlier
+// ones fail with `aborted`, unless they ask for the same.
+
+#nullable enable
+
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using Rookery.Machine;
+
+namespace Rookery
+{
+    public sealed partial class RookeryClient
+    {
+        /// <summary>Signs in as the stored guest, or as a new one. The same <paramref name="device"/>, which must be kept secret, always gets the same guest.</summary>
+        public Task SignInAsGuestAsync(string? name = null, string? device = null, CancellationToken cancellation = default)
+        {
+            var who = new Json { ["name"] = name, ["device"] = device };
+            return SignIn<bool>($"guest {device}", cancellation, attempt =>
+                accounts.Guest(who, () => attempt.IsWanted, identity => Found(attempt, identity), attempt.Fail));
+        }
+
+        /// <summary>Signs in with the account in <see cref="RookeryOptions.TokenStore"/>. Returns false if there is none.</summary>
+        public Task<bool> ResumeAsync(CancellationToken cancellation = default) =>
+            SignIn<bool>("resume", cancellation, attempt => accounts.Resume(identity => Found(attempt, identity)));
+
+        /// <summary>Registers an account with a name and a password, and signs in.</summary>
+        public Task RegisterAsync(string name, string password, CancellationToken cancellation = default) =>
+            SignInNamed("register", new Json { ["name"] = name, ["password"] = password }, cancellation);
+
+        /// <summary>Signs in with a name and a password.</summary>
+        public Task LoginAsync(string name, string password, CancellationToken cancellation = default) =>
+            SignInNamed("login", new Json { ["name"] = name, ["password"] = password }, cancellation);
+
+        /// <summary>Signs in with one of the server's providers, such as <c>steam</c>. To keep what a guest has, link the provider to the account instead.</summary>
+        public Task<ProviderSignIn> SignInWithProviderAsync(string provider, Proof proof, CancellationToken cancellation = default) =>
+            SignInNamed("provider", (proof ?? throw new ArgumentNullException(nameof(proof))).ToJson().With("provider", provider), cancellation);
+
+        /// <summary>Signs in with an external access token. <paramref name="getToken"/> is called again whenever the server rejects the current one.</summary>
+        public Task SignInWithTokenAsync(Func<CancellationToken, Task<string>> getToken, CancellationToken cancellation = default) =>
+            SignIn<bool>(getToken ?? throw new ArgumentNullException(nameof(getToken)), cancellation, attempt =>
+            {
+                FetchToken(getToken, () => attempt.IsWanted, Fetched, attempt.Fail);
+
+                void Fetched(Identity identity)
+                {
+                    if (attempt.IsWanted) Begin(identity, getToken);
+                    attempt.Succeed(true);
+                }
+            });
+
+        /// <summary>Gives the current guest a name and a password. The player keeps their id and all their data.</summary>
+        public Task ClaimAsync(string name, string password, CancellationToken cancellation = default) =>
+            Loop.Start<bool>(cancellation, pending => WhenSignedIn(pending, () =>
+            {
+                var holder = signedIn!;
+                if (holder.TokenSource is null) accounts.Promote(holder, name, password, Promoted, pending.Reject);
+                else pending.Reject(new RookeryException("offline", "an external token has no account to claim: sign in as a guest first"));
+
+                void Promoted(Identity identity)
+                {
+                    holder.Driver.Feed(new Input.Token(identity.AccessToken));
+                    pending.Resolve(true);
+                }
+            }));
+
+        /// <summary>Ends the session and forgets the account at once. The task completes when the server has revoked its tokens.</summary>
+        public Task LogoutAsync(CancellationToken cancellation = default) => Loop.Start<bool>(cancellation, pending =>
+        {
+            accounts.Logout(signedIn?.Identity, () => pending.Resolve(true), pending.Reject);
+            End();
+            signedIn = null;
+            signIns.Cancel(RookeryException.Overtaken());
+        });
+
+        /// <summary>Posts to <c>/v1/auth/CALL</c> as the player who is signed in.</summary>
+        internal Task<Json> AccountCallAsync(string call, Json body, CancellationToken cancellation) =>
+            AccountCallAsync(call, body, answer => answer, cancellation);
+
+        internal Task<T> AccountCallAsync<T>(string call, Json body, Func<Json, T> read, CancellationToken cancellation)
+        {
+            var copy = body.Clone();
+            return Loop.Start<T>(cancellation, pending => WhenSignedIn(pending, () =>
+            {
+                var holder = signedIn!;
+                if (holder.TokenSource is null) Post(holder.Identity);
+                else FetchToken(holder.TokenSource, () => !pending.IsDone, Post, pending.Reject);
+
+                void Post(Identity identity)
+                {
+                    holder.Identity = identity;
+                    accounts.Authorized(holder, call, copy, answer => pending.Resolve(read(answer)), pending.Reject);
+                }
+            }));
+        }
+
+        private Task<T> SignIn<T>(object what, CancellationToken cancellation, Action<SignIns.Attempt> signIn) =>
+            Loop.Start<T>(cancellation, pending => signIns.Run(what, pending, signIn));
+
+        private void Found(SignIns.Attempt attempt, Identity? identity)
+        {
+            // The player who plays already keeps their session and their seats.
+            var isNew = Link == LinkState.Offline || identity?.Player != signedIn?.Identity.Player;
+            if (identity != null && attempt.IsWanted && isNew) Begin(identity);
+            attempt.Succeed(identity != null);
+        }
+
+        private Task<ProviderSignIn> SignInNamed(string call, Json body, CancellationToken cancellation) =>
+            SignIn<ProviderSignIn>((call, body), cancellation, attempt =>
+            {
+                accounts.Named(call, body, Answered, attempt.Fail);
+
+                void Answered(Identity identity, Json answer)
+                {
+                    if (attempt.IsWanted) Begin(accounts.Kept = identity);
+                    else accounts.Revoke(identity.RefreshToken, () => { }, _ => { });
+                    attempt.Succeed(new ProviderSignIn(answer));
+                }
+            });
+
+        private void Begin(Identity identity, Func<CancellationToken, Task<string>>? tokenSource = null)
+        {
+            End();
+            var session = new Session(places, unchecked((uint)Guid.NewGuid().GetHashCode()));
+            signedIn = new SignedIn(identity, tokenSource, from => new Driver(session, Loop, sockets, encoding, effect => Hear(from, effect)));
+            signedIn.Driver.Feed(new Input.Token(identity.AccessToken));
+            Connect();
+        }
+
+        private void Renew(SignedIn holder)
+        {
+            if (holder.TokenSource is null) accounts.Renew(holder, Renewed, Replace);
+            else FetchToken(holder.TokenSource, IsWanted, Renewed, Failed);
+
+            bool IsWanted() => holder.Link != LinkState.Offline;
+
+            void Renewed(Identity identity)
+            {
+                holder.Identity = identity;
+                holder.Driver.Feed(new Input.Token(identity.AccessToken));
+            }
+
+            void Failed(Exception error)
+            {
+                if (!IsWanted()) return;
+                holder.Driver.Feed(error is RookeryException { Retry: false } refusal ? new Input.SignedOut(refusal.Why) : (Input)new Input.Token(null));
+            }
+
+            // Makes a new guest after the renewal was refused, if that is allowed.
+            void Replace(RookeryException error)
+            {
+                var old = holder.Identity;
+                // A device gets its guest back, so no other player takes over the session.
+                var isAllowed = holder.MayReplace || old.Device != null;
+                if (old.Guest is null || !isAllowed || !IsWanted() || error.Code != "unauthenticated") Failed(error);
+                else accounts.Guest(old.Guest, IsWanted, Made, Failed);
+
+                void Made(Identity next)
+                {
+                    if (next.Player != old.Player) Replaced(old, next, "gone");
+                    Renewed(next);
+                }
+            }
+        }
+
+        private void Replaced(Identity previous, Identity next, string why) => Report(new RookeryException(
+            "account_replaced",
+            $"a new guest plays in the place of {previous.Player} ({why})",
+            new Json { ["previous"] = previous.Player, ["player"] = next.Player, ["why"] = why }));
+
+        // The application's task may complete on any thread, so it is asked in each Poll.
+        private void FetchToken(Func<CancellationToken, Task<string>> source, Func<bool> isWanted, Action<Identity> done, Action<Exception> failed)
+        {
+            var stop = new CancellationTokenSource();
+            Task<string>? token = null;
+            Loop.Watch(() =>
+            {
+                try
+                {
+                    if (Loop.IsClosed) throw RookeryException.Disposed();
+                    if (!isWanted()) throw RookeryException.Overtaken();
+                    token ??= source(stop.Token);
+                    if (!token.IsCompleted) return false;
+                    var text = token.GetAwaiter().GetResult();
+                    if (string.IsNullOrEmpty(text)) throw new RookeryException("unauthenticated", "the source of tokens has returned none");
+                    Loop.Post(() => done(Identity.External(text)));
+                }
+                catch (Exception error)
+                {
+                    Loop.Post(() => failed(error));
+                    stop.Cancel();
+                }
+                return true;
+            });
+        }
+    }
+}

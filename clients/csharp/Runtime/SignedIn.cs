@@ -1,0 +1,39 @@
+// One sign-in with its session.
+
+#nullable enable
+
+using System;
+using System.Collections.Generic;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace Rookery
+{
+    internal sealed class SignedIn
+    {
+        public SignedIn(Identity identity, Func<CancellationToken, Task<string>>? tokenSource, Func<SignedIn, Driver> makeDriver)
+        {
+            (First, Identity, TokenSource) = (identity, identity, tokenSource);
+            Driver = makeDriver(this);
+        }
+
+        public Driver Driver { get; }
+
+        /// <summary>The account as it was at the start.</summary>
+        public Identity First { get; }
+
+        /// <summary>The newest tokens.</summary>
+        public Identity Identity { get; set; }
+
+        public Func<CancellationToken, Task<string>>? TokenSource { get; }
+
+        /// <summary>The state of the link now. Its event may still wait for Poll.</summary>
+        public LinkState Link { get; set; }
+
+        /// <summary>Whether a new guest may take the place of one whose account is gone: only until the session is open.</summary>
+        public bool MayReplace { get; set; } = true;
+
+        /// <summary>The application's objects for each seat.</summary>
+        public Dictionary<int, List<Match>> Matches { get; } = new Dictionary<int, List<Match>>();
+    }
+}

@@ -1,0 +1,153 @@
+// The handlers of World.On. It applies a frame's changes to the live tree and notes which calls they cause; the calls are made afterwards,
+// so every handler sees the whole frame.
+
+#nullable enable
+
+using System;
+using System.Collections.Generic;
+using System.Linq;
+
+namespace Rookery.State
+{
+    /// <summary>Handlers for the rows of a table by its name, or for those of one map or list.</summary>
+    internal sealed class Listener : IDisposable
+    {
+        public string Name { get; set; } = "";
+        public Collection Collection { get; set; }
+        public Action<Row>? Add { get; set; }
+        public Action<Row, Row>? Change { get; set; }
+        public Action<Row>? Remove { get; set; }
+
+        /// <summary>None once it is disposed.</summary>
+        public Listeners? Owner { get; set; }
+
+        /// <summary>Returns whether the listener is for this row. A list of lists has one name, which means the outer one.</summary>
+        public bool IsFor(Row row) => Collection.Owner is null
+            ? row.Table.Name == Name && row.Table.Path.Length > 0 && !row.Table.IsOfRoot
+            : row.Parent?.SetOf(row.Table) is { } set && set == Collection.Set;
+
+        public void Dispose() => Owner?.Remove(this);
+    }
+
+    internal sealed class Listeners
+    {
+        private readonly Tree tree;
+        private readonly Action<Exception> failed;
+        private readonly List<(ChangeKind Kind, Row Row)> comings = new List<(ChangeKind, Row)>();
+        private readonly List<Row> noted = new List<Row>();
+        // These arrays are replaced and never changed, so a handler may add and remove listeners.
+        private Listener[] all = Array.Empty<Listener>();
+        private Listener[] due = Array.Empty<Listener>();
+        private long frame;
+
+        public Listeners(Tree tree, Action<Exception> failed) => (this.tree, this.failed) = (tree, failed);
+
+        /// <summary>Adds handlers, and runs <c>Add</c> for what is there.</summary>
+        public Listener Add(Listener listener, List<Entity> entities)
+        {
+            listener.Owner = this;
+            all = all.Append(listener).ToArray();
+            foreach (var entity in entities)
+            {
+                if (entity.Live is { } row && listener.IsFor(row)) Call(listener, ChangeKind.Add, row);
+            }
+            if (IsForField(listener) && tree.Root.HasUnder(listener.Name)) Call(listener, ChangeKind.Add, tree.Root);
+            return listener;
+        }
+
+        public void Remove(Listener listener)
+        {
+            listener.Owner = null;
+            all = all.Where(other => other != listener).ToArray();
+        }
+
+        public void Clear()
+        {
+            foreach (var listener in all) listener.Owner = null;
+            all = Array.Empty<Listener>();
+        }
+
+        /// <summary>Applies the changes. <see cref="CallHandlers"/> comes next.</summary>
+        public void Apply(List<Change> changes)
+        {
+            due = all;
+            frame++;
+            comings.Clear();
+            noted.Clear();
+            for (var at = 0; due.Length > 0 && at < changes.Count; at++) Note(changes[at].Entity);
+            foreach (var change in changes)
+            {
+                var row = tree.Apply(change.Kind, change.Entity, change.Entity.Table, change.Entity.Values);
+                if (row != null && change.Kind != ChangeKind.Change) comings.Add((change.Kind, row));
+            }
+        }
+
+        public void CallHandlers()
+        {
+            foreach (var (kind, row) in comings)
+            {
+                foreach (var listener in due)
+                {
+                    if (listener.IsFor(row)) Call(listener, kind, row);
+                }
+            }
+            foreach (var row in noted)
+            {
+                if (row.IsSame(row.Before!, "")) continue;
+                foreach (var listener in due)
+                {
+                    if (row.Parent is null) CallForField(listener, row, row.Before!);
+                    else if (listener.IsFor(row)) Call(listener, ChangeKind.Change, row);
+                }
+            }
+        }
+
+        private static bool HasCollection(Table table, string name)
+        {
+            foreach (var child in table.Children)
+            {
+                if ((child.Name == name && !child.IsOfRoot) || HasCollection(child, name)) return true;
+            }
+            return false;
+        }
+
+        /// <summary>Copies a row that is about to change if somebody listens. A field with a rule of its own counts as one of its row.</summary>
+        private void Note(Entity changed)
+        {
+            for (var entity = changed; entity != null; entity = entity.Table.Key == KeyType.None ? entity.Parent : null)
+            {
+                if (!entity.IsThere || !(entity.Live is { } row) || row.NotedIn == frame) continue;
+                var isHeard = entity.Parent is null;
+                foreach (var listener in due) isHeard = isHeard || (listener.Change != null && listener.IsFor(row));
+                if (!isHeard) continue;
+                (row.Before, row.NotedIn) = (row.CopyInto(row.Before), frame);
+                noted.Add(row);
+            }
+        }
+
+        private bool IsForField(Listener listener) => listener.Collection.Owner is null && !HasCollection(tree.Root.Table, listener.Name);
+
+        /// <summary>Calls a listener of the root or of one of its fields. Such a field is added and removed when it gets and loses its value.</summary>
+        private void CallForField(Listener listener, Row root, Row before)
+        {
+            if (!IsForField(listener) || root.IsSame(before, listener.Name)) return;
+            if (!before.HasUnder(listener.Name)) Call(listener, ChangeKind.Add, root);
+            Call(listener, ChangeKind.Change, root);
+            if (!root.HasUnder(listener.Name)) Call(listener, ChangeKind.Remove, before);
+        }
+
+        private void Call(Listener listener, ChangeKind kind, Row row)
+        {
+            if (listener.Owner is null) return;
+            try
+            {
+                if (kind == ChangeKind.Change) listener.Change?.Invoke(row, row.Before!);
+                else (kind == ChangeKind.Add ? listener.Add : listener.Remove)?.Invoke(row);
+            }
+            catch (Exception error)
+            {
+                failed(error);
+            }
+        }
+    }
+}

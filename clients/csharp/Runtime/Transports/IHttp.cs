@@ -1,0 +1,22 @@
+// HTTP as the calls for accounts use it. Like the sockets it is polled.
+
+#nullable enable
+
+using System;
+
+namespace Rookery
+{
+    /// <summary>Makes HTTP requests.</summary>
+    public interface IHttp
+    {
+        /// <summary>Starts to post <c>application/json</c>, with <c>Authorization: Bearer</c> if there is a token, and returns at once.</summary>
+        IHttpCall Post(string url, string json, string? bearerToken);
+    }
+
+    /// <summary>One HTTP request. The client keeps the deadline; to dispose the request gives it up.</summary>
+    public interface IHttpCall : IDisposable
+    {
+        /// <summary>Returns whether the request has ended. If no response came, the status is 0 and the body says why.</summary>
+        bool TryGetResponse(out int status, out string body);
+    }
+}

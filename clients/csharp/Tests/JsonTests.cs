@@ -1,0 +1,44 @@
+using System;
+using System.Linq;
+
+namespace Rookery.Tests
+{
+    public static class JsonTests
+    {
+        [Test]
+        public static void TextIsWrittenAsItWasRead()
+        {
+            const string text = "{\"a\":[1,-2.5,true,null,{}],\"\":\"\\\"\\\\\\n\\u0000😀\\ud83d\",\"n\":9007199254740991}";
+            Check.Equal(text, Json.Parse("\uFEFF " + text + "\r\n").ToString());
+        }
+
+        [Test]
+        public static void EveryNumberComesBackExactly()
+        {
+            var random = new Random(1);
+            var numbers = Enumerable.Range(0, 2000).Select(_ => (random.NextDouble() - 0.5) * Math.Pow(10, random.Next(-20, 30)));
+            foreach (var number in numbers) Check.Equal(number, Json.Parse(((Json)number).ToString()).AsDouble());
+            Check.Equal("[5,1000000000000000,null]", Json.Array(5.0, 1e15, double.NaN).ToString());
+        }
+
+        [Test]
+        public static void WhatIsNotJsonIsRefusedWithItsPlace()
+        {
+            foreach (var text in new[] { "", "01", "1.", "[1,]", "{a:1}", "\"a", "\"\\x\"", "\"\\u12\"", "nul", "1 2", new string('[', 100_000) })
+            {
+                Check.That(Check.Throws<FormatException>(() => Json.Parse(text)).Message.Contains("at character", StringComparison.Ordinal));
+            }
+        }
+
+        [Test]
+        public static void ACopySharesNothingAndACircleIsRefused()
+        {
+            var value = new Json { ["inner"] = new Json { ["x"] = 1 }, ["gone"] = (string?)null };
+            var copy = value.Clone();
+            value["inner"]["x"] = value;
+            Check.Equal("{\"inner\":{\"x\":1}}", copy.ToString());
+            Check.Equal(7, copy["no"]["such"][3].AsInt(7));
+            Check.Throws<ArgumentException>(() => value.ToString());
+        }
+    }
+}

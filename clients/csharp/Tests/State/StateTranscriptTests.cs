@@ -1,0 +1,95 @@
+// Replays clients/transcripts/state, as every client does.
+
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using Rookery.State;
+
+namespace Rookery.Tests.Synced
+{
+    public static class StateTranscriptTests
+    {
+        [Test]
+        public static void EveryTranscriptHolds()
+        {
+            var states = 0;
+            foreach (var transcript in Transcripts())
+            {
+                var stage = new Stage { Id = transcript["match"].AsString() };
+                using var world = new World(stage);
+                for (var at = 0; at < transcript["steps"].Count; at++)
+                {
+                    var (step, where) = (transcript["steps"][at], $"{transcript["name"]}, step {at}");
+                    stage.Written.Clear();
+                    if (step["damaged"].AsBool()) Check.That(IsRefused(stage, Bytes(step["in"])), $"{where}: the frame is refused");
+                    else Check.That(!IsRefused(stage, Bytes(step["in"])), $"{where}: the frame is taken");
+                    Check.Equal(Hex(step["out"].Items.Select(Bytes)), Hex(stage.Written), $"{where}: what is written");
+                    if (step["state"].IsAbsent) continue;
+                    Check.Equal((step["at"].AsDouble(), step["n"].AsLong()), (world.Time, stage.Heard.Last()["n"].AsLong()), $"{where}: time and input");
+                    if (!IsLike(step["state"], world.Root.ToJson())) Check.Equal(step["state"].ToString(), world.Root.ToString(), where);
+                    states++;
+                }
+            }
+            Check.That(states > 0, "there are transcripts");
+        }
+
+        [Test]
+        public static void AChangedFrameIsTakenOrRefused()
+        {
+            var (random, taken, refused) = (new Random(1), 0, 0);
+            var all = Transcripts().Select(one => (one["match"].AsString(), one["steps"].Items.Take(12).Select(step => Bytes(step["in"])).ToList())).ToList();
+            for (var round = 0; round < 1500; round++)
+            {
+                var (match, frames) = all[round % all.Count];
+                var stage = new Stage { Id = match };
+                using var world = new World(stage);
+                world.On("", change: (_, _) => { });
+                var changed = random.Next(frames.Count);
+                for (var at = 0; at < frames.Count; at++)
+                {
+                    var frame = (byte[])frames[at].Clone();
+                    if (at == changed && frame.Length > 0) frame[random.Next(frame.Length)] ^= (byte)(1 << random.Next(8));
+                    var isRefused = IsRefused(stage, frame);
+                    (taken, refused) = isRefused ? (taken, refused + 1) : (taken + 1, refused);
+                    if (isRefused) break;
+                    world.At(stage.Now += 50).ToJson();
+                }
+                Check.Equal(0, stage.Failures.Count);
+            }
+            Check.That(taken > 100 && refused > 100, $"{taken} frames were taken and {refused} refused");
+        }
+
+        internal static byte[] FromHex(string hex) => Enumerable.Range(0, hex.Length / 2).Select(at => Convert.ToByte(hex.Substring(2 * at, 2), 16)).ToArray();
+
+        private static IEnumerable<Json> Transcripts() => Directory.GetFiles(Path.Combine(Runner.Root, "clients/transcripts/state"), "*.json")
+            .OrderBy(file => file, StringComparer.Ordinal).SelectMany(file => Json.Parse(File.ReadAllText(file)).Items);
+
+        private static byte[] Bytes(Json value) => FromHex(value["$bytes"].AsString());
+
+        private static string Hex(IEnumerable<byte[]> frames) => string.Join(" ", frames.Select(frame => BitConverter.ToString(frame)));
+
+        private static bool IsRefused(Stage stage, byte[] frame)
+        {
+            try
+            {
+                stage.Receiver.HearFrame(frame);
+                return false;
+            }
+            catch (FormatException)
+            {
+                return true;
+            }
+        }
+
+        private static bool IsLike(Json expected, Json actual) => actual.Kind switch
+        {
+            JsonKind.Bytes => expected["$bytes"].HasValue && Bytes(expected).SequenceEqual(actual.AsBytes()),
+            _ when expected.Kind != actual.Kind || expected.Count != actual.Count => false,
+            JsonKind.Number => Math.Abs(expected.AsDouble() - actual.AsDouble()) <= 1e-6 * Math.Abs(expected.AsDouble()),
+            JsonKind.Array => expected.Items.Zip(actual.Items, IsLike).All(isLike => isLike),
+            JsonKind.Object => expected.Fields.All(field => IsLike(field.Value, actual[field.Key])),
+            _ => expected.Equals(actual),
+        };
+    }
+}
