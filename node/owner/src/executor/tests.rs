@@ -30,6 +30,8 @@ pub(super) struct Recorder {
     ticker: ModuleMetrics,
     pub(super) ticks: Mutex<Vec<u64>>,
     pub(super) sent: Mutex<Vec<Down>>,
+    /// Each match in which a player was seated, and how many messages had been sent by then.
+    pub(super) seated: Mutex<Vec<(MatchId, usize)>>,
     pub(super) effects: Mutex<Vec<EffectOf>>,
     pub(super) ends: Mutex<Vec<(u64, Option<Save>)>>,
 }
@@ -40,6 +42,7 @@ impl Recorder {
             ticker: metrics.module("ticker"),
             ticks: Mutex::default(),
             sent: Mutex::default(),
+            seated: Mutex::default(),
             effects: Mutex::default(),
             ends: Mutex::default(),
         })
@@ -85,7 +88,10 @@ impl Callbacks for Recorder {
     }
     fn mail_not_here(&self, _: &NodeLife, _: &MailMessage) {}
     fn send_receipt(&self, _: &NodeLife, _: Receipt) {}
-    fn player_seated(&self, _: MatchId, _: PlayerId) {}
+    fn player_seated(&self, match_id: MatchId, _: PlayerId) {
+        let sent = self.sent.lock().len();
+        self.seated.lock().push((match_id, sent));
+    }
     fn match_over(&self, _: MatchId, epoch: u64, _: MatchEnd, save: Option<Save>, _: Vec<EffectOf>) {
         self.ends.lock().push((epoch, save));
     }

@@ -210,6 +210,10 @@ impl Worker {
         self.read_clock();
         self.turn_began = self.clock;
         self.check_fence();
+        // A pass in which a call gave way has not sent its results, and the next call may take as long.
+        if !self.dirty.is_empty() {
+            self.flush();
+        }
         self.continue_every();
         self.send_away();
         self.run_due();

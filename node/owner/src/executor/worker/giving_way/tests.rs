@@ -10,6 +10,7 @@ use rookery_runtime::wasm::{Engine, EngineConfig};
 use rookery_test_guest::Guest;
 use tokio_util::task::TaskTracker;
 
+use crate::executor::command::{Command, RoomCommand};
 use crate::executor::tests::{Recorder, join, life, new_match};
 use crate::executor::{Callbacks, Executor, Origin};
 use crate::fence::Fence;
@@ -83,6 +84,23 @@ async fn commands_behind_a_long_call_and_tasks_beside_it_do_not_wait() {
     heard(&recorder, 1, |item| matches!(item, Item::Output(_))).await;
     assert!(executor.up(life(), join(3)));
     heard(&recorder, 3, |item| matches!(item, Item::Output(_))).await;
+    is_cut_later(executor, recorder).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn what_was_done_before_a_long_call_is_sent_before_the_next_call() {
+    let (executor, recorder) = beside(Guest::new("odd").on("join", format!("{LOOP} (call $ok)"))).await;
+    // All three in one pass.
+    let command = |number| {
+        let (from, up) = (life(), join(number));
+        Command::Room(id(number), RoomCommand::Up { from, up })
+    };
+    let home = &executor.threads.homes()[0];
+    home.inbox.lock().extend([1, 2, 3].map(command));
+    home.push_always(Command::MayReturn(id(4)));
+    heard(&recorder, 3, |item| matches!(item, Item::Output(_))).await;
+    let seated = recorder.seated.lock().clone();
+    assert_eq!(seated, [(id(1), 0), (id(3), 1)]);
     is_cut_later(executor, recorder).await;
 }
 
