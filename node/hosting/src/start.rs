@@ -222,8 +222,7 @@ impl Matches {
         };
         let module = self.modules().load(row.digest, purpose).await?;
         if row.incarnation == 0 {
-            let origin = Origin::Start(Box::new(start_record::record(row, module.manifest())?));
-            self.put_on_thread(row, module, origin).await?;
+            self.begin_from_row(row, module).await?;
             return Ok(None);
         }
         let image = self.context.store().read_image(row.id).await;
@@ -255,9 +254,13 @@ impl Matches {
         } else if let Some(refusal) = image_refusal.filter(|_| row.kind == MatchKind::Match) {
             return Err(refusal);
         }
-        let origin = Origin::Start(Box::new(start_record::record(row, module.manifest())?));
-        self.put_on_thread(row, module, origin).await?;
+        self.begin_from_row(row, module).await?;
         Ok(None)
+    }
+
+    async fn begin_from_row(&self, row: &MatchRow, module: Module) -> Result<(), Refusal> {
+        let start = start_record::record(row, module.manifest(), self.context.unix_ms())?;
+        self.put_on_thread(row, module, Origin::Start(Box::new(start))).await
     }
 
     async fn restore(self: &Arc<Self>, row: &MatchRow, module: &Module, saved: Saved) -> Result<(), Refusal> {

@@ -9,6 +9,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rookery_tests::harness::{Client, Encoding, TestCluster, counter, eventually, until, until_within};
 use serde_json::Value;
+use sqlx::Connection as _;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
@@ -500,4 +501,23 @@ async fn zones_with_backups_forget_nothing_when_a_node_is_killed() {
         );
         assert_eq!(heard.incarnation(), 0, "{target}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_zone_that_starts_long_after_its_row_was_written_knows_the_time_of_day() {
+    const AN_HOUR_AGO: &str = "
+        create function age() returns trigger language plpgsql as $$
+            begin new.created_at = new.created_at - 3600000; return new; end $$;
+        create trigger age before insert on matches for each row execute function age();";
+    let builder = TestCluster::builder(1).postgres().set("worlds.w.zones.z", "counter");
+    let cluster = builder.start().await;
+    let mut store = sqlx::PgConnection::connect(cluster.store_url()).await.unwrap();
+    sqlx::raw_sql(AN_HOUR_AGO).execute(&mut store).await.unwrap();
+    let before = unix_ms();
+    cluster.ops(0).publish(counter()).await;
+    let client = cluster.node(0).guest(Encoding::Json).await;
+    until("the zone is joined", async || client.join("w/z").await.ok()).await;
+    let at = client.push_of("match.data").await["data"]["at"].as_u64().unwrap();
+    assert!((before..=unix_ms() + BEAT_MS).contains(&at), "{at} after {before}");
 }
