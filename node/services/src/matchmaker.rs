@@ -304,14 +304,14 @@ impl Matchmaker {
             session.send(id, &ServerMessage::Queue(QueueMessage::Joined { ticket, absent }));
         }
         self.notifications().answered(session.player(), session.id(), ticket);
+        // Also after a refusal: no ticket was read for the session meanwhile, and a request that the store answered too late may have left one.
+        self.changes.add([session.player()]);
         let players = joined?.players;
         if session.outbox().is_closed_by_client() {
             self.mark_absent(session.player());
         }
         if players.len() > 1 {
             self.announce(&players);
-        } else {
-            self.changes.add(players);
         }
         Ok(())
     }

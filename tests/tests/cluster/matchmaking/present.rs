@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rookery_tests::harness::{Client, Encoding, eventually};
+use rookery_tests::harness::{Account, Client, Encoding, eventually};
 use serde_json::json;
 
 use super::{duels, hears, queue};
@@ -39,6 +39,25 @@ async fn who_has_closed_the_session_is_not_matched_before_they_are_back() {
     let matched = hears(&ana, "queue.matched", |_| true).await;
     assert_eq!(matched["ticket"], ticket);
     hears(&ben, "queue.matched", |told| told["match"] == matched["match"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_is_told_that_they_wait_already_is_matched_with_that_ticket() {
+    let cluster = duels(2).start().await;
+    cluster.publish("duel").await;
+    let account = Account::guest(cluster.node(0).client_address()).await;
+    let open = |node| Client::open(cluster.node(node).client_address(), Encoding::Json, &account);
+    let (ana, elsewhere) = (open(0).await, open(1).await);
+    tokio::time::sleep(Duration::from_millis(300)).await;
+    // Node 0 knows nothing of this ticket, as after a request that the store answered too late.
+    let ticket = queue(&elsewhere, "duel", json!({})).await;
+    elsewhere.ask("session.close", json!({})).await.unwrap();
+    tokio::time::sleep(Duration::from_millis(600)).await;
+    let refused = ana.ask("queue.join", json!({"queue": "duel"})).await.unwrap_err();
+    assert_eq!(refused.code, "queue.already_waiting");
+    let ben = cluster.node(1).guest(Encoding::Json).await;
+    queue(&ben, "duel", json!({})).await;
+    assert_eq!(hears(&ana, "queue.matched", |_| true).await["ticket"], ticket);
 }
 
 #[tokio::test(flavor = "multi_thread")]
