@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use rookery_hosting::modules::Published;
 use rookery_protocol::PlayerId;
+use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::matches::part::Invitee;
 use rookery_store::{Claim, Claimed, NewMatch, StoreError};
 use tokio::sync::Semaphore;
@@ -51,7 +52,7 @@ struct State {
     ask_at: Instant,
     sweep_at: Instant,
     sweep_all_at: Instant,
-    /// How many matches in a row failed to start.
+    /// How many matches in a row their module failed to start.
     failed: Arc<AtomicU32>,
     starts: Arc<Semaphore>,
     rated: Rated,
@@ -307,12 +308,19 @@ impl Matchmaker {
                 }
                 Err(refusal) => {
                     // Its row says that it failed, or that it has yet to start. The sweep or the owner continues from there.
-                    failed.fetch_add(1, Ordering::Relaxed);
+                    if is_fault_of_module(&refusal) {
+                        failed.fetch_add(1, Ordering::Relaxed);
+                    }
                     tracing::warn!(queue = queue.name, target = %match_id, %refusal, "a match that was formed did not begin");
                 }
             }
         });
     }
+}
+
+/// False if a match did not begin because the store was slow or its node died. That hits many matches at once, and says nothing of the next.
+fn is_fault_of_module(refusal: &Refusal) -> bool {
+    !matches!(refusal.code, ErrorCode::Unavailable | ErrorCode::MatchClosed)
 }
 
 /// The pause after so many failures in a row. Without it, a module that cannot start a match would be tried a thousand times a second.

@@ -5,15 +5,17 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use rand::RngExt as _;
 use rookery_tests::harness::{Account, Builder, Client, Encoding, TestCluster, Trouble};
 use serde_json::{Value, json};
+use sqlx::Connection as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::{BOTH, crowded, duels, hears, queue, scaled};
+use super::{BOTH, crowded, duels, hears, queue, scaled, sessions};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tickets_of_a_match_that_died_with_its_node_are_matched_again() {
@@ -53,6 +55,32 @@ async fn tickets_of_a_match_that_died_with_its_node_are_matched_again() {
         client.join(matched["match"].as_str().unwrap()).await.unwrap();
     }
     assert_eq!(second.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_queue_does_not_pause_after_the_store_has_held_up_many_of_its_matches() {
+    const HELD_UP: &str = "
+        create function slow() returns trigger language plpgsql as $$ begin perform pg_sleep(10); return new; end $$;
+        create trigger slow before update on matches for each row
+            when (old.status = 'starting' and new.status = 'running') execute function slow();";
+    const FREE: &str =
+        "create or replace function slow() returns trigger language plpgsql as $$ begin return new; end $$";
+    let builder = duels(1).postgres().set("limits.accounts", "100/s burst 100");
+    let cluster = builder.start().await;
+    cluster.publish("duel").await;
+    let mut store = sqlx::PgConnection::connect(cluster.store_url()).await.unwrap();
+    sqlx::raw_sql(HELD_UP).execute(&mut store).await.unwrap();
+    let clients = sessions(&cluster, 14).await;
+    let (early, late) = clients.split_at(12);
+    join_all(early.iter().map(|client| queue(client, "duel", json!({})))).await;
+    // Longer than a start waits for the store.
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    sqlx::raw_sql(FREE).execute(&mut store).await.unwrap();
+    join_all(late.iter().map(|client| queue(client, "duel", json!({})))).await;
+    // Six failures of a module would pause the queue for 30 s.
+    let matched = tokio::time::timeout(Duration::from_secs(15), late[0].push_of("queue.matched"));
+    matched.await.expect("the queue goes on");
 }
 
 /// How many tickets come in a second at most, how many nodes die meanwhile, and how long after each other. The last ones come as long after
@@ -102,7 +130,7 @@ async fn tickets_outlive_nodes(builder: Builder) {
     let addresses: Arc<[SocketAddr]> = cluster.nodes().iter().map(|node| node.client_address()).collect();
     let seen: Arc<Mutex<Seen>> = Arc::default();
     let (close, closed) = watch::channel(None);
-    let players = scaled(TICKETS_PER_SECOND) * ROUND.as_secs() as usize;
+    let players = scaled(TICKETS_PER_SECOND, 15) * ROUND.as_secs() as usize;
     // A disk that is slow need not be waited for by each of them.
     let players: Vec<Player> = stream::iter(0..players)
         .map(async |no| Player {

@@ -10,16 +10,16 @@ use tokio::task::JoinSet;
 
 use super::{crowded, queue, scaled, sessions};
 
-/// Players that queue in the test of a crowd. `ROOKERY_SCALE` is a percentage of it, for machines that are too small.
+/// Players that queue in the test of a crowd, all within four seconds.
 const CROWD: usize = 2_000;
 
 /// What a machine with much else to do still keeps: from the answer to `queue.join` to `queue.matched`, of 99 in 100.
 const MATCHED_WITHIN: Duration = Duration::from_millis(1_500);
 
-/// Between two of the crowd. 500 come in a second; `ROOKERY_ARRIVAL_US=0` has all come in one instant.
-fn arrival() -> Duration {
+/// Between two of the crowd. `ROOKERY_ARRIVAL_US=0` has all come in one instant.
+fn arrival(count: usize) -> Duration {
     let wanted = std::env::var("ROOKERY_ARRIVAL_US").ok().and_then(|us| us.parse().ok());
-    Duration::from_micros(wanted.unwrap_or(2_000))
+    wanted.map_or(Duration::from_secs(4) / count as u32, Duration::from_micros)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -36,10 +36,10 @@ async fn a_crowd_on_three_nodes_is_matched_as_fast_on_postgresql() {
 async fn crowd_is_matched(builder: Builder) {
     let cluster = builder.start().await;
     cluster.publish("duel").await;
-    let count = scaled(CROWD) / 2 * 2;
+    let count = scaled(CROWD, 40) / 2 * 2;
     let mut playing = JoinSet::new();
     let clients = sessions(&cluster, count).await;
-    let (begin, arrival) = (tokio::time::Instant::now(), arrival());
+    let (begin, arrival) = (tokio::time::Instant::now(), arrival(count));
     for (no, client) in clients.into_iter().enumerate() {
         playing.spawn(async move {
             tokio::time::sleep_until(begin + arrival * no as u32).await;
