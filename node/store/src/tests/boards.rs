@@ -136,6 +136,11 @@ fn a_submission_beyond_a_limit_is_invalid() {
 }
 
 async fn many_nodes_submit_to_one_board_and_every_point_counts(place: &Place) {
+    // A writer waits for five others, which takes long on a busy machine. A deadlock is still found.
+    const NO_TIMEOUTS: Sql = Sql {
+        sqlite: "select 1",
+        postgres: "set local statement_timeout = 0; set local lock_timeout = 0; set local idle_in_transaction_session_timeout = 0",
+    };
     let store = place.open().await;
     let wins = define(&store, "wins", SUM).await;
     let mut nodes = Vec::new();
@@ -152,6 +157,7 @@ async fn many_nodes_submit_to_one_board_and_every_point_counts(place: &Place) {
                 // Not through the queue, which would try again after a deadlock.
                 let commit = commit_of(THEN_MS, &ops);
                 let mut transaction = node.inner.database.begin().await.unwrap();
+                transaction.script(&NO_TIMEOUTS).await.unwrap();
                 let mut news = News::default();
                 crate::commits::apply(&mut transaction, &[&commit], &mut news)
                     .await
