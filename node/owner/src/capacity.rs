@@ -36,6 +36,15 @@ const SPARE_PERCENT: u64 = 10;
 /// The share of the mappings that take-overs leave free. Without any the allocator would end the process.
 const LAST_PERCENT: u64 = 2;
 
+/// Memory that is not planned with, because a take-over uses it before anything can be refused: snapshots that arrive, copies that turn out
+/// larger when their records are replayed, and what the allocator returns a second later. On a small node the shares leave too little for that.
+const UNPLANNED_BYTES: u64 = 32 << 20;
+
+/// The memory to which the shares apply, under this limit.
+fn plannable(limit: u64) -> u64 {
+    limit - UNPLANNED_BYTES.min(limit / 5)
+}
+
 /// The shares of the memory up to which the node takes new matches (with its reserve), takes new copies, and starts copies.
 const MATCHES_PERCENT: u64 = 80;
 const COPIES_PERCENT: u64 = 85;
@@ -363,6 +372,14 @@ mod tests {
             reserve,
             ..*Capacity::new(0).0.lock()
         }
+    }
+
+    #[test]
+    fn a_node_plans_without_32_mib_and_a_very_small_one_without_a_fifth() {
+        assert_eq!(
+            [100, 160, 4_096].map(|mib| plannable(mib * MIB) / MIB),
+            [80, 128, 4_064]
+        );
     }
 
     #[test]

@@ -41,9 +41,9 @@ impl CopyImage {
             }
     }
 
-    /// The memory that it takes on top while the match is rebuilt, and the image is there twice.
+    /// The memory that it takes on top while the match is rebuilt: the instance, and the image once more, without compression.
     pub(crate) fn rebuild_bytes(&self) -> u64 {
-        self.running_bytes() + self.bytes()
+        self.running_bytes() + self.bytes().max(self.running_bytes())
     }
 
     /// The version of the module that ran when it was taken.

@@ -8,7 +8,7 @@ use rookery_cluster::context::NodeContext;
 use rookery_cluster::facts::{FULL, HEADROOM, NO_COPIES};
 use rookery_runtime::wasm::MEMORY_ADDRESS_BYTES;
 
-use super::{Capacity, LAST_PERCENT, Usage, machine, matches_leaving, matches_max};
+use super::{Capacity, LAST_PERCENT, Usage, machine, matches_leaving, matches_max, plannable};
 use crate::Executor;
 
 /// How often the usage is checked. A node that starts a thousand matches a second has room for 1,600 more than it announces.
@@ -52,7 +52,7 @@ pub async fn watch(context: Arc<NodeContext>, executor: Executor, capacity: Capa
         let cpu_milli = cpu.1.saturating_sub(before.1).as_micros() / (cpu.0 - before.0).max(LOOK_EVERY).as_millis();
         let figures = {
             let mut figures = capacity.measured();
-            figures.memory_max = memory_max;
+            figures.memory_max = memory_max.map(plannable);
             figures.cpu_milli = (figures.cpu_milli * (CPU_LOOKS - 1) + cpu_milli as u64) / CPU_LOOKS;
             if matches == 0 {
                 figures.memory_idle = figures.memory_used.saturating_sub(figures.reserve.held_bytes);
