@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use rookery_tests::harness::{
     Account, Client, Encoding, NodeProcess, NodeSpec, Socket, TestCluster, eventually, free_ports, rookery_binary,
 };
+use rustix::process::{Resource, getrlimit};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
@@ -161,7 +162,14 @@ async fn nginx_takes_more_players_than_the_usual_limit_of_open_files_has_room_fo
     let with_usual_limit = |file: &Path, dir: &Path| {
         let text = std::fs::read_to_string(file).unwrap();
         assert!(text.contains("worker_processes auto;"));
-        std::fs::write(file, text.replace("worker_processes auto;", "worker_processes 1;")).unwrap();
+        let text = text.replace("worker_processes auto;", "worker_processes 1;");
+        // In a container not even root may pass the hard limit.
+        let files = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX).min(131_072);
+        let text = text.replace(
+            "worker_rlimit_nofile 131072;",
+            &format!("worker_rlimit_nofile {files};"),
+        );
+        std::fs::write(file, text).unwrap();
         let mut shell = Command::new("sh");
         let own = format!("daemon off; error_log stderr; pid {};", dir.join("nginx.pid").display());
         shell.args(["-c", "ulimit -S -n 1024 && exec nginx -c \"$0\" -g \"$1\""]);
