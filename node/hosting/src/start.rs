@@ -259,7 +259,9 @@ impl Matches {
     }
 
     async fn begin_from_row(&self, row: &MatchRow, module: Module) -> Result<(), Refusal> {
-        let start = start_record::record(row, module.manifest(), self.context.unix_ms())?;
+        let mut start = start_record::record(row, module.manifest())?;
+        // The row may be much older: a match waits until its module is compiled or signed.
+        start.unix_start_ms = self.context.unix_ms();
         self.put_on_thread(row, module, Origin::Start(Box::new(start))).await
     }
 

@@ -1,5 +1,5 @@
 //! Converts a match's row into the record from which the match starts. The row is written before any node starts the
-//! match, so that every node starts the same match from it, but for the time of day.
+//! match, so that every node starts the same match from it.
 
 use rookery_config::Config;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -70,11 +70,11 @@ pub fn stored_durability(durability: Durability) -> store::Durability {
     }
 }
 
-/// The start record of this row's match, which starts now. The row may be much older: a match waits until its module is compiled or signed.
+/// The start record of this row's match.
 ///
 /// # Errors
 /// `internal` if this version cannot read the row.
-pub fn record(row: &MatchRow, manifest: &Manifest, unix_now_ms: u64) -> Result<StartRecord, Refusal> {
+pub fn record(row: &MatchRow, manifest: &Manifest) -> Result<StartRecord, Refusal> {
     let unreadable = |what: &str, error: serde_json::Error| {
         tracing::error!(target = %row.id, what, %error, "a match's row cannot be read");
         Refusal::new(ErrorCode::Internal, "the match's row cannot be read by this version")
@@ -99,7 +99,7 @@ pub fn record(row: &MatchRow, manifest: &Manifest, unix_now_ms: u64) -> Result<S
         seed: row.seed,
         limits,
         invited,
-        unix_start_ms: unix_now_ms,
+        unix_start_ms: row.created_at_ms,
         incarnation: row.incarnation as u32,
     })
 }
