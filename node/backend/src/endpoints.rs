@@ -70,7 +70,7 @@ struct Endpoint {
 /// A webhook to be sent.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Webhook<'a> {
-    /// The same in every attempt.
+    /// The webhook's id, which is the same in every attempt to send it.
     pub(crate) id: &'a str,
     pub(crate) module: &'a str,
     pub(crate) endpoint: &'a str,

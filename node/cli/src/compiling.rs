@@ -1,4 +1,4 @@
-//! What the commands that make a component of a script have in common: `--no-compile`, and progress while machine code is made.
+//! The flag `--no-compile` and the progress of compilation, for the commands that build a script into a component.
 
 use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};

@@ -32,7 +32,7 @@ pub struct PlayerRow {
 #[derive(Debug, Clone, Copy)]
 pub enum Roster<'a> {
     Newest,
-    /// Those whose names begin so, in any case and Unicode form, in the order of their names.
+    /// The players whose names begin with this text, in any letter case and Unicode form, ordered by name.
     Named(&'a str),
     /// The latest first.
     Under(SanctionKind),

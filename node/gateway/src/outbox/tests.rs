@@ -22,7 +22,7 @@ impl Wake for Task {
     }
 }
 
-/// What a socket would get next.
+/// The next item that the outbox would hand to its socket.
 #[derive(Debug, PartialEq, Eq)]
 enum Next {
     Frame(Bytes),

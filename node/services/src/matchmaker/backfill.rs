@@ -31,7 +31,7 @@ const MATCHES_MAX: usize = 64;
 /// For how long a match gets no tickets after it has refused some, so that they find another.
 const PASSED_OVER_FOR: Duration = Duration::from_secs(1);
 
-/// What a queue's worker keeps of backfill between passes.
+/// The state of backfill that a queue's worker keeps between its passes.
 #[derive(Default)]
 pub(super) struct Backfill {
     /// The last match of each node's last answer.

@@ -19,7 +19,7 @@ pub enum Target {
 pub struct GroupRow {
     pub id: GroupId,
     pub name: String,
-    /// The same for all names that count as the same.
+    /// The normalised name. Two names with the same key count as one name.
     pub name_key: String,
     pub open: bool,
     pub max_members: u32,
