@@ -10,7 +10,7 @@ pub use rookery_hosting as hosting;
 pub use rookery_server as node;
 pub use rookery_services as services;
 
-/// The ground floor of a node: configuration, the database, metrics, logs, clocks and retries.
+/// The lowest layer of a node: configuration, the database, metrics, logs, clocks and retries.
 pub mod base {
     pub use rookery_base::{backoff, clock, log, metrics, traces};
     pub use rookery_cluster::{context, retry};

@@ -44,9 +44,9 @@ select_changed() {
             clients/transcripts/*) steps+=(client csharp) changed+=(rookery-client) ;;
             scripts/csharp-test | scripts/unity-metas) steps+=(shell csharp) ;;
             examples/* | tests/guests/* | wasm-sdk/*) steps+=(guests rebuilt) changed+=(rookery-sdk rookery-runtime) ;;
-            script/templates/* | script/view/*) steps+=(scripts) changed+=(rookery-tools) ;;
-            script/compiler/*) changed+=(rookery-compiler) ;;
-            script/*) steps+=(scripts) changed+=(rookery-script) ;;
+            typescript/templates/* | typescript/view/*) steps+=(scripts) changed+=(rookery-tools) ;;
+            typescript/compiler/*) changed+=(rookery-compiler) ;;
+            typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
             tests/browser/*) steps+=(browser csharp) ;;
             scripts/bench*) steps+=(shell bench) ;;
@@ -68,7 +68,7 @@ select_changed() {
             cargo tree --locked --workspace --invert "$crate" --edges normal,dev --prune rookery-features --prefix none | cut -d ' ' -f 1
         )
     done
-    selection='binary(links) | binary(floors) | test(deploy::)'
+    selection='binary(links) | binary(layers) | test(deploy::)'
     for crate in $(printf '%s\n' "${tested[@]}" | sort -u); do
         selection+=" | package($crate)"
         case $crate in

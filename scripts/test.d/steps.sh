@@ -7,7 +7,7 @@ step_fmt() {
 
 # Every shell script but those that are older than this check.
 step_shell() {
-    local older='^(examples/languages/|script/engine/build|scripts/(browser-test|build-modules|fuzz|fuzz-rustc|languages|package|package-test|readme-table|templates-test|wasm-clang|wasm-target|with-postgres)$)'
+    local older='^(examples/languages/|typescript/engine/build|scripts/(browser-test|build-modules|fuzz|fuzz-rustc|languages|package|package-test|readme-table|templates-test|wasm-clang|wasm-target|with-postgres)$)'
     git grep --untracked -lIE '^(#!/.*[/ ](ba)?sh$|# shellcheck shell=)' -- . ':!*.md' ':!fuzz/corpus' | grep -vE "$older" | xargs shellcheck --external-sources
 }
 
@@ -34,13 +34,13 @@ step_guests() {
 # the templates are checked where they are projects, in the steps `packages` and `browser`.
 step_scripts() {
     local tools=clients/typescript/node_modules/.bin
-    $tools/tsc -p script && $tools/tsc -p node/assets/console || return
-    $tools/biome ci --error-on-warnings --config-path script/lint.jsonc \
-        script examples/languages/typescript tests/guests/{bank,movers,prize,swarm,terrain,wanderers} runtime/src/matches/machine/scripts/compiled \
+    $tools/tsc -p typescript && $tools/tsc -p node/assets/console || return
+    $tools/biome ci --error-on-warnings --config-path typescript/lint.jsonc \
+        typescript examples/languages/typescript tests/guests/{bank,movers,prize,swarm,terrain,wanderers} runtime/src/matches/machine/scripts/compiled \
         scripts/peers/game tests/games tests/openapi tests/packages deploy/packages node/assets/console || return
-    script/engine/build "$target/engine.wasm" || return
-    cmp -s "$target/engine.wasm" script/engine/engine.wasm ||
-        remark 'the engine of scripts differs when it is built here: by another compiler, or script/engine/build is due'
+    typescript/engine/build "$target/engine.wasm" || return
+    cmp -s "$target/engine.wasm" typescript/engine/engine.wasm ||
+        remark 'the engine of scripts differs when it is built here: by another compiler, or typescript/engine/build is due'
 }
 
 # Types, linter and tests of the TypeScript client, which also plays on real nodes.

@@ -31,4 +31,4 @@ pub mod takeover;
 mod under_way;
 pub mod upgrading;
 
-pub use rookery_owner as owner;
+pub use rookery_executor as owner;

@@ -39,11 +39,11 @@ use rookery_cluster::context::NodeContext;
 use rookery_cluster::facts::zone_fact;
 use rookery_cluster::member::{LocalMember, life_of, node_id};
 use rookery_config::Service;
-use rookery_owner::Executor;
-use rookery_owner::capacity::Capacity;
-use rookery_owner::fence::Fence;
-use rookery_owner::primary::{BackupChoice, OwnerInput, PrimaryIo};
-use rookery_owner::room::CapturedRoom;
+use rookery_executor::Executor;
+use rookery_executor::capacity::Capacity;
+use rookery_executor::fence::Fence;
+use rookery_executor::primary::{BackupChoice, OwnerInput, PrimaryIo};
+use rookery_executor::room::CapturedRoom;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 

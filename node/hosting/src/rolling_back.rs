@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rookery_base::metrics::UpgradeOutcome;
-use rookery_owner::executor::Switch;
-use rookery_owner::rollback::Rollback;
-use rookery_owner::room::Room;
+use rookery_executor::executor::Switch;
+use rookery_executor::rollback::Rollback;
+use rookery_executor::room::Room;
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use tokio::sync::mpsc;

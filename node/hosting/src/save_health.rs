@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use rookery_owner::room::SaveHealth;
+use rookery_executor::room::SaveHealth;
 use rookery_protocol::peer::AffectedMatches;
 
 use crate::matches::Matches;

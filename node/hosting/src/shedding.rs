@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use rookery_owner::executor::Listing;
-use rookery_owner::primary::OwnerInput;
+use rookery_executor::executor::Listing;
+use rookery_executor::primary::OwnerInput;
 use rookery_protocol::peer::{MoveCause, PeerAnswer};
 use rookery_protocol::{MatchId, NodeName};
 

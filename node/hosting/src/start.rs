@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use rookery_base::metrics::PauseReason;
 use rookery_cluster::retry;
-use rookery_owner::executor::{NewMatch, Origin, Restored};
-use rookery_owner::room::{BackupRule, Resumption, RoomConfig};
+use rookery_executor::executor::{NewMatch, Origin, Restored};
+use rookery_executor::room::{BackupRule, Resumption, RoomConfig};
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::matches::part::HostPart;

@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 use rookery_base::metrics::{PauseReason, UpgradeOutcome};
 use rookery_cluster::retry;
-use rookery_owner::executor::Switch;
-use rookery_owner::trial::stays;
+use rookery_executor::executor::Switch;
+use rookery_executor::trial::stays;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_protocol::{Digest, MatchId};

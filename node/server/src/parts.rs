@@ -1,7 +1,7 @@
 //! Builds the parts of a node and connects them. Read [`build`] from top to bottom: it is the order of start, and each part gets only what
 //! was built before it.
 //!
-//! The order follows the floors, with two exceptions. The services come before the players' hub, which calls them through a trait. And
+//! The order follows the layers, with two exceptions. The services come before the players' hub, which calls them through a trait. And
 //! three parts are created early but started last, because they call parts above them: the executor's threads, the lanes to this node's own
 //! gateway, and the mesh's [`PeerHandler`]. Stopping is in `node.rs`.
 
@@ -16,6 +16,12 @@ use rookery_cluster::leader::Leader;
 use rookery_cluster::member::LocalMember;
 use rookery_cluster::peers::{AnswerPeers, Peers};
 use rookery_config::Config;
+use rookery_executor::capacity::Capacity;
+use rookery_executor::executor::Callbacks;
+use rookery_executor::fence::Fence;
+use rookery_executor::lanes::Lanes;
+use rookery_executor::saver::{self, Saver};
+use rookery_executor::{Executor, capacity};
 use rookery_hosting::executor_host::{ExecutorHost, ExecutorHostParts};
 use rookery_hosting::logs::Logs;
 use rookery_hosting::mail::MailRouter;
@@ -24,12 +30,6 @@ use rookery_hosting::modules::Modules;
 use rookery_hosting::recordings::Recordings;
 use rookery_hosting::records::Records;
 use rookery_hosting::replication::{Replicator, ReplicatorParts};
-use rookery_owner::capacity::Capacity;
-use rookery_owner::executor::Callbacks;
-use rookery_owner::fence::Fence;
-use rookery_owner::lanes::Lanes;
-use rookery_owner::saver::{self, Saver};
-use rookery_owner::{Executor, capacity};
 use rookery_services::chat::{Chat, ChatParts};
 use rookery_services::content::Content;
 use rookery_services::dispatch::Services;

@@ -17,7 +17,7 @@ mod shortcut;
 #[cfg(test)]
 mod simulation;
 
-pub use rookery_owner::player_search;
+pub use rookery_executor::player_search;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

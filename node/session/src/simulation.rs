@@ -17,7 +17,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
-use rookery_owner::room::{Room, RoomEffect};
+use rookery_executor::room::{Room, RoomEffect};
 use rookery_protocol::client::{Encoding, JoinRole, Payload, Tree};
 use rookery_protocol::error::Refusal;
 use rookery_protocol::output::Attachment;

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::member::LocalMember;
+use rookery_executor::Executor;
+use rookery_executor::executor::Listing;
 use rookery_gateway::outbox::Close;
 use rookery_gossip::MemberState;
 use rookery_hosting::matches::Matches;
-use rookery_owner::Executor;
-use rookery_owner::executor::Listing;
 
 use rookery_protocol::peer::MoveCause;
 use rookery_protocol::{MatchId, SessionId};

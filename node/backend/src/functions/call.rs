@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use rookery_config::Config;
+use rookery_executor::log_limit::one_line;
 use rookery_hosting::declared::{Declared, Kind};
 use rookery_hosting::modules::unavailable;
-use rookery_owner::log_limit::one_line;
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::JsonText;
 use rookery_protocol::error::{ErrorCode, Refusal};

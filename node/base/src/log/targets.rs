@@ -25,7 +25,7 @@ const PATHS: &[(&str, &str)] = &[
     ("rookery_gateway", "rookery::players::gateway"),
     ("rookery_hosting", "rookery::hosting"),
     ("rookery_load", "rookery::tools::load"),
-    ("rookery_owner", "rookery::hosting::owner"),
+    ("rookery_executor", "rookery::hosting::owner"),
     ("rookery_server", "rookery::node"),
     ("rookery_services", "rookery::services"),
     ("rookery_session", "rookery::players::session"),
@@ -99,7 +99,7 @@ mod tests {
             .with_writer(Arc::new(log.reopen().unwrap()));
         tracing::subscriber::with_default(subscriber.finish(), || {
             tracing::info!(target: "rookery_hosting::moving", "said");
-            tracing::info!(target: "rookery_owner::saver", "said");
+            tracing::info!(target: "rookery_executor::saver", "said");
             tracing::info!(target: "rookery_store", "said");
             tracing::info!(target: "rookery_client", "said");
         });

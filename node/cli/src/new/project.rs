@@ -1,4 +1,4 @@
-//! The projects of `rookery new --lang ts`: the games in `script/templates`, each with the common files there. `cards` is a
+//! The projects of `rookery new --lang ts`: the games in `typescript/templates`, each with the common files there. `cards` is a
 //! project of Vite, and has its own.
 
 use std::path::Path;
@@ -18,7 +18,7 @@ type Files = &'static [(&'static str, &'static str)];
 
 macro_rules! files {
     ($dir:literal, $($path:literal),*) => {
-        &[$(($path, include_str!(concat!("../../../../script/templates/", $dir, "/", $path)))),*]
+        &[$(($path, include_str!(concat!("../../../../typescript/templates/", $dir, "/", $path)))),*]
     };
 }
 

@@ -10,7 +10,7 @@ use rand::seq::IteratorRandom;
 use rookery_base::clock::boot_ms;
 use rookery_cluster::facts::{self, Headroom};
 use rookery_cluster::member::life_of;
-use rookery_owner::primary::{OwnerInput, PrimaryIo};
+use rookery_executor::primary::{OwnerInput, PrimaryIo};
 use rookery_ownership::lease::Moment;
 use rookery_ownership::message::Batch;
 use rookery_ownership::owner::{Effect, Input, Keeps, Owner};

@@ -9,8 +9,8 @@ use std::sync::{Arc, Weak};
 
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use rookery_owner::capacity::{Capacity, Reservation};
-use rookery_owner::room::Rebuilt;
+use rookery_executor::capacity::{Capacity, Reservation};
+use rookery_executor::room::Rebuilt;
 use rookery_protocol::peer::replication::Changes;
 use rookery_runtime::wasm::Module;
 

@@ -4,8 +4,8 @@
 use rookery_cluster::facts::{self, FULL, ZONE};
 use rookery_cluster::member::life_of;
 use rookery_cluster::placement::{self, Fitness};
+use rookery_executor::primary::{BackupChoice, OwnerInput};
 use rookery_gossip::{Member, MemberState};
-use rookery_owner::primary::{BackupChoice, OwnerInput};
 use rookery_protocol::{Digest, NodeLife};
 
 use super::{Replicator, takes_copies};

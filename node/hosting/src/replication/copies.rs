@@ -8,9 +8,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use rookery_owner::capacity::Reserve;
-use rookery_owner::fence::Holds;
-use rookery_owner::room::CapturedRoom;
+use rookery_executor::capacity::Reserve;
+use rookery_executor::fence::Holds;
+use rookery_executor::room::CapturedRoom;
 use rookery_ownership::backup::{Backup, Effect, Input, Promoted};
 use rookery_ownership::message::{Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;

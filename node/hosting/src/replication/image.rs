@@ -1,6 +1,6 @@
 //! What a copy begins with: a snapshot that its owner sent, or the room that this node kept when it handed the match over.
 
-use rookery_owner::room::CapturedRoom;
+use rookery_executor::room::CapturedRoom;
 use rookery_protocol::peer::replication::{FORMAT_PACKED, Snapshot};
 use rookery_runtime::wasm::Image;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rookery_owner::executor::Origin;
+use rookery_executor::executor::Origin;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::{Image, Module};

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use rookery_backend::requests;
 use rookery_config::Service;
+use rookery_executor::executor::EffectOf;
 use rookery_hosting::commits;
-use rookery_owner::executor::EffectOf;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::effect::Effect;
 use rookery_store::{Change, Committed, Expect, Line, Rejection, ValueChange, ValueKey, is_storable};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::peers::Peers;
-use rookery_owner::room::TICKET_LEFT;
+use rookery_executor::room::TICKET_LEFT;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_protocol::{MatchId, PlayerId};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use rookery_owner::executor::Listing;
+use rookery_executor::executor::Listing;
 use rookery_protocol::peer::backfill::{Reservation, Vacancy, VacancyNews};
 use rookery_protocol::peer::{self, PeerAnswer};
 use rookery_protocol::{MatchId, NodeName};

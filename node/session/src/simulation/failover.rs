@@ -3,8 +3,8 @@
 
 use std::cell::RefCell;
 
-use rookery_owner::primary::{BackupChoice, OwnerInput, Pass, Primary, PrimaryIo};
-use rookery_owner::room::{BackupRule, CapturedRoom, Rebuilt, RoomConfig};
+use rookery_executor::primary::{BackupChoice, OwnerInput, Pass, Primary, PrimaryIo};
+use rookery_executor::room::{BackupRule, CapturedRoom, Rebuilt, RoomConfig};
 use rookery_ownership::backup::{self, Backup};
 use rookery_ownership::lease::Moment;
 use rookery_ownership::message::{Batch, Body, ToBackup};

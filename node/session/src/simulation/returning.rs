@@ -20,7 +20,7 @@ const FOUND_WITHIN_MS: u64 = 1_000;
 /// An input without an answer is sent again after ten seconds.
 const HEALING_STEPS: u64 = 1_600;
 
-use rookery_owner::room::RoomConfig;
+use rookery_executor::room::RoomConfig;
 
 use super::*;
 

@@ -5,7 +5,7 @@
 
 use std::sync::atomic::AtomicU64;
 
-use rookery_owner::room::RoomConfig;
+use rookery_executor::room::RoomConfig;
 
 use super::*;
 

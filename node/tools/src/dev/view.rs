@@ -1,4 +1,4 @@
-//! The web server of a project: its page, or an outside one, at `/`, and at `/dev` the view with two players (`script/view`).
+//! The web server of a project: its page, or an outside one, at `/`, and at `/dev` the view with two players (`typescript/view`).
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::local::process;
 use crate::script::site::{CLIENT_JS, INDEX, STATE_JS};
 
 macro_rules! files {
-    ($($name:literal),*) => { [$(($name, include_str!(concat!("../../../../script/view/", $name)))),*] };
+    ($($name:literal),*) => { [$(($name, include_str!(concat!("../../../../typescript/view/", $name)))),*] };
 }
 
 const FILES: [(&str, &str); 10] = files!(

@@ -1,4 +1,4 @@
-//! Scripts with a backend, as components. script/test/backend has the cases of the SDK, on the mock.
+//! Scripts with a backend, as components. typescript/test/backend has the cases of the SDK, on the mock.
 
 use rookery_runtime::wasm::function::{Run, Turn};
 use rookery_runtime::wasm::{Limits, Module};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::*;
 
-const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../script");
+const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../typescript");
 
 const BUY: &str = r#"export const functions = {
   async buy(ctx, item) {

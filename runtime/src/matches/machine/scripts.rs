@@ -112,7 +112,7 @@ fn the_tests_of_the_sdk_and_of_the_templates_pass() {
         "templates/turn-based/match",
         "templates/zone/match",
     ];
-    let mut project = project(concat!(env!("CARGO_MANIFEST_DIR"), "/../script").as_ref());
+    let mut project = project(concat!(env!("CARGO_MANIFEST_DIR"), "/../typescript").as_ref());
     let bundle = project.tests(&files.map(|file| format!("{file}.test.ts"))).unwrap();
     let budget = Budget {
         cpu: Duration::from_secs(60),

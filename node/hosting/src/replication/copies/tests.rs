@@ -1,5 +1,5 @@
-use rookery_owner::capacity::Capacity;
-use rookery_owner::room::{Room, RoomConfig};
+use rookery_executor::capacity::Capacity;
+use rookery_executor::room::{Room, RoomConfig};
 use rookery_ownership::message::Batch;
 use rookery_protocol::peer::replication::FORMAT_PACKED;
 use rookery_runtime::matches::machine::Match;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use rookery_base::clock::boot_ms;
 use rookery_base::metrics::PauseReason;
-use rookery_owner::executor::Listing;
-use rookery_owner::fence::Holds;
+use rookery_executor::executor::Listing;
+use rookery_executor::fence::Holds;
 
 use super::{Notice, PauseNotices};
 use crate::matches::Matches;

@@ -1,4 +1,4 @@
-//! Scripts with a schema, against the node's own copy of their state. script/test has the cases, on the mock.
+//! Scripts with a schema, against the node's own copy of their state. typescript/test has the cases, on the mock.
 
 use bytes::Bytes;
 use rookery_protocol::client::Role;

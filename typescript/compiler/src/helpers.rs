@@ -1,4 +1,4 @@
-//! The functions of the engine that compiled code calls (`script/engine/{caches,helpers,compiled}.h`), and the numbers of its own.
+//! The functions of the engine that compiled code calls (`typescript/engine/{caches,helpers,compiled}.h`), and the numbers of its own.
 
 use wasm_encoder::ValType::{self, F64, I32, I64};
 

@@ -115,7 +115,7 @@ impl Translator<'_> {
         self.values.note_object(closure);
     }
 
-    /// A loop has three slots: an iterator, its `next` and a mark. An array has itself and a cursor (`script/engine/helpers.h`).
+    /// A loop has three slots: an iterator, its `next` and a mark. An array has itself and a cursor (`typescript/engine/helpers.h`).
     pub(super) fn begin_loop(&mut self) {
         self.flush();
         let first = self.depth() - 1;

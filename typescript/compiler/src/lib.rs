@@ -1,6 +1,6 @@
 //! Compiles the bytecode of an evaluated script to WebAssembly. `docs/compiler.md` explains the design.
 //!
-//! The input is the engine's memory with its description (`script/engine/describe.h`). The output is a core module that imports the
+//! The input is the engine's memory with its description (`typescript/engine/describe.h`). The output is a core module that imports the
 //! engine's exports, and changes to that memory. Compiled code has fast paths only: where a guard fails, the interpreter goes on from
 //! the last checkpoint.
 //!

@@ -8,7 +8,7 @@
 /* The one context of an instance. */
 extern JSContext *js;
 
-/* sources.c: takes a bundle (script/src/bundle.rs), which must stay where it is. Returns the name of its first module. */
+/* sources.c: takes a bundle (typescript/src/bundle.rs), which must stay where it is. Returns the name of its first module. */
 const char *sources_open(const uint32_t *bundle);
 
 /* frames.h: lines for the node, which say where the frames are and what a frame's place is. They hold until the next one. */

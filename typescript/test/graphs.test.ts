@@ -1,5 +1,5 @@
 // Random graphs of objects in a field: each is loaded as it was saved, with the same sharing, or saving refuses with a path that leads to
-// something that cannot be saved. A failure names its seed; raise SEEDS for a longer run of `rookery test script/test`.
+// something that cannot be saved. A failure names its seed; raise SEEDS for a longer run of `rookery test typescript/test`.
 
 import { t } from "rookery";
 import { assert, MockHost, test } from "rookery/testing";

@@ -1,4 +1,4 @@
-//! Properties and elements. Each site tries its cache or a plain array, and then a helper of `script/engine/caches.h`.
+//! Properties and elements. Each site tries its cache or a plain array, and then a helper of `typescript/engine/caches.h`.
 
 use wasm_encoder::ValType::{I32, I64};
 

@@ -1,4 +1,4 @@
-//! The engine's values and structures. `script/engine/compiled.h` asserts the same offsets.
+//! The engine's values and structures. `typescript/engine/compiled.h` asserts the same offsets.
 //!
 //! A value has 64 bits: a tag, and below it a number or an address. Any other tag is a part of a float, so a value that is no float reads as NaN.
 
@@ -96,7 +96,7 @@ pub(crate) const SHAPE_ID: u32 = 8;
 /// Where a closure's reference has the address of its value.
 pub(crate) const REFERENCE_VALUE: u32 = 12;
 
-/// The kinds of `script/engine/caches.h`.
+/// The kinds of `typescript/engine/caches.h`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cache {
     /// An id and an offset.

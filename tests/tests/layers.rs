@@ -1,7 +1,7 @@
-//! The structure of the code: the crates of the server are floors, all crates share one set of features, and no circle
+//! The structure of the code: the crates of the server are layers, all crates share one set of features, and no circle
 //! of files grows beyond a few.
 
-mod floors {
+mod layers {
     pub(crate) mod graph;
     pub(crate) mod source;
 }
@@ -9,12 +9,12 @@ mod floors {
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use floors::graph::Graph;
+use layers::graph::Graph;
 use toml::Table;
 
 /// The crates below `node/`, from the ground up. Cargo refuses a circle; this order also refuses a first step towards one.
-const FLOORS: [&str; 17] = [
-    "config", "base", "store", "cluster", "owner", "hosting", "auth", "gateway", "session", "backend", "services",
+const LAYERS: [&str; 17] = [
+    "config", "base", "store", "cluster", "executor", "hosting", "auth", "gateway", "session", "backend", "services",
     "admin", "server", "load", "tools", "cli", "fuzzing",
 ];
 
@@ -55,13 +55,13 @@ fn dependencies(directory: &str, table: &str) -> BTreeSet<String> {
 #[test]
 fn imports_go_down() {
     assert!(dependencies("node/server", "dependencies").contains("rookery-session"));
-    for (height, floor) in FLOORS.iter().enumerate() {
+    for (height, layer) in LAYERS.iter().enumerate() {
         for table in ["dependencies", "dev-dependencies"] {
-            let used = dependencies(&format!("node/{floor}"), table);
-            for higher in &FLOORS[height..] {
+            let used = dependencies(&format!("node/{layer}"), table);
+            for higher in &LAYERS[height..] {
                 assert!(
                     !used.contains(&format!("rookery-{higher}")),
-                    "{floor} depends on {higher}; from the ground up: {FLOORS:?}"
+                    "{layer} depends on {higher}; from the ground up: {LAYERS:?}"
                 );
             }
         }
@@ -69,14 +69,14 @@ fn imports_go_down() {
 }
 
 #[test]
-fn every_folder_is_a_floor() {
+fn every_folder_is_a_layer() {
     for entry in std::fs::read_dir(path("node")).unwrap() {
         let entry = entry.unwrap();
         let name = entry.file_name().into_string().unwrap();
         let is_crate = entry.path().join("Cargo.toml").exists();
         assert!(
-            !is_crate || FLOORS.contains(&name.as_str()),
-            "node/{name} has no place in FLOORS"
+            !is_crate || LAYERS.contains(&name.as_str()),
+            "node/{name} has no place in LAYERS"
         );
     }
 }
@@ -85,10 +85,10 @@ fn every_folder_is_a_floor() {
 fn an_edit_of_the_server_does_not_rebuild_the_cluster_tests() {
     for table in ["dependencies", "dev-dependencies"] {
         let used = dependencies("tests", table);
-        for floor in FLOORS.map(|floor| format!("rookery-{floor}")) {
+        for layer in LAYERS.map(|layer| format!("rookery-{layer}")) {
             assert!(
-                !used.contains(&floor) && !used.contains("rookery"),
-                "tests depends on {floor}"
+                !used.contains(&layer) && !used.contains("rookery"),
+                "tests depends on {layer}"
             );
         }
     }

@@ -12,7 +12,7 @@ use crate::helpers::{Helper, STACK_POINTER};
 use crate::layout::{COUNT_BEFORE, UNDEFINED, frame, object};
 use crate::script::Unit;
 
-/// A frame takes more of the engine's stack than of the node's (`script/engine/hooks.h`), which has saved registers and spilled ones.
+/// A frame takes more of the engine's stack than of the node's (`typescript/engine/hooks.h`), which has saved registers and spilled ones.
 const PADDING_BYTES: u32 = 384;
 const PADDING_BYTES_PER_REGISTER: u32 = 8;
 
