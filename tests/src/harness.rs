@@ -7,7 +7,6 @@
 mod binary;
 mod client;
 mod cluster;
-mod database_proxy;
 mod modules;
 mod ops;
 mod postgres;
@@ -18,7 +17,6 @@ mod tokens;
 pub use binary::rookery_binary;
 pub use client::{Account, Client, Refused, Trouble};
 pub use cluster::{Builder, Outage, TestCluster};
-pub use database_proxy::DatabaseProxy;
 pub use modules::{BANK, bundled, counter, courier, hostile, ledger, lobby, mirror, publish_script, witness};
 pub use ops::Ops;
 pub use postgres::Database;

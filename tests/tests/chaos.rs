@@ -9,7 +9,6 @@ mod chaos {
     mod prizes;
     mod random;
     mod report;
-    mod store_line;
     mod upkeep;
 }
 

@@ -92,7 +92,6 @@ mod owned;
 mod pairs;
 mod personal;
 mod players;
-mod proxy;
 mod records;
 mod relations;
 mod roll;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use futures_util::future::join_all;
-use rookery_tests::harness::{Builder, Client, DatabaseProxy, Encoding, TestCluster, ledger, until};
+use rookery_tests::harness::{Builder, Client, Encoding, TestCluster, ledger, until};
 use serde_json::{Value, json};
 use sqlx::{Connection, PgConnection};
 use tokio::time::Instant;
@@ -92,7 +92,7 @@ async fn rate(length: Duration) -> Value {
     let mut cluster = builder().start().await;
     cluster.ops(0).publish(ledger()).await;
     let mut writers = Vec::new();
-    DatabaseProxy::before(&mut cluster, 0, DELAY).await;
+    cluster.restart_behind_proxy(0, DELAY).await;
     for _ in 0..MATCHES {
         let player = cluster.node(0).guest(Encoding::Json).await;
         let game_match = player.create("ledger").await;

@@ -2,9 +2,11 @@
 //! of the cluster's own on the PostgreSQL server that the tests were given.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use rookery_mesh_tests::LOOK_EVERY;
 use rookery_mesh_tests::faults::Network;
+use rookery_test_proxy::{Proxy, Speed};
 use sqlx::Connection;
 use tempfile::TempDir;
 use tokio::time::Instant;
@@ -305,6 +307,16 @@ impl TestCluster {
         let mut node = self.nodes[index].restart();
         node.ready().await;
         self.nodes[index] = node;
+    }
+
+    /// Restarts a node behind a proxy to its PostgreSQL that delays each direction by `delay`.
+    pub async fn restart_behind_proxy(&mut self, index: usize, delay: Duration) -> Proxy {
+        let bytes_per_s = None;
+        let proxy = Proxy::to(self.store_url(), Speed { delay, bytes_per_s }).await;
+        self.node_mut(index).next_life().set("store.url", proxy.url());
+        self.restart(index).await;
+        self.settled().await;
+        proxy
     }
 
     /// Waits until every node sees all others ready.

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use rookery_test_proxy::Trouble;
 use rookery_tests::harness::{Network, Relays, TestCluster};
 use serde_json::json;
 
 use super::crowd::{Crowd, Resets, three_nodes, url};
 use super::report::{self, seconds, size};
-use super::store_line::{StoreLine, Trouble};
 
 /// Gives a node every third match. Matches stay where they were taken over, so a node that has returned owns none.
 async fn give_share(cluster: &TestCluster, crowd: &Crowd, node: usize) {
@@ -80,7 +80,7 @@ async fn an_owner_that_was_stopped_or_cut_off_is_never_heard_beside_the_next_one
     // Only who began on that node may be reset: nobody else is to be sent there.
     let builder = three_nodes().postgres().set("cluster.rebalance", false);
     let mut cluster = builder.on(&relays).start().await;
-    let store = StoreLine::of(&mut cluster, OWNER).await;
+    let store = cluster.restart_behind_proxy(OWNER, Duration::ZERO).await;
     let mut crowd = Crowd::seat(&cluster, size(3, 30), 0, Resets::OfPlayersOn(OWNER)).await;
 
     give_share(&cluster, &crowd, OWNER).await;

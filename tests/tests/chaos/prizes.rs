@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use axum::body::Bytes;
 use axum::http::HeaderMap;
+use rookery_test_proxy::Trouble;
 use rookery_tests::harness::{Ops, TestCluster, publish_script, until_within};
 use serde_json::{Value, json};
 use sqlx::{Connection, PgConnection};
 
 use super::crowd::three_nodes;
 use super::report::{self, seconds, size};
-use super::store_line::{StoreLine, Trouble};
 
 const SCRIPT: &str = include_str!("../../guests/prize/match.ts");
 const SECRET: &str = "whsec_cHJpemVzLXByaXplcy1wcml6ZXMtcHJpemVz";
@@ -135,7 +135,7 @@ async fn prizes_are_paid_once_and_with_the_end() {
     let mut cluster = size(builder.clone().short_timing(), builder).start().await;
     let mut lines = Vec::new();
     for node in 0..3 {
-        lines.push(StoreLine::of(&mut cluster, node).await);
+        lines.push(cluster.restart_behind_proxy(node, Duration::ZERO).await);
     }
     for (name, durability) in MODULES.into_iter().zip(["replicated", "stored"]) {
         let (file, script) = (cluster.dir().join("match.ts"), SCRIPT.replace("replicated", durability));

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use rookery_tests::harness::{
-    Builder, Client, DatabaseProxy, Encoding, TestCluster, courier, eventually, ledger, until,
-};
+use rookery_tests::harness::{Builder, Client, Encoding, TestCluster, courier, eventually, ledger, until};
 use serde_json::{Value, json};
 use sqlx::{Connection, PgConnection};
 
@@ -132,7 +130,7 @@ async fn what_a_match_does_last_while_the_store_is_away_happens_before_its_recor
 #[ignore = "needs PostgreSQL"]
 async fn a_write_whose_commit_is_not_answered_happens_once_and_the_match_hears_that() {
     let mut cluster = start(TestCluster::builder(1)).await;
-    let proxy = DatabaseProxy::before(&mut cluster, 0, Duration::ZERO).await;
+    let proxy = cluster.restart_behind_proxy(0, Duration::ZERO).await;
     let (game_match, ana) = played(&cluster, "courier", 0).await;
     proxy.lose_answer_to_commit_of("talisman");
     // A second application would be a conflict.
@@ -274,7 +272,7 @@ async fn writes_that_are_under_way_while_their_match_moves_happen_once_and_in_or
     // With backups the match moves as a copy, and without them by its saved state.
     for builder in [TestCluster::builder(2), TestCluster::builder(2).without_backups()] {
         let mut cluster = start(builder).await;
-        DatabaseProxy::before(&mut cluster, 1, Duration::from_millis(5)).await;
+        cluster.restart_behind_proxy(1, Duration::from_millis(5)).await;
         let (game_match, ana) = played(&cluster, "courier", 0).await;
         for round in 0..4 {
             let inputs = round * 20 + 1..=round * 20 + 20;

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use rookery_test_proxy::{Proxy, Speed};
+
 use super::*;
 
 suite! {
@@ -160,15 +162,18 @@ async fn a_version_goes_when_no_live_match_uses_it_and_its_name_means_another(pl
 #[ignore = "needs PostgreSQL"]
 async fn a_large_component_goes_over_a_slow_link_both_ways_while_others_are_served() {
     const BYTES: usize = 12_000_000;
-    const BYTES_PER_S: u32 = 3_000_000;
+    const SPEED: Speed = Speed {
+        delay: Duration::ZERO,
+        bytes_per_s: Some(3_000_000),
+    };
     let place = Place::postgres().await;
-    let proxy = super::proxy::Proxy::to(&place.url, Some(BYTES_PER_S)).await;
+    let proxy = Proxy::to(&place.url, SPEED).await;
     // There are as many connections as there are fetches, but one must stay free for other operations.
     let options = StoreOptions {
         connections: 2,
         ..StoreOptions::default()
     };
-    let store = Store::open(&proxy.url, options).await.unwrap();
+    let store = Store::open(proxy.url(), options).await.unwrap();
     let life = node("a", register(&store, "a").await);
     let mut large = module("large", 1);
     // Bytes that the server cannot compress.

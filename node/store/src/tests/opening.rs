@@ -1,6 +1,7 @@
 //! Opening a database: migrations, builds, databases that cannot be reached, and databases that stop answering.
 
-use super::proxy::Proxy;
+use rookery_test_proxy::{Proxy, Speed, Trouble};
+
 use super::*;
 
 suite! {
@@ -196,12 +197,12 @@ async fn a_url_that_is_none_is_refused() {
 #[ignore = "needs PostgreSQL"]
 async fn a_silent_server_is_noticed_and_found_again() {
     let place = Place::postgres().await;
-    let proxy = Proxy::to(&place.url, None).await;
-    let store = Store::open(&proxy.url, StoreOptions::default()).await.unwrap();
+    let proxy = Proxy::to(&place.url, Speed::default()).await;
+    let store = Store::open(proxy.url(), StoreOptions::default()).await.unwrap();
     store.create_match(new_match()).await.unwrap();
     let mut up = store.up();
 
-    proxy.blocked.send_replace(true);
+    proxy.set(Some(Trouble::Silent));
     // Every caller gets an answer in time, including those in the queue.
     let asked = Instant::now();
     let writes = all((0..600).map(|_| {
@@ -220,7 +221,7 @@ async fn a_silent_server_is_noticed_and_found_again() {
     let noticed = tokio::time::timeout(Duration::from_secs(5), up.wait_for(|up| !up)).await;
     assert!(noticed.unwrap().is_ok());
 
-    proxy.blocked.send_replace(false);
+    proxy.set(None);
     let found = tokio::time::timeout(Duration::from_secs(10), up.wait_for(|up| *up)).await;
     assert!(found.unwrap().is_ok());
     let made = store.create_match(new_match()).await.unwrap().id;

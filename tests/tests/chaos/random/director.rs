@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use rookery_test_proxy::{Proxy, Speed};
 use rookery_tests::harness::{Network, NodeSpec, Ops, PATIENCE, Relays};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::super::store_line::StoreLine;
 use super::checker::DRAIN_DEADLINE_MS;
 use super::errands::Errands;
 use super::node::{Node, Place};
@@ -32,7 +32,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 pub(super) struct Director {
     nodes: Vec<Node>,
-    lines: Vec<StoreLine>,
+    lines: Vec<Proxy>,
     relays: Relays,
     cuts: BTreeSet<(usize, usize)>,
     closed_ports: Vec<bool>,
@@ -51,7 +51,7 @@ impl Director {
         let relays = Relays::start(plan.nodes).await;
         let (mut nodes, mut lines) = (Vec::new(), Vec::new());
         for index in 0..plan.nodes {
-            let line = StoreLine::to(store_url).await;
+            let line = Proxy::to(store_url, Speed::default()).await;
             let others = (0..plan.nodes).filter(|other| *other != index);
             let seeds: Vec<String> = others.map(|other| relays.advertised(other).to_string()).collect();
             let mut spec = NodeSpec::new(&name(index), dir.path());

@@ -11,8 +11,8 @@ use std::fmt;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
+use rookery_test_proxy::Trouble;
 
-use super::super::store_line::Trouble;
 use super::record::Ms;
 
 /// The last wave begins so long before the end, and no fault outlasts the end.

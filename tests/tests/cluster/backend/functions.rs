@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rookery_tests::harness::{Account, DatabaseProxy, Encoding};
+use rookery_tests::harness::{Account, Encoding};
 
 use super::super::placed::command;
 use super::*;
@@ -169,7 +169,7 @@ async fn a_call_that_fails_commits_nothing_and_tells_only_the_operator_why() {
 #[ignore = "needs PostgreSQL"]
 async fn a_call_whose_commit_is_not_answered_counts_once() {
     let mut cluster = with_bank(TestCluster::builder(1).postgres()).await;
-    let proxy = DatabaseProxy::before(&mut cluster, 0, Duration::ZERO).await;
+    let proxy = cluster.restart_behind_proxy(0, Duration::ZERO).await;
     let player = cluster.node(0).guest(Encoding::Json).await;
     assert_eq!(call(&player, "work", json!({})).await.unwrap(), 1);
     proxy.lose_answer_to_commit_of("function:bank.work");

@@ -4,7 +4,8 @@
 //! - It is silent: a fault keeps it from renewing its row, **and** some running node cannot hear it. One of the two is never enough.
 //! - It drained, and a fault kept it from handing everything over.
 
-use super::super::super::store_line::Trouble;
+use rookery_test_proxy::Trouble;
+
 use super::super::plan::{Fault, name};
 use super::super::record::{End, Holder, Life, Ms, Record};
 use super::DRAIN_DEADLINE_MS;

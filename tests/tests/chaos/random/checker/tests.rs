@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::super::super::store_line::Trouble;
+use rookery_test_proxy::Trouble;
+
 use super::super::plan::{Fault, Return, Span, name};
 use super::super::record::{End, Failure, Gap, Holder, Life, Listed, Stamp, State, Status, View, Write};
 use super::*;
