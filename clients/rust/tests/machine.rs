@@ -9,7 +9,6 @@ mod machine {
     mod overlap;
     mod places;
     mod session;
-    mod shortcut;
     mod simulation;
     mod synced;
     mod synced_node;

@@ -1,4 +1,4 @@
-// The move to the owner of the session's matches. `clients/rust/tests/machine/shortcut.rs` has the same cases.
+// The move to the owner of the session's matches.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

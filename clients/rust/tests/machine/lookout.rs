@@ -1,11 +1,12 @@
-//! A silent connection, over a network with delays: the session leaves a vanished host soon, and no other.
+//! A silent connection, over a network with delays: the session keeps a host that is only slow. `clients/transcripts` has the first steps
+//! of these runs, and the cases in which a host has vanished.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use rookery_client::machine::{Input, Time};
 use serde_json::json;
 
-use super::conversation::{Conversation, changed, held, joined};
+use super::conversation::{Conversation, joined};
 
 const NODES: [&str; 3] = ["http://one.test", "http://two.test", "http://three.test"];
 const NEVER: Time = Time::MAX;
@@ -14,39 +15,20 @@ struct Network<'a> {
     /// When the answer to a ping arrives that is sent now.
     pong: &'a dyn Fn(Time) -> Time,
     /// When a socket opens that is begun now.
-    opens: &'a dyn Fn(Time, &str) -> Time,
+    opens: &'a dyn Fn(Time) -> Time,
     /// When a timer runs that is due then.
     timer: &'a dyn Fn(Time) -> Time,
 }
 
-/// The node of the session is gone, and the others answer.
-const VANISHED: Network = Network {
-    pong: &|_| NEVER,
-    opens: &|now, url| if url == NODES[0] { NEVER } else { now + 100 },
-    timer: &|at| at,
-};
-
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Played {
     left_after: Option<Time>,
-    pings: usize,
     probes: usize,
 }
 
-impl Played {
-    fn left_within(&self, ms: Time) -> bool {
-        self.left_after.is_some_and(|after| after <= ms)
-    }
-}
-
-fn idle() -> Conversation {
+fn seated() -> Conversation {
     let mut talk = Conversation::new(&NODES[..1]);
     talk.open(json!({"nodes": NODES}));
-    talk
-}
-
-fn seated() -> Conversation {
-    let mut talk = idle();
     talk.ask(json!({"type": "match.join", "match": "m"}));
     talk.answer("match.join", joined(json!({})));
     talk
@@ -58,14 +40,13 @@ fn play(talk: &mut Conversation, ms: Time, network: &Network) -> Played {
     let (mut pongs, mut opening) = (VecDeque::new(), BTreeMap::new());
     while talk.last_heard() != "retrying" {
         for _ in talk.said.drain(..).filter(|said| said["type"] == "session.ping") {
-            played.pings += 1;
             pongs.push_back((network.pong)(talk.now).max(pongs.back().copied().unwrap_or(0)));
         }
         opening.retain(|url, _| talk.session.probes().contains(url));
         for url in talk.session.probes() {
             opening.entry(url.clone()).or_insert_with(|| {
                 played.probes += 1;
-                (network.opens)(talk.now, url)
+                (network.opens)(talk.now)
             });
         }
         let wake_at = (network.timer)(talk.session.next_wake().expect("an open session has a timer"));
@@ -90,43 +71,12 @@ fn play(talk: &mut Conversation, ms: Time, network: &Network) -> Played {
 }
 
 #[test]
-fn a_seated_player_leaves_a_vanished_host_within_4_s_and_within_3_s_of_an_input() {
-    let mut quiet = seated();
-    assert!(play(&mut quiet, 20_000, &VANISHED).left_within(4000));
-    assert_ne!(quiet.url, NODES[0]);
-    assert!(quiet.session.probes().is_empty());
-    let mut busy = seated();
-    busy.send("a");
-    assert!(play(&mut busy, 20_000, &VANISHED).left_within(3000));
-}
-
-#[test]
-fn the_session_goes_where_a_socket_opened_also_if_that_is_the_load_balancer_or_the_last_of_the_nodes() {
-    for alive in NODES {
-        let mut talk = seated();
-        let opens = &|now, url: &str| if url == alive { now + 100 } else { NEVER };
-        let played = play(&mut talk, 20_000, &Network { opens, ..VANISHED });
-        assert!(played.left_within(5500), "{alive}: {played:?}");
-        assert_eq!(talk.url, alive);
-    }
-}
-
-#[test]
-fn a_session_without_a_seat_pings_every_5_s_and_leaves_a_vanished_host_within_7_s() {
-    let mut talk = idle();
-    let pong = &|now| now;
-    let healthy = play(&mut talk, 60_000, &Network { pong, ..VANISHED });
-    assert_eq!((healthy.left_after, healthy.pings, healthy.probes), (None, 12, 0));
-    assert!(play(&mut talk, 20_000, &VANISHED).left_within(7000));
-}
-
-#[test]
 fn a_slow_link_keeps_its_connection_and_soon_opens_no_more_probes() {
     for trip in [600, 1500, 3000, 6000] {
         let slow = Network {
             pong: &|now| now + trip,
-            opens: &|now, _| now + 2 * trip,
-            ..VANISHED
+            opens: &|now| now + 2 * trip,
+            timer: &|at| at,
         };
         let played = play(&mut seated(), 600_000, &slow);
         assert!(
@@ -143,7 +93,7 @@ fn a_network_that_stalls_or_a_process_that_pauses_keeps_its_connection_whenever_
             let after = |at: Time| if (from..from + ms).contains(&at) { from + ms } else { at };
             let network = Network {
                 pong: &|now| after(now + 50),
-                opens: &|now, _| after(now + 100),
+                opens: &|now| after(now + 100),
                 timer: &|at| if stops_timers { after(at) } else { at },
             };
             let played = play(&mut seated(), ms + 60_000, &network);
@@ -157,7 +107,7 @@ fn a_session_whose_timers_are_throttled_keeps_its_connection() {
     for every in [1000, 60_000] {
         let throttled = Network {
             pong: &|now| now + 300,
-            opens: &|now, _| now + 600,
+            opens: &|now| now + 600,
             timer: &|at| at.next_multiple_of(every),
         };
         let played = play(&mut seated(), 3_600_000, &throttled);
@@ -165,21 +115,3 @@ fn a_session_whose_timers_are_throttled_keeps_its_connection() {
     }
 }
 
-#[test]
-fn a_frame_that_takes_8_s_on_every_connection_arrives_after_two_moves() {
-    let mut talk = seated();
-    let moves = (0..9).find(|_| {
-        let arrives_at = talk.now + 8000;
-        let network = Network {
-            pong: &|now| now.max(arrives_at),
-            opens: &|now, _| now + 100,
-            ..VANISHED
-        };
-        let has_left = play(&mut talk, 20_000, &network).left_after.is_some();
-        if has_left {
-            talk.open(changed(held(10, 0), json!({"nodes": NODES})));
-        }
-        !has_left
-    });
-    assert!(moves.is_some_and(|moves| moves <= 2), "{moves:?} moves");
-}

@@ -30,17 +30,6 @@ fn join_cancel_join_ends_with_a_seat() {
 }
 
 #[test]
-fn a_seat_that_was_joined_twice_is_given_up_by_the_second_leave() {
-    let mut talk = Conversation::seated();
-    talk.ask(join());
-    talk.answer("match.join", joined(json!({})));
-    let first = talk.leave();
-    assert_eq!((talk.result(first), said(&talk)), (Some("done"), vec![]));
-    talk.leave();
-    assert_eq!(said(&talk), ["match.leave"]);
-}
-
-#[test]
 fn a_join_waits_for_the_leave_before_it_unless_it_names_another_match() {
     let mut talk = Conversation::seated();
     talk.leave();

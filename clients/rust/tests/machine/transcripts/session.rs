@@ -19,8 +19,8 @@ fn the_session_does_what_its_transcripts_say() {
 
 struct Replay {
     session: Session,
-    /// The second socket, while there is one.
-    branch: Option<SocketId>,
+    /// The second socket, while there is one, and its URL.
+    branch: Option<(SocketId, String)>,
 }
 
 impl Replay {
@@ -38,9 +38,11 @@ impl Replay {
         let before = self.session.socket();
         let effects = self.session.step(step["at"].as_u64().unwrap(), read_input(&step["in"]));
         let mut got = Vec::new();
-        if let Some(branch) = self.branch.take_if(|branch| *branch == self.session.socket()) {
+        if let Some((branch, url)) = self.branch.take_if(|(branch, _)| *branch == self.session.socket()) {
+            let switched = json!([self.session.has_socket(before), self.session.places().current()]);
+            compare("the first socket's use, and the place", &switched, &json!([false, url]))?;
             got.push(json!({"do": "switch", "socket": branch.0}));
-        } else if let Some(branch) = self.branch.take_if(|branch| !self.session.has_socket(*branch)) {
+        } else if let Some((branch, _)) = self.branch.take_if(|(branch, _)| !self.session.has_socket(*branch)) {
             got.push(json!({"do": "close", "socket": branch.0}));
         }
         got.extend(effects.into_iter().map(|effect| self.write_effect(effect, before)));
@@ -61,7 +63,7 @@ impl Replay {
                 json!({"do": "connect", "socket": socket.0, "url": url})
             }
             Effect::Connect { socket, url } => {
-                self.branch = Some(socket);
+                self.branch = Some((socket, url.clone()));
                 json!({"do": "branch", "socket": socket.0, "url": url})
             }
             Effect::Say { socket, message } => {
