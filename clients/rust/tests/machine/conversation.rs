@@ -111,10 +111,6 @@ impl Conversation {
         self.answer(kind, error)
     }
 
-    pub(super) fn pong(&mut self) {
-        self.answer("session.ping", json!({"type": "session.pong", "now": 0}));
-    }
-
     pub(super) fn push(&mut self, message: Value) {
         self.step(Input::Heard(self.socket, Message::try_from(message).unwrap()));
     }
@@ -178,21 +174,12 @@ impl Conversation {
         self.pass_until(ms, |_| false);
     }
 
-    pub(super) fn pass_until(&mut self, ms: Time, is_enough: impl FnMut(&mut Self) -> bool) {
-        self.pass_late(ms, 0, is_enough);
-    }
-
-    /// Time passes, and the client is woken `late_ms` after it asked for it.
-    pub(super) fn pass_late(&mut self, ms: Time, late_ms: Time, mut is_enough: impl FnMut(&mut Self) -> bool) {
+    /// Time passes, and the client is woken when it asks for it.
+    fn pass_until(&mut self, ms: Time, is_enough: impl Fn(&Self) -> bool) {
         let until = self.now + ms;
         let mut wakes = 0;
         while !is_enough(self) {
-            let Some(wake_at) = self
-                .session
-                .next_wake()
-                .map(|at| at + late_ms)
-                .filter(|at| *at <= until)
-            else {
+            let Some(wake_at) = self.session.next_wake().filter(|at| *at <= until) else {
                 self.now = until;
                 return;
             };

@@ -56,4 +56,3 @@ fn under_cut_sockets_and_outages_every_call_is_answered_once_and_only_its_first_
         );
     }
 }
-

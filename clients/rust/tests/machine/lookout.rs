@@ -114,4 +114,3 @@ fn a_session_whose_timers_are_throttled_keeps_its_connection() {
         assert_eq!((played.left_after, played.probes), (None, 0));
     }
 }
-

@@ -21,7 +21,6 @@ mod an_input {
         assert_eq!((talk.result(small), talk.result(large)), (None, Some("too_large")));
         assert_eq!(talk.inputs(), ["1:small"]);
     }
-
 }
 
 mod the_end_of_a_match_for_this_client {
@@ -92,7 +91,6 @@ mod the_connection {
         talk.cut();
         assert_eq!(talk.url, "http://three.test");
     }
-
 }
 
 mod what_the_application_asked_for {
@@ -117,5 +115,4 @@ mod what_the_application_asked_for {
         talk.answer("session.close", json!({"type": "session.closed"}));
         assert_eq!(talk.last_heard(), "offline");
     }
-
 }
