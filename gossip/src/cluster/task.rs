@@ -308,6 +308,7 @@ impl Task {
                     self.discovery(discovery::Input::Departed {
                         addr,
                         life: life.clone(),
+                        name: life.node.to_string(),
                     });
                 }
                 self.view(view::Input::Disconnected { life, parting });
@@ -684,7 +685,7 @@ impl Task {
         }
     }
 
-    fn discovery(&mut self, input: discovery::Input) {
+    fn discovery(&mut self, input: discovery::Input<Life>) {
         let mut effects = Vec::new();
         let now = self.shared.now();
         self.discovery.step(now, input, &mut effects);

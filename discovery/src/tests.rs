@@ -4,6 +4,12 @@ use proptest::prelude::*;
 
 use super::*;
 
+/// A node's name and generation.
+type Life = (String, u64);
+type Discovery = super::Discovery<Life>;
+type Input = super::Input<Life>;
+type Outcome = super::Outcome<Life>;
+
 fn addr(text: &str) -> SocketAddr {
     text.parse().unwrap()
 }
@@ -17,10 +23,7 @@ fn ms(ms: u64) -> Time {
 }
 
 fn life(node: &str, generation: u64) -> Life {
-    Life {
-        node: node.parse().unwrap(),
-        generation,
-    }
+    (node.to_owned(), generation)
 }
 
 fn discovery(sources: &[&str]) -> Discovery {
@@ -378,6 +381,7 @@ fn who_said_goodbye_is_left_alone_until_another_life_answers_there() {
     let goodbye = || Input::Departed {
         addr: addr("10.0.0.1:1"),
         life: gone.clone(),
+        name: "a".into(),
     };
     let mut discovery = discovery(&["10.0.0.1:1"]);
     wake(&mut discovery, s(0), true, &[]);
@@ -418,6 +422,7 @@ fn a_lone_seed_that_restarts_is_found_again_within_a_poll_interval() {
             let input = Input::Departed {
                 addr: addr("10.0.0.1:1"),
                 life: life("a", 1),
+                name: "a".into(),
             };
             step(&mut discovery, s(1), input);
             let back_at = s(1 + down_for);
@@ -666,6 +671,7 @@ impl World {
                 self.step(Input::Departed {
                     addr,
                     life: life.clone(),
+                    name: life.0.clone(),
                 });
                 Place::Node { life, closing: true }
             }

@@ -1,4 +1,4 @@
-//! Looks names up. Nothing is cached here: when to ask again is decided in `discovery.rs`, and a remembered "no such name" would hide
+//! Looks names up. Nothing is cached here: when to ask again is decided in `lib.rs`, and a remembered "no such name" would hide
 //! the name's first appearance.
 
 use std::net::{IpAddr, SocketAddr};
@@ -26,7 +26,7 @@ const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(5);
 const TOO_LONG: &str = "the look-up took too long";
 
 /// The most addresses taken from one look-up; an answer over TCP has no room for more. Which of them are used is decided in
-/// `discovery.rs`.
+/// `lib.rs`.
 const ADDRESSES_MAX: usize = 4_096;
 
 /// How many hosts of SRV records are looked up at once. One after the other a hundred of them would take longer than a look-up may.
@@ -38,7 +38,7 @@ const HOSTS_FILE: &str = "/etc/hosts";
 
 /// Asks the system's servers, or the one given. The system's files are compared at each look-up: a node that was started before its
 /// network was there, or that moved to another one, asks the servers of now.
-pub(crate) struct Resolver {
+pub struct Resolver {
     server: Option<SocketAddr>,
     servers_file: PathBuf,
     current: Mutex<Option<Current>>,
@@ -52,7 +52,7 @@ struct Current {
 }
 
 impl Resolver {
-    pub(crate) fn new(server: Option<SocketAddr>) -> Self {
+    pub fn new(server: Option<SocketAddr>) -> Self {
         Self::reading(server, SERVERS_FILE.into())
     }
 
@@ -82,7 +82,9 @@ impl Resolver {
             config.name_servers().iter().map(|server| server.ip).collect()
         });
         if let Some(Current { servers: before, .. }) = &*current {
+            // Operators filter by this target.
             tracing::info!(
+                target: "rookery_gossip::discovery::dns",
                 ?servers,
                 ?before,
                 "names are looked up anew: the system's servers or hosts have changed"
@@ -100,7 +102,7 @@ impl Resolver {
     }
 
     /// The addresses that a source stands for now; never none of them.
-    pub(crate) async fn look_up(&self, target: &Target) -> Result<Vec<SocketAddr>, String> {
+    pub async fn look_up(&self, target: &Target) -> Result<Vec<SocketAddr>, String> {
         if let Target::Address(addr) = target {
             return Ok(vec![*addr]);
         }
