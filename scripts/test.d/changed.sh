@@ -49,6 +49,7 @@ select_changed() {
             typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
             tests/browser/*) steps+=(browser csharp) ;;
+            fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;
             scripts/bench*) steps+=(shell bench) ;;
             *)
                 crate=$(crate_of "$file")
@@ -75,7 +76,7 @@ select_changed() {
             rookery) steps+=(cluster upgrade "${playing[@]}") selection+=' | package(rookery-tests)' ;;
             rookery-tests) steps+=(cluster upgrade measured) ;;
             rookery-mesh-tests) steps+=(cluster measured) ;;
-            rookery-fuzz*) steps+=(unit fuzz) ;;
+            rookery-fuzz | rookery-fuzzing) steps+=(unit fuzz) ;;
             rookery-gossip) steps+=(unit sim) ;;
             *) steps+=(unit) ;;
         esac

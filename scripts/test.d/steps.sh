@@ -2,12 +2,13 @@
 # The steps of scripts/test that are not Rust tests of the workspace.
 
 step_fmt() {
-    cargo fmt --all --check && cargo fmt --all --check --manifest-path examples/Cargo.toml
+    cargo fmt --all --check && cargo fmt --all --check --manifest-path examples/Cargo.toml &&
+        rustfmt --check --edition 2024 fuzz/libfuzzer/main.rs
 }
 
 # Every shell script but those that are older than this check.
 step_shell() {
-    local older='^(examples/languages/|typescript/engine/build|scripts/(browser-test|build-modules|fuzz|fuzz-rustc|languages|package|package-test|readme-table|templates-test|wasm-clang|wasm-target|with-postgres)$)'
+    local older='^(examples/languages/|typescript/engine/build|scripts/(browser-test|build-modules|languages|package|package-test|readme-table|templates-test|wasm-clang|wasm-target|with-postgres)$)'
     git grep --untracked -lIE '^(#!/.*[/ ](ba)?sh$|# shellcheck shell=)' -- . ':!*.md' ':!fuzz/corpus' | grep -vE "$older" | xargs shellcheck --external-sources
 }
 

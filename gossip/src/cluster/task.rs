@@ -1,5 +1,5 @@
 //! The task that owns the membership: it feeds gossip, connections, probes and look-ups to the machines (`view.rs`, `suspicion.rs`,
-//! `discovery.rs`) and does what they say. It holds no rules.
+//! `rookery-discovery`) and does what they say. It holds no rules.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::SocketAddr;

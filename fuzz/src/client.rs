@@ -9,7 +9,7 @@ use rookery_protocol::{Digest, MatchId, NodeName};
 use super::FRAME_LEN_MAX;
 
 /// The requests as they were promised to older clients, one a line in hex.
-const GOLDEN: &str = include_str!("../../../protocol/tests/golden/requests.msgpack.txt");
+const GOLDEN: &str = include_str!("../../protocol/tests/golden/requests.msgpack.txt");
 
 /// The node itself never builds trees: they take three hundred bytes for one, which is beside what is tried here.
 const TREE_LEN_MAX: usize = 2 << 10;

@@ -3,40 +3,16 @@
 
 use std::sync::Arc;
 
-use rookery_fuzz::target::{DECODED_WITHIN, Memory};
-use rookery_fuzz::{Shape, Target};
 use rookery_state::wire::{ClientFrame, Frame, Kind};
 use rookery_state::{Mirror, Puts, Replica, Schema, Sight, Viewer};
 use serde_json::Value;
 
-const GOLDEN: &str = include_str!("../../../state/tests/golden/frames.jsonl");
+const GOLDEN: &str = include_str!("../../state/tests/golden/frames.jsonl");
 
 /// The first byte of a piece for [`replica`]. Any other puts the table of that number.
 const SNAPSHOT: u8 = 0xff;
 const STEP: u8 = 0xfe;
 const COMMIT: u8 = 0xfd;
-
-pub(super) const fn target(
-    name: &'static str,
-    about: &'static str,
-    seeds: fn() -> Vec<Vec<u8>>,
-    run: fn(&[u8]),
-) -> Target {
-    Target {
-        name,
-        about,
-        shape: Shape::Bytes,
-        len_max: 4 << 10,
-        // A field takes one bit in a frame, and some hundred bytes as a JSON value.
-        memory: Memory {
-            per_byte: 8 << 10,
-            fixed: 8 << 20,
-        },
-        time_max: DECODED_WITHIN.saturating_mul(4),
-        seeds,
-        run,
-    }
-}
 
 fn pieces(mut input: &[u8]) -> impl Iterator<Item = &[u8]> {
     let next = std::iter::from_fn(move || {

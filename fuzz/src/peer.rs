@@ -3,8 +3,6 @@
 
 use std::fmt::Debug;
 
-use rookery_fuzz::target::{DECODED_WITHIN, Memory};
-use rookery_fuzz::{Shape, Target};
 use rookery_protocol::peer::replication::{Piece, Replication};
 use rookery_protocol::peer::{
     self, ChatWord, ContentNews, Down, Handover, MailWord, PeerAnswer, PeerRequest, PlayersNews, PresenceFact,
@@ -14,29 +12,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::MESSAGE_LEN_MAX;
-
 const MATCH: &str = "01hf7yat000000000000000007";
 const PLAYER: &str = "01hf7yat010000000000000008";
 const SESSION: &str = "01hf7yat020000000000000009";
-
-pub(super) const fn target(
-    name: &'static str,
-    about: &'static str,
-    seeds: fn() -> Vec<Vec<u8>>,
-    run: fn(&[u8]),
-) -> Target {
-    Target {
-        name,
-        about,
-        shape: Shape::MsgPack,
-        len_max: MESSAGE_LEN_MAX,
-        memory: Memory::DECODER,
-        time_max: DECODED_WITHIN,
-        seeds,
-        run,
-    }
-}
 
 fn round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(input: &[u8]) -> bool {
     let Ok(message) = peer::decode::<T>(input) else {
