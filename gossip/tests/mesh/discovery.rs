@@ -1,90 +1,16 @@
 //! Finding each other by DNS, against a DNS server that the test runs.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
-use hickory_proto::op::{Message, ResponseCode};
-use hickory_proto::rr::rdata::{A, SRV};
-use hickory_proto::rr::{Name, RData, Record, RecordType};
 use rookery_gossip::{MemberState, SourceKind, SourceStatus};
-use tokio::net::UdpSocket;
+use rookery_mesh_tests::Zone;
 
 use crate::harness::{Node, NodeOptions, eventually, eventually_for, log};
 
-/// A DNS server on a loopback port that knows what it is told.
-#[derive(Clone, Default)]
-struct Zone {
-    records: Arc<Mutex<BTreeMap<String, Vec<RData>>>>,
-}
-
-impl Zone {
-    fn put(&self, name: &str, data: RData) {
-        self.records
-            .lock()
-            .unwrap()
-            .entry(name.to_owned())
-            .or_default()
-            .push(data);
-    }
-
-    fn address(&self, name: &str, ip: Ipv4Addr) {
-        self.put(name, RData::A(A(ip)));
-    }
-
-    async fn serve(&self) -> SocketAddr {
-        let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-        let addr = socket.local_addr().unwrap();
-        let zone = self.clone();
-        tokio::spawn(async move {
-            let mut buffer = [0; 1_500];
-            loop {
-                let (len, from) = socket.recv_from(&mut buffer).await.unwrap();
-                let answer = zone.answer(Message::from_vec(&buffer[..len]).unwrap());
-                socket.send_to(&answer.to_vec().unwrap(), from).await.unwrap();
-            }
-        });
-        addr
-    }
-
-    fn answer(&self, query: Message) -> Message {
-        let mut answer = query.into_response();
-        let question = answer.queries[0].clone();
-        let name = question.name().to_ascii().to_ascii_lowercase();
-        match self.records.lock().unwrap().get(name.trim_end_matches('.')) {
-            None => answer.metadata.response_code = ResponseCode::NXDomain,
-            Some(records) => {
-                for data in records
-                    .iter()
-                    .filter(|data| data.record_type() == question.query_type())
-                {
-                    answer.add_answer(Record::from_rdata(question.name().clone(), 60, data.clone()));
-                }
-            }
-        }
-        answer.metadata.recursion_available = true;
-        answer
-    }
-}
-
 fn source<'a>(status: &'a [SourceStatus], name: &str) -> &'a SourceStatus {
     status.iter().find(|source| source.source == name).unwrap()
-}
-
-#[test]
-fn the_server_of_the_test_answers_by_record_type() {
-    let zone = Zone::default();
-    zone.address("a.test", Ipv4Addr::LOCALHOST);
-    let ask = |name: &str, kind| {
-        let mut query = Message::query();
-        query.add_query(hickory_proto::op::Query::query(Name::from_ascii(name).unwrap(), kind));
-        let answer = zone.answer(query);
-        (answer.metadata.response_code, answer.answers.len())
-    };
-    assert_eq!(ask("a.test.", RecordType::A), (ResponseCode::NoError, 1));
-    assert_eq!(ask("a.test.", RecordType::AAAA), (ResponseCode::NoError, 0));
-    assert_eq!(ask("b.test.", RecordType::A), (ResponseCode::NXDomain, 0));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -140,15 +66,11 @@ async fn a_service_name_leads_to_hosts_and_ports() {
     let n1 = Node::start("n1", NodeOptions::default()).await;
     for (node, host) in [(&n0, "a.hosts.test"), (&n1, "b.hosts.test")] {
         let port = node.addr().parse::<SocketAddr>().unwrap().port();
-        let target = Name::from_ascii(format!("{host}.")).unwrap();
-        zone.put("_rookery._udp.test", RData::SRV(SRV::new(0, 0, port, target)));
+        zone.service("_rookery._udp.test", host, port);
         zone.address(host, Ipv4Addr::LOCALHOST);
     }
     // A record whose host does not exist spoils nothing.
-    zone.put(
-        "_rookery._udp.test",
-        RData::SRV(SRV::new(0, 0, 1, Name::from_ascii("nowhere.test.").unwrap())),
-    );
+    zone.service("_rookery._udp.test", "nowhere.test", 1);
     let dns = vec!["_rookery._udp.test".to_owned()];
     let n2 = Node::start(
         "n2",

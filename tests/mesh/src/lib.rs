@@ -15,6 +15,7 @@ mod order;
 mod ports;
 mod process;
 mod running;
+mod zone;
 
 pub use binary::workspace_binary;
 pub use clock::{now_us, used_us};
@@ -26,3 +27,4 @@ pub use order::{Answer, Event, EventKind, Numbered, Order, Pace, Report, Said, S
 pub use ports::free_ports;
 pub use process::{MeshProcess, MeshSpec, mesh_node_binary};
 pub use running::Running;
+pub use zone::Zone;

@@ -1,74 +1,9 @@
 //! Nodes that find each other by DNS, against a DNS server that the test runs.
 
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex};
 
-use hickory_proto::op::{Message, ResponseCode};
-use hickory_proto::rr::rdata::{A, SRV};
-use hickory_proto::rr::{Name, RData, Record};
+use rookery_mesh_tests::Zone;
 use rookery_tests::harness::{NodeProcess, NodeSpec, eventually, free_ports};
-use tokio::net::UdpSocket;
-
-/// A DNS server on a loopback port that knows what it was told so far.
-#[derive(Clone, Default)]
-struct Zone {
-    records: Arc<Mutex<BTreeMap<String, Vec<RData>>>>,
-}
-
-impl Zone {
-    fn address(&self, name: &str, address: Ipv4Addr) {
-        self.put(name, RData::A(A(address)));
-    }
-
-    fn service(&self, name: &str, host: &str, port: u16) {
-        let target = Name::from_ascii(format!("{host}.")).unwrap();
-        self.put(name, RData::SRV(SRV::new(0, 0, port, target)));
-    }
-
-    fn put(&self, name: &str, data: RData) {
-        self.records
-            .lock()
-            .unwrap()
-            .entry(name.to_owned())
-            .or_default()
-            .push(data);
-    }
-
-    async fn serve(&self) -> SocketAddr {
-        let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-        let address = socket.local_addr().unwrap();
-        let zone = self.clone();
-        tokio::spawn(async move {
-            let mut buffer = [0; 1_500];
-            loop {
-                let (len, from) = socket.recv_from(&mut buffer).await.unwrap();
-                let answer = zone.answer(Message::from_vec(&buffer[..len]).unwrap());
-                socket.send_to(&answer.to_vec().unwrap(), from).await.unwrap();
-            }
-        });
-        address
-    }
-
-    fn answer(&self, query: Message) -> Message {
-        let mut answer = query.into_response();
-        let question = answer.queries[0].clone();
-        let name = question.name().to_ascii().to_ascii_lowercase();
-        match self.records.lock().unwrap().get(name.trim_end_matches('.')) {
-            None => answer.metadata.response_code = ResponseCode::NXDomain,
-            Some(records) => {
-                let asked_for = records
-                    .iter()
-                    .filter(|data| data.record_type() == question.query_type());
-                for data in asked_for {
-                    answer.add_answer(Record::from_rdata(question.name().clone(), 60, data.clone()));
-                }
-            }
-        }
-        answer.metadata.recursion_available = true;
-        answer
-    }
-}
 
 /// A node of one cluster that is to find the others by these names.
 fn node(dir: &tempfile::TempDir, name: &str, server: SocketAddr, names: &[String]) -> NodeSpec {
