@@ -3,18 +3,18 @@
 #     docker build -f deploy/Dockerfile -t rookery .
 #     docker run --rm -p 7700:7700 rookery demo --port 7700
 #
-# The build takes some twenty minutes on two cores: optimised, with link-time optimisation.
+# The profile `dist` has link-time optimisation, so the build takes twenty minutes or more on two cores.
 FROM rust:1-slim-bookworm AS build
 WORKDIR /src
 RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev && rm -rf /var/lib/apt/lists/*
 COPY . .
-RUN cargo build --release --locked --bin rookery && scripts/licences > THIRD-PARTY-LICENSES
+RUN cargo build --profile dist --locked --bin rookery && scripts/licences > THIRD-PARTY-LICENSES
 
 FROM debian:bookworm-slim
 RUN useradd --system --uid 10001 --home-dir /var/lib/rookery --create-home rookery
 # The authorities that `sslmode=verify-full` and issuers' https URLs are checked by.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
-COPY --from=build /src/target/release/rookery /usr/local/bin/rookery
+COPY --from=build /src/target/dist/rookery /usr/local/bin/rookery
 COPY --from=build /src/LICENSE-APACHE /usr/share/doc/rookery/LICENSE-APACHE
 COPY --from=build /src/LICENSE-MIT /usr/share/doc/rookery/LICENSE-MIT
 COPY --from=build /src/THIRD-PARTY-LICENSES /usr/share/doc/rookery/THIRD-PARTY-LICENSES

@@ -6,7 +6,7 @@
 start_game() {
     local guest=swarm file=match.ts index
     [[ $2 != rooms && $2 != many ]] || guest=wanderers
-    [[ $1 != rust ]] || file=$guest.wasm
+    [[ $1 != rust* ]] || file=$guest.wasm
     options=() ops=''
     case $1.$2 in
         colyseus*) start_peer "$1" scripts/peers/game/colyseus.ts node ;;
@@ -192,7 +192,42 @@ from an input to the frame that shows it, p99|zone|input_p99_ms|ms
 END
 }
 
+# install_game RUNTIME...: the players, Colyseus' rooms, and what they run on.
+install_game() {
+    install_peers "$@"
+    cp --parents scripts/peers/game/*.ts tests/guests/{wanderers,swarm}/rules.ts "$peers_dir/node/"
+}
+
+# The reference game on each build of --builds. Each compiles the script itself.
+game_builds() {
+    local index logic line
+    : "${rounds:=6}" "${seconds:=4}" "${warmup:=3}"
+    install_game node
+    local -x XDG_CACHE_HOME=$scratch
+    for ((round = 1; round <= rounds; round++)); do
+        say "round $round of $rounds"
+        for logic in rust script; do
+            for index in $(in_turn "$round" "${!builds[@]}"); do rookery=${builds[index]} play_game "$logic-$index" rooms; done
+        done
+    done
+    echo '| the reference game: CPU a tick of a room | Rust | × the first | script | × the first |'
+    echo '| --- | --- | --- | --- | --- |'
+    for index in "${!builds[@]}"; do
+        line="| ${builds[index]} |"
+        for logic in rust script; do
+            line+=" $(figures "$logic-$index" rooms tick_us | spread | show µs) |"
+            line+=" $(ratios "$logic-$index" rooms "$logic-0" rooms tick_us | spread | show '') |"
+        done
+        echo "$line"
+    done
+    machine
+}
+
 bench_game() {
+    if ((${#builds[@]})); then
+        game_builds
+        return
+    fi
     local runtimes=(node) ours=() names name who size
     IFS=, read -ra contenders <<<"${with:-rust,script,colyseus,colyseus-bun}"
     heading+=([script]=script [colyseus]=Colyseus)
@@ -217,8 +252,7 @@ bench_game() {
             *) die "there is no scenario $name, only rooms, hop, direct, many, zone, bytes and rows" ;;
         esac
     done
-    install_peers "${runtimes[@]}"
-    cp --parents scripts/peers/game/*.ts tests/guests/{wanderers,swarm}/rules.ts "$peers_dir/node/"
+    install_game "${runtimes[@]}"
     local -x XDG_CACHE_HOME=$scratch
     for ((round = 1; round <= rounds; round++)); do
         say "round $round of $rounds"

@@ -53,7 +53,7 @@ start_peer() {
         >"$scratch/server.out" 2>"$scratch/server.err" &
     server=$!
     url=$(url_in "$(ready_line peer)" client)
-    if [[ $1 == colyseus* ]]; then options=(--colyseus); else options=(--floor); fi
+    if [[ $1 == colyseus* ]]; then options=(--colyseus); else options=(--baseline); fi
 }
 
 # The versions that were measured. `peers_used` may hold a pattern for the paths of the packages.
@@ -67,53 +67,4 @@ peer_versions() {
         done
     done
     printf '\nVersions: %s.\n' "$text"
-}
-
-# relative_row TEXT SCENARIO FIGURE: Rookery's median in units of each other contender's.
-relative_row() {
-    local who line="| $1 |"
-    played "$2" || return 0
-    for who in "${contenders[@]:1}"; do line+=" $(relative rookery "$2" "$who" "$2" "$3") |"; done
-    echo "$line"
-}
-
-bench_peers() {
-    local names who runtimes=() limits=(colyseus:0.6 before:cost) line='| further ratios, of medians |' rule='| --- |'
-    IFS=, read -ra names <<<"${with:-floor,ws,bun,colyseus,colyseus-bun}"
-    compare rookery "${names[@]}"
-    # The first table of the page has the absolute figures of these scenarios.
-    columns=()
-    : "${rounds:=6}" "${seconds:=5}" "${warmup:=5}" "${write:=yes}"
-    for who in "${contenders[@]}"; do
-        [[ -n ${heading[$who]-} ]] || die "there is no server $who, only ${!heading[*]}"
-        [[ $who != before || -n $against ]] || die "before is the build of --against"
-        case $who in floor | rookery | before) continue ;; esac
-        [[ " ${runtimes[*]} " == *" $(runtime_of "$who") "* ]] || runtimes+=("$(runtime_of "$who")")
-    done
-    ((${#runtimes[@]} == 0)) || install_peers "${runtimes[@]}"
-    mapfile -t names < <(chosen echo echo-msgpack fanout crowd most)
-    play_rounds "${names[@]}"
-    {
-        head_of_rows "Rookery's CPU time"
-        row 'echo, 1,000 players' echo server_cpu_us_per_message ratios floor:1.6 "${limits[@]}"
-        row 'echo, Rookery and the floor in MessagePack' echo-msgpack server_cpu_us_per_message ratios floor:1.6 "${limits[@]}"
-        row 'a delivery, 500 players in rooms of 10' fanout server_cpu_us_per_delivery ratios
-        row 'a delivery, 500 players in one room' crowd server_cpu_us_per_delivery ratios floor:1 "${limits[@]}"
-        for who in "${contenders[@]:1}"; do line+=" × ${heading[$who]} |" rule+=' --- |'; done
-        printf '\n%s\n%s\n' "$line" "$rule"
-        relative_row 'echo: messages a second (more is better)' echo delivered_per_s
-        relative_row 'echo: p99' echo p99_ms
-        relative_row 'echo: memory of the server' echo server_rss_kib
-        relative_row 'rooms of 10: p50' fanout p50_ms
-        relative_row 'rooms of 10: p99' fanout p99_ms
-        relative_row 'one room: p99' crowd p99_ms
-        if played most; then
-            head_beside 'at 10 Hz in rooms of 10, all to all'
-            beside 'most players with a p99 below 50 ms' most most_players ''
-        fi
-        [[ -z $generator_full ]] || printf '\nThe generator had no more time for more players: %s.\n' "$generator_full"
-        peer_versions
-        machine
-    } >"$scratch/table"
-    publish peers <"$scratch/table"
 }

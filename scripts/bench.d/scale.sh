@@ -38,14 +38,14 @@ two() {
 
 bench_scale() {
     local names players=(echo-100 echo-1000 echo-4000 echo-10000)
-    compare floor rookery
+    compare baseline rookery
     : "${rounds:=3}" "${seconds:=5}" "${warmup:=5}" "${write:=yes}"
     mapfile -t names < <(chosen "${players[@]}" echo-in-10 echo-in-1000 echo-two matches-{100,1000,10000,one,two})
     play_rounds "${names[@]}"
     {
         printf '%s\n%s\n' '| echo: CPU a message, relative to 1,000 players | 100 players | 1,000 | 4,000 | 10,000 |' \
             '| --- | --- | --- | --- | --- |'
-        across floor server_cpu_us_per_message echo-1000 "${players[@]}"
+        across baseline server_cpu_us_per_message echo-1000 "${players[@]}"
         across rookery server_cpu_us_per_message echo-1000 "${players[@]}"
         printf '\n%s\n%s\n' '| echo of 1,000 players: CPU a message, relative to 100 matches | 10 matches | 100 | 1,000 |' \
             '| --- | --- | --- | --- |'

@@ -26,21 +26,17 @@ build() {
 }
 
 prepare_servers() {
-    local file tools=(--bin floor --bin machine)
+    local file tools=(machine)
     case $mode in
-        game) tools=(--bin machine) ;;
-        hostile) tools+=(--bin hostile) ;;
-        calls) tools+=(--bin calls) ;;
-        boards) tools+=(--bin boards) ;;
-        console) tools+=(--bin console) ;;
-        writes) tools+=(--bin writes) ;;
-        scripts) tools+=(--bin runtime) ;;
-        speed) tools+=(--bin runtime --bin messages) ;;
+        node | scale) tools+=(baseline) ;;
+        hostile | calls | boards | writes) tools+=("$mode") ;;
+        scripts) tools+=(runtime messages) ;;
     esac
-    build -p rookery --bin rookery -p rookery-tests "${tools[@]}"
-    rookery=$binaries/rookery floor=$binaries/floor
-    [[ $mode != game && $mode != console ]] || floor=
-    for file in "$rookery" ${floor:+"$floor"} ${against:+"$against"} examples/echo/echo.wasm examples/ticker/ticker.wasm; do
+    ((${#builds[@]})) || build -p rookery --bin rookery -p rookery-tests "${tools[@]/#/--bin=}"
+    rookery=${builds[0]:-$binaries/rookery} baseline=$binaries/baseline
+    # A run can do without the machine's costs.
+    tools=("${tools[@]:1}")
+    for file in "$rookery" "${tools[@]/#/$binaries/}" examples/echo/echo.wasm examples/ticker/ticker.wasm; do
         [[ -f $file ]] || die "$file is missing: build it first (scripts/build-modules makes the modules)"
     done
     scratch=$(mktemp -d)
@@ -119,30 +115,29 @@ start() {
     [[ $2 != create* ]] || empty_after=1s
     [[ $2 != matches* ]] || empty_after=1h
     options=()
-    local floor_options=()
+    local baseline_options=()
     if [[ $2 == *-tls ]]; then
-        "$floor" --make-certificate "$scratch" || die "the floor makes no certificate"
+        "$baseline" --make-certificate "$scratch" || die "the baseline makes no certificate"
         local -x ROOKERY_TLS__CERT=$scratch/cert.pem ROOKERY_TLS__KEY=$scratch/key.pem
-        floor_options=(--tls "$scratch")
+        baseline_options=(--tls "$scratch")
     fi
     case $mode.$1 in
         replication.memory) start_cluster "$rookery" examples/echo/echo.wasm ;;
         replication.rookery | replication.before) start_cluster "$(binary_of "$1")" tests/guests/mirror/mirror.wasm ;;
-        hop.*) start_hop "$1" "$2" ;;
         scripts.rookery | scripts.before | scripts.rust)
             start_node "$(binary_of "$1")" "$empty_after"
             publish_movers "$1"
             ;;
-        *.rookery | *.before)
+        *.rookery | *.before | *.alone)
             start_node "$(binary_of "$1")" "$empty_after"
             publish_modules "$(binary_of "$1")"
             [[ $2 != matches* ]] || options=(--ops "$ops")
             ;;
-        *.floor)
-            taskset -c "$server_cores" "$floor" "${floor_options[@]}" >"$scratch/server.out" 2>"$scratch/server.err" &
+        *.baseline)
+            taskset -c "$server_cores" "$baseline" "${baseline_options[@]}" >"$scratch/server.out" 2>"$scratch/server.err" &
             server=$!
-            url=$(url_in "$(ready_line floor)" client)
-            options=(--floor)
+            url=$(url_in "$(ready_line baseline)" client)
+            options=(--baseline)
             ;;
         *) start_peer "$1" ;;
     esac
@@ -184,7 +179,8 @@ load() {
 
 # play WHO SCENARIO: and keeps the line of figures as WHO.SCENARIO.ROUND.
 play() {
-    local line
+    local line packets
+    packets=$(udp_packets)
     # Unquoted: a word an argument.
     # shellcheck disable=SC2086
     load "$1" "$2" ${scenario[$2]} --seconds "$seconds" --warmup "$warmup" || {
@@ -193,15 +189,19 @@ play() {
         tail -n 5 "$scratch/server.err" >&2
     }
     printf '%s\n' "$line" >"$scratch/$1.$2.$round"
+    awk -v packets=$(($(udp_packets) - packets)) -v sent="$(json_figure "$line" sent)" \
+        'BEGIN { if (sent > 0) printf "{\"packets_per_message\":%.3f}\n", packets / sent }' >>"$scratch/$1.$2.$round"
 }
+# The UDP packets that this machine has sent.
+udp_packets() { awk '/^Udp: [0-9]/ { print $5 }' /proc/net/snmp; }
 
 # Whether this server can play the scenario.
 can_play() {
     case $1.$2 in
-        rookery.* | before.* | memory.*) ;;
-        floor.matches* | floor.create* | floor.echo-in-* | floor.*-two) return 1 ;;
-        floor.*) ;;
-        *.echo | *.fanout | *.crowd | *.players) ;;
+        rookery.* | before.* | memory.* | alone.paced) ;;
+        baseline.matches* | baseline.create* | baseline.echo-in-* | baseline.*-two) return 1 ;;
+        baseline.*) ;;
+        *.echo | *.fanout | *.crowd) ;;
         *) return 1 ;;
     esac
 }
@@ -244,7 +244,7 @@ play_rounds() {
 
 # play_most WHO: how many players at 10 Hz in rooms of 10, all to all, a server carries with a p99 below 50 ms, in steps of 250. A round
 # begins with what the last one found. Where the generator's core is full, the server may carry more.
-declare -A most=([floor]=2000 [rookery]=2000 [before]=1500)
+declare -A most=([baseline]=2000 [rookery]=2000 [before]=1500)
 generator_full=
 play_most() {
     local who=$1 players=${most[$1]:-500} found=0 line='' busy

@@ -3,7 +3,7 @@
 
 # The heading of each server's column.
 declare -A heading=(
-    [rookery]=Rookery [before]='the other build' [floor]='the floor' [ws]="\`ws\` on Node.js" [bun]=Bun
+    [rookery]=Rookery [before]='the other build' [baseline]='the baseline' [ws]="\`ws\` on Node.js" [bun]=Bun
     [colyseus]='Colyseus on Node.js' [colyseus-bun]='Colyseus on Bun'
 )
 
@@ -62,11 +62,14 @@ tolerance() {
     echo "${limit[$1]}"
 }
 
-# head_of_rows TEXT: the head of a table with the figures of those in `columns`, then Rookery's ratio to each other contender.
+# The contender whose ratios a table shows, and whose limits it checks.
+judged=rookery
+
+# head_of_rows TEXT: the head of a table with the figures of those in `columns`, then the judged one's ratio to each other contender.
 head_of_rows() {
     local who line="| $1 |" rule='| --- |'
     for who in "${columns[@]}"; do line+=" ${heading[$who]} |" rule+=' --- |'; done
-    for who in "${contenders[@]}"; do [[ $who == rookery ]] || line+=" × ${heading[$who]} |" rule+=' --- |'; done
+    for who in "${contenders[@]}"; do [[ $who == "$judged" ]] || line+=" × ${heading[$who]} |" rule+=' --- |'; done
     if ((slack == 1)); then line+=' limit |'; else line+=" limit (fails at $slack times it) |"; fi
     printf '%s held |\n%s\n' "$line" "$rule --- | --- |"
 }
@@ -74,7 +77,7 @@ head_of_rows() {
 # row TEXT SCENARIO FIGURE UNIT [LIMIT...]: one figure of one scenario. With the unit `ratios` the row shows no absolute figure, because
 # another table has it. A limit whose contender does not take part is left out. Limits:
 #
-#   WHO:RATIO                  Rookery's figure is at most this multiple of that contender's
+#   WHO:RATIO                  the judged figure is at most this multiple of that contender's
 #   before:cost|rate|latency   it is as good as the other build's, within the tolerance
 #   most:VALUE                 it is at most this; for memory and for promises, never for speed
 #   least:VALUE                it is at least this; for a rate that does not depend on the machine
@@ -87,18 +90,18 @@ row() {
         if [[ $unit == ratios ]]; then line+=' — |'; else line+=" $(figures "$who" "$name" "$figure" | spread | show "$unit") |"; fi
     done
     for who in "${contenders[@]}"; do
-        [[ $who == rookery ]] || line+=" $(ratios rookery "$name" "$who" "$name" "$figure" | spread | show '') |"
+        [[ $who == "$judged" ]] || line+=" $(ratios "$judged" "$name" "$who" "$name" "$figure" | spread | show '') |"
     done
     for limit in "$@"; do
         who=${limit%%:*} value=${limit#*:} kind=most
         if [[ $who == most || $who == least ]]; then
             wanted+="${wanted:+, }at $who $value${unit:+ $unit}"
-            holds "$(figures rookery "$name" "$figure" | median)" "$value" "$who" || held='**no**'
+            holds "$(figures "$judged" "$name" "$figure" | median)" "$value" "$who" || held='**no**'
         elif [[ " ${contenders[*]} " == *" $who "* ]]; then
             [[ $value != rate ]] || kind=least
             [[ $who != before || $value == [0-9]* ]] || value=$(tolerance "$value")
             wanted+="${wanted:+, }at $kind $value × ${heading[$who]}"
-            holds "$(ratios rookery "$name" "$who" "$name" "$figure" | median)" "$value" "$kind" || held='**no**'
+            holds "$(ratios "$judged" "$name" "$who" "$name" "$figure" | median)" "$value" "$kind" || held='**no**'
         fi
     done
     [[ -n $wanted ]] || wanted='—' held='—'
@@ -142,7 +145,7 @@ machine() {
     local model memory plural=s
     model=$(sed -n '/^model name/{s/^[^:]*: //p;q}' /proc/cpuinfo)
     memory=$(awk '/^MemTotal/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo)
-    if [[ $mode == floor ]]; then machine_costs; else machine_costs >&2; fi
+    if [[ $mode == node ]]; then machine_costs; else machine_costs >&2; fi
     ((rounds > 1)) || plural=
     echo
     echo "Machine: ${model:-unknown processor}, $(nproc) cores, $memory; Linux $(uname -r); $(rustc --version | cut -d' ' -f1,2)."

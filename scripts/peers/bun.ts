@@ -1,4 +1,4 @@
-// A bare relay on Bun's own server, whose WebSockets are those of uWebSockets, for `scripts/bench peers`: what `tests/src/bin/floor.rs` is
+// A bare relay on Bun's own server, whose WebSockets are those of uWebSockets, for `scripts/bench`: what `tests/src/bin/baseline.rs` is
 // in Rust. `/echo` sends back, in `/room/<name>` everyone hears everything.
 
 import type { Server, ServerWebSocket } from "bun";

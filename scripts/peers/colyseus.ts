@@ -1,4 +1,4 @@
-// Colyseus for `scripts/bench peers`: a room that does what the module `echo` does. What begins with "all: goes to everyone, all else
+// Colyseus for `scripts/bench`: a room that does what the module `echo` does. What begins with "all: goes to everyone, all else
 // back to its sender. On Node.js it has the transport of `ws`, on Bun that of Bun. All settings are the defaults of a server in production.
 //
 // For `scripts/bench scripts`, GAME=movers has the room move entities too, and GAME=measure prints what such rooms cost and ends.

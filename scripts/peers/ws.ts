@@ -1,4 +1,4 @@
-// A bare relay on Node.js with `ws` for `scripts/bench peers`: what `tests/src/bin/floor.rs` is in Rust. `/echo` sends back, in
+// A bare relay on Node.js with `ws` for `scripts/bench`: what `tests/src/bin/baseline.rs` is in Rust. `/echo` sends back, in
 // `/room/<name>` everyone hears everything.
 
 import { createServer, type IncomingMessage } from "node:http";

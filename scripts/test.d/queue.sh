@@ -23,7 +23,7 @@ build() {
     elif asked cluster upgrade rebuilt measured bench "${playing[@]}"; then
         echo 'building the server'
         cargo build --locked --quiet --bins -p rookery -p rookery-tests -p rookery-mesh-tests -p rookery-component -p rookery-features || return
-        cp --remove-destination "$target"/debug/{rookery,mesh_node,floor,machine,componentize} "$bin/" || return
+        cp --remove-destination "$target"/debug/{rookery,mesh_node,baseline,machine,componentize} "$bin/" || return
     fi
 }
 

@@ -16,7 +16,7 @@ use crate::context::NodeContext;
 /// The usual timeout of a request to another node.
 pub const ASK_WITHIN: Duration = Duration::from_secs(3);
 
-/// Answers requests of other nodes. What answers them is on the floors above and is built later; until then every
+/// Answers requests of other nodes. What answers them is in the layers above and is built later; until then every
 /// request is refused with `not_ready`.
 pub trait AnswerPeers: Send + Sync + 'static {
     fn answer(&self, request: PeerRequest) -> BoxFuture<'static, PeerAnswer>;

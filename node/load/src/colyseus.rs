@@ -1,4 +1,4 @@
-//! The protocol of Colyseus 0.17 and 0.18, as far as `echo` and `fanout` need it, so that `scripts/bench peers` can put
+//! The protocol of Colyseus 0.17 and 0.18, as far as `echo` and `fanout` need it, so that `scripts/bench` can put
 //! such a server under the same load. A seat is reserved over HTTP and taken by a WebSocket. The server begins with
 //! `JOIN_ROOM`, which the client returns. After that, `ROOM_DATA` is the message's type and its content in MessagePack.
 //! The room `relay` of `scripts/peers/colyseus.ts` does what the module `echo` does.

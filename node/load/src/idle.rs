@@ -67,7 +67,7 @@ impl Idle {
         let mut swarm = Swarm::new(count)?;
         let mut before = Cost::now(&self.common)?;
         match self.common.server() {
-            Server::Floor => swarm.connect(&targets, count, None, |_| "/echo".to_owned())?,
+            Server::Baseline => swarm.connect(&targets, count, None, |_| "/echo".to_owned())?,
             _ => {
                 let wire = self.common.wire_or_refuse()?;
                 let tokens = accounts::guests(&targets, count)?;

@@ -1,7 +1,7 @@
 //! The load generator: `rookery load`. It uses one thread, one epoll, and its own minimal framing, so that the server
 //! is the bottleneck and not the generator. It shares no code with the node: it is an independent client that checks
 //! for lost, duplicate and reordered messages while it measures, and fails (exit code 1) if it finds any. With
-//! `--floor` it measures the bare relay of the benchmarks instead, which has no protocol, and with `--colyseus` the
+//! `--baseline` it measures the bare relay of the benchmarks instead, which has no protocol, and with `--colyseus` the
 //! server that they compare with.
 
 mod accounts;

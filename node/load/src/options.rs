@@ -10,7 +10,7 @@ use super::wire::Wire;
 pub(crate) enum Server {
     Rookery(Wire),
     /// Nothing: a bare relay, which sends back what it gets.
-    Floor,
+    Baseline,
     Colyseus,
 }
 
@@ -30,8 +30,8 @@ pub struct Common {
     #[arg(long, value_name = "PID")]
     pub server_pid: Vec<u32>,
 
-    /// The server is the bench's bare relay (`floor`): no accounts, no sessions, rooms by path.
-    #[arg(long)]
+    /// The server is the benchmarks' bare relay: no accounts, no sessions, rooms by path. `--floor` is the same.
+    #[arg(long = "baseline", alias = "floor")]
     pub floor: bool,
 
     /// The server is Colyseus 0.17 or 0.18 with the room `relay` of the benchmarks (`scripts/peers/colyseus.ts`).
@@ -51,7 +51,7 @@ impl Common {
     /// What the server speaks.
     pub(super) fn server(&self) -> Server {
         match self {
-            Self { floor: true, .. } => Server::Floor,
+            Self { floor: true, .. } => Server::Baseline,
             Self { colyseus: true, .. } => Server::Colyseus,
             Self { encoding, .. } => Server::Rookery(*encoding),
         }
@@ -61,7 +61,7 @@ impl Common {
     pub(super) fn wire_or_refuse(&self) -> anyhow::Result<Wire> {
         match self.server() {
             Server::Rookery(wire) => Ok(wire),
-            Server::Floor => anyhow::bail!("the floor has no matches: run this one without --floor"),
+            Server::Baseline => anyhow::bail!("the baseline has no matches: run this one without --baseline"),
             Server::Colyseus => anyhow::bail!("only echo and fanout can be played with --colyseus"),
         }
     }

@@ -14,7 +14,7 @@ pub(crate) fn enter(swarm: &mut Swarm, common: &Common, plan: &Plan) -> anyhow::
     let targets = common.targets()?;
     let wire = match common.server() {
         Server::Rookery(wire) => wire,
-        Server::Floor => {
+        Server::Baseline => {
             let path = |index: usize| match plan.audience {
                 Audience::Sender => "/echo".to_owned(),
                 Audience::Room => format!("/room/{}", index / plan.room_size),

@@ -396,9 +396,10 @@ fn wrong_options_are_refused_with_a_reason() {
         ("echo --payload 100000", "payload"),
         ("echo --connections 0", "connections"),
         ("echo --seconds 0", "seconds"),
-        ("create --floor", "--floor"),
+        ("create --floor", "no matches"),
+        ("create --baseline", "no matches"),
         ("idle --colyseus", "--colyseus"),
-        ("echo --colyseus --floor", "--floor"),
+        ("echo --colyseus --baseline", "--baseline"),
         ("echo --encoding xml", "xml"),
     ] {
         let error = format!("{:#}", load(Behaviour::Good, args).unwrap_err());

@@ -178,7 +178,7 @@ impl Run {
                 Member {
                     template: match server {
                         Server::Rookery(wire) => Some(SendTemplate::new(wire, &rooms[room])),
-                        Server::Floor | Server::Colyseus => None,
+                        Server::Baseline | Server::Colyseus => None,
                     },
                     sent: 0,
                     received: vec![Stream::default(); streams],
@@ -191,7 +191,7 @@ impl Run {
         Self {
             server,
             opcode: match server {
-                Server::Rookery(_) | Server::Floor => common.encoding.opcode(),
+                Server::Rookery(_) | Server::Baseline => common.encoding.opcode(),
                 Server::Colyseus => Opcode::Binary,
             },
             audience: plan.audience,
@@ -381,7 +381,7 @@ impl MessageHandler for Run {
     fn message(&mut self, index: usize, out: &mut Outgoing, payload: &[u8]) -> anyhow::Result<()> {
         let wire = match self.server {
             Server::Rookery(wire) => wire,
-            Server::Floor => {
+            Server::Baseline => {
                 self.deliver(index, out, payload);
                 return Ok(());
             }

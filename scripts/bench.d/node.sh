@@ -1,22 +1,32 @@
 # shellcheck shell=bash disable=SC2034,SC2154
-# One node beside the floor, and with --against beside another build of itself.
+# One node beside the baseline and other servers, and with --against beside another build of itself.
 
-bench_floor() {
-    local names
-    compare floor rookery
+bench_node() {
+    local names who runtimes=()
+    [[ -z $short$only$against ]] || : "${with:=baseline}"
+    IFS=, read -ra names <<<"${with:-$all_servers}"
+    for who in "${names[@]}"; do
+        [[ ,$all_servers, == *,$who,* ]] || die "there is no server $who, only $all_servers"
+        [[ $who == baseline || " ${runtimes[*]} " == *" $(runtime_of "$who") "* ]] || runtimes+=("$(runtime_of "$who")")
+    done
+    ((${#runtimes[@]} == 0)) || install_peers "${runtimes[@]}"
+    compare "${names[@]}" rookery
+    # The absolute figures of all servers would make the first table too wide.
+    mapfile -t columns < <(printf '%s\n' "${contenders[@]}" | grep -xE 'baseline|rookery|before')
     : "${rounds:=6}" "${seconds:=5}" "${warmup:=5}" "${write:=yes}"
     mapfile -t names < <(chosen echo echo-msgpack echo-tls fanout crowd players connections matches create)
     play_rounds "${names[@]}"
     {
         head_of_rows 'scenario'
-        row 'echo, 1,000 players: CPU a message' echo server_cpu_us_per_message µs floor:1.6 before:cost
-        row 'echo in MessagePack' echo-msgpack server_cpu_us_per_message µs floor:1.6 before:cost
-        row 'echo over TLS, on the floor too' echo-tls server_cpu_us_per_message µs floor:1.6 before:cost
-        row '500 players at 10 Hz in rooms of 10, all to all: p50' fanout p50_ms ms floor:2 before:latency
+        row 'echo, 1,000 players: CPU a message' echo server_cpu_us_per_message µs baseline:1.6 colyseus:0.6 before:cost
+        row 'echo in MessagePack' echo-msgpack server_cpu_us_per_message µs baseline:1.6 colyseus:0.6 before:cost
+        row 'echo over TLS, on the baseline too' echo-tls server_cpu_us_per_message µs baseline:1.6 before:cost
+        row '500 players at 10 Hz in rooms of 10, all to all: p50' fanout p50_ms ms baseline:2 before:latency
         row '500 players in rooms of 10: CPU a delivery' fanout server_cpu_us_per_delivery µs
-        row '500 players in one room, 50,000 deliveries/s: CPU a delivery' crowd server_cpu_us_per_delivery µs floor:1 before:cost
-        row '2,000 players at 10 Hz in rooms of 10, all to all: p99' players p99_ms ms floor:1.3 before:latency
-        row '2,000 players: CPU a delivery' players server_cpu_us_per_delivery µs floor:1.05 before:cost
+        row '500 players in one room, 50,000 deliveries/s: CPU a delivery' crowd server_cpu_us_per_delivery µs \
+            baseline:1 colyseus:0.6 before:cost
+        row '2,000 players at 10 Hz in rooms of 10, all to all: p99' players p99_ms ms baseline:1.3 before:latency
+        row '2,000 players: CPU a delivery' players server_cpu_us_per_delivery µs baseline:1.05 before:cost
         row 'idle connection (of 5,000): memory' connections kib_per_connection KiB most:7
         row 'idle match (of 2,000, 20 Hz): memory' matches kib_per_match KiB "most:$idle_match_kib"
         row 'idle match: CPU an empty tick' matches server_cpu_us_per_tick µs before:cost
@@ -28,6 +38,7 @@ bench_floor() {
         beside 'echo: p999' echo p999_ms ms
         beside "echo: the server's core" echo server_cpu_percent %
         beside "echo: the generator's core" echo client_cpu_percent %
+        beside 'echo: memory of the server' echo server_rss_kib KiB
         beside 'echo over TLS: messages' echo-tls delivered_per_s /s
         beside "echo over TLS: the generator's core" echo-tls client_cpu_percent %
         beside 'rooms of 10: deliveries' fanout delivered_per_s /s
@@ -46,7 +57,10 @@ bench_floor() {
         beside 'create and join: p50' create p50_ms ms
         beside 'create and join: p99' create p99_ms ms
         beside "create and join: the server's core" create server_cpu_percent %
+        beside 'most players at 10 Hz in rooms of 10 with a p99 below 50 ms' most most_players ''
+        [[ -z $generator_full ]] || printf '\nThe generator had no more time for more players: %s.\n' "$generator_full"
+        ((${#runtimes[@]} == 0)) || peer_versions
         machine
     } >"$scratch/table"
-    publish floor <"$scratch/table"
+    publish node <"$scratch/table"
 }

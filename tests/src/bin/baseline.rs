@@ -1,9 +1,9 @@
-//! The floor of the bench: what a WebSocket server costs that does nothing else. A bare tokio-tungstenite echo (`/echo`) and room relay
+//! The benchmarks' baseline: what a WebSocket server costs that does nothing else. A bare tokio-tungstenite echo (`/echo`) and room relay
 //! (`/room/<name>`: everyone in the room hears everything, its sender too), on one thread, with buffers of 4 KiB, one queue a
 //! client and one flush a wake-up. It is part of the bench and no part of the product: no accounts, no protocol, no limit on who may come.
 //!
-//! Prints `floor ready client=<addr>` and serves until it is killed. `floor --make-certificate DIR` writes `cert.pem` and `key.pem`
-//! for 127.0.0.1, and `floor --tls DIR` serves TLS with them, through tokio-rustls.
+//! Prints `baseline ready client=<addr>` and serves until it is killed. `baseline --make-certificate DIR` writes `cert.pem` and `key.pem`
+//! for 127.0.0.1, and `baseline --tls DIR` serves TLS with them, through tokio-rustls.
 
 use std::cell::RefCell;
 use std::collections::{HashMap, VecDeque};
@@ -46,13 +46,13 @@ fn main() -> anyhow::Result<()> {
         let listener = TcpListener::bind(listen)
             .await
             .with_context(|| format!("cannot listen on {listen}"))?;
-        println!("floor ready client={}", listener.local_addr()?);
+        println!("baseline ready client={}", listener.local_addr()?);
         let rooms = Rc::new(Rooms::default());
         loop {
             let (stream, _) = listener.accept().await?;
             stream.set_nodelay(true)?;
             let rooms = Rc::clone(&rooms);
-            // A client that goes away is no event for a floor. Two kinds of task, so that a plain one has no room for TLS.
+            // A client that goes away is no event for a baseline. Two kinds of task, so that a plain one has no room for TLS.
             match tls.clone() {
                 Some(tls) => tokio::task::spawn_local(async move { serve(tls.accept(stream).await?, &rooms).await }),
                 None => tokio::task::spawn_local(async move { serve(stream, &rooms).await }),
