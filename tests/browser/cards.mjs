@@ -330,14 +330,21 @@ async function developing({ stage, shop, out }) {
     await frames[1].getByRole("link", { name: "Leave" }).click();
     await job.says(/^webhook .*"round.won"/m);
   });
-  await check("the node's playground makes a match of the module that is chosen", async () => {
-    await page.goto(`http://${client}/dev`);
-    await page.getByLabel("Module").selectOption("ticks");
-    await press(page, "New match");
-    const id = await eventually("a match", () => page.locator("body").getAttribute("data-match"));
-    const { module } = await (await fetch(`http://${ops}/v1/matches/${id}`)).json();
-    expect(module === "ticks", module);
-  });
+  for (const [whose, at] of [["view", url], ["node", `http://${client}/dev`]]) {
+    await check(`the ${whose}'s playground makes a match of the module that is chosen, and seats a player`, async () => {
+      const panel = page.locator("#playground");
+      if (at === url) await panel.locator("summary").click();
+      else await page.goto(at);
+      await panel.getByLabel("Module").selectOption("ticks");
+      await press(panel, "New match");
+      const id = await eventually("a match", () => page.locator("body").getAttribute("data-match"));
+      const { module } = await (await fetch(`http://${ops}/v1/matches/${id}`)).json();
+      expect(module === "ticks", module);
+      await press(panel, "Add a player");
+      await shows(panel, ".feed li", /joined seat 1/);
+      await page.screenshot({ path: path.join(out, `dev-playground-${whose}.png`), fullPage: true });
+    });
+  }
   await page.close();
   await check("Ctrl-C ends Vite and the node", async () => {
     await job.interrupt();

@@ -14,7 +14,7 @@ class Playground extends Tab {
   }
 
   card(player) {
-    return this.page.locator(`.player[data-player="${player}"]`);
+    return this.page.locator(`.seat[data-player="${player}"]`);
   }
 
   async send(player, text) {
@@ -44,6 +44,7 @@ await play("playground.mjs", Playground, 1000, async (stage, { first, second: fi
       async () => (await tab.data()).module?.startsWith("duel@"),
       ARRIVE_MS,
     );
+    expect(await tab.page.locator("#restart").isHidden(), "a node offers what only a project has");
   });
   await check("two players of one tab take their seats", async () => {
     await tab.page.locator("#create button").click();
@@ -102,13 +103,13 @@ await play("playground.mjs", Playground, 1000, async (stage, { first, second: fi
   });
   await check("payloads of binary modules are written and read as MessagePack", async () => {
     const wrong = await tab.page.evaluate(async () => {
-      const { pack, show, unpack, write } = await import("/dev/payload.js");
+      const { show, unpack, write } = await import("/dev/payload.js");
       const values = [
         null, true, 0, 127, 128, 255, 256, 65535, 65536, 4294967296, -1, -32, -33, -5000000000, 1.5, -0.25, "", "Ana", "ä".repeat(40),
         "x".repeat(300), [], [1, [2, [3]]], Array(20).fill(1), {}, { a: { b: [null] } },
         Object.fromEntries(Array.from({ length: 20 }, (_, index) => [`key${index}`, index])),
       ];
-      const lost = values.filter((value) => JSON.stringify(unpack(pack(value))) !== JSON.stringify(value));
+      const lost = values.filter((value) => JSON.stringify(unpack(write("binary", JSON.stringify(value)))) !== JSON.stringify(value));
       // {"Steer": {"x": 1.5}} as rmp-serde writes it with field names, x being an f64.
       const known = "gaVTdGVlcoGheMs/+AAAAAAAAA==";
       const written = write("binary", '{"Steer": {"x": 1.5}}');
@@ -116,6 +117,7 @@ await play("playground.mjs", Playground, 1000, async (stage, { first, second: fi
       if (show(written) !== '{"Steer":{"x":1.5}}') lost.push("what is read");
       if (show(Uint8Array.of(0xc1)) !== "base64:wQ== (1 bytes)") lost.push("what is not MessagePack");
       if (String(write("binary", "base64: wQ==")) !== "193") lost.push("bytes");
+      if (show(Uint8Array.of(0xcf, ...Array(8).fill(255))) !== '"18446744073709551615"') lost.push("the greatest integer");
       return lost;
     });
     expect(wrong.length === 0, `not as it was: ${JSON.stringify(wrong)}`);

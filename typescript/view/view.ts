@@ -1,7 +1,9 @@
-// The view of `rookery dev`: two players, bots, nodes, modules and the log. It asks node/tools/src/dev/view.rs for the state.
+// The view of `rookery dev`: two players, bots, nodes, modules, the log and the playground. Its page is node/assets/dev/index.html. It asks
+// node/tools/src/dev/view.rs for the state.
 
 import { type Figures, type Module, showFigures } from "./figures.ts";
 import { copyOf, find, type Page, Player } from "./player.ts";
+import { startPlayground } from "./playground.js";
 import { SyncedCard } from "./synced.ts";
 
 interface State {
@@ -86,6 +88,7 @@ function showLog(lines: State["board"]["lines"]): void {
 
 function show(next: State): void {
   const [before, { board, nodes, has_bot, start }] = [state?.board, next];
+  if (!state) startPlayground(nodes[0].url);
   state = next;
   // There is no page until the first module is live.
   if (board.page !== (before?.page ?? 0)) reload(start);
@@ -102,6 +105,7 @@ function show(next: State): void {
   find("#remove-bots").hidden = bots.length === 0;
 }
 
+document.body.classList.add("project");
 Object.assign(window, { rookeryAdopt: adopt });
 find("#add-bot").addEventListener("click", addBot);
 find("#remove-bots").addEventListener("click", removeBots);

@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
 test("the client in the server's own pages is what these sources make", () => {
-  const files = ["--outfile=build/client.js", "--state=build/state.js", "--backend=build/backend.js"];
+  const files = ["--outfile=build/client.js", "--state=build/state.js", "--backend=build/backend.js", "--msgpack=build/msgpack.js"];
   const made = spawnSync("npm", ["run", "--silent", "pages", "--", ...files], { encoding: "utf8" });
   assert.equal(made.stderr, "");
-  for (const file of ["client.js", "state.js", "backend.js"]) {
+  for (const file of ["client.js", "state.js", "backend.js", "msgpack.js"]) {
     const isSame = readFileSync(`build/${file}`, "utf8") === readFileSync(`../../node/assets/${file}`, "utf8");
     assert.ok(isSame, `run \`npm run pages\`, and commit node/assets/${file}`);
   }

@@ -42,15 +42,18 @@ struct File {
     text: &'static str,
 }
 
-/// These have their own paths, because a node may serve both pages.
+/// The page of `rookery dev` with its playground alone. Its files have their own paths, because a node may serve the demo too.
 const PLAYGROUND: &[File] = files! {
     "/dev", "text/html; charset=utf-8", "dev/index.html";
     "/dev/style.css", "text/css; charset=utf-8", "style.css";
+    "/dev/view.css", "text/css; charset=utf-8", "dev/view.css";
     "/dev/playground.css", "text/css; charset=utf-8", "dev/playground.css";
     "/dev/favicon.svg", "image/svg+xml", "favicon.svg";
+    "/dev/main.js", "text/javascript; charset=utf-8", "dev/main.js";
     "/dev/playground.js", "text/javascript; charset=utf-8", "dev/playground.js";
     "/dev/player.js", "text/javascript; charset=utf-8", "dev/player.js";
     "/dev/payload.js", "text/javascript; charset=utf-8", "dev/payload.js";
+    "/dev/msgpack.js", "text/javascript; charset=utf-8", "msgpack.js";
     "/dev/client.js", "text/javascript; charset=utf-8", "client.js";
     "/dev/elements.js", "text/javascript; charset=utf-8", "app/elements.js";
 };

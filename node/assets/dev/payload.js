@@ -1,6 +1,8 @@
 // Payloads as a person reads and writes them. A JSON module's are JSON values; a binary module's are bytes, and most often MessagePack,
 // which is shown and written here as JSON. No network and no page in here.
 
+import { pack } from "./msgpack.js";
+
 /** Reads what a person wrote, for a module of this codec: `codec` is "json" or "binary". Throws with a reason when it is no payload. */
 export function write(codec, text) {
   const trimmed = text.trim();
@@ -27,72 +29,10 @@ function encode64(bytes) {
   return btoa(text);
 }
 
-/** Writes a JSON value as MessagePack, with names for fields: what serde reads on the other side. */
-export function pack(value) {
-  const out = [];
-  put(out, value);
-  return Uint8Array.from(out);
-}
-
-function put(out, value) {
-  if (value === null || value === undefined) out.push(0xc0);
-  else if (typeof value === "boolean") out.push(value ? 0xc3 : 0xc2);
-  else if (typeof value === "number") putNumber(out, value);
-  else if (typeof value === "string") {
-    const bytes = new TextEncoder().encode(value);
-    putHead(out, bytes.length, [0xa0, 32], [0xd9, 1], [0xda, 2], [0xdb, 4]);
-    for (const byte of bytes) out.push(byte);
-  } else if (Array.isArray(value)) {
-    putHead(out, value.length, [0x90, 16], null, [0xdc, 2], [0xdd, 4]);
-    for (const item of value) put(out, item);
-  } else {
-    const entries = Object.entries(value);
-    putHead(out, entries.length, [0x80, 16], null, [0xde, 2], [0xdf, 4]);
-    for (const [key, item] of entries) {
-      put(out, key);
-      put(out, item);
-    }
-  }
-}
-
-function putHead(out, length, [small, below], one, two, four) {
-  if (length < below) out.push(small | length);
-  else if (one && length < 0x100) putBytes(out, one[0], 1, length);
-  else if (length < 0x10000) putBytes(out, two[0], 2, length);
-  else putBytes(out, four[0], 4, length);
-}
-
-function putBytes(out, head, size, number) {
-  out.push(head);
-  for (let shift = size - 1; shift >= 0; shift--) out.push(Math.floor(number / 2 ** (8 * shift)) % 256);
-}
-
-// Whole numbers go as integers: serde reads them as floating point too where a field wants that.
-function putNumber(out, value) {
-  if (Number.isSafeInteger(value) && value >= 0) {
-    if (value < 0x80) out.push(value);
-    else if (value < 0x100) putBytes(out, 0xcc, 1, value);
-    else if (value < 0x10000) putBytes(out, 0xcd, 2, value);
-    else if (value < 0x100000000) putBytes(out, 0xce, 4, value);
-    else putBytes(out, 0xcf, 8, value);
-    return;
-  }
-  const view = new DataView(new ArrayBuffer(8));
-  if (Number.isSafeInteger(value)) {
-    if (value >= -32) {
-      out.push(0x100 + value);
-      return;
-    }
-    view.setBigInt64(0, BigInt(value));
-    out.push(0xd3);
-  } else {
-    view.setFloat64(0, value);
-    out.push(0xcb);
-  }
-  for (let at = 0; at < 8; at++) out.push(view.getUint8(at));
-}
-
-/** Reads one MessagePack value that is all there is; undefined when the bytes are something else. */
+/**
+ * Reads one MessagePack value that is all there is; undefined when the bytes are something else. Unlike the client's reader it keeps
+ * integers of 64 bits exact and takes any value as a key, because a module may write them.
+ */
 export function unpack(bytes) {
   const reader = { bytes, view: new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength), at: 0 };
   try {

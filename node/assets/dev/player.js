@@ -40,7 +40,7 @@ export class Player {
         form.requestSubmit();
       }
     };
-    this.#card = make("section", { className: "card player", ariaLabel: name }, make("div", { className: "card-head" }, make("h2", { textContent: name }), this.#seat), form, this.#state, this.#feed);
+    this.#card = make("section", { className: "card seat", ariaLabel: name }, make("div", { className: "card-head" }, make("h2", { textContent: name }), this.#seat), form, this.#state, this.#feed);
     this.#card.dataset.player = name;
     this.onGone = onGone;
   }

@@ -1,5 +1,6 @@
-// The playground of `rookery dev`: several players of one match in one tab, what each of them is told, what the match uses of its
-// budgets, and the calls of it that failed. The page says what it shows in data attributes of <body>, which tests/browser reads.
+// The playground, a panel of the view: several players of one match, what each of them is told, what the match uses of its
+// budgets, and its failed calls. A node serves it as it is, so it is JavaScript. It says what it shows in data
+// attributes of <body>, which tests/browser reads.
 
 import { Rookery } from "./client.js";
 import { make } from "./elements.js";
@@ -11,16 +12,16 @@ const NAMES = ["Ana", "Ben", "Cid", "Dan", "Eva", "Fay", "Gus", "Hal"];
 // From here on a budget is shown in red.
 const TIGHT = 0.8;
 
-const base = location.origin;
 const find = (id) => document.getElementById(id);
 const players = new Set();
 
+let base = null;
 let module = null;
 let match = null;
 let digest = null;
 let made = 0;
 // Creates the matches, and has no seat in them.
-const desk = new Rookery(base);
+let desk = null;
 // What went wrong is left on the page for so long.
 const TROUBLE_MS = 6000;
 let troubleUntil = 0;
@@ -32,14 +33,14 @@ async function look() {
 }
 
 function show(view) {
-  const choice = find("modules");
+  const choice = find("choice");
   for (const { name } of view.modules) {
     if (![...choice.options].some((option) => option.value === name)) choice.append(new Option(name, name, false, name === view.module.name));
   }
   choice.hidden = view.modules.length < 2;
   module = view.modules.find(({ name }) => name === choice.value) ?? null;
   document.body.dataset.module = module ? `${module.name}@${module.digest}` : "";
-  find("module").textContent = module ? `${module.name} ${module.version}, ${module.codec}, ${module.digest.slice(0, 12)}` : "no module is published";
+  find("chosen").textContent = module ? `${module.name} ${module.version}, ${module.codec}, ${module.digest.slice(0, 12)}` : "no module is published";
   if (performance.now() > troubleUntil) stand(module ? "playing" : "waiting", module ? `${module.name} ${module.version} is ready.` : "Waiting for a module…");
   if (view.match) showMatch(view.match);
 }
@@ -117,7 +118,7 @@ async function add(role) {
   made += 1;
   const player = new Player(name, role, () => players.delete(player));
   players.add(player);
-  find("players").append(player.card);
+  find("seats").append(player.card);
   try {
     await player.join(base, match);
   } catch (error) {
@@ -132,17 +133,18 @@ function on(id, event, act) {
   });
 }
 
-on("modules", "change", () => {});
+on("choice", "change", () => {});
 on("create", "submit", () => look().then(create));
 on("open", "submit", () => use(find("target").value.trim()));
 on("add-player", "click", () => add("player"));
 on("add-spectator", "click", () => add("spectator"));
 
-async function watch() {
+/** Plays on the node with the URL `server`, which it asks only while the panel is open. */
+export async function startPlayground(server) {
+  base = server;
+  desk = new Rookery(base);
   for (;;) {
-    await look().catch((error) => stand("connecting", `The node does not answer: ${error.message}`));
+    if (find("playground").open) await look().catch((error) => stand("connecting", `The node does not answer: ${error.message}`));
     await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
   }
 }
-
-watch();

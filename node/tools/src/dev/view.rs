@@ -1,4 +1,5 @@
-//! The web server of a project: its page, or an outside one, at `/`, and at `/dev` the view with two players (`typescript/view`).
+//! The web server of a project: its page, or an outside one, at `/`, and at `/dev` the view with two players and the playground
+//! (`typescript/view`, `node/assets/dev`).
 
 use std::sync::Arc;
 
@@ -25,33 +26,16 @@ use crate::local::process;
 use crate::script::site::{CLIENT_JS, INDEX, STATE_JS};
 
 macro_rules! files {
-    ($($name:literal),*) => { [$(($name, include_str!(concat!("../../../../typescript/view/", $name)))),*] };
+    ($($folder:literal: $($name:literal),+;)+) => { &[$($(($name, include_str!(concat!("../../../../", $folder, "/", $name)))),+),+] };
 }
 
-const FILES: [(&str, &str); 10] = files!(
-    "index.html",
-    "bot.html",
-    "view.css",
-    "view.ts",
-    "figures.ts",
-    "network.ts",
-    "player.ts",
-    "published.ts",
-    "storage.ts",
-    "synced.ts"
-);
-
-/// What the view shares with the demo and the client.
-const SHARED: [(&str, &str); 5] = [
-    ("client.js", CLIENT_JS),
-    ("state.js", STATE_JS),
-    (
-        "msgpack.ts",
-        include_str!("../../../../clients/typescript/src/msgpack.ts"),
-    ),
-    ("style.css", include_str!("../../../assets/style.css")),
-    ("favicon.svg", include_str!("../../../assets/favicon.svg")),
-];
+/// The view's files by their names. A node serves those of `node/assets` too, as the page with the playground alone.
+const FILES: &[(&str, &str)] = files! {
+    "typescript/view": "bot.html", "view.ts", "figures.ts", "network.ts", "player.ts", "published.ts", "storage.ts", "synced.ts";
+    "node/assets/dev": "index.html", "view.css", "playground.css", "playground.js", "player.js", "payload.js";
+    "node/assets/app": "elements.js";
+    "node/assets": "style.css", "favicon.svg", "msgpack.js";
+};
 
 /// Lets the view give a page a network and a storage of its own, before the page's scripts run.
 const HOOK: &str = "<script>parent.rookeryAdopt?.(window)</script>";
@@ -65,16 +49,23 @@ struct Parts {
 
 pub(super) fn routes(board: SharedBoard, nodes: Arc<Nodes>, outside: Option<OutsidePage>) -> anyhow::Result<Router> {
     let mut routes = Router::new();
-    for (name, text) in FILES.into_iter().chain(SHARED) {
+    for (name, text) in FILES
+        .iter()
+        .copied()
+        .chain([("client.js", CLIENT_JS), ("state.js", STATE_JS)])
+    {
         let text = if name.ends_with(".ts") {
-            rookery_script::to_javascript(name, &text.replace("../../clients/typescript/src/", "./"))?
+            rookery_script::to_javascript(
+                name,
+                &text.replace("../../clients/typescript/src/msgpack.ts", "./msgpack.js"),
+            )?
         } else {
             text.into()
         };
-        let path = if name == INDEX {
-            "/dev".into()
-        } else {
-            format!("/dev/{name}")
+        let path = match name {
+            INDEX => "/dev".into(),
+            "view.ts" => "/dev/main.js".into(),
+            _ => format!("/dev/{name}"),
         };
         routes = routes.route(&path, get(move || async move { file(name, text.into_bytes()) }));
     }
