@@ -14,7 +14,7 @@ const ROUND_TRIP_MS = 150;
 const [PREDICTIONS, SHOTS] = process.env.LONG ? [3000, 30] : [240, 5];
 const TSC = path.resolve("clients/typescript/node_modules/.bin/tsc");
 /** The only change to the template. */
-const EXPOSE = "Object.assign(globalThis, { game, match, world, me, shown: () => scene });\n";
+const EXPOSE = "Object.assign(globalThis, { game, match, synced, me, shown: () => scene });\n";
 
 /** Listens on loopback, and passes bytes to an address and back, each way half a round trip late. Returns its URL. */
 async function farAway(address) {
@@ -42,7 +42,7 @@ async function roam(count) {
     dispatchEvent(new PointerEvent("pointermove", { clientX: (turn * 137) % innerWidth, clientY: (turn * 71) % innerHeight }));
     await new Promise((resolve) => setTimeout(resolve, 300));
     for (const code of codes) key("keyup", code);
-    const { x, y } = world.state.ships.get(match.seat);
+    const { x, y } = synced.state.ships.get(match.seat);
     places.add(`${x} ${y}`);
   }
   return { predictions: me.predictions - predictions, mispredictions: me.mispredictions - mispredictions, places: places.size };
@@ -61,10 +61,10 @@ async function hunt([count, withinMs]) {
   let aimed;
   let fired;
   let reload = 0;
-  const off = world.on("shots", {
+  const off = synced.on("shots", {
     add({ by, hit }) {
       if (by !== match.seat || !fired) return;
-      if (fired.seat && (hit === fired.seat || world.state.ships.get(fired.seat)?.hp > 0)) results.push(hit === fired.seat);
+      if (fired.seat && (hit === fired.seat || synced.state.ships.get(fired.seat)?.hp > 0)) results.push(hit === fired.seat);
       fired = undefined;
     },
   });
@@ -77,9 +77,9 @@ async function hunt([count, withinMs]) {
     if (own.hp === 0) fired = undefined;
     const others = [...ships].filter(([seat, { hp }]) => seat !== match.seat && hp > 0).map(([seat, { x, y }]) => {
       const [away, angle, last] = [Math.hypot(x - own.x, y - own.y), Math.atan2(y - own.y, x - own.x), before.get(seat)];
-      before.set(seat, { x, y, time: world.shownTime });
+      before.set(seat, { x, y, time: synced.shownTime });
       const across = last && (y - last.y) * Math.cos(angle) - (x - last.x) * Math.sin(angle);
-      return { seat, away, angle, crossing: last ? Math.abs((1000 * across) / (world.shownTime - last.time)) : 0 };
+      return { seat, away, angle, crossing: last ? Math.abs((1000 * across) / (synced.shownTime - last.time)) : 0 };
     });
     const isCovered = (one) => others.some(({ seat, away, angle }) => seat !== one.seat && away < one.away + 60 && away * Math.abs(Math.sin(angle - one.angle)) < 60);
     const isStill = Math.hypot(me.row.vx, me.row.vy) < 1;
@@ -119,7 +119,7 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
   const sockets = [];
   page.on("websocket", (socket) => sockets.push(socket.url()));
   await page.goto(`${url}?name=Rook`);
-  await page.waitForFunction(() => globalThis.world?.state.pilots.size > 30, null, { timeout: 3 * ARRIVE_MS });
+  await page.waitForFunction(() => globalThis.synced?.state.pilots.size > 30, null, { timeout: 3 * ARRIVE_MS });
   const id = await page.evaluate(() => match.id);
   const show = () => gateway.ask(`/v1/matches/${id}`);
   // The owner is to be killed, and the player's connection is to stay as slow as it is.
@@ -127,7 +127,7 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
 
   await check("of about 200 entities a player is sent those nearby, and only their own ship's charges", async () => {
     const seen = await page.evaluate(() => {
-      const { ships, orbs } = world.state;
+      const { ships, orbs } = synced.state;
       const own = ships.get(match.seat);
       const away = [...ships.values(), ...orbs.values()].map(({ x, y }) => Math.hypot(x - own.x, y - own.y));
       const charged = [...ships].filter(([, { charges }]) => charges !== undefined).map(([seat]) => seat);
@@ -147,7 +147,7 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
     const thumbs = (type, ...points) => touch.send("Input.dispatchTouchEvent", { type, touchPoints: points.map(([x, y], id) => ({ x, y, id })) });
     await thumbs("touchStart", [200, 300], [600, 300]);
     await thumbs("touchMove", [260, 300], [600, 360]);
-    const ship = () => page.evaluate(() => world.state.ships.get(match.seat));
+    const ship = () => page.evaluate(() => synced.state.ships.get(match.seat));
     const obeys = ({ vx, angle, isShielded }) => vx > 5 && Math.abs(angle - Math.PI / 2) < 0.01 && !isShielded;
     await eventually(async () => JSON.stringify(await ship()), async () => obeys(await ship())).finally(() => thumbs("touchEnd"));
   });
@@ -164,12 +164,12 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
   });
   await check("the game goes on when its owner is killed, with the same pilots", async () => {
     const { owner } = await eventually("the match has a backup", async () => ((shown) => shown.backup && shown)(await show()), ARRIVE_MS);
-    const pilots = () => page.evaluate(() => JSON.stringify([match.id, match.seat, [...world.state.pilots].map(([seat, { name }]) => [seat, name])]));
+    const pilots = () => page.evaluate(() => JSON.stringify([match.id, match.seat, [...synced.state.pilots].map(([seat, { name }]) => [seat, name])]));
     const before = await pilots();
     await page.evaluate(() => {
       let lastMs = performance.now();
       globalThis.pauseMs = 0;
-      world.subscribe(() => ([pauseMs, lastMs] = [Math.max(pauseMs, performance.now() - lastMs), performance.now()]));
+      synced.subscribe(() => ([pauseMs, lastMs] = [Math.max(pauseMs, performance.now() - lastMs), performance.now()]));
     });
     await page.keyboard.down("KeyD");
     await nodes.find(({ name }) => name === owner).stop("SIGKILL");

@@ -18,7 +18,7 @@ use crate::payload::Payload;
 use crate::shared_copy::SharedCopy;
 
 /// A live copy of what the player sees of a match's synced state, read as `S`. It stays valid across reconnects, upgrades and transfers, and
-/// keeps the seat as a clone of its [`Match`] does.
+/// keeps the seat as a clone of its [`Match`] does. `SyncedState` and `World` name this one type; it is no world of zones.
 ///
 /// `S` and the types of rows need only the fields that the application uses. A field that the state lacks or hides is zero, empty or `None`.
 #[derive(Debug)]

@@ -11,7 +11,8 @@ import { World } from "./state/world.js";
 export type { Prediction } from "./state/predictor.js";
 export type { FieldJson, SchemaJson, TableJson } from "./state/schema.js";
 export type { Key, Schema, TableHandlers, Traffic } from "./state/types.js";
-export type { World };
+/** `SyncedState` is what `sync` resolves to. `World` is its older name, and has nothing to do with a world of zones. */
+export type { World as SyncedState, World };
 
 const makeReceiver: MakeReceiver = (errorOf, warn) => new Receiver(errorOf, warn);
 (globalThis as WithReceiver).rookeryReceiver = makeReceiver;

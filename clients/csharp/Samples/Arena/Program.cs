@@ -55,9 +55,9 @@ With --seconds the ship flies by itself for so long, and no terminal is needed."
         {
             Wait(client, client.SignInAsGuestAsync(name));
             var match = Wait(client, client.QuickMatchAsync(module)).Result;
-            using var world = Wait(client, match.SyncAsync(State.Schema)).Result;
+            using var synced = Wait(client, match.SyncAsync(State.Schema)).Result;
             // The own ship answers at once: each input moves it here, as it will in the match.
-            using var me = world.Predict(world.State.Ships, match.Seat, Flying.Fly, Flying.StepHz);
+            using var me = synced.Predict(synced.State.Ships, match.Seat, Flying.Fly, Flying.StepHz);
             var (steering, watch, status) = (new Steering(), Stopwatch.StartNew(), Help);
             match.Data += data => status = data.Data["news"].AsString();
             client.LinkChanged += (link, why) => status = link == LinkState.Online ? Help : why?.Message ?? "Reconnecting";
@@ -71,7 +71,7 @@ With --seconds the ship flies by itself for so long, and no terminal is needed."
             {
                 client.Poll();
                 // The scene to draw: the own ship as predicted, and the others a moment ago, between two ticks.
-                var scene = world.At();
+                var scene = synced.At();
                 me.Advance(ship =>
                 {
                     var aim = Steering.Aim(scene, match.Seat, ship);
@@ -84,8 +84,8 @@ With --seconds the ship flies by itself for so long, and no terminal is needed."
                 }
                 Thread.Sleep(16);
             }
-            Console.WriteLine(seconds is null ? "" : Picture.Draw(world.At(), match.Seat, status));
-            Console.WriteLine($"{world.State.Pilots.Count} pilots, {world.Frames} frames, {me.Predictions} predictions, {me.Mispredictions} wrong");
+            Console.WriteLine(seconds is null ? "" : Picture.Draw(synced.At(), match.Seat, status));
+            Console.WriteLine($"{synced.State.Pilots.Count} pilots, {synced.Frames} frames, {me.Predictions} predictions, {me.Mispredictions} wrong");
         }
 
         /// <summary>Tasks end inside of <c>Poll</c>. A game calls that in each frame, and simply awaits them.</summary>

@@ -8,10 +8,10 @@ import { State } from "../shared/state.ts";
 /** `rookery dev` calls this with a new guest. It plays as the match's own bots do, but knows only what a player sees. */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.quick<Types>(name);
-  const world = await sync(match, State);
-  const me = world.predict("ships", match.seat, fly, { hz: STEP_HZ });
+  const synced = await sync(match, State);
+  const me = synced.predict("ships", match.seat, fly, { hz: STEP_HZ });
   setInterval(() => {
-    const { ships, orbs } = world.at();
+    const { ships, orbs } = synced.at();
     me.advance(performance.now(), (ship) => autopilot(ship, ships.get(chooseFoe(match.seat, ships)), orbs));
   }, 1000 / STEP_HZ);
 }

@@ -12,11 +12,11 @@ const NEWS_MS = 3000;
 
 const game = await signIn();
 const match = await findMatch(game);
-const world = await sync(match, State);
+const synced = await sync(match, State);
 // The player's own ship answers at once: each input moves it here, as it will in the match.
-const me = world.predict("ships", match.seat, fly, { hz: STEP_HZ });
+const me = synced.predict("ships", match.seat, fly, { hz: STEP_HZ });
 /** The scene on the screen: the own ship as predicted, and the others a moment ago, between two ticks. */
-let scene = world.at();
+let scene = synced.at();
 
 /** The player's own beam is drawn at once too. The match will decide what it has hit. */
 function steer(ship: SeenShip): Controls {
@@ -28,14 +28,14 @@ function steer(ship: SeenShip): Controls {
   return controls;
 }
 
-world.on("shots", {
+synced.on("shots", {
   add(shot) {
     if (shot.by !== match.seat) beam(shot, shot.length, colourOf(shot.by));
     const target = scene.ships.get(shot.hit);
     if (target) sparks(target, 8, colourOf(shot.hit));
   },
 });
-world.on("ships", {
+synced.on("ships", {
   change(ship, seat, before) {
     const shown = scene.ships.get(seat) ?? ship;
     if (ship.hp === 0 && before.hp > 0) sparks(shown, 50, colourOf(seat));
@@ -50,7 +50,7 @@ match.on("data", (data) => {
 });
 
 function showText(): void {
-  const pilots = [...world.state.pilots].sort(([, one], [, other]) => other.score - one.score);
+  const pilots = [...synced.state.pilots].sort(([, one], [, other]) => other.score - one.score);
   const lines = pilots.map(([seat, { name, score }], place) => ({ seat, text: `${place + 1}. ${name}: ${score}` }));
   showScores(lines.filter(({ seat }, place) => place < PLACES_SHOWN || seat === match.seat));
   if (match.isOver) showStatus("The match is over. Reload to fly again.");
@@ -61,7 +61,7 @@ setInterval(showText, 250);
 
 requestAnimationFrame(function frame(nowMs: number): void {
   me.advance(nowMs, steer);
-  scene = world.at(nowMs);
+  scene = synced.at(nowMs);
   draw(scene, match.seat, nowMs);
   requestAnimationFrame(frame);
 });

@@ -17,8 +17,8 @@ type TableView = Seen<typeof State>;
 type PlayerView = Seen<typeof Seated>;
 
 export function Table({ match }: { match: Match<Types> }) {
-  const { world, error } = useWorld(match, State);
-  const table = useSynced(world);
+  const { world: synced, error } = useWorld(match, State);
+  const table = useSynced(synced);
   const spectators = [...usePlayers(match).values()].filter(({ role }) => role === "spectator").length;
   // A refusal and the choice of a suit belong to one moment of the game, and so end with the next move.
   const moment = [table?.turn, table?.top, table?.stock].join();

@@ -7,10 +7,10 @@ import { State } from "../shared/state.ts";
 /** `rookery dev` calls this with a new guest. */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.quick<Types>(name);
-  const world = await sync(match, State);
-  const me = world.predict("racers", match.seat, drive, { hz: STEP_HZ });
+  const synced = await sync(match, State);
+  const me = synced.predict("racers", match.seat, drive, { hz: STEP_HZ });
   const skill = 0.7 + 0.25 * Math.random();
   setInterval(() => {
-    me.advance(performance.now(), (car) => (world.state.countdown ? undefined : { ...autopilot(car), gas: Math.random() < skill }));
+    me.advance(performance.now(), (car) => (synced.state.countdown ? undefined : { ...autopilot(car), gas: Math.random() < skill }));
   }, 1000 / STEP_HZ);
 }

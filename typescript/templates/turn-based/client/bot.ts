@@ -7,9 +7,9 @@ import { State } from "../shared/state.ts";
 /** `rookery dev` calls this with a new guest. It takes a box where it can, and avoids giving one away. */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.quick<Types>(name);
-  const world = await sync(match, State);
+  const synced = await sync(match, State);
   setInterval(() => {
-    const { board, turn } = world.state;
+    const { board, turn } = synced.state;
     if (turn !== match.seat || match.isOver) return;
     const worth = (line: number): number => 3 * boxesAt(board, line, 3).length - boxesAt(board, line, 2).length;
     const rated = freeLines(board).map((line) => ({ line, worth: worth(line) + Math.random() }));

@@ -5,7 +5,7 @@ import { colourOf, element, findMatch, showScores, showStatus, signIn } from "./
 
 const game = await signIn();
 const match = await findMatch(game);
-const world = await sync(match, State);
+const synced = await sync(match, State);
 
 /** Where a row or column begins: lines are 1 wide, and boxes 5. */
 const edge = (index: number): number => index + 4 * Math.floor(index / 2);
@@ -25,11 +25,11 @@ const cells = Array.from({ length: SIDE * SIDE }, (_, cell) => {
 
 match.on("data", (news) => showStatus("refused" in news ? news.refused : `${news.winners.join(" and ")} won!`));
 match.on("over", () => showStatus("The match is over. Reload to play again."));
-world.subscribe(show);
+synced.subscribe(show);
 show();
 
 function show(): void {
-  const { board, turn, players } = world.state;
+  const { board, turn, players } = synced.state;
   const choices = turn === match.seat ? freeLines(board) : [];
   for (const [cell, rect] of cells.entries()) {
     const isChoice = choices.includes(cell);

@@ -7,11 +7,11 @@ import { DIRECTIONS, type Direction, towards, WALK_MS } from "../shared/world.ts
 /** `rookery dev` calls this with a new guest. It goes for the nearest gem, and strays enough to get around walls. */
 export async function play(game: Rookery): Promise<void> {
   const match = await game.enter<Types>(name);
-  const world = await sync(match, State);
+  const synced = await sync(match, State);
   setInterval(() => {
-    const own = world.state.walkers.get(match.seat);
+    const own = synced.state.walkers.get(match.seat);
     if (!own) return;
     const anywhere = Object.keys(DIRECTIONS)[Math.floor(Math.random() * 4)] as Direction;
-    match.latest("walk", { walk: Math.random() < 0.4 ? anywhere : towards(own, world.state.gems) });
+    match.latest("walk", { walk: Math.random() < 0.4 ? anywhere : towards(own, synced.state.gems) });
   }, 2 * WALK_MS);
 }

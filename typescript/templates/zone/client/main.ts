@@ -20,7 +20,7 @@ const pen = element<HTMLCanvasElement>("field").getContext("2d") as CanvasRender
 const game = await signIn();
 // These stay the same objects while the player walks from zone to zone.
 const match = await game.enter<Types>(name);
-const world = await sync(match, State);
+const synced = await sync(match, State);
 
 function paint(shape: Path2D, { x, y }: Tile, fillStyle: string, label = ""): void {
   pen.setTransform(1, 0, 0, 1, (x + 0.5) * TILE, (y + 0.5) * TILE);
@@ -35,11 +35,11 @@ match.on("data", ({ news }) => {
   newsUntilMs = performance.now() + 2000;
 });
 match.on("over", () => showStatus("You have left the world. Reload to come back."));
-world.subscribe(show);
+synced.subscribe(show);
 show();
 
 function show(): void {
-  const { zone, walkers, gems, ghost } = world.state;
+  const { zone, walkers, gems, ghost } = synced.state;
   const { rows, colour, danger } = PLACES[zone];
   pen.reset();
   for (const [y, row] of rows.entries()) {

@@ -13,7 +13,7 @@ namespace Rookery.Unity.Samples
     public sealed class Race : MonoBehaviour
     {
         private readonly Dictionary<int, GameObject> cubes = new Dictionary<int, GameObject>();
-        private World? world;
+        private World? synced;
         private bool isRunning;
 
         private async void Start()
@@ -25,7 +25,7 @@ namespace Rookery.Unity.Samples
             {
                 await client.SignInAsGuestAsync("Ana");
                 var match = await client.QuickMatchAsync("race");
-                world = await match.SyncAsync();
+                synced = await match.SyncAsync();
             }
             catch (RookeryException error)
             {
@@ -35,8 +35,8 @@ namespace Rookery.Unity.Samples
 
         private void Update()
         {
-            if (world is null) return;
-            foreach (var (seat, runner) in world.At().IntMap("runners"))
+            if (synced is null) return;
+            foreach (var (seat, runner) in synced.At().IntMap("runners"))
             {
                 if (!cubes.TryGetValue(seat, out var cube)) cubes[seat] = cube = GameObject.CreatePrimitive(PrimitiveType.Cube);
                 cube.transform.position = new Vector3(runner.GetFloat("x") % 16 - 8, 2 * seat - 2, 0);
@@ -45,9 +45,9 @@ namespace Rookery.Unity.Samples
 
         private void OnGUI()
         {
-            if (world is null || !GUILayout.Button(isRunning ? "Stop" : "Run")) return;
+            if (synced is null || !GUILayout.Button(isRunning ? "Stop" : "Run")) return;
             isRunning = !isRunning;
-            world.Send(isRunning ? "run" : "stop");
+            synced.Send(isRunning ? "run" : "stop");
         }
     }
 }
