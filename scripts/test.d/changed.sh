@@ -38,6 +38,7 @@ select_changed() {
                 ;;&
             docs/* | llms.txt) ;;
             migrations/*) changed+=(rookery-store) ;;
+            rules/*) steps+=(guests) ;;&
             node/assets/*) changed+=(rookery-admin rookery-tools) ;;
             clients/typescript/*) steps+=(client) changed+=(rookery-tools) ;;
             clients/csharp/*) steps+=(csharp) ;;

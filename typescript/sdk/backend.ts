@@ -68,6 +68,6 @@ export function standInFor({ manifest = { name: NAME } }: Script): MatchClass {
   return FunctionsAlone;
 }
 
-function inSnakeCase(fields: object): object {
+export function inSnakeCase(fields: object): object {
   return Object.fromEntries(Object.entries(fields).map(([key, value]) => [key.replace(/[A-Z]/g, (big) => `_${big.toLowerCase()}`), value]));
 }

@@ -1,16 +1,15 @@
 // Runs a script's functions without a node, on a backend in memory that its matches can share.
 
 import { Awaited } from "./awaited.ts";
+import { inSnakeCase } from "./backend.ts";
 import { CODECS } from "./codec.ts";
 import { Operations } from "./commit.ts";
 import { CALLED, type Declarations, declarationsOf } from "./declarations.ts";
 import { engine } from "./host.ts";
 import { type Call, Invocation } from "./invocation.ts";
-import type { Fields } from "./mock-rows.ts";
-import { answerOf, type MockEndpoint, MockStore } from "./mock-store.ts";
-import { type Asked, Recorder } from "./recorder.ts";
+import { answerOf, type MockEndpoint, MockStore, next } from "./mock-store.ts";
+import { type Asked, type Fields, Recorder } from "./recorder.ts";
 import { Refusal } from "./refusal.ts";
-import { RequestError } from "./request-error.ts";
 import { Requests } from "./requests.ts";
 import type { BoardEntry, BoardPart, Commit, Committed, Gates, Owner, Relation, RelationQuery, Script } from "./rookery.d.ts";
 
@@ -38,14 +37,18 @@ type Named<S extends Script> = Field<S, "functions"> & Field<S, "jobs"> & Field<
 type AnswerOf<F> = F extends (...values: never[]) => infer R ? globalThis.Awaited<R> : unknown;
 
 interface Job {
+  module: string;
   name: string;
-  data: unknown;
-  due: number;
-  module: MockBackend<Script>;
+  /** JSON. */
+  data: string;
+  due_ms: number;
 }
 
-/** The requests whose answers must still hold when a function commits. */
-const GUARDED = ["get", "counter", "counters", "scores"];
+/** The first answer under a key: a function's JSON or its reason, or neither if a match has used the key. */
+interface Receipt {
+  data?: string;
+  refused?: string;
+}
 
 /** The backend of a script: `new MockBackend(script)` after `import * as script`. What a function throws or refuses is thrown to the test. */
 export class MockBackend<S extends Script = Script> {
@@ -55,24 +58,29 @@ export class MockBackend<S extends Script = Script> {
   readonly declared: Declarations;
   /** Draws random numbers and keeps the log. */
   readonly #node: Recorder;
-  /** Keeps the keys of its calls apart from those of other modules. */
-  readonly #number: number;
+  /** @internal Keeps its jobs and the keys of its calls apart from those of other modules. */
+  readonly module = String(next());
 
   constructor(script: S, { namespace, seed = 1, unixMs = Date.UTC(2030, 0) }: MockBackendOptions = {}) {
     if (typeof script !== "object") throw new TypeError('MockBackend takes all exports of a script: import * as script from "./match.ts"');
     this.declared = declarationsOf(script) ?? {};
-    this.store = namespace?.store ?? new MockStore();
-    this.#number = this.store.rows.next();
-    if (!namespace) this.store.rows.nowMs = unixMs;
-    for (const [name, rules] of Object.entries(this.declared.leaderboards ?? {})) this.store.rows.set(["boards"], name, rules);
+    this.store = namespace?.store ?? new MockStore(unixMs);
+    const { leaderboards = {}, schedules = {}, jobs = {} } = this.declared;
+    for (const board of Object.entries(leaderboards)) this.#order({ board });
+    for (const [name, one] of Object.entries(schedules)) this.#order({ schedule: [name, inSnakeCase(one as object), Object.keys(jobs)] });
+    this.store.modules.set(this.module, (name, data, due) => this.#call({ kind: "job", name, data, caller: "job", attempt: 1, due }, {}));
     this.#node = new Recorder(CODECS.json, { maxPlayers: 0, maxSpectators: 0 }, BigInt(seed), 0);
   }
 
-  /** Calls a function, a job or a hook, and returns its answer. A floor, a ceiling or a version that refuses its commit is a `Refusal`. */
+  /**
+   * Calls a function, a job or a hook, and returns its answer. A floor, a ceiling or a version that refuses its commit is a `Refusal`. The
+   * schedules of a job that is called here fire no more.
+   */
   call<K extends string & keyof Named<S>>(name: K, data?: unknown, options: CallOptions = {}): AnswerOf<Named<S>[K]> {
     const kinds = options.player === undefined ? (["function", "job", "hook"] as const) : (["function"] as const);
     const kind = kinds.find((kind) => Object.hasOwn(this.declared[CALLED[kind]] ?? {}, name));
     if (!kind) throw new Error(`the script has no function ${name}${options.player === undefined ? "" : " that players may call"}`);
+    if (kind === "job") this.#order({ hold: name });
     const caller = options.player !== undefined ? "player" : kind === "hook" && options.headers ? "hook" : "operator";
     const own = kind === "job" ? { attempt: 1, due: this.unixMs } : kind === "hook" ? { headers: options.headers ?? {} } : {};
     return this.#call({ kind, name, data, caller, ...own }, options) as AnswerOf<Named<S>[K]>;
@@ -86,33 +94,35 @@ export class MockBackend<S extends Script = Script> {
     return answer;
   }
 
-  /** Lets time pass, and runs each job at its moment. Schedules do not fire: `call` their jobs. */
+  /** Lets time pass: schedules fire, and each job runs at its moment. What a job throws is thrown to the test, and it is not tried again. */
   advance(ms: number): void {
-    const { rows } = this.store;
-    const untilMs = rows.nowMs + ms;
+    const { store } = this;
+    const untilMs = Math.min(store.nowMs + Math.max(ms, 0), Number.MAX_SAFE_INTEGER);
     for (;;) {
-      const [next] = rows.entries<Job>(["jobs"]).sort(([, one], [, other]) => one.due - other.due);
-      rows.nowMs = Math.max(rows.nowMs, Math.min(next?.[1].due ?? untilMs, untilMs));
-      if (!next || next[1].due > untilMs) return;
-      const [key, { name, data, due, module }] = next;
-      rows.set(["jobs"], key, undefined);
-      module.#call({ kind: "job", name, data, caller: "job", attempt: 1, due }, {});
+      const job = this.#order<Job | null>({ nextJob: Math.floor(untilMs) });
+      store.nowMs = Math.max(store.nowMs, job?.due_ms ?? untilMs);
+      if (!job) return;
+      store.modules.get(job.module)?.(job.name, JSON.parse(job.data), job.due_ms);
     }
+  }
+
+  /** Keeps this script's schedules from firing. */
+  holdSchedules(): void {
+    this.#order({ hold: null });
   }
 
   /** Commits from outside, as to fill a purse: `backend.commit((commit) => commit.add("ana", "gold", 50))`. */
   commit(write: (commit: Commit) => unknown): Committed["results"] {
     const operations = new Operations(new Requests(this.#node, new Awaited(Math.random), this.declared));
     write(operations);
-    const { ops = [] } = JSON.parse(`{"op":"commit"${operations.close("the commit was made")}}`);
-    const { results } = this.store.commit([], ops, this);
+    const request = JSON.parse(`{"op":"commit","key":"${next()}"${operations.close("the commit was made") || ',"ops":[]'}}`);
+    const { results } = this.store.commit(this.module, "", request);
     this.store.signal();
     return results;
   }
 
   setContent(collection: string, key: string, value: unknown): void {
-    const { rows } = this.store;
-    rows.set(["content", collection], key, { data: JSON.stringify(value), version: String(rows.next()) });
+    this.#order({ content: [collection, key, JSON.stringify(value)] });
   }
 
   /** Has `ctx.http` for this endpoint answered by a function. */
@@ -121,49 +131,51 @@ export class MockBackend<S extends Script = Script> {
   }
 
   counter(owner: Owner, name: string): number {
-    return this.#read({ op: "counter", owner, name });
+    return this.store.read({ op: "counter", owner, name });
   }
 
   /** `undefined` if there is none. */
   value(owner: Owner, collection: string, key: string): unknown {
-    return this.#read<Fields | null>({ op: "get", owner, collection, key })?.value;
+    return this.store.read<Fields | null>({ op: "get", owner, collection, key })?.value;
   }
 
   /** The first 100 entries of a board. */
   top(board: string, part: BoardPart = {}): BoardEntry[] {
-    return this.#read<Fields>({ op: "leaderboard", view: "top", board, limit: 100, ...part }).entries;
+    return this.store.read<Fields>({ op: "leaderboard", view: "top", board, limit: 100, ...part }).entries;
   }
 
   relations(query: RelationQuery): Relation[] {
-    return this.#read<Fields>({ op: "relations", ...query }).relations;
+    return this.store.read<Fields>({ op: "relations", ...query }).relations;
   }
 
   /** Each change of an owner's counters, with the value after it. */
   ledger(owner: Owner): { name: string; amount: number; value: number; reason?: string }[] {
-    return this.store.rows.values(["ledger", owner]);
+    const lines = this.#order<[string, number, number, string | null][]>({ ledger: owner });
+    return lines.map(([name, amount, value, reason]) => ({ name, amount, value, reason: reason ?? undefined }));
   }
 
   notifications(player: string): { kind: string; data?: unknown }[] {
-    return this.store.rows.values(["notifications", player]);
+    const all = this.store.applied<Fields>("notify");
+    return all.filter((one) => one.player === player).map(({ kind, data }) => ({ kind, data }));
   }
 
-  /** The jobs that have not run yet. */
+  /** The jobs that have not run yet, the next one first. */
   get jobs(): { name: string; data?: unknown; due: number }[] {
-    return this.store.rows.values<Job>(["jobs"]).map(({ name, data, due }) => ({ name, data, due }));
+    return this.#order<Job[]>({ jobs: null }).map(({ name, data, due_ms }) => ({ name, data: JSON.parse(data) ?? undefined, due: due_ms }));
   }
 
   get webhooks(): { endpoint: string; type: string; data?: unknown; path?: string }[] {
-    return this.store.rows.values(["webhooks"]);
+    return this.store.applied("webhook");
   }
 
   /** All signals. A `MockHost` on this backend gets those for its `id`. */
   get signals(): { match: string; data?: unknown }[] {
-    return this.store.rows.values(["signals"]);
+    return this.store.applied("signal");
   }
 
   /** The matches that functions have created. None of them runs. */
   get created(): { match: string; module?: string; params?: unknown; name?: string; private?: boolean }[] {
-    return this.store.rows.values(["created"]);
+    return [...this.store.created];
   }
 
   /** How often a function ran again, since what it had read was changed. */
@@ -172,7 +184,7 @@ export class MockBackend<S extends Script = Script> {
   }
 
   get unixMs(): number {
-    return this.store.rows.nowMs;
+    return this.store.nowMs;
   }
 
   /** What the functions have logged. */
@@ -180,37 +192,37 @@ export class MockBackend<S extends Script = Script> {
     return this.#node.lines;
   }
 
-  #read<V>(request: Fields): V {
-    return this.store.read(request) as V;
+  #order<V>(order: Fields): V {
+    return this.store.order(order, this.module);
   }
 
   #call(call: Call, { player, key, meanwhile }: CallOptions): unknown {
     const { store } = this;
     const json = JSON.stringify({ ...call, key, player: player === undefined ? undefined : { id: player, name: player } });
-    const keys = key === undefined ? [] : [JSON.stringify(["call", this.#number, call.name, player, key])];
+    const scoped = [JSON.stringify([this.module, call.name, player]), key];
     const made = new Map<string, string>();
-    let receipt = store.receipt(keys);
+    let receipt = this.#order<Receipt | null>({ receipt: scoped });
     for (let interlude = meanwhile; !receipt; interlude = undefined) {
-      const { last, seen } = this.#run(json, made);
+      const run = next();
+      const last = this.#run(run, json, made);
       interlude?.();
-      const { ops = [], once, data, reason } = last;
-      const all = once === undefined ? keys : [...keys, JSON.stringify(["once", once])];
-      receipt = store.receipt(all);
-      if (receipt) break;
-      if (ops.length > 0 && seen.some(([request, answer]) => answerOf(() => store.read(request)) !== answer)) store.conflicts += 1;
-      else receipt = asRefusal(() => store.commit(all, ops, this, { data, reason }));
+      // In an array, an answer that is undefined stays apart from null.
+      const wrapped = last.op === "return" ? { ...last, data: "data" in last ? [last.data] : [] } : last;
+      const ended = this.#order<[Receipt, isApplied: boolean] | null>({ end: [run, JSON.stringify(wrapped), scoped] });
+      if (!ended) store.conflicts += 1;
+      else if (ended[1]) store.note(last.ops ?? []);
+      receipt = ended?.[0] ?? null;
     }
     store.signal();
-    if (receipt.reason !== undefined) throw new Refusal(receipt.reason);
-    return structuredClone(receipt.data);
+    if (receipt.refused !== undefined) throw new Refusal(receipt.refused);
+    return receipt.data === undefined ? undefined : JSON.parse(receipt.data)[0];
   }
 
-  /** Returns the request that has ended the run, and what it has read. `made` has the answers that later runs get again. */
-  #run(json: string, made: Map<string, string>): { last: Fields; seen: [request: Fields, answer: string][] } {
+  /** Returns the request that has ended the run. `made` has the answers that later runs get again. */
+  #run(run: number, json: string, made: Map<string, string>): Fields {
     const node = this.#node;
     const awaited = new Awaited(() => node.unit());
     const invocation = new Invocation(node, awaited, this.declared);
-    const seen: [Fields, string][] = [];
     node.asked.length = 0;
     node.nowMs = this.unixMs;
     engine.setClock(this.unixMs);
@@ -219,27 +231,19 @@ export class MockBackend<S extends Script = Script> {
       engine.settle();
       invocation.settled();
       const last = node.asked.find(({ fields: { op } }) => op === "return" || op === "refuse");
-      if (last) return { last: last.fields, seen };
+      if (last) return last.fields;
       const { request: number, fields: request } = node.asked.shift() as Asked;
       const text = JSON.stringify(request);
-      const answer = made.get(text) ?? answerOf(() => (request.op === "create_match" ? this.#create(request) : this.store.read(request)));
+      const answer =
+        made.get(text) ?? answerOf(() => (request.op === "create_match" ? this.#create(request) : this.store.read(request, run)));
       if (request.op === "create_match" || request.op === "http") made.set(text, answer);
-      if (GUARDED.includes(request.op)) seen.push([request, answer]);
       awaited.answer(number as number, [["", answer, ""]]);
     }
   }
 
   #create({ op: _, ...fields }: Fields): { match: string } {
     const match = `created-${this.created.length + 1}`;
-    this.store.rows.append(["created"], { match, ...fields });
+    this.store.created.push({ match, ...fields });
     return { match };
-  }
-}
-
-function asRefusal<R>(commit: () => R): R {
-  try {
-    return commit();
-  } catch (error) {
-    throw error instanceof RequestError && !["invalid", "not_found"].includes(error.code) ? new Refusal(error.message) : error;
   }
 }

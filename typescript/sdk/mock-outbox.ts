@@ -3,51 +3,53 @@
 import type { Answer, EntryRow } from "./awaited.ts";
 import { LEVELS, SCAN } from "./host.ts";
 import type { MockBackend } from "./mock-backend.ts";
-import type { Fields } from "./mock-rows.ts";
-import { answerOf, type ValueRow } from "./mock-store.ts";
-import type { Asked, Recorder } from "./recorder.ts";
+import { answerOf, scanned } from "./mock-store.ts";
+import type { Asked, Fields, Recorder } from "./recorder.ts";
 import { RequestError } from "./request-error.ts";
 
+/** A value as it leaves and enters the sandbox. */
+type Row = [key: string, data: string | number[], version: string];
+
 /** Performs a match's request, and returns its answer. */
-export function perform(backend: MockBackend, match: string, node: Recorder, asked: Asked): Answer {
+export function perform(backend: MockBackend, match: string, node: Recorder, { kind, fields }: Asked): Answer {
   const { store } = backend;
-  const { kind, fields } = asked;
-  const rowsOf = (row: ValueRow | undefined): EntryRow[] => (row ? [[fields.key, row.data.slice(), row.version]] : []);
+  const { owner, collection, key, name, data } = fields;
+  const entryOf = ([key, data, version]: Row): EntryRow => [key, typeof data === "string" ? data : new Uint8Array(data), version];
   switch (kind) {
     case "ask":
       return [["", answerOf(() => (fields.op === "commit" ? commit(backend, match, node, fields) : store.read(fields))), ""]];
     case "read":
-      return rowsOf(store.rows.get(["values", fields.owner, fields.collection], fields.key));
-    case "content":
-      return rowsOf(store.rows.get(["content", fields.collection], fields.key));
+      return store.order<Row[]>({ value: [owner, collection, key] }).map(entryOf);
+    case "content": {
+      const item = store.read<Fields | null>({ op: "content", collection, key });
+      return item ? [[key, JSON.stringify(item.value), item.version]] : [];
+    }
     case "scan": {
-      const [page, cursor] = store.scan(fields);
-      const rows = page.map(([key, { data, version }]): EntryRow => [key, data.slice(), version]);
+      const all = store.order<Row[]>({ values: [owner, collection, fields.prefix] }).map((row): [string, Row] => [row[0], row]);
+      const [page, cursor] = scanned(all, fields);
+      const rows = page.map(([, row]) => entryOf(row));
       return cursor === undefined ? rows : [...rows, [SCAN.more, "", cursor]];
     }
-    case "write":
-      try {
-        return [[fields.key, "", store.write(fields, fields.data)]];
-      } catch (error) {
-        return (error as RequestError).code;
-      }
+    case "write": {
+      const write = [[owner, collection, key], data instanceof Uint8Array ? [...data] : data, fields.version];
+      const outcome = store.order<Fields | string>({ write });
+      return outcome === "conflict" ? outcome : [[key, "", typeof outcome === "string" ? "" : outcome.stored.version]];
+    }
     case "claim":
-      if ((store.rows.get(["names"], fields.name) ?? match) !== match) return "taken";
-      store.rows.set(["names"], fields.name, match);
+      if ((store.names.get(name) ?? match) !== match) return "taken";
+      store.names.set(name, match);
       return [];
     case "release":
-      if (store.rows.get(["names"], fields.name) === match) store.rows.set(["names"], fields.name, undefined);
+      if (store.names.get(name) === match) store.names.delete(name);
       return [];
   }
 }
 
-function commit(backend: MockBackend, match: string, node: Recorder, { key, once, ops }: Fields): object {
-  const keys = [["match", match, key], ...(once === undefined ? [] : [["once", once]])].map((key) => JSON.stringify(key));
-  const first = backend.store.receipt(keys);
+function commit(backend: MockBackend, match: string, node: Recorder, request: Fields): object {
   try {
-    return { results: (first ?? backend.store.commit(keys, ops, backend)).results, repeat: first !== undefined };
+    return backend.store.commit(backend.module, match, request);
   } catch (error) {
-    if (error instanceof RequestError) node.log(LEVELS.warn, `the commit "${key}" was refused: ${error.code}: ${error.message}`);
+    if (error instanceof RequestError) node.log(LEVELS.warn, `the commit "${request.key}" was refused: ${error.code}: ${error.message}`);
     throw error;
   }
 }

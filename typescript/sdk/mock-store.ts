@@ -1,151 +1,80 @@
-// The namespace of the mock backend: it answers the requests of docs/backend-requests.md and applies commits. It runs no script.
+// The namespace of the mock backend. Its rows, jobs and rules are outside of the sandbox, in the code that nodes use:
+// node/tools/src/script/mock_backends.rs takes the orders. Here is only what a test mocks or looks at.
 
-import { engine, type Payload, SCAN } from "./host.ts";
-import { leaderboard, scores, submit } from "./mock-boards.ts";
-import { relate, relations } from "./mock-relations.ts";
-import { type Fields, Rows, reject } from "./mock-rows.ts";
+import { engine, SCAN } from "./host.ts";
+import type { Fields } from "./recorder.ts";
 import { RequestError } from "./request-error.ts";
 import type { HttpAnswer, HttpRequest } from "./rookery.d.ts";
-
-export interface ValueRow {
-  data: Payload;
-  version: string;
-}
 
 /** Stands for a service. An object as `body` is sent as JSON. For a failure, throw `new RequestError("timeout")`. */
 export type MockEndpoint = (request: HttpRequest) => Partial<Omit<HttpAnswer, "body">> & { body?: unknown };
 
-/** What the first commit of a key has left. */
-export interface Receipt {
-  results: object[];
-  /** The answer of its function, or why that has refused. */
-  data?: unknown;
-  reason?: string;
+let serial = 0;
+
+/** A number above all before. */
+export function next(): number {
+  return ++serial;
 }
 
 export class MockStore {
-  readonly rows = new Rows();
   readonly endpoints = new Map<string, MockEndpoint>();
   /** The matches that take signals, by their ids. */
   readonly matches = new Map<string, (data: unknown) => void>();
+  /** The match that has claimed each name. */
+  readonly names = new Map<string, string>();
+  /** What runs the jobs of each module. */
+  readonly modules = new Map<string, (name: string, data: unknown, due: number) => void>();
+  readonly created: { match: string }[] = [];
   /** How often a function ran again. */
   conflicts = 0;
+  /** The operations of applied commits. */
+  readonly #applied: Fields[] = [];
+  #signalled = 0;
+  readonly #number = next();
 
-  /** Returns the result of any request but a commit, or throws a `RequestError`. */
-  read(request: Fields): unknown {
-    const { rows } = this;
-    const { op, owner, collection, key } = request;
-    switch (op) {
-      case "get":
-        return storedOf(rows.get(["values", owner, collection], key));
-      case "content":
-        return storedOf(rows.get(["content", collection], key));
-      case "scan": {
-        const [page, cursor] = this.scan(request);
-        return { entries: page.map(([key, row]) => ({ key, ...storedOf(row) })), cursor };
-      }
-      case "counter":
-        return rows.get(["counters", owner], request.name) ?? 0;
-      case "counters":
-        return Object.fromEntries(rows.entries(["counters", owner]));
-      case "scores":
-        return scores(rows, request);
-      case "leaderboard":
-        return leaderboard(rows, request);
-      case "relations":
-        return relations(rows, request);
-      case "http":
-        return this.#http(request);
-      default:
-        return reject("invalid", `there is no request ${op}`);
-    }
+  constructor(public nowMs: number) {}
+
+  /** Returns the result of an order, or throws a `RequestError`. runtime/src/wasm/preinit.rs says how two imports carry it. */
+  order<V>(order: Fields, module = ""): V {
+    const answer = new Uint8Array(engine.host.addBot(JSON.stringify([this.#number, Math.floor(this.nowMs), module, order])) ?? 0);
+    engine.host.finish(answer);
+    const { ok, error, message, index } = JSON.parse(engine.decode(answer));
+    if (error !== undefined) throw new RequestError(error, message, index);
+    return ok;
   }
 
-  scan({ owner, collection, prefix = "", limit, cursor }: Fields): [page: [string, ValueRow][], cursor: string | undefined] {
-    return scanned(this.rows.entries<ValueRow>(["values", owner, collection]), { prefix, limit, cursor });
+  /** Returns the result of any request but a commit, or throws a `RequestError`. The commit of the `run` then depends on it. */
+  read<V>(request: Fields, run?: number): V {
+    return request.op === "http" ? (this.#http(request) as V) : this.order({ read: [JSON.stringify(request), run] });
   }
 
-  /** No data deletes. Returns the new version. */
-  write({ owner, collection, key, version: expected }: Fields, data: Payload | undefined): string {
-    const table = ["values", owner, collection];
-    const found = this.rows.get<ValueRow>(table, key)?.version ?? "";
-    if (expected !== undefined && expected !== found) reject("conflict", `${collection}/${key} has another version`);
-    const version = String(this.rows.next());
-    this.rows.set(table, key, data === undefined ? undefined : { data, version });
-    return version;
+  /** Applies a match's request `commit`. */
+  commit(module: string, match: string, request: Fields): { results: object[]; repeat: boolean } {
+    const committed = this.order<{ results: object[]; repeat: boolean }>({ commit: [match, JSON.stringify(request)] }, module);
+    if (!committed.repeat) this.note(request.ops);
+    return committed;
   }
 
-  receipt(keys: string[]): Receipt | undefined {
-    return keys.map((key) => this.rows.get<Receipt>(["receipts"], key)).find((receipt) => receipt);
+  note(applied: Fields[]): void {
+    this.#applied.push(...applied);
   }
 
-  /** Applies all operations or none. `module` runs their jobs. */
-  commit(keys: string[], ops: Fields[], module: unknown, answer?: Omit<Receipt, "results">): Receipt {
-    const results = this.rows.atomically(() =>
-      ops.map((op, index) => {
-        try {
-          return this.#apply(op, module);
-        } catch (error) {
-          throw error instanceof RequestError ? new RequestError(error.code, error.message, index) : error;
-        }
-      }),
-    );
-    for (const key of keys) this.rows.set(["receipts"], key, { results, ...answer });
-    return { results, ...answer };
+  /** The fields of the applied operations of one kind. */
+  applied<V>(kind: "notify" | "webhook" | "signal"): V[] {
+    return this.#applied.filter(({ op }) => op === kind).map(({ op: _, ...fields }) => fields as V);
   }
 
   /** Hands the signals of commits to the matches that take them. */
   signal(): void {
-    for (const [key, { match, data }] of this.rows.entries<Fields>(["unsent"])) {
-      if (!this.rows.get(["unsent"], key)) continue;
-      this.rows.set(["unsent"], key, undefined);
-      this.matches.get(match)?.(data ?? null);
+    while (this.#signalled < this.#applied.length) {
+      const { op, match, data } = this.#applied[this.#signalled++];
+      if (op === "signal") this.matches.get(match)?.(data ?? null);
     }
-  }
-
-  #apply({ op, ...fields }: Fields, module: unknown): object {
-    const { rows } = this;
-    switch (op) {
-      case "put":
-        return { version: this.write(fields, JSON.stringify(fields.value)) };
-      case "add":
-        return this.#add(fields);
-      case "submit":
-        return submit(rows, fields);
-      case "relate":
-        return relate(rows, fields);
-      case "delete":
-        this.write(fields, undefined);
-        break;
-      case "notify":
-        rows.append(["notifications", fields.player], { kind: fields.kind, data: fields.data });
-        break;
-      case "job":
-        rows.append(["jobs"], { name: fields.function, data: fields.data, due: rows.nowMs + (fields.after_ms ?? 0), module });
-        break;
-      case "webhook":
-        rows.append(["webhooks"], fields);
-        break;
-      case "signal":
-        rows.append(["signals"], fields);
-        rows.append(["unsent"], fields);
-        break;
-    }
-    return {};
-  }
-
-  #add({ owner, name, amount, floor = 0, ceiling = Number.MAX_SAFE_INTEGER, reason }: Fields): { value: number } {
-    const value = (this.rows.get<number>(["counters", owner], name) ?? 0) + amount;
-    if (amount < 0 && value < floor) reject("floor", `${name} would fall below ${floor}`);
-    if (amount > 0 && value > ceiling) reject("ceiling", `${name} would rise above ${ceiling}`);
-    if (amount === 0) return { value };
-    this.rows.set(["counters", owner], name, value);
-    this.rows.append(["ledger", owner], { name, amount, value, reason });
-    return { value };
   }
 
   #http({ op: _, endpoint, ...request }: Fields): HttpAnswer {
-    const serve = this.endpoints.get(endpoint) ?? reject("refused", `there is no endpoint ${endpoint}: mock it by \`backend.endpoint\``);
+    const serve = this.endpoints.get(endpoint);
+    if (!serve) throw new RequestError("refused", `there is no endpoint ${endpoint}: mock it by \`backend.endpoint\``);
     const { status = 200, headers = {}, body = "" } = serve(request);
     return { status, headers, body: typeof body === "string" ? body : JSON.stringify(body) };
   }
@@ -173,14 +102,4 @@ function compareKeys(one: string, other: string): number {
   const [ours, theirs] = [engine.encode(one), engine.encode(other)];
   const at = ours.findIndex((byte, index) => byte !== theirs[index]);
   return at < 0 ? ours.length - theirs.length : (ours[at] ?? 0) - (theirs[at] ?? -1);
-}
-
-function storedOf(row: ValueRow | undefined): object | null {
-  if (!row) return null;
-  const { data, version } = row;
-  try {
-    return { value: JSON.parse(typeof data === "string" ? data : engine.decode(data)), version };
-  } catch {
-    return { base64: (typeof data === "string" ? engine.encode(data) : data).toBase64(), version };
-  }
 }

@@ -291,7 +291,7 @@ export class MockHost<M extends object, V = unknown> {
         const asked = this.#node.asked.shift() as Asked;
         const { request } = asked;
         if (!(this.#answersNumbered || request === undefined || (request >= FIRST_AWAITED && this.#hasAwaited))) continue;
-        store.rows.nowMs = Math.max(store.rows.nowMs, this.#node.unix());
+        store.nowMs = Math.max(store.nowMs, this.#node.unix());
         const answer = perform(this.backend, this.id, this.#node, asked);
         if (request !== undefined && !this.#isOver) this.#call((runner) => runner.answer(request, answer));
         store.signal();

@@ -2,7 +2,6 @@
 
 import type { Codec } from "./codec.ts";
 import { engine, type Host, type Payload, SCAN, TO } from "./host.ts";
-import type { Fields } from "./mock-rows.ts";
 import type { Replica } from "./replica.ts";
 import type { LeaveReason, Player, Seat } from "./rookery.d.ts";
 
@@ -13,6 +12,9 @@ export interface Request {
   request?: number;
   [argument: string]: unknown;
 }
+
+// biome-ignore lint/suspicious/noExplicitAny: the fields of a request, which the SDK has checked. docs/backend-requests.md has them.
+export type Fields = Record<string, any>;
 
 /** A request that the mock backend can perform. */
 export interface Asked {

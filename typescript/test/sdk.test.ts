@@ -1,4 +1,4 @@
-// The SDK on its own mock host: `rookery test typescript/test`, and among the tests of the crate rookery-runtime.
+// The SDK on its own mock host: `rookery test typescript/test`, and among the tests of the crate rookery-tools.
 
 import { type Context, type Match, type Player, Refusal, type Saved, type Setup } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";

@@ -517,6 +517,32 @@ fn jobs_run_at_their_time_and_are_tried_again() {
 }
 
 #[test]
+fn a_schedule_fires_in_its_time_zone_until_the_test_fires_or_holds_it() {
+    let berlin = || Schedule::cron("0 3 * * *", "tidy").time_zone("Europe/Berlin").data(&1);
+    let takeovers: [fn(&Cluster); 3] = [
+        |cluster| cluster.fire("nightly"),
+        |cluster| drop(cluster.call_as_operator("tidy", json!(1))),
+        Cluster::hold_schedules,
+    ];
+    for (take_over, total) in takeovers.into_iter().zip([4, 4, 3]) {
+        let cluster = Cluster::new(Backend::new().job("tidy", tidy).schedule("nightly", berlin()));
+        for (ms, tidied) in [(2 * 3_600_000 - 1, 0), (1, 1), (2 * DAY_MS, 3)] {
+            cluster.advance(ms);
+            assert_eq!(cluster.counter(None, "tidied"), tidied);
+        }
+        take_over(&cluster);
+        cluster.advance(DAY_MS);
+        assert_eq!(cluster.counter(None, "tidied"), total);
+    }
+    let wrong = || {
+        Backend::new()
+            .job("tidy", tidy)
+            .schedule("nightly", berlin().time_zone("Berlin"))
+    };
+    assert!(std::panic::catch_unwind(|| Cluster::new(wrong())).is_err());
+}
+
+#[test]
 fn a_hook_counts_once_for_its_receipt_and_gates_refuse_or_replace() {
     let cluster = Cluster::new(backend());
     for gold in [5, 6] {

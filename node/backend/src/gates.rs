@@ -9,13 +9,13 @@ use rookery_auth::{Gates, Passed};
 use rookery_hosting::declared::{Declared, Kind};
 use rookery_protocol::client::{JsonText, QueueRequest};
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_rules::requests::json_of;
 use rookery_session::Session;
 use rookery_store::Json;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::requests::json_of;
 use crate::{Backend, Call, CallError, Caller, Player};
 
 impl Backend {

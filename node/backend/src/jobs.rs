@@ -15,6 +15,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use rookery_base::metrics::JobOutcome;
+use rookery_rules::jobs::{DOUBTED_ATTEMPTS, retry_wait_ms};
 use rookery_store::{JobLane, JobReport, JobRow, JobTurn, JobVerdict};
 
 pub use self::task::{end_listeners, start};
@@ -22,17 +23,11 @@ pub use self::task::{end_listeners, start};
 /// How often an idle node looks for jobs that other nodes have left. Its own commits wake it.
 const POLL_MS: u64 = 5_000;
 
-/// The longest wait between two attempts, unless `jobs.retry_after` is longer.
-const WAIT_MAX_MS: u64 = 3_600_000;
-
 /// How many jobs of one function, or signals of one module, a node runs at a time.
 const AT_ONCE: u32 = 8;
 
 /// The most lanes that one turn claims from: each takes a statement.
 const LANES_A_TURN_MAX: usize = 16;
-
-/// The attempts of a job whose target this node does not know, but another node may: it has a newer module or configuration.
-const DOUBTED_ATTEMPTS: u32 = 4;
 
 #[derive(Debug, Clone)]
 struct Rules {
@@ -84,13 +79,7 @@ struct Runner {
 impl Rules {
     /// The wait after so many attempts have failed, before jitter. None if the job has failed for good.
     fn wait_ms(&self, attempts: u32) -> Option<u64> {
-        let longest_ms = WAIT_MAX_MS.max(self.retry_after_ms);
-        let (mut wait_ms, mut waited_ms) = (self.retry_after_ms, self.retry_after_ms);
-        for _ in 1..attempts {
-            wait_ms = wait_ms.saturating_mul(2).min(longest_ms);
-            waited_ms = waited_ms.saturating_add(wait_ms);
-        }
-        (waited_ms <= self.retry_for_ms).then_some(wait_ms)
+        retry_wait_ms(attempts, self.retry_after_ms, self.retry_for_ms)
     }
 
     /// Two renewals may fail before a lease ends.

@@ -24,7 +24,7 @@ use self::endpoints::Endpoints;
 use self::functions::Calls;
 pub use self::functions::{Call, CallError, Caller, Player};
 use self::leaderboards::Leaderboards;
-use self::requests::stored::Reads;
+use self::requests::Reads;
 
 /// Reads an item of shared content, by collection and key: its JSON and its version. The service stands on a higher layer.
 pub type ReadContent = Box<dyn Fn(&str, &str) -> Result<Option<(Bytes, u64)>, Refusal> + Send + Sync>;

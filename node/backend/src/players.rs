@@ -8,10 +8,10 @@ use rookery_protocol::client::{
     ServerMessage,
 };
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_rules::requests::COUNTERS_MAX;
 use rookery_session::Session;
 use rookery_session::listener::Listener;
 
-use crate::requests::stored::COUNTERS_MAX;
 use crate::{Backend, Call, CallError, Caller, Player};
 
 /// The answer to a player's request.

@@ -1,27 +1,18 @@
-//! The requests that matches and functions make of the backend, in the format of docs/backend-requests.md. This file sends each to its
-//! subject. Commits do not pass through here.
+//! The requests that matches and functions make of the backend, in the format of docs/backend-requests.md. `rookery_rules` reads them and
+//! shapes their answers, and this file fetches the rows. Commits do not pass through here.
 
 mod gather;
 mod matches;
-mod relations;
-pub(crate) mod stored;
 
-use rookery_store::{Rejection, Seen, StoreError, op};
+use std::sync::Arc;
 
+use rookery_cluster::context::NodeContext;
+use rookery_rules::requests::{self, COUNTERS_MAX, Read, json_of};
+pub use rookery_rules::requests::{Way, answer_json};
+use rookery_store::{Rejection, Scan, Seen, Store, StoreError, ValueKey, ValueRow, op};
+
+use self::gather::Gather;
 use crate::Backend;
-
-/// How a request is performed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Way {
-    /// By [`Backend::read`], which also refuses what is malformed.
-    Read,
-    /// By [`Backend::act`].
-    Outside,
-    /// It is a match's commit.
-    Commit,
-    /// It ends a function's run.
-    Over,
-}
 
 /// Why a read has no result.
 #[derive(Debug)]
@@ -32,13 +23,21 @@ pub enum Fault {
     Store(StoreError),
 }
 
-impl Way {
-    pub fn of(json: &str) -> Self {
-        match op::op_of(json).as_deref() {
-            Ok("http" | "create_match") => Self::Outside,
-            Ok("commit") => Self::Commit,
-            Ok("return" | "refuse") => Self::Over,
-            Ok(_) | Err(_) => Self::Read,
+/// The reads that are frequent enough to share statements.
+pub(crate) struct Reads {
+    values: Gather<ValueKey, Option<ValueRow>>,
+    counters: Gather<[String; 3], i64>,
+}
+
+impl Reads {
+    pub(crate) fn start(context: &Arc<NodeContext>) -> Self {
+        Self {
+            values: Gather::start(context, |store: Store, keys: Vec<ValueKey>| async move {
+                store.read_values(&Vec::from_iter(&keys)).await
+            }),
+            counters: Gather::start(context, |store: Store, names: Vec<[String; 3]>| async move {
+                store.counter_values(&names).await
+            }),
         }
     }
 }
@@ -50,18 +49,46 @@ impl Backend {
     /// # Errors
     /// See [`Fault`].
     pub async fn read(&self, module: &str, json: &str, seen: &mut Vec<Seen>) -> Result<String, Fault> {
-        let namespace = self.context.config().namespace(module);
-        match &*op::op_of(json)? {
-            "get" => self.get(namespace, json, seen).await,
-            "scan" => self.scan(namespace, json, seen).await,
-            "content" => self.content(json),
-            "counter" => self.counter(namespace, json, seen).await,
-            "counters" => self.counters(namespace, json, seen).await,
-            "leaderboard" => self.leaderboards.answer_page(namespace, json).await,
-            "scores" => self.leaderboards.answer_scores(namespace, json, seen).await,
-            "relations" => self.relations(json).await,
-            other => Err(Rejection::invalid(format_args!("there is no request {other:.64?} here")).into()),
-        }
+        let (namespace, store) = (self.context.config().namespace(module), self.context.store());
+        let read = Read::parse(namespace, json, &mut op::player)?;
+        Ok(match read {
+            Read::Get(key) => requests::value(self.reads.values.read(key.clone()).await?, key, seen),
+            Read::Scan(asked) => {
+                let scan = Scan {
+                    module: Some(namespace),
+                    owner: asked.prefix.owner,
+                    collection: &asked.prefix.collection,
+                    prefix: &asked.prefix.key,
+                    after: asked.cursor.as_deref(),
+                    // One more shows whether more remain.
+                    limit: asked.limit + 1,
+                };
+                asked.answer(store.scan_values(&scan).await?, seen)
+            }
+            Read::Content { collection, key } => {
+                let item = (self.content)(&collection, &key);
+                let item = item.map_err(|refusal| Rejection::new("unavailable", refusal.message))?;
+                requests::content(item.map(|(value, version)| (value, version.to_string())))
+            }
+            Read::Counter { owner, name } => {
+                let value = self
+                    .reads
+                    .counters
+                    .read([namespace.to_owned(), owner.clone(), name.clone()]);
+                requests::counter(value.await?, owner, name, seen)
+            }
+            Read::Counters { owner } => {
+                let (counters, more) = store.read_counters((namespace, &owner), "", COUNTERS_MAX).await?;
+                requests::counters(&counters, more.is_some(), &owner, seen)?
+            }
+            Read::Leaderboard(query) => json_of(&self.leaderboards.page(namespace, &query).await?),
+            Read::Scores(asked) => self.leaderboards.scores(namespace, &asked, seen).await?,
+            Read::Relations(player, kind, paging) => json_of(&store.relations_of(player, kind, paging).await?),
+            Read::Members(group, shown, paging) => {
+                let page = store.members_of(group, shown, paging).await?;
+                json_of(&page.ok_or_else(requests::no_group)?)
+            }
+        })
     }
 
     /// Performs a request with an effect outside of the store, and returns the JSON of its result. `id` is the same in every repeat.
@@ -78,18 +105,6 @@ impl Backend {
                 .map(|answer| answer.to_string()),
         }
     }
-}
-
-/// The answer as the guest gets it.
-pub fn answer_json(answer: Result<String, Rejection>) -> String {
-    match answer {
-        Ok(result) => format!("{{\"ok\":{result}}}"),
-        Err(rejection) => json_of(&rejection),
-    }
-}
-
-pub(crate) fn json_of(result: &impl serde::Serialize) -> String {
-    serde_json::to_string(result).expect("a result is plain data")
 }
 
 impl From<Rejection> for Fault {

@@ -2,14 +2,12 @@
 //! published; docs/backend-requests.md has the format.
 
 mod boards;
-mod schedule;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use rookery_rules::schedule::{Calendar, Missed, Schedule};
 use rookery_runtime::wasm::Manifest;
 use serde::{Deserialize, Serialize};
-
-pub use self::schedule::{Calendar, Missed, Schedule};
 
 /// The gates that a node calls.
 const GATES: [&str; 4] = ["signIn", "name", "chat", "ticket"];

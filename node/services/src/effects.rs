@@ -27,10 +27,9 @@ use rookery_runtime::matches::effect::Effect;
 use rookery_runtime::matches::event::Entry;
 use rookery_runtime::matches::scan::{self, SCAN_MAX};
 use rookery_store::{
-    Change, Changed, ClaimError, Committed, EffectWrite, Fenced, Receipt, Rejection, Scan, StoreError, ValueRow,
-    WriteOutcome, op,
+    Change, Changed, ClaimError, Committed, EffectWrite, Fenced, Rejection, Scan, StoreError, ValueRow, WriteOutcome,
+    op,
 };
-use serde_json::{Value, json};
 use tokio::sync::{Semaphore, mpsc};
 
 use self::queue::{Attempt, Failure, Item, Queue, Run, Way};
@@ -212,14 +211,7 @@ impl Effects {
             }
             (Change::Commit(_), Changed::Commit(committed)) => {
                 self.note(match_id, &committed);
-                let result = |results: &[Value], repeat| json!({ "results": results, "repeat": repeat }).to_string();
-                Ok(backend_answer(match committed {
-                    Committed::Applied(results) => Ok(result(&results, false)),
-                    Committed::Repeat(Receipt::Results(results)) => Ok(result(&results, true)),
-                    Committed::Repeat(Receipt::Data(_) | Receipt::Refused(_)) => Ok(result(&[], true)),
-                    Committed::Refused(rejection) => Err(rejection),
-                    Committed::Stale(_) => unreachable!("a match's commit depends on no reads"),
-                }))
+                Ok(backend_answer(committed.answer()))
             }
             (Change::Value(_) | Change::Line(_) | Change::Commit(_), _) => {
                 unreachable!("the store answers a change by its kind")

@@ -1,6 +1,6 @@
 //! Friends, blocks, groups and notifications, as the players on this node meet them.
 //!
-//! The rules and the data are the store's (`store::relations`, `store::inboxes`). A node that has changed something announces whose inboxes
+//! The rules are in `rookery_rules::relations`, and the data is in the store. A node that has changed something announces whose inboxes
 //! these are, and each node reads those of its own players. It also reads them when a session opens, and all of them every few seconds, so a
 //! lost announcement only delays a push. Presence, chat and parties are told from here when a block or a membership has changed.
 //!

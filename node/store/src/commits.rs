@@ -2,43 +2,42 @@
 //! each key.
 //!
 //! Any number of commits share one transaction with a fixed number of statements, and come out as if they were applied one after the
-//! other. Each subject locks its rows, works the operations out in memory, and writes what the accepted commits have left. Locks are taken
-//! in one order, and sorted within each subject, so two transactions never deadlock: matches, keys, values, counters, scores, relations,
-//! channels, jobs.
+//! other. It locks their rows, lets `rookery_rules` work the operations out in memory, and writes what the accepted commits have left.
+//! Locks are taken in one order, and sorted within each subject, so two transactions never deadlock: matches, keys, values, counters,
+//! scores, relations, channels, jobs.
 //!
 //! Invariants: a refused commit changes nothing and leaves its keys free. An attempt that was given up may still commit, but it holds its
 //! keys until then, so the repeat waits for it and gets its answer. Operations on an erased player succeed and leave nothing, so that
 //! the others of a commit still get theirs.
 
-mod commit;
 pub(super) mod counters;
-mod draft;
 pub(super) mod jobs;
 mod keys;
 mod news;
-pub mod op;
-pub(super) mod relations;
-pub(super) mod scores;
-mod values;
+mod scores;
+
+/// Reads and checks the fields of operations and requests, in the format of docs/backend-requests.md.
+pub mod op {
+    pub use rookery_rules::op::{Json, Rejection, WHOLE_MAX, check_text, op_of, player, read};
+}
 
 use std::collections::BTreeSet;
 
 use rookery_protocol::MatchId;
-use serde_json::Value;
+pub use rookery_rules::commit::{Commit, CommitKey, Committed, Op, Receipt, Seen};
+pub use rookery_rules::op::{Json, Rejection};
+use rookery_rules::subjects::Subjects;
 
-pub use self::commit::{Commit, CommitKey, Committed, Op, Receipt, Seen};
-use self::counters::Counters;
 use self::jobs::Jobs;
 use self::keys::Keys;
 pub use self::news::News;
-pub use self::op::{Json, Rejection};
-use self::relations::Relations;
-use self::scores::Scores;
-use self::values::Values;
 use super::batch::Write;
+use super::effects::values;
 use super::matches::{self, Cas, Finish};
+use super::relations::draft::SocialDraft;
 use super::sql::{Arg, Sql, Transaction};
 use super::tombstones::Excluded;
+use super::values::new_version;
 use super::{Store, StoreError};
 
 /// Commits that are queued together, with the end of their match if they are its last.
@@ -129,101 +128,56 @@ pub(super) async fn apply(
     commits: &[&Commit],
     news: &mut News,
 ) -> Result<Vec<Committed>, StoreError> {
-    let mut keys = Keys::lock(transaction, commits).await?;
-    let new: Vec<&Commit> = commits
-        .iter()
-        .copied()
-        .filter(|commit| keys.receipt(commit).is_none())
-        .collect();
+    let commits = Vec::from_iter(commits.iter().map(|commit| commit.with_group_ids(rand::random)));
+    let commits: Vec<&Commit> = commits.iter().map(AsRef::as_ref).collect();
+    let (mut subjects, mut jobs) = (Subjects::default(), Jobs::default());
+    let (keys, stored_scores);
+    (keys, subjects.receipts) = Keys::lock(transaction, &commits).await?;
+    let mut new = commits.clone();
+    new.retain(|commit| subjects.receipt(commit).is_none());
     let owners = new.iter().flat_map(|commit| commit.owners()).collect();
     let erased = Excluded::erased(transaction, owners).await?;
-    let mut subjects = Subjects {
-        values: Values::lock(transaction, &new).await?,
-        counters: Counters::lock(transaction, &new).await?,
-        scores: Scores::lock(transaction, &new).await?,
-        relations: Relations::lock(transaction, &new).await?,
-        jobs: Jobs::default(),
-    };
+
+    let (mut value_keys, mut changes, mut notified) = (Vec::new(), Vec::new(), Vec::new());
+    for op in new.iter().flat_map(|commit| &commit.ops) {
+        match op {
+            Op::Value(change) => value_keys.push(change.key.columns()),
+            Op::Relate(change) => changes.push(change),
+            Op::Notify(notify) => notified.push(notify.player),
+            Op::Add(_) | Op::Submit(_) | Op::Enqueue(_) => {}
+        }
+    }
+    for seen in new.iter().flat_map(|commit| &commit.seen) {
+        if let Seen::Value { key, .. } = seen {
+            value_keys.push(key.columns());
+        }
+    }
+    subjects.values = values::lock(transaction, value_keys).await?.into();
+    subjects.counters = counters::lock(transaction, &new).await?;
+    (subjects.scores, stored_scores) = scores::lock(transaction, &new).await?;
+    let mut relations = SocialDraft::lock(transaction, &changes, &notified).await?;
+    subjects.social = std::mem::take(&mut relations.social);
+
     let mut outcomes = Vec::new();
     for commit in commits {
-        if let Some(receipt) = keys.receipt(commit) {
-            outcomes.push(Committed::Repeat(receipt.clone()));
-            continue;
-        }
-        if commit.player.is_some_and(|player| erased.has_player(player)) {
+        if commit.player.is_some_and(|player| erased.has_player(player)) && subjects.receipt(commit).is_none() {
             outcomes.push(Committed::Refused(Rejection::new("erased", "the player is erased")));
             continue;
         }
-        outcomes.push(match subjects.try_commit(commit) {
-            Ok(results) => {
-                subjects.keep(commit);
-                keys.take(commit, &results);
-                Committed::Applied(results)
-            }
-            Err(refused) => {
-                subjects.undo();
-                refused
-            }
-        });
+        let committed = subjects.commit(commit, new_version);
+        if let Committed::Applied(_) = committed {
+            jobs.add(commit);
+        }
+        outcomes.push(committed);
     }
-    keys.write(transaction).await?;
-    subjects.values.write(transaction, &erased).await?;
-    subjects.counters.write(transaction, &erased).await?;
-    subjects.scores.write(transaction, &erased, news).await?;
-    subjects.relations.write(transaction, news).await?;
-    subjects.jobs.write(transaction).await?;
+
+    keys.write(transaction, &subjects.receipts).await?;
+    values::write(transaction, subjects.values.rows(), &erased).await?;
+    counters::write(transaction, subjects.counters, &erased).await?;
+    scores::write(transaction, (subjects.scores, stored_scores), &erased, news).await?;
+    relations.social = subjects.social;
+    news.social = relations.write(transaction).await?;
+    news.notifications = relations.social.notifications.len() as u64;
+    jobs.write(transaction).await?;
     Ok(outcomes)
-}
-
-/// The locked rows, as the commits so far have left them. Jobs refuse nothing, so they only hear of accepted commits.
-struct Subjects {
-    values: Values,
-    counters: Counters,
-    scores: Scores,
-    relations: Relations,
-    jobs: Jobs,
-}
-
-impl Subjects {
-    /// Returns the result of each operation. [`Self::keep`] or [`Self::undo`] must follow.
-    fn try_commit(&mut self, commit: &Commit) -> Result<Vec<Value>, Committed> {
-        let holds = |seen: &&Seen| match seen {
-            Seen::Value { key, version } => self.values.version(key) == version.as_deref(),
-            Seen::Counter(seen) => self.counters.holds(commit, seen),
-            Seen::Score(seen) => self.scores.holds(commit, seen),
-        };
-        let stale = commit.seen.iter().enumerate().filter(|(_, seen)| !holds(seen));
-        let stale: Vec<usize> = stale.map(|(index, _)| index).collect();
-        if !stale.is_empty() {
-            return Err(Committed::Stale(stale));
-        }
-        let mut results = Vec::new();
-        for (index, op) in commit.ops.iter().enumerate() {
-            let result = match op {
-                Op::Value(change) => self.values.apply(change),
-                Op::Add(add) => self.counters.apply(commit, add),
-                Op::Submit(submit) => self.scores.apply(commit, submit),
-                Op::Relate(relate) => self.relations.apply(commit, relate),
-                Op::Notify(notify) => Ok(self.relations.notify(commit, notify)),
-                Op::Enqueue(_) => Ok(Value::Object(Default::default())),
-            };
-            results.push(result.map_err(|rejection| Committed::Refused(rejection.at(index)))?);
-        }
-        Ok(results)
-    }
-
-    fn keep(&mut self, commit: &Commit) {
-        self.values.keep();
-        self.counters.keep();
-        self.scores.keep();
-        self.relations.keep();
-        self.jobs.add(commit);
-    }
-
-    fn undo(&mut self) {
-        self.values.undo();
-        self.counters.undo();
-        self.scores.undo();
-        self.relations.undo();
-    }
 }

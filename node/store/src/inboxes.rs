@@ -7,52 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::{JsonText, Notification, NotificationPage};
+use rookery_rules::notifications::NewNotification;
+pub use rookery_rules::notifications::Notify;
 
 use super::by_clock::DELETION_PAUSE;
-use super::commits::op::check_text;
 use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::tombstones::Excluded;
-use super::{Rejection, SocialLimits, Store, StoreError};
-
-/// The longest kind of a notification, and its largest data, in bytes.
-const KIND_BYTES_MAX: usize = 64;
-const DATA_BYTES_MAX: usize = 4 << 10;
+use super::{SocialLimits, Store, StoreError};
 
 /// The default and the largest length of a page: 400 KiB of data at most.
 const PAGE_LEN_MAX: u32 = 100;
-
-/// A notification that is to be sent, and is within the limits.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Notify {
-    pub(crate) player: PlayerId,
-    kind: String,
-    data: Option<JsonText>,
-}
-
-impl Notify {
-    /// # Errors
-    /// `invalid`: the kind or the data is too large.
-    pub fn new(player: PlayerId, kind: String, data: Option<JsonText>) -> Result<Self, Rejection> {
-        check_text("a notification's kind", &kind, 1..=KIND_BYTES_MAX)?;
-        let bytes = data.as_ref().map_or(0, |data| data.as_str().len());
-        if bytes > DATA_BYTES_MAX {
-            let message = format!("a notification's data is at most {DATA_BYTES_MAX} bytes of JSON, not {bytes}");
-            return Err(Rejection::invalid(message));
-        }
-        Ok(Self { player, kind, data })
-    }
-}
-
-/// A notification to be written.
-#[derive(Debug, Clone)]
-pub(crate) struct NewNotification {
-    pub(crate) notify: Notify,
-    pub(crate) module: Option<String>,
-    /// How many of the player's newest notifications are kept.
-    pub(crate) keep: u32,
-    /// Another player, whose call has sent it.
-    pub(crate) author: Option<PlayerId>,
-}
 
 /// The numbers of a player's inbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -328,7 +292,7 @@ pub(crate) async fn append(
         author,
     } in notifications
     {
-        let Notify { player, kind, data } = notify;
+        let Notify { player, kind, data, .. } = notify;
         let inbox = of(locked, *player)?;
         inbox.last += 1;
         rows.push((

@@ -6,6 +6,8 @@
 mod ended;
 mod operating;
 
+pub use rookery_rules::jobs::{JobTarget, webhook_lane};
+
 pub use self::ended::MATCH_ENDED;
 pub(super) use self::ended::enqueue_ended;
 pub use self::operating::JobQuery;
@@ -15,53 +17,6 @@ use super::{Store, StoreError};
 
 /// The longest cause that is kept of a failed attempt.
 const ERROR_CHARS_MAX: usize = 1_000;
-
-/// The work of a job.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum JobTarget {
-    /// One of the module's `jobs`, in its current version.
-    Function { name: String },
-    Webhook {
-        endpoint: String,
-        event: String,
-        path: Option<String>,
-    },
-    /// The signal `operator` to a match, by its id or name.
-    Signal { target: String },
-}
-
-impl JobTarget {
-    pub fn kind(&self) -> &'static str {
-        match self {
-            Self::Function { .. } => "function",
-            Self::Webhook { .. } => "webhook",
-            Self::Signal { .. } => "signal",
-        }
-    }
-
-    /// The function, the endpoint or the match.
-    pub fn name(&self) -> &str {
-        match self {
-            Self::Function { name } => name,
-            Self::Webhook { endpoint, .. } => endpoint,
-            Self::Signal { target } => target,
-        }
-    }
-
-    /// The lane of a module's jobs for this target. Jobs wait only for those of their own lane.
-    pub fn lane(&self, module: &str) -> String {
-        match self {
-            Self::Function { name } => format!("function/{module}/{name}"),
-            Self::Webhook { endpoint, .. } => webhook_lane(endpoint),
-            Self::Signal { .. } => format!("signal/{module}"),
-        }
-    }
-}
-
-/// The lane of an endpoint's webhooks.
-pub fn webhook_lane(endpoint: &str) -> String {
-    format!("webhook/{endpoint}")
-}
 
 /// A job to be enqueued. Its texts must be storable.
 #[derive(Debug, Clone, PartialEq, Eq)]

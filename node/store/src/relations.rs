@@ -3,25 +3,22 @@
 //! A transaction locks the names of new groups, then groups, then players (their rows in `inboxes`), each in order, so two never
 //! deadlock. It changes a relation only while it has locked the relation's player, and so limits hold under any race.
 //!
-//! The rules are pure (`rules.rs`), and work on the locked relations in memory (`graph.rs`). `draft.rs` locks and writes them.
+//! The rules (`rookery_rules::relations`) work on the locked relations in memory. `draft.rs` locks and writes them.
 
-mod change;
 pub(crate) mod draft;
-pub(crate) mod graph;
 mod lists;
 mod lookups;
-mod name;
 pub(crate) mod rows;
-pub(crate) mod rules;
 
 use rookery_protocol::client::Relation;
 use rookery_protocol::peer::SocialNews;
 use rookery_protocol::{PlayerId, SessionId};
+use rookery_rules::relations::rules;
+pub use rookery_rules::relations::{BadGroup, GroupRow, Limit, Relate, RelateRefusal, SocialLimits, Target};
+pub use rookery_rules::requests::{Paging, Shown};
 
-pub use self::change::{GroupRow, Limit, Relate, RelateRefusal, SocialLimits, Target};
 use self::draft::SocialDraft;
-pub use self::lists::{Paging, RelationChange, Shown};
-pub use self::name::BadGroup;
+pub use self::lists::RelationChange;
 use super::by_clock::DELETION_PAUSE;
 use super::sql::{Sql, Transaction, args};
 use super::{Store, StoreError};
@@ -80,14 +77,14 @@ impl Store {
                 }
             }
             let mut draft = SocialDraft::lock(transaction, &[change], &[]).await?;
-            let group_name = draft.group_name(change);
-            if let Err(refusal) = draft.relate(change, limits) {
+            let group_name = draft.social.group_name(change);
+            if let Err(refusal) = draft.social.relate(change, limits) {
                 return Ok(Err(refusal));
             }
             let relation = change.subject().map(|(player, target)| Relation {
                 name,
                 group_name,
-                ..draft.relation(player, target)
+                ..draft.social.relation(player, target)
             });
             if let Some(session) = answered {
                 draft.set_answered(change, session);
@@ -121,7 +118,7 @@ impl Store {
             let named: Vec<&Relate> = changes.iter().collect();
             let mut draft = SocialDraft::lock(transaction, &named, &[]).await?;
             for change in &changes {
-                let expired = draft.relate(change, SocialLimits::default());
+                let expired = draft.social.relate(change, SocialLimits::default());
                 debug_assert!(expired.is_ok(), "an expiry is never refused");
             }
             draft.write(transaction).await

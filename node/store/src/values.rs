@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use rookery_protocol::PlayerId;
-use serde::{Deserialize, Serialize};
+pub use rookery_rules::values::{Expect, ValueChange, ValueKey, ValueRow, WriteOutcome};
 use serde_json::json;
 
 use super::effects::EffectId;
@@ -16,33 +16,6 @@ use super::text::hex;
 use super::text::is_storable;
 use super::tombstones::Excluded;
 use super::{Store, StoreError};
-
-/// The key of a value.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ValueKey {
-    /// None for a player's own values.
-    pub module: Option<String>,
-    /// None for a module's own values.
-    pub owner: Option<PlayerId>,
-    pub collection: String,
-    pub key: String,
-}
-
-/// A stored value.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ValueRow {
-    pub key: String,
-    pub value: Bytes,
-    pub version: String,
-}
-
-/// The condition of a write.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Expect {
-    Anything,
-    Absent,
-    Version(String),
-}
 
 /// A write of one value.
 #[derive(Debug, Clone)]
@@ -56,33 +29,6 @@ pub struct ValueWrite {
     /// How many values of their own the player may have, this one included. Two nodes that write for the same player at
     /// the same moment do not see each other's values, so the limit may be exceeded.
     pub owned_max: Option<u32>,
-}
-
-/// A match's write of one value.
-#[derive(Debug, Clone)]
-pub struct ValueChange {
-    pub key: ValueKey,
-    /// None deletes the value.
-    pub value: Option<Bytes>,
-    pub expect: Expect,
-}
-
-/// The outcome of a write.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum WriteOutcome {
-    Stored {
-        version: String,
-    },
-    Deleted,
-    /// The condition was not met. Nothing was written.
-    Conflict,
-    /// There was nothing to delete.
-    NotFound,
-    /// The player has as many values as allowed. Nothing was written.
-    TooMany {
-        owned: u64,
-    },
 }
 
 /// Each row of the writes: `[module, owner, collection, key, value in hex, version, expected version]`.
@@ -192,7 +138,7 @@ impl Store {
     pub async fn read_values(&self, keys: &[&ValueKey]) -> Result<Vec<Option<ValueRow>>, StoreError> {
         let possible = (0_u32..)
             .zip(keys)
-            .filter(|(_, key)| key.may_be_in(&self.inner.database));
+            .filter(|(_, key)| may_be_in(&self.inner.database, key));
         let asked = Arg::list(possible.map(|(no, key)| {
             let [module, owner, collection, key] = key.columns();
             (module, owner, collection, key, no)
@@ -240,24 +186,9 @@ pub struct Scan<'a> {
     pub limit: u32,
 }
 
-impl ValueKey {
-    /// Whether this database can have a value under the key. SQLite may have some from earlier versions that are not storable.
-    pub(super) fn may_be_in(&self, database: &Database) -> bool {
-        matches!(database, Database::Sqlite { .. }) || is_storable(&self.collection) && is_storable(&self.key)
-    }
-
-    pub(super) fn owner_text(&self) -> String {
-        self.owner.map(|owner| owner.to_string()).unwrap_or_default()
-    }
-
-    pub(super) fn columns(&self) -> [String; 4] {
-        [
-            self.module.clone().unwrap_or_default(),
-            self.owner_text(),
-            self.collection.clone(),
-            self.key.clone(),
-        ]
-    }
+/// Whether this database can have a value under the key. SQLite may have some from earlier versions that are not storable.
+pub(super) fn may_be_in(database: &Database, key: &ValueKey) -> bool {
+    matches!(database, Database::Sqlite { .. }) || is_storable(&key.collection) && is_storable(&key.key)
 }
 
 /// Applies the group's writes. No two of them write the same value.

@@ -1,6 +1,7 @@
 //! A project in TypeScript or JavaScript, as the commands see it: its match logic as a component, its tests, its web page (`site`), and the
 //! types for its editor (`types`).
 
+mod mock_backends;
 pub mod site;
 pub mod types;
 
@@ -16,6 +17,8 @@ use rookery_hosting::declared::Declared;
 use rookery_runtime::wasm::preinit::Budget;
 use rookery_runtime::wasm::{Engine, EngineConfig, Finding, Report, Severity};
 use rookery_script::{Cache, ENGINE, Project, is_script};
+
+use self::mock_backends::MockBackends;
 
 /// What the match logic of a project may be called.
 const ENTRIES: [&str; 2] = ["match.ts", "match.js"];
@@ -148,7 +151,9 @@ pub fn test(path: &Path, print: fn(&str)) -> anyhow::Result<()> {
             path.display()
         );
     }
-    engine()?.run_tests(ENGINE, &sources(&root).tests(&files)?, TESTS, print)?;
+    let mut backends = MockBackends::default();
+    let host = Box::new(move |order: &str| backends.answer(order));
+    engine()?.run_tests_with(ENGINE, &sources(&root).tests(&files)?, TESTS, print, host)?;
     Ok(())
 }
 

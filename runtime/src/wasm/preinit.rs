@@ -2,10 +2,11 @@
 //! component's initial memory. Matches share these pages until they write to them. (The technique is that of Wizer.)
 //!
 //! The interpreter is a core module of `match.wit`, with its stack first in memory and no mutable global but the stack pointer. It also
-//! exports `preinit_input(len) -> address` and `preinit(address)`. These may log and call nothing else, but tests may read their CPU time. It
-//! fails by logging an error and then trapping. Afterwards `preinit_is_synced() -> bool` says whether the input needs `state.wit`, and
-//! `preinit_has_backend() -> bool` whether it needs `backend.wit`. `preinit_describe() -> address` gives the text, ended by a zero, that
-//! `rookery_compiler` needs.
+//! exports `preinit_input(len) -> address` and `preinit(address)`. These may log and call nothing else, but tests may read their CPU time
+//! and ask a [`TestHost`]. It fails by logging an error and then trapping.
+//!
+//! Afterwards `preinit_is_synced() -> bool` says whether the input needs `state.wit`, and `preinit_has_backend() -> bool` whether it
+//! needs `backend.wit`. `preinit_describe() -> address` gives the text, ended by a zero, that `rookery_compiler` needs.
 //!
 //! Invariant: the same interpreter and input give the same component.
 
@@ -44,6 +45,9 @@ pub enum PreinitError {
     Engine(String),
 }
 
+/// Answers the texts that tests send out of the sandbox. No node has one: the two imports that lead here mean something else in a match.
+pub type TestHost = Box<dyn FnMut(&str) -> String>;
+
 /// What an evaluation is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Purpose {
@@ -58,6 +62,9 @@ struct Evaluation {
     /// The last line, if it is an error: it may be the reason of a trap.
     error: Option<String>,
     purpose: Purpose,
+    test_host: Option<TestHost>,
+    /// The last answer of the test host.
+    answer: String,
 }
 
 impl Evaluation {
@@ -77,7 +84,7 @@ impl Engine {
         budget: Budget,
         log: fn(&str),
     ) -> Result<Vec<u8>, PreinitError> {
-        self.run_input(interpreter, input, budget, log, Purpose::Interpreted)
+        self.run_input(interpreter, input, budget, log, Purpose::Interpreted, None)
     }
 
     /// As [`Engine::preinit`], with the input's functions compiled to WebAssembly.
@@ -88,7 +95,7 @@ impl Engine {
         budget: Budget,
         log: fn(&str),
     ) -> Result<Vec<u8>, PreinitError> {
-        self.run_input(interpreter, input, budget, log, Purpose::Compiled)
+        self.run_input(interpreter, input, budget, log, Purpose::Compiled, None)
     }
 
     /// Evaluates an input that runs tests. For them `clock.now` is the CPU time, by which they can hold calls against a node's budgets.
@@ -99,7 +106,20 @@ impl Engine {
         budget: Budget,
         log: fn(&str),
     ) -> Result<(), PreinitError> {
-        self.run_input(interpreter, input, budget, log, Purpose::Tests)
+        self.run_input(interpreter, input, budget, log, Purpose::Tests, None)
+            .map(drop)
+    }
+
+    /// Runs tests as [`Engine::run_tests`] does, with a host that they can ask.
+    pub fn run_tests_with(
+        &self,
+        interpreter: &[u8],
+        input: &[u8],
+        budget: Budget,
+        log: fn(&str),
+        host: TestHost,
+    ) -> Result<(), PreinitError> {
+        self.run_input(interpreter, input, budget, log, Purpose::Tests, Some(host))
             .map(drop)
     }
 
@@ -110,6 +130,7 @@ impl Engine {
         budget: Budget,
         log: fn(&str),
         purpose: Purpose,
+        test_host: Option<TestHost>,
     ) -> Result<Vec<u8>, PreinitError> {
         let limits = StoreLimitsBuilder::new().memory_size(budget.memory_bytes).build();
         let mut store = Store::new(
@@ -119,6 +140,8 @@ impl Engine {
                 log,
                 error: None,
                 purpose,
+                test_host,
+                answer: String::new(),
             },
         );
         store.limiter(|evaluation| &mut evaluation.limits);
@@ -169,6 +192,9 @@ impl Engine {
             false => 0.0,
         };
         linker.func_wrap("rookery:game/clock@1.0.0", "now", now)?;
+        if store.data().test_host.is_some() {
+            link_test_host(&mut linker, memory)?;
+        }
         linker.define_unknown_imports_as_traps(&code)?;
 
         let _running = self.running(cpu);
@@ -219,4 +245,29 @@ impl Engine {
         }
         Ok(compiled)
     }
+}
+
+/// Lets tests ask their host through two imports that have no other use outside of a match, so the interpreter needs no import for tests.
+/// `add-bot` takes the question and returns the length of the answer, and `finish` fills a buffer of that length.
+fn link_test_host(linker: &mut Linker<Evaluation>, memory: Memory) -> wasmtime::Result<()> {
+    const ROOM: &str = "rookery:game/room@1.0.0";
+    let ask = move |mut caller: Caller<'_, Evaluation>, at: u32, len: u32, result: u32| -> wasmtime::Result<()> {
+        let (bytes, evaluation) = memory.data_and_store_mut(&mut caller);
+        let question = String::from_utf8_lossy(bytes.get(at as usize..at as usize + len as usize).unwrap_or_default());
+        evaluation.answer = evaluation
+            .test_host
+            .as_mut()
+            .map_or_else(String::new, |host| host(&question));
+        let some_len = [1, evaluation.answer.len() as u32].map(u32::to_le_bytes);
+        Ok(memory.write(&mut caller, result as usize, some_len.as_flattened())?)
+    };
+    let fetch = move |mut caller: Caller<'_, Evaluation>, at: u32, len: u32| -> wasmtime::Result<()> {
+        let mut answer = std::mem::take(&mut caller.data_mut().answer).into_bytes();
+        answer.truncate(len as usize);
+        Ok(memory.write(&mut caller, at as usize, &answer)?)
+    };
+    linker
+        .func_wrap(ROOM, "add-bot", ask)?
+        .func_wrap(ROOM, "finish", fetch)?;
+    Ok(())
 }

@@ -155,6 +155,19 @@ test("a backend that the test names answers numbered requests too", () => {
   assertEqual([host.game.answered, backend.value(null, "bag", "a")], [[7], 1]);
 });
 
+test("a binary value comes back byte for byte", () => {
+  class Binary extends Game {
+    static manifest = { ...Game.manifest, codec: "binary" as const };
+    async join(ctx: Context) {
+      const values = ctx.storage("bag");
+      await Promise.all([values.put("a", new Uint8Array([255, 0])), values.put("b", "1.0")]);
+      result = (await values.list()).entries.map(({ value }) => [...(value as Uint8Array)].join());
+    }
+  }
+  seated(Binary);
+  assertEqual(result, ["255,0", "49,46,48"]);
+});
+
 test("a use of the backend without one names the remedy", () => {
   assertThrows(() => run(seated(), (ctx) => ctx.commit("a")), "say `backend: true`");
 });

@@ -171,41 +171,13 @@ test("wrong arguments throw in the call", () => {
   assertThrows(() => run((ctx) => ctx.commit(none)), "the key of a commit");
 });
 
-test("boards keep, rank and page by their rules", () => {
+test("a board begins again as the clock advances", () => {
   // A Tuesday.
   const { backend, run } = begin(new MockBackend(script, { unixMs: Date.UTC(2030, 0, 1) }));
-  backend.commit((commit) => {
-    for (const [owner, ms] of Object.entries({ ana: 30, bo: 20, cy: 50, di: 40 })) commit.submit("laps", owner, ms);
-    commit.submit("laps", "bo", 60).submit("laps", "cy", 10).submit("wins", "ana", 1).submit("wins", "ana", 1);
-    commit.relate({ kind: "friend", player: "di", other: "bo" }).submit("laps", "ed", 1, { bucket: "kids" });
-  });
-  const pages = run(async (ctx) => {
-    const laps = ctx.leaderboard("laps");
-    const first = await laps.top({ limit: 3 });
-    const rest = [laps.top({ cursor: first.cursor }), laps.around("ana", { limit: 3 }), laps.among(["di", "ana"]), laps.friendsOf("di")];
-    return [first, ...(await Promise.all(rest))].map(({ entries }) => entries.map(({ rank, owner }) => rank + owner).join(" "));
-  });
-  assertEqual(pages, ["1cy 2bo 3ana", "4di", "2bo 3ana 4di", "1ana 2di", "1bo 2di"]);
+  backend.commit((commit) => commit.submit("wins", "ana", 1).submit("wins", "ana", 1));
   const scores = (board: string, period: number) => run((ctx) => ctx.leaderboard(board).scores(["ana"], { period }));
   backend.advance(6 * 86_400_000 - 1);
   assertEqual([scores("wins", 0), scores("rating", 0)], [[2], [1000]]);
   backend.advance(1);
   assertEqual([scores("wins", 0), scores("wins", -1)], [[null], [2]]);
-});
-
-test("a block ends a friendship, and a group has a limit", () => {
-  const { backend } = begin();
-  const friend = (commit: Commit) => commit.relate({ kind: "friend", player: "ana", other: "bo" });
-  backend.commit((commit) => friend(commit).relate({ kind: "block", player: "bo", other: "ana" }));
-  assertEqual(backend.relations({ kind: "friend", player: "ana" }), []);
-  assertThrows(() => backend.commit(friend), "blocked");
-  backend.commit((commit) => commit.relate({ kind: "member", player: "ana", name: "Owls", maxMembers: 2 }));
-  const group = backend.relations({ kind: "member", player: "ana" })[0].group as string;
-  const enter = (player: string) => backend.commit((commit) => commit.relate({ kind: "member", player, group }));
-  enter("bo");
-  assertThrows(() => enter("cy"), "is full");
-  assertEqual(
-    backend.relations({ kind: "member", group }).map(({ role }) => role),
-    ["owner", "member"],
-  );
 });

@@ -127,6 +127,23 @@ test("a function reads content, lists, endpoints and another module's values, an
   assertEqual(backend.created, [{ match: "created-1", params: 5 }]);
 });
 
+test("a schedule fires in its time zone, among the jobs, until the test calls its job or holds it", () => {
+  const ran: string[] = [];
+  const timed = {
+    jobs: { tidy: (ctx, why: string) => void ran.push(`${why} ${new Date(ctx.due).toISOString().slice(8, 13)}`) },
+    schedules: { nightly: { cron: "0 3 * * *", job: "tidy", timeZone: "Europe/Berlin", data: "night" } },
+  } satisfies Script;
+  // Berlin's clocks go forward in the night after this day.
+  const [called, held] = [1, 2].map(() => new MockBackend(timed, { unixMs: Date.UTC(2030, 2, 30) }));
+  called.commit((commit) => commit.job("tidy", "noon", { afterMs: 12 * 3_600_000 }));
+  called.advance(2 * 86_400_000);
+  called.call("tidy", "hand");
+  held.holdSchedules();
+  for (const backend of [called, held]) backend.advance(86_400_000);
+  assertEqual(ran, ["night 30T02", "noon 30T12", "night 31T01", "hand 01T00"]);
+  assertThrows(() => new MockBackend({ ...timed, schedules: { odd: { cron: "0 25 * * *", job: "tidy" } } }), "not a cron expression");
+});
+
 test("a declaration that is partly wrong is refused", () => {
   assertThrows(() => new MockBackend({ functions: { buy() {}, price: 3 as never } }), "but `price` in it is 3");
 });

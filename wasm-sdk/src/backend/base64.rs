@@ -19,17 +19,6 @@ pub(crate) fn decode(text: &str) -> Vec<u8> {
     bytes
 }
 
-#[cfg(not(target_arch = "wasm32"))]
-pub(crate) fn encode(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for chunk in bytes.chunks(3) {
-        let bits = (0..3).fold(0, |bits, at| bits << 8 | usize::from(*chunk.get(at).unwrap_or(&0)));
-        text.extend((0..=chunk.len()).map(|at| char::from(DIGITS[bits >> (18 - 6 * at) & 63])));
-        text.extend((chunk.len()..3).map(|_| '='));
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     #[test]
@@ -42,7 +31,6 @@ mod tests {
             (&[0x14, 0xfb, 0x9c, 0x03, 0xd9, 0x7e], "FPucA9l+"),
         ];
         for (bytes, text) in vectors {
-            assert_eq!(super::encode(bytes), text);
             assert_eq!(super::decode(text), bytes);
         }
     }

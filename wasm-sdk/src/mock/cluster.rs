@@ -1,18 +1,21 @@
-//! The mock of a cluster's backend: one namespace in memory, with the functions of its modules. It calls no match; a
-//! [`Host`](super::Host) brings its match's requests here.
+//! The mock of a cluster's backend: one namespace in memory, with the functions of its modules. The rules and the rows are those of
+//! `rookery_rules`. It calls no match; a [`Host`](super::Host) brings its match's requests here.
 
 mod answering;
-mod boards;
-mod database;
-mod draft;
-mod relations;
+mod records;
 mod running;
-mod wire;
+#[cfg(test)]
+mod tests;
 
 use std::collections::VecDeque;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
+use rookery_rules::boards::Definition;
+use rookery_rules::commit::{BadEnd, Receipt};
+use rookery_rules::jobs::{Enqueue, JobTarget};
+use rookery_rules::memory::{self, Failure, Memory};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -21,24 +24,14 @@ use super::recorder::EPOCH_MS;
 use crate::backend::json::Object;
 use crate::backend::{Backend, BoardQuery, Commit, Committed, Failed, Owner, RelationQuery, Response, Way, decode};
 use crate::context::Level;
-use crate::types::Entry;
 
-use answering::{Services, keys, lock, outcome};
-use running::{Returned, Runs};
-use wire::Asked;
+use answering::{MODULE, Services, lock};
+use records::parse;
+use running::Runs;
 
 pub(super) use answering::{Outcome, SCAN_MAX};
-pub use database::{Job, LedgerLine, Notification};
+pub use records::{CreatedMatch, Job, LedgerLine, Notification, Outbound, Webhook};
 pub use running::CallError;
-pub use wire::{CreatedMatch, Outbound, Webhook};
-
-/// The defaults of a node's section `jobs`: the first pause after a failure, the longest, and how long a job is tried.
-const RETRY_MS: u64 = 5_000;
-const RETRY_MS_MAX: u64 = 3_600_000;
-const RETRY_FOR_MS: u64 = 86_400_000;
-
-/// How often a job is tried whose function no module has.
-const ATTEMPTS_NOT_FOUND: u32 = 4;
 
 /// More jobs than this at one instant are taken for jobs that queue each other without end.
 const JOBS_AT_ONCE_MAX: u32 = 100_000;
@@ -58,7 +51,6 @@ struct Shared {
     services: Services,
     modules: Mutex<Vec<Arc<Backend>>>,
     interruptions: Mutex<VecDeque<Interruption>>,
-    failed_jobs: Mutex<Vec<Job>>,
     log: Mutex<Vec<(Level, String)>>,
 }
 
@@ -76,7 +68,7 @@ impl Cluster {
     /// When the declarations have faults.
     pub fn new(backend: Backend) -> Self {
         let cluster = Self(Arc::default());
-        cluster.0.services.database().now_ms = EPOCH_MS;
+        cluster.keep_up(EPOCH_MS);
         cluster.publish(backend);
         cluster
     }
@@ -86,29 +78,41 @@ impl Cluster {
     /// # Panics
     /// As [`new`](Cluster::new).
     pub fn publish(&self, backend: Backend) {
-        let faults = backend.faults().join("; ");
-        assert!(faults.is_empty(), "the node would refuse this module: {faults}");
-        let boards = backend.leaderboards.iter().cloned();
-        self.0.services.database().boards.declared.extend(boards);
+        let (mut faults, declared) = (backend.faults(), parse(&backend.declaration(false)));
+        let mut memory = self.0.services.memory();
+        for (name, _) in &backend.leaderboards {
+            match Definition::declared(&declared["leaderboards"][name]) {
+                Ok(definition) => memory.define(name, definition),
+                Err(fault) => faults.push(format!("the leaderboard {name:?}: {fault}")),
+            }
+        }
+        for (name, _) in &backend.schedules {
+            let schedule =
+                Deserialize::deserialize(&declared["schedules"][name]).expect("the SDK writes what a node reads");
+            // `Backend::faults` has checked the job.
+            faults.extend(memory.queue.follow(MODULE, name, schedule, |_| true).err());
+        }
+        assert!(
+            faults.is_empty(),
+            "the node would refuse this module: {}",
+            faults.join("; ")
+        );
         lock(&self.0.modules).push(Arc::new(backend));
     }
 
     /// Applies a commit from outside, such as the gold with which a test begins.
     pub fn commit(&self, commit: impl AsRef<Commit>) -> Result<Committed, Failed> {
-        let key = self.0.services.database().serial().to_string();
+        let key = self.0.services.memory().serial().to_string();
         let request = commit.as_ref().within(Object::op("commit").with("key", &key));
         decode(self.serve("", &request.text()))
     }
 
     /// Sets a value of the shared read-only content.
     pub fn set_content(&self, collection: &str, key: &str, value: Value) {
-        let mut database = self.0.services.database();
-        let entry = Entry {
-            key: key.to_owned(),
-            data: value.into(),
-            version: database.serial().to_string(),
-        };
-        database.content.insert((collection.to_owned(), key.to_owned()), entry);
+        self.0
+            .services
+            .memory()
+            .set_content(collection.to_owned(), key.to_owned(), value.to_string());
     }
 
     /// Mocks an endpoint for HTTP requests. `answer` returns a response, or a code such as `timeout` or `unreachable`. Webhooks need
@@ -143,10 +147,11 @@ impl Cluster {
         self.run(call)
     }
 
-    /// Calls a function, a job or a hook as an operator.
+    /// Calls a function, a job or a hook as an operator. The schedules of such a job fire no more by the clock.
     pub fn call_as_operator(&self, name: &str, data: Value) -> Result<Value, CallError> {
         let mut kinds = ["function", "job", "hook"].into_iter();
         let kind = kinds.find(|kind| self.module(kind, name).is_some());
+        self.0.services.memory().queue.hold(MODULE, Some(name));
         self.run(call(kind.ok_or(CallError::NotFound)?, name, "operator", None, data))
     }
 
@@ -168,57 +173,47 @@ impl Cluster {
         self.run(call("gate", name, "gate", Some(player), data))
     }
 
-    /// Advances the clock, and runs each job at its time; `advance(0)` runs those that are due. A job that fails is tried again after
-    /// 5 s, then after twice as long each time up to an hour, for a day. Schedules run only by [`fire`](Cluster::fire).
+    /// Advances the clock, fires the schedules and runs each job at its time; `advance(0)` runs those that are due. A job that fails is
+    /// tried again after 5 s, then after twice as long each time up to an hour, for a day.
     pub fn advance(&self, ms: u64) {
         let (until_ms, mut at_once) = (self.unix_ms() + ms, 0);
         loop {
-            let mut database = self.0.services.database();
-            let Some(next) = database.jobs.first_entry().filter(|next| next.key().0 <= until_ms) else {
-                break;
+            let before_ms = self.unix_ms();
+            let Some(job) = self.0.services.memory().queue.next_job(until_ms) else {
+                return;
             };
-            let ((at_ms, serial), job) = next.remove_entry();
-            at_once = if at_ms > database.now_ms { 0 } else { at_once + 1 };
-            database.now_ms = database.now_ms.max(at_ms);
-            drop(database);
+            at_once = if self.unix_ms() > before_ms { 0 } else { at_once + 1 };
             assert!(at_once < JOBS_AT_ONCE_MAX, "jobs queue each other without end");
-            self.attempt(serial, job);
+            self.attempt(job);
         }
-        self.keep_up(until_ms);
     }
 
-    /// Runs a schedule's job now, and all jobs that are due. The mock does not read cron expressions.
+    /// Runs a schedule's job now, and all jobs that are due. From then on the schedules of that job fire only by this method.
     ///
     /// # Panics
     /// When no module declares the schedule.
     pub fn fire(&self, schedule: &str) {
-        let modules = lock(&self.0.modules).clone();
-        let mut schedules = modules.iter().rev().flat_map(|module| &module.schedules);
-        let (_, found) = schedules
-            .find(|(name, _)| name == schedule)
-            .expect("there is no such schedule");
-        let data = serde_json::from_str(&found.data).expect("a schedule's data is JSON");
-        self.0.services.database().enqueue(found.job.clone(), data, 0);
+        let is_declared = self.0.services.memory().queue.fire(MODULE, schedule);
+        assert!(is_declared, "there is no such schedule");
         self.advance(0);
     }
 
-    fn attempt(&self, serial: u64, mut job: Job) {
-        job.attempts += 1;
-        let mut call = call("job", &job.name, "job", None, job.data.clone());
+    /// Keeps the clock from firing the schedules that are declared so far.
+    pub fn hold_schedules(&self) {
+        self.0.services.memory().queue.hold(MODULE, None);
+    }
+
+    fn attempt(&self, job: memory::Job) {
+        let mut call = call("job", &job.name, "job", None, parse(&job.data));
         (call["attempt"], call["due"], call["key"]) =
-            (json!(job.attempts), json!(job.due_ms), json!(serial.to_string()));
+            (json!(job.attempts), json!(job.due_ms), json!(job.id.to_string()));
         let Err(error) = self.run(call) else { return };
-        job.error = Some(error.to_string());
-        let next_ms = self.unix_ms() + RETRY_MS_MAX.min(RETRY_MS << (job.attempts - 1).min(20));
-        let is_final = match error {
-            CallError::Refused(_) => true,
-            CallError::NotFound => job.attempts >= ATTEMPTS_NOT_FOUND,
-            CallError::Failed(_) => next_ms > job.due_ms + RETRY_FOR_MS,
+        let failure = match error {
+            CallError::Refused(_) => Failure::Refused,
+            CallError::NotFound => Failure::NotFound,
+            CallError::Failed(_) => Failure::Failed,
         };
-        if is_final {
-            return lock(&self.0.failed_jobs).push(job);
-        }
-        self.0.services.database().jobs.insert((next_ms, serial), job);
+        self.0.services.memory().queue.retry(job, failure, error.to_string());
     }
 
     fn module(&self, kind: &str, name: &str) -> Option<Arc<Backend>> {
@@ -229,42 +224,30 @@ impl Cluster {
     fn run(&self, call: Value) -> Result<Value, CallError> {
         let text = |field: &str| call[field].as_str().unwrap_or_default();
         let scope = format!("{}/{}/{}", text("caller"), call["player"]["id"], text("name"));
-        let keys_with = |once: Option<&str>| keys(&scope, call["key"].as_str(), once).map_err(CallError::of_commit);
-        let (services, own_keys) = (&self.0.services, keys_with(None)?);
-        let module = self.module(text("kind"), text("name"));
+        let failed = |why: BadEnd| CallError::Failed(why.to_string());
+        let key = Memory::call_key(&scope, call["key"].as_str()).map_err(|why| failed(BadEnd::Malformed(why)))?;
+        let (services, module) = (&self.0.services, self.module(text("kind"), text("name")));
         let mut runs = Runs::new(module.as_ref().ok_or(CallError::NotFound)?, services, &call);
-        let ended = loop {
-            if let Some(first) = services.database().receipt(&own_keys) {
-                break Ok(first);
+        let mut run_until_committed = || loop {
+            if let Some(first) = services.memory().receipt(key.as_ref()) {
+                return Ok(first);
             }
-            let Returned {
-                answer,
-                once,
-                ops,
-                seen,
-            } = match runs.run() {
-                Ok(returned) => returned,
-                Err(error) => break Err(error),
-            };
-            let keys = keys_with(once.as_deref())?;
-            let commits = !ops.is_empty() || once.is_some();
+            let (last, seen) = runs.run()?;
+            let commit = services.memory().read_end(MODULE, &last, seen).map_err(failed)?;
+            let commits = !commit.ops.is_empty() || !commit.keys.is_empty();
             let interruption = lock(&self.0.interruptions).pop_front_if(|_| commits);
             interruption.into_iter().for_each(|meanwhile| meanwhile(self));
-            let mut database = services.database();
-            if let Some(first) = database.receipt(&keys) {
-                break Ok(first);
-            }
-            if !commits || seen.iter().all(|seen| database.holds(seen)) {
-                let committed = database.commit(keys, ops, Some(&answer));
-                break committed.map(|_| answer).map_err(CallError::of_commit);
+            if let Some((receipt, _)) = services.memory().end_call(key.as_ref(), commit).map_err(failed)? {
+                return Ok(receipt);
             }
         };
+        let ended: Result<Receipt, CallError> = run_until_committed();
         lock(&self.0.log).append(&mut runs.log);
-        let answer = ended?;
-        match answer["refused"].as_str() {
-            Some(reason) => Err(CallError::Refused(reason.to_owned())),
-            // The receipt of a match that used the same `once` has no data.
-            None => Ok(answer["data"].clone()),
+        match ended? {
+            Receipt::Data(json) => Ok(parse(&json)),
+            Receipt::Refused(reason) => Err(CallError::Refused(reason)),
+            // A match has used the key of `once` first.
+            Receipt::Results(_) => Ok(Value::Null),
         }
     }
 }
@@ -278,18 +261,30 @@ fn call(kind: &str, name: &str, caller: &str, player: Option<&str>, data: Value)
 impl Cluster {
     /// Returns the cluster's time in Unix milliseconds. The requests of a match move it up to that match's time.
     pub fn unix_ms(&self) -> u64 {
-        self.0.services.database().now_ms
+        self.0.services.memory().queue.now_ms()
     }
 
     /// Returns a counter.
     pub fn counter<'o>(&self, owner: impl Into<Owner<'o>>, name: &str) -> i64 {
-        let owner = owner.into().0.unwrap_or_default();
-        self.0.services.database().counter(owner, name)
+        self.ask(
+            Object::op("counter")
+                .with("owner", &owner.into())
+                .with("name", name)
+                .text(),
+        )
     }
 
     /// Returns all changes of counters, in order.
     pub fn ledger(&self) -> Vec<LedgerLine> {
-        self.0.services.database().ledger.clone()
+        let lines = self.0.services.memory().ledger().to_vec().into_iter();
+        let lines = lines.map(|([_, owner, name], _, amount, value, reason, ..)| LedgerLine {
+            owner,
+            name,
+            amount,
+            value,
+            reason,
+        });
+        lines.collect()
     }
 
     /// Returns a durable value.
@@ -297,9 +292,9 @@ impl Cluster {
     /// # Panics
     /// When it is not JSON.
     pub fn value<'o>(&self, owner: impl Into<Owner<'o>>, collection: &str, key: &str) -> Option<Value> {
-        let place = (owner.into().0.map(str::to_owned), collection.to_owned(), key.to_owned());
-        let entry = self.0.services.database().values.get(&place).cloned();
-        entry.map(|entry| entry.data.json().expect("the value is not JSON"))
+        let mut memory = self.0.services.memory();
+        let key = memory.value_key(owner.into().0, collection.to_owned(), key.to_owned());
+        Some(serde_json::from_slice(&memory.value(&key)?.value).expect("the value is not JSON"))
     }
 
     /// Begins a request to a leaderboard, which is answered at once and panics if it fails.
@@ -314,23 +309,40 @@ impl Cluster {
 
     /// Returns a player's notifications, oldest first.
     pub fn notifications(&self, player: &str) -> Vec<Notification> {
-        let database = self.0.services.database();
-        database.notifications.get(player).cloned().unwrap_or_default()
+        let mut memory = self.0.services.memory();
+        let notifications = memory.notifications(player).map(|notify| Notification {
+            kind: notify.kind.clone(),
+            data: json!(notify.data),
+        });
+        notifications.collect()
     }
 
     /// Returns all webhooks that were committed, in order.
     pub fn webhooks(&self) -> Vec<Webhook> {
-        self.0.services.database().webhooks.clone()
+        let webhook = |sent: &Enqueue| match sent.target.clone() {
+            JobTarget::Webhook {
+                endpoint,
+                event: kind,
+                path,
+            } => Some(Webhook {
+                endpoint,
+                kind,
+                data: parse(&sent.data),
+                path,
+            }),
+            JobTarget::Function { .. } | JobTarget::Signal { .. } => None,
+        };
+        self.0.services.memory().sent.iter().filter_map(webhook).collect()
     }
 
     /// Returns the jobs that wait, the next one first.
     pub fn jobs(&self) -> Vec<Job> {
-        self.0.services.database().jobs.values().cloned().collect()
+        self.0.services.memory().queue.waiting().map(Job::of).collect()
     }
 
     /// Returns the jobs that are not tried any more.
     pub fn failed_jobs(&self) -> Vec<Job> {
-        lock(&self.0.failed_jobs).clone()
+        self.0.services.memory().queue.failed().iter().map(Job::of).collect()
     }
 
     /// Returns the matches that functions have created.
@@ -341,7 +353,11 @@ impl Cluster {
     /// Returns the signals that no match has got yet, each with its target. A match on this cluster gets its own in
     /// [`Host::advance`](super::Host::advance).
     pub fn signals(&self) -> Vec<(String, Value)> {
-        self.0.services.database().signals.clone()
+        let memory = self.0.services.memory();
+        let signals = memory.sent.iter().filter(|sent| is_signal(sent));
+        signals
+            .map(|sent| (sent.target.name().to_owned(), parse(&sent.data)))
+            .collect()
     }
 
     /// Returns the lines that functions have logged; of a function that ran again, those of its last run.
@@ -361,16 +377,15 @@ impl Way for &Cluster {
 /// The side of a match's host.
 impl Cluster {
     pub(super) fn new_match_id(&self) -> String {
-        format!("01MOCKMATCH{}", self.0.services.database().serial())
+        format!("01MOCKMATCH{}", self.0.services.memory().serial())
     }
 
     pub(super) fn keep_up(&self, unix_ms: u64) {
-        let mut database = self.0.services.database();
-        database.now_ms = database.now_ms.max(unix_ms);
+        self.0.services.memory().queue.keep_up(unix_ms);
     }
 
     pub(super) fn serve(&self, match_id: &str, json: &str) -> Outcome {
-        outcome(Asked::read(json).and_then(|asked| self.0.services.answer(asked, match_id, &mut Vec::new())))
+        self.0.services.answer(json, match_id, &mut Vec::new())
     }
 
     /// Answers a request for a value or for content. A scan gets all values with its prefix.
@@ -379,8 +394,14 @@ impl Cluster {
     }
 
     pub(super) fn take_signals(&self, is_own: impl Fn(&str) -> bool) -> Vec<Value> {
-        let mut database = self.0.services.database();
-        let own = database.signals.extract_if(.., |(target, _)| is_own(target));
-        own.map(|(_, data)| data).collect()
+        let mut memory = self.0.services.memory();
+        let own = memory
+            .sent
+            .extract_if(.., |sent| is_signal(sent) && is_own(sent.target.name()));
+        own.map(|sent| parse(&sent.data)).collect()
     }
+}
+
+fn is_signal(sent: &Enqueue) -> bool {
+    matches!(sent.target, JobTarget::Signal { .. })
 }

@@ -226,9 +226,9 @@ impl CallError {
 
     /// A condition that does not hold is an answer to the caller. A malformed commit is the author's fault.
     pub(super) fn of_commit(rejection: &Rejection) -> Self {
-        match rejection.error.as_str() {
-            "invalid" | "not_found" => Self::bad_output(format_args!("its commit was refused, {rejection}")),
-            _ => Self::Refused(rejection.message.clone()),
+        match rejection.is_authors_fault() {
+            true => Self::bad_output(format_args!("its commit was refused, {rejection}")),
+            false => Self::Refused(rejection.message.clone()),
         }
     }
 

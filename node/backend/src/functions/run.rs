@@ -11,13 +11,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
+use rookery_rules::commit::BadEnd;
 use rookery_runtime::matches::event::TrapKind;
 use rookery_runtime::wasm::function::Run;
 use rookery_runtime::wasm::module::digest_of;
-use rookery_store::{Commit, CommitKey, Op, Receipt, Rejection, Seen, op};
-use serde::Deserialize;
-use serde::de::IgnoredAny;
-use serde_json::value::RawValue;
+use rookery_store::{Commit, CommitKey, Receipt, Seen, op};
 
 use super::loaded::Loaded;
 use super::{Call, CallError, Log, busy};
@@ -28,15 +26,8 @@ use crate::requests::{Fault, Way, answer_json};
 const REQUESTS_MAX: usize = 1_000;
 const ANSWERS_BYTES_MAX: usize = 16 << 20;
 
-/// The values, counters and scores that one commit may depend on. All are locked.
-const SEEN_MAX: usize = 5_000;
-
 /// The requests of one run that are under way at the same time.
 const REQUESTS_AT_ONCE: usize = 8;
-
-/// The longest answer, and the longest reason of a refusal. They are kept with the call's key, and must fit a session's outbox.
-const ANSWER_BYTES_MAX: usize = 256 << 10;
-const REASON_CHARS_MAX: usize = 1_000;
 
 /// A run that uses more CPU time sends its module's runs to threads for a while. So many answers at once go there in any case.
 const BRIEF_CPU_MAX: Duration = Duration::from_millis(2);
@@ -219,50 +210,18 @@ impl<'a> Runs<'a> {
 
     /// Makes the commit of the request `return` or `refuse`.
     fn verdict(&self, json: &str, at_ms: u64, seen: Vec<Seen>) -> Result<Commit, CallError> {
-        #[derive(Deserialize)]
-        #[serde(deny_unknown_fields)]
-        struct Over<'a> {
-            #[serde(rename = "op")]
-            _op: IgnoredAny,
-            reason: Option<String>,
-            #[serde(borrow)]
-            data: Option<&'a RawValue>,
-            once: Option<String>,
-            #[serde(borrow)]
-            ops: Option<Vec<&'a RawValue>>,
-        }
-        let malformed = |why: Rejection| CallError::of_commit(&why);
         let (config, module) = (self.backend.context.config(), &self.loaded.name);
         let source = format!("function:{module}.{}", self.call.function);
         let mut commit = Commit::new(config.namespace(module), module, source, at_ms);
         commit.player = self.call.caller.player().map(|player| player.id);
         commit.social = rookery_hosting::commits::social_limits(config);
-        let over: Over = op::read(json).map_err(malformed)?;
-        if op::op_of(json).is_ok_and(|op| op == "refuse") {
-            let reason = over.reason.unwrap_or_default().chars().take(REASON_CHARS_MAX).collect();
-            commit.receipt = Some(Receipt::Refused(reason));
-            return Ok(commit);
-        }
-        let data = over.data.map_or("null", RawValue::get);
-        if data.len() > ANSWER_BYTES_MAX {
-            let message = format!(
-                "its answer has {} bytes, and the most is {ANSWER_BYTES_MAX}",
-                data.len()
-            );
-            return Err(CallError::failed(TrapKind::Bytes, message));
-        }
-        commit.receipt = Some(Receipt::Data(data.to_owned()));
-        commit.ops = Op::read_all(&commit.namespace, &over.ops.unwrap_or_default()).map_err(malformed)?;
-        if seen.len() > SEEN_MAX && !commit.ops.is_empty() {
-            let message = format!("a function that commits reads at most {SEEN_MAX} values, counters and scores");
-            return Err(CallError::failed(TrapKind::HostCalls, message));
-        }
-        let once = over
-            .once
-            .map(|once| CommitKey::once(&once, config.backend.keys_for.as_millis() as u64));
-        commit.keys.extend(once.transpose().map_err(malformed)?);
-        commit.seen = seen;
-        Ok(commit)
+        let keep_ms = config.backend.keys_for.as_millis() as u64;
+        let commit = commit.of_function(json, seen, keep_ms, &mut op::player);
+        commit.map_err(|why| match why {
+            BadEnd::Malformed(_) => CallError::bad_output(why),
+            BadEnd::LongAnswer(_) => CallError::failed(TrapKind::Bytes, why),
+            BadEnd::ManyReads => CallError::failed(TrapKind::HostCalls, why),
+        })
     }
 }
 

@@ -7,100 +7,26 @@ use super::BadArgument;
 /// Where the sources are put in a crate. The directory is hidden, because authors should not change it.
 pub(super) const DIR: &str = ".rookery/sdk";
 
-macro_rules! sources {
-    ($from:literal to $to:literal: $($path:literal),*) => {
-        &[$((concat!($to, $path), include_str!(concat!("../../../../", $from, $path)))),*]
+macro_rules! source {
+    ($path:literal) => {
+        include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../", $path))
     };
 }
 
-const SOURCES: &[(&str, &str)] = sources!(
-    "wasm-sdk/" to "":
-    "README.md",
-    "derive/src/attributes.rs",
-    "derive/src/lib.rs",
-    "src/backend.rs",
-    "src/backend/answers.rs",
-    "src/backend/base64.rs",
-    "src/backend/call.rs",
-    "src/backend/commit.rs",
-    "src/backend/declared.rs",
-    "src/backend/executor.rs",
-    "src/backend/json.rs",
-    "src/backend/numbered.rs",
-    "src/backend/requests.rs",
-    "src/context.rs",
-    "src/elo.rs",
-    "src/guest.rs",
-    "src/guest/functions.rs",
-    "src/guest/requests.rs",
-    "src/guest/tables.rs",
-    "src/guide.rs",
-    "src/heap.rs",
-    "src/lib.rs",
-    "src/manifest.rs",
-    "src/manifest/tests.rs",
-    "src/matches.rs",
-    "src/mock.rs",
-    "src/mock/budget.rs",
-    "src/mock/cluster.rs",
-    "src/mock/cluster/answering.rs",
-    "src/mock/cluster/boards.rs",
-    "src/mock/cluster/database.rs",
-    "src/mock/cluster/draft.rs",
-    "src/mock/cluster/relations.rs",
-    "src/mock/cluster/running.rs",
-    "src/mock/cluster/wire.rs",
-    "src/mock/link.rs",
-    "src/mock/outputs.rs",
-    "src/mock/recorder.rs",
-    "src/mock/tables.rs",
-    "src/mock/tests.rs",
-    "src/payload.rs",
-    "src/state.rs",
-    "src/state/check.rs",
-    "src/state/tests.rs",
-    "src/synced.rs",
-    "src/synced/layout.rs",
-    "src/synced/packer.rs",
-    "src/synced/parts.rs",
-    "src/synced/shape.rs",
-    "src/synced/syncer.rs",
-    "src/synced/viewer.rs",
-    "src/types.rs",
-    "wit/backend.wit",
-    "wit/match.wit",
-    "wit/state.wit"
-);
+/// The sources by their paths in [`DIR`], as `build.rs` lists them.
+const SOURCES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/sdk_sources.rs"));
 
-/// The crate with the node's rules of synced state, for the mock host. The workspace has it in `state`, and so does [`DIR`].
-const STATE_SOURCES: &[(&str, &str)] = sources!(
-    "state/" to "state/":
-    "src/bits.rs",
-    "src/lib.rs",
-    "src/mirror.rs",
-    "src/pace.rs",
-    "src/replica.rs",
-    "src/replica/diff.rs",
-    "src/replica/history.rs",
-    "src/replica/put.rs",
-    "src/replica/snapshot.rs",
-    "src/rows.rs",
-    "src/schema.rs",
-    "src/schema/check.rs",
-    "src/schema/declared.rs",
-    "src/table.rs",
-    "src/values.rs",
-    "src/viewer.rs",
-    "src/viewer/grid.rs",
-    "src/viewer/sight.rs",
-    "src/wire.rs"
-);
+/// The manifests by their paths in [`DIR`]. The mock host needs the last three crates, which lie there as they do in the workspace.
+const MANIFESTS: [(&str, &str); 5] = [
+    ("Cargo.toml", source!("wasm-sdk/Cargo.toml")),
+    ("derive/Cargo.toml", source!("wasm-sdk/derive/Cargo.toml")),
+    ("protocol/Cargo.toml", source!("protocol/Cargo.toml")),
+    ("rules/Cargo.toml", source!("rules/Cargo.toml")),
+    ("state/Cargo.toml", source!("state/Cargo.toml")),
+];
 
-const MANIFEST: &str = include_str!("../../../../wasm-sdk/Cargo.toml");
-const DERIVE_MANIFEST: &str = include_str!("../../../../wasm-sdk/derive/Cargo.toml");
-const STATE_MANIFEST: &str = include_str!("../../../../state/Cargo.toml");
 /// Versions and editions are defined in the workspace's manifest.
-const WORKSPACE: &str = include_str!("../../../../Cargo.toml");
+const WORKSPACE: &str = source!("Cargo.toml");
 
 /// How a crate refers to the SDK.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -162,24 +88,25 @@ fn seen_from(dir: &Path, path: &Path) -> PathBuf {
 
 /// The SDK's files, by their paths in [`DIR`].
 pub(super) fn files() -> Vec<(&'static str, String)> {
-    let sources = SOURCES.iter().chain(STATE_SOURCES);
-    let mut files: Vec<_> = sources.map(|(path, text)| (*path, (*text).to_owned())).collect();
-    files.push(("Cargo.toml", manifest(MANIFEST)));
-    files.push(("derive/Cargo.toml", manifest(DERIVE_MANIFEST)));
-    files.push(("state/Cargo.toml", manifest(STATE_MANIFEST)));
-    files
+    let sources = SOURCES.iter().chain(&[("README.md", source!("wasm-sdk/README.md"))]);
+    let manifests = MANIFESTS.map(|(path, text)| (path, manifest(path, text)));
+    sources
+        .map(|(path, text)| (*path, (*text).to_owned()))
+        .chain(manifests)
+        .collect()
 }
 
-/// A crate's manifest. What it inherits from the workspace is written out.
-fn manifest(text: &str) -> String {
+/// A crate's manifest for this path in [`DIR`]. What it inherits from the workspace is written out.
+fn manifest(path: &str, text: &str) -> String {
+    let up = "../".repeat(path.matches('/').count());
     let mut sdk: toml::Table = text.parse().expect("the SDK's manifest is TOML");
     let workspace: toml::Table = WORKSPACE.parse().expect("the workspace's manifest is TOML");
     let inherited = |section: &str| workspace["workspace"][section].as_table().expect("a table");
-    inherit(&mut sdk["package"], inherited("package"));
-    inherit(&mut sdk["dependencies"], inherited("dependencies"));
+    inherit(&mut sdk["package"], inherited("package"), &up);
+    inherit(&mut sdk["dependencies"], inherited("dependencies"), &up);
     if let Some(targets) = sdk.get_mut("target").and_then(toml::Value::as_table_mut) {
         for (_, target) in targets.iter_mut() {
-            inherit(&mut target["dependencies"], inherited("dependencies"));
+            inherit(&mut target["dependencies"], inherited("dependencies"), &up);
         }
     }
     // Lints and tests are only for work on the SDK itself.
@@ -189,34 +116,37 @@ fn manifest(text: &str) -> String {
     head.to_owned() + &toml::to_string(&sdk).expect("a manifest is TOML again")
 }
 
-fn inherit(section: &mut toml::Value, workspace: &toml::Table) {
+/// `up` leads from the crate to the root of the workspace.
+fn inherit(section: &mut toml::Value, workspace: &toml::Table, up: &str) {
     let Some(section) = section.as_table_mut() else { return };
     for (key, value) in section.iter_mut() {
-        if value.get("workspace").and_then(toml::Value::as_bool) == Some(true) {
-            let features = value.get("features").and_then(toml::Value::as_array).cloned();
-            *value = workspace
-                .get(key)
-                .expect("the workspace has what its members inherit")
-                .clone();
-            add_features(value, features.unwrap_or_default());
+        let Some(mut own) = value.as_table().cloned().filter(|own| own.contains_key("workspace")) else {
+            continue;
+        };
+        own.remove("workspace");
+        let inherited = workspace.get(key).expect("the workspace has what its members inherit");
+        *value = inherited.clone();
+        if let Some(toml::Value::String(path)) = value.get_mut("path") {
+            path.insert_str(0, up);
+        }
+        if !own.is_empty() {
+            add_own(value, own);
         }
     }
 }
 
-/// Adds a member's own features to a dependency of the workspace.
-fn add_features(dependency: &mut toml::Value, features: Vec<toml::Value>) {
-    if features.is_empty() {
-        return;
-    }
+/// Adds a member's own keys, such as `features` and `optional`, to a dependency of the workspace.
+fn add_own(dependency: &mut toml::Value, own: toml::Table) {
     let mut table = match dependency.clone() {
         toml::Value::Table(table) => table,
         version => toml::Table::from_iter([("version".to_owned(), version)]),
     };
-    let inherited = table.get("features").and_then(toml::Value::as_array).cloned();
-    table.insert(
-        "features".to_owned(),
-        [inherited.unwrap_or_default(), features].concat().into(),
-    );
+    for (key, value) in own {
+        match (table.get_mut(&key), value) {
+            (Some(toml::Value::Array(inherited)), toml::Value::Array(more)) => inherited.extend(more),
+            (_, value) => drop(table.insert(key, value)),
+        }
+    }
     *dependency = table.into();
 }
 
@@ -231,16 +161,18 @@ mod tests {
         written.sort();
         let mut there = crate::new::tests::files_below(&sdk);
         there.retain(|path| !path.starts_with("tests/"));
-        let state = crate::new::tests::files_below(&sdk.join("../state"));
-        let state = state.iter().filter(|path| !path.contains("tests"));
-        there.extend(state.map(|path| format!("state/{path}")));
+        for name in ["protocol", "rules", "state"] {
+            let files = crate::new::tests::files_below(&sdk.join("..").join(name)).into_iter();
+            let needed = files.filter(|path| path.starts_with("src/") || path == "Cargo.toml");
+            there.extend(needed.map(|path| format!("{name}/{path}")));
+        }
         there.sort();
         assert_eq!(written, there);
     }
 
     #[test]
     fn the_written_manifest_inherits_nothing() {
-        let manifest = manifest(MANIFEST);
+        let manifest = manifest(MANIFESTS[0].0, MANIFESTS[0].1);
         assert!(!manifest.contains("workspace"), "{manifest}");
         let manifest: toml::Table = manifest.parse().unwrap();
         assert_eq!(manifest["package"]["name"].as_str(), Some("rookery-sdk"));
@@ -250,6 +182,10 @@ mod tests {
         assert!(guest["wit-bindgen"].get("version").is_some());
         let features = guest["serde_json"]["features"].as_array().unwrap();
         assert!(features.contains(&"float_roundtrip".into()), "{features:?}");
+        let rules: toml::Table = super::manifest(MANIFESTS[3].0, MANIFESTS[3].1).parse().unwrap();
+        let used = &rules["dependencies"];
+        assert_eq!(used["rookery-protocol"]["path"].as_str(), Some("../protocol"));
+        assert_eq!(used["schemars"]["optional"].as_bool(), Some(true));
     }
 
     #[test]

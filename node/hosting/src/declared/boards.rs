@@ -2,35 +2,28 @@
 
 use std::collections::BTreeMap;
 
-use rookery_store::boards::{Definition, Keep, Order, Period};
-use rookery_store::op::WHOLE_MAX;
-use serde::Deserialize;
-use serde_json::Value;
+use rookery_rules::boards::Definition;
 
 use super::{Declared, is_name};
 
 /// The most boards of one module. Levels and leagues are buckets of one board.
 const DECLARED_MAX: usize = 100;
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = "an object such as { keep: \"sum\" }")]
-struct Rules {
-    keep: Option<Keep>,
-    order: Option<Order>,
-    period: Option<Period>,
-    initial: Option<i64>,
-}
-
 impl Declared {
     /// Returns the definitions of the boards, without those that have a fault.
     pub fn boards(&self) -> BTreeMap<String, Definition> {
         let named = self.leaderboards.iter().filter(|(name, _)| is_name(name));
-        let defined = named.filter_map(|(name, rules)| Some((name.clone(), definition(rules).ok()?)));
+        let defined = named.filter_map(|(name, rules)| Some((name.clone(), Definition::declared(rules).ok()?)));
         defined.collect()
     }
 
     pub(super) fn board_faults(&self) -> Vec<String> {
-        let fault = |(name, rules)| Some(format!("the leaderboard {name:?}: {}", definition(rules).err()?));
+        let fault = |(name, rules)| {
+            Some(format!(
+                "the leaderboard {name:?}: {}",
+                Definition::declared(rules).err()?
+            ))
+        };
         let mut faults: Vec<String> = self.leaderboards.iter().filter_map(fault).collect();
         if self.leaderboards.len() > DECLARED_MAX {
             faults.push(format!(
@@ -41,22 +34,9 @@ impl Declared {
     }
 }
 
-fn definition(rules: &Value) -> Result<Definition, String> {
-    let rules = Rules::deserialize(rules).map_err(|error| error.to_string())?;
-    if (rules.initial).is_some_and(|initial| !(-WHOLE_MAX..=WHOLE_MAX).contains(&initial)) {
-        return Err(format!("initial is between -{WHOLE_MAX} and {WHOLE_MAX}"));
-    }
-    Ok(Definition {
-        keep: rules.keep.unwrap_or_default(),
-        order: rules.order.unwrap_or_default(),
-        period: rules.period,
-        initial: rules.initial,
-    })
-}
-
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 

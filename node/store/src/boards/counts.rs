@@ -13,7 +13,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Board, place};
+use rookery_rules::boards::place;
+
+use super::Board;
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::text::hex;
 use crate::{Store, StoreError};

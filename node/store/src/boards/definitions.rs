@@ -6,9 +6,10 @@
 
 use std::collections::BTreeMap;
 
+use rookery_rules::boards::place;
 use serde::de::DeserializeOwned;
 
-use super::{Board, Definition, Period, place};
+use super::{Board, Definition, Period};
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
 

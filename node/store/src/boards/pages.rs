@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::client::{JsonText, LeaderboardEntry, LeaderboardPage};
+use rookery_rules::boards::around;
 
 use super::counts::{RANK_EXACT_MAX, ahead, counting};
 use super::{Board, Ranking};
@@ -104,10 +105,7 @@ impl Store {
         let args = args![places.start, places.end, from, limit + 1];
         let rows = self.read("read_scores", &TOP, args).await?;
         let (shown, more) = rows.split_at(rows.len().min(limit as usize));
-        let mut page = page(ranking, shown, rows.first().map_or(Ok(0), ahead)?)?;
-        let last = page.entries.last().filter(|_| !more.is_empty());
-        page.cursor = last.map(|last| ranking.cursor(last.score, last.at as i64, &last.owner));
-        Ok(page)
+        page(ranking, shown, rows.first().map_or(Ok(0), ahead)?, !more.is_empty())
     }
 
     /// Returns `limit` entries with the owner's in the middle, as far as the ends of the ranking allow; none for an owner without a score.
@@ -124,12 +122,11 @@ impl Store {
         let rows = self.read("read_scores", &AROUND, args).await?;
         let is_own = |row: &Row| row.get::<String>("owner").is_ok_and(|found| found == owner);
         let Some(own) = rows.iter().position(is_own) else {
-            return page(ranking, &[], 0);
+            return page(ranking, &[], 0, false);
         };
-        let limit = rows.len().min(limit as usize);
-        let first = own.saturating_sub((limit - 1) / 2).min(rows.len() - limit);
-        let before = ahead(&rows[own])?.saturating_sub((own - first) as u64);
-        page(ranking, &rows[first..first + limit], before)
+        let shown = around(own, rows.len(), limit);
+        let before = ahead(&rows[own])?.saturating_sub((own - shown.start) as u64);
+        page(ranking, &rows[shown], before, false)
     }
 
     /// Returns the first entries of these owners, ranked among themselves.
@@ -141,7 +138,7 @@ impl Store {
     ) -> Result<LeaderboardPage, StoreError> {
         let mut args = key(ranking, list(owners));
         args.push(limit.into());
-        page(ranking, &self.read("read_scores", &AMONG, args).await?, 0)
+        page(ranking, &self.read("read_scores", &AMONG, args).await?, 0, false)
     }
 
     /// Returns for each owner the score, or else the board's `initial`.
@@ -186,7 +183,7 @@ fn list(owners: &[String]) -> Arg {
 }
 
 /// Makes a page of rows that have `before` others ahead of them.
-fn page(ranking: &Ranking<'_>, rows: &[Row], before: u64) -> Result<LeaderboardPage, StoreError> {
+fn page(ranking: &Ranking<'_>, rows: &[Row], before: u64, has_more: bool) -> Result<LeaderboardPage, StoreError> {
     let entry = |(row, rank): (&Row, u64)| {
         Ok(LeaderboardEntry {
             owner: row.get("owner")?,
@@ -199,11 +196,5 @@ fn page(ranking: &Ranking<'_>, rows: &[Row], before: u64) -> Result<LeaderboardP
         })
     };
     let entries: Result<_, StoreError> = rows.iter().zip(before + 1..).map(entry).collect();
-    let length = ranking.board.definition.period;
-    Ok(LeaderboardPage {
-        entries: entries?,
-        from: length.map(|_| ranking.period as u64),
-        until: length.map(|length| length.start(ranking.period, 1) as u64),
-        cursor: None,
-    })
+    Ok(ranking.page(entries?, has_more))
 }

@@ -5,8 +5,10 @@
 
 use std::ops::Range;
 
+use rookery_rules::boards::place;
+
 use super::definitions::ANY_SCORE;
-use super::{Board, Ranking, place, write_moves};
+use super::{Board, Ranking, write_moves};
 use crate::by_clock::DELETION_PAUSE;
 use crate::sql::{Arg, Sql, Transaction, args};
 use crate::{News, Store, StoreError};
@@ -61,7 +63,7 @@ impl Store {
         period: Option<&Ranking<'_>>,
         bucket: Option<&str>,
     ) -> Result<Removal, StoreError> {
-        let period = period.map(Ranking::period);
+        let period = period.map(|ranking| ranking.period);
         let which = args![board.namespace.as_str(), board.name.as_str(), owner, period, bucket];
         let removal = self.write("remove_scores", async |transaction| {
             remove(transaction, &REMOVE_OWNER, &ANY_OF_OWNER, which).await

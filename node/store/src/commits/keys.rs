@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use rookery_protocol::PlayerId;
-use serde_json::Value;
+use rookery_rules::commit::{Commit, Receipt};
+use rookery_rules::subjects::Receipts;
 
-use super::{Commit, Receipt};
 use crate::by_clock::DELETION_PAUSE;
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
@@ -57,72 +57,52 @@ const SWEEP: Sql = Sql {
 /// A namespace and a key.
 type Name = (String, String);
 
-#[derive(Debug, Default)]
-struct Key {
-    /// The answer in the row, if this transaction has inserted it.
-    inserted: Option<String>,
-    /// None while the key is free.
-    receipt: Option<Receipt>,
-}
-
-/// The locked keys of a transaction.
-pub(super) struct Keys(BTreeMap<Name, Key>);
+/// The keys whose rows a transaction has inserted, each with the answer in its row.
+pub(super) struct Keys(BTreeMap<Name, String>);
 
 impl Keys {
-    pub(super) async fn lock(transaction: &mut Transaction, commits: &[&Commit]) -> Result<Self, StoreError> {
+    /// Locks the keys, and returns the receipts of those that were used before.
+    pub(super) async fn lock(
+        transaction: &mut Transaction,
+        commits: &[&Commit],
+    ) -> Result<(Self, Receipts), StoreError> {
         // A function's answer is known already, which mostly saves a statement.
         let mut asked: BTreeMap<Name, (String, u64, Option<PlayerId>)> = BTreeMap::new();
         for commit in commits {
-            for (name, key) in names(commit).zip(&commit.keys) {
+            for (name, key) in commit.key_names().zip(&commit.keys) {
                 let answer = || commit.receipt.as_ref().map(encode).unwrap_or_default();
                 asked
                     .entry(name)
                     .or_insert_with(|| (answer(), key.keep_ms, commit.player));
             }
         }
-        let mut keys = BTreeMap::new();
+        let (mut inserted, mut receipts) = (BTreeMap::new(), Receipts::new());
         if !asked.is_empty() {
             let rows = asked
                 .iter()
                 .map(|((namespace, key), (answer, keep_ms, player))| (namespace, key, answer, keep_ms, player));
             for row in transaction.rows(&LOCK, vec![Arg::list(rows)]).await? {
-                let name = name_of(&row)?;
-                let (inserted, receipt) = (asked.remove(&name).map(|(answer, ..)| answer), None);
-                keys.insert(name, Key { inserted, receipt });
+                inserted.extend(
+                    asked
+                        .remove_entry(&name_of(&row)?)
+                        .map(|(name, (answer, ..))| (name, answer)),
+                );
             }
         }
         if !asked.is_empty() {
             // A key that was swept between the two statements has no row to lock, and its commit counts as new.
             for row in transaction.rows(&READ, vec![Arg::list(asked.keys())]).await? {
-                let (inserted, receipt) = (None, Some(receipt_of(&row)?));
-                keys.insert(name_of(&row)?, Key { inserted, receipt });
+                receipts.insert(name_of(&row)?, receipt_of(&row)?);
             }
         }
-        Ok(Self(keys))
+        Ok((Self(inserted), receipts))
     }
 
-    /// The first answer, if the commit is a repeat.
-    pub(super) fn receipt(&self, commit: &Commit) -> Option<&Receipt> {
-        names(commit).find_map(|name| self.0.get(&name)?.receipt.as_ref())
-    }
-
-    /// The commit is applied.
-    pub(super) fn take(&mut self, commit: &Commit, results: &[Value]) {
-        for name in names(commit) {
-            let receipt = commit
-                .receipt
-                .clone()
-                .unwrap_or_else(|| Receipt::Results(results.to_vec()));
-            self.0.entry(name).or_default().receipt = Some(receipt);
-        }
-    }
-
-    pub(super) async fn write(self, transaction: &mut Transaction) -> Result<(), StoreError> {
+    pub(super) async fn write(self, transaction: &mut Transaction, receipts: &Receipts) -> Result<(), StoreError> {
         let (mut answered, mut free) = (Vec::new(), Vec::new());
-        for ((namespace, key), Key { inserted, receipt }) in self.0 {
-            let Some(inserted) = inserted else { continue };
-            match receipt.as_ref().map(encode) {
-                Some(answer) if answer == inserted => {}
+        for (name @ (namespace, key), inserted) in &self.0 {
+            match receipts.get(name).map(encode) {
+                Some(answer) if answer == *inserted => {}
                 Some(answer) => answered.push((namespace, key, answer)),
                 None => free.push((namespace, key)),
             }
@@ -153,13 +133,6 @@ impl Store {
         })
         .await
     }
-}
-
-fn names(commit: &Commit) -> impl Iterator<Item = Name> {
-    commit
-        .keys
-        .iter()
-        .map(|key| (commit.namespace.clone(), key.key.clone()))
 }
 
 fn name_of(row: &Row) -> Result<Name, StoreError> {

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
+use rookery_rules::values::{Columns, Locked};
 
 use crate::StoreError;
 use crate::sql::{Arg, Database, Sql, Transaction};
 use crate::text::hex;
 use crate::tombstones::Excluded;
-use crate::values::{DELETE_ANYTHING, Expect, ValueChange, WRITE_ANYTHING, WriteOutcome, key_columns, new_version};
+use crate::values::{DELETE_ANYTHING, ValueChange, WRITE_ANYTHING, WriteOutcome, key_columns, may_be_in, new_version};
 
 /// Locks values in the order of the rows, each `[module, owner, collection, key]`, and returns their versions. An absent
 /// value cannot be locked, so it gets a row with an empty version, which the transaction replaces or deletes.
@@ -25,40 +25,6 @@ const LOCK: Sql = Sql {
                returning module, owner, collection, key, version",
 };
 
-/// The key of a value's row.
-pub(crate) type Columns = [String; 4];
-
-/// A locked value, as the changes so far have left it.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Locked {
-    /// None if the value is absent.
-    pub(crate) version: Option<String>,
-    /// None if the row has the value of this version already.
-    written: Option<Bytes>,
-}
-
-impl Locked {
-    pub(crate) fn change(&mut self, change: &ValueChange) -> WriteOutcome {
-        let is_expected = match &change.expect {
-            Expect::Anything => true,
-            Expect::Absent => self.version.is_none(),
-            Expect::Version(version) => self.version.as_ref() == Some(version),
-        };
-        if !is_expected {
-            return WriteOutcome::Conflict;
-        }
-        self.written = change.value.clone();
-        if self.written.is_some() {
-            let version = self.version.insert(new_version()).clone();
-            return WriteOutcome::Stored { version };
-        }
-        match self.version.take() {
-            Some(_) => WriteOutcome::Deleted,
-            None => WriteOutcome::NotFound,
-        }
-    }
-}
-
 /// Returns the outcome of each change.
 pub(super) async fn apply(
     database: &Database,
@@ -66,14 +32,14 @@ pub(super) async fn apply(
     changes: &[&ValueChange],
 ) -> Result<Vec<WriteOutcome>, StoreError> {
     // To delete a value under a key that the database cannot hold is no error: the value is absent.
-    let may_exist = |change: &&&ValueChange| change.value.is_some() || change.key.may_be_in(database);
+    let may_exist = |change: &&&ValueChange| change.value.is_some() || may_be_in(database, &change.key);
     let keys = changes.iter().filter(may_exist).map(|change| change.key.columns());
     let mut values = lock(transaction, keys.collect()).await?;
     let outcomes = changes
         .iter()
         .map(|change| match values.get_mut(&change.key.columns()) {
-            Some(locked) => locked.change(change),
-            None => Locked::default().change(change),
+            Some(locked) => locked.change(change, new_version),
+            None => Locked::default().change(change, new_version),
         })
         .collect();
     let owners = changes.iter().map(|change| change.key.owner_text()).collect();

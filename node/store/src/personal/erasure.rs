@@ -241,7 +241,7 @@ async fn change(
             let mut draft = SocialDraft::lock(transaction, &named, &[]).await?;
             for change in &changes {
                 // Only a group that is gone refuses.
-                let _ = draft.relate(change, SocialLimits::default());
+                let _ = draft.social.relate(change, SocialLimits::default());
             }
             news.social = draft.write(transaction).await?;
             for target in &targets {

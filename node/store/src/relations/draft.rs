@@ -5,15 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rookery_protocol::client::{GroupRole, Relation, RelationState};
+use rookery_protocol::client::{GroupRole, RelationState};
 use rookery_protocol::peer::SocialNews;
 use rookery_protocol::{GroupId, PlayerId, SessionId};
+use rookery_rules::relations::{Relate, Social, Target, Told};
 
-use super::change::{Relate, RelateRefusal, SocialLimits, Target};
-use super::graph::{Graph, Link, Told};
-use super::{rows, rules};
+use super::rows;
 use crate::StoreError;
-use crate::inboxes::{self, Inbox, NewNotification};
+use crate::inboxes::{self, Inbox};
 use crate::sql::{Arg, Sql, Transaction};
 use crate::tombstones::Excluded;
 
@@ -115,12 +114,10 @@ const DELETE_INBOXES: Sql = Sql {
 /// Relations and notifications within one transaction.
 #[derive(Debug, Default)]
 pub(crate) struct SocialDraft {
-    graph: Graph,
+    pub(crate) social: Social,
     /// The inboxes of the players who are locked, as they were read.
     inboxes: BTreeMap<PlayerId, Inbox>,
-    notifications: Vec<NewNotification>,
-    notifications_kept: usize,
-    /// The erased ones among the locked players. They get no relation, are told nothing, and keep no inbox.
+    /// The erased ones among the locked players. They are told nothing, and keep no inbox.
     erased: Excluded,
     /// The session that gets a relation as its answer: its player, and the relation's player and target.
     answered: Option<(SessionId, (PlayerId, PlayerId, Target))>,
@@ -136,18 +133,21 @@ impl SocialDraft {
         let mut draft = Self::default();
         draft.lock_groups(transaction, changes).await?;
         let named: BTreeSet<PlayerId> = changes.iter().flat_map(|change| change.players()).collect();
-        let mut locked = draft.reached_in_groups(changes);
+        let mut locked = draft.social.reached_in_groups(changes);
         locked.extend(named.iter().chain(notified));
         if !locked.is_empty() {
-            (draft.inboxes, draft.graph.now_ms) = inboxes::lock(transaction, &locked).await?;
+            (draft.inboxes, draft.social.graph.now_ms) = inboxes::lock(transaction, &locked).await?;
             let ids = locked.iter().map(PlayerId::to_string).collect();
             draft.erased = Excluded::erased(transaction, ids).await?;
+            locked.retain(|player| draft.erased.has_player(*player));
+            draft.social.erased = locked;
         }
         if !named.is_empty() {
             draft.read_links(transaction, changes).await?;
             for row in transaction.rows(&COUNTS, vec![Arg::list(&named)]).await? {
                 let (player, count) = (row.parse("player")?, row.unsigned("count")? as u32);
                 draft
+                    .social
                     .graph
                     .load_count(player, rows::kind(&row)?, rows::state(&row)?, count);
             }
@@ -175,25 +175,9 @@ impl SocialDraft {
             groups.extend(transaction.rows(&NAMESAKES, vec![Arg::list(&names)]).await?);
         }
         for row in groups {
-            self.graph.load_group(rows::group(&row)?);
+            self.social.graph.load_group(rows::group(&row)?);
         }
         self.load_links(transaction, &PLAYERS_OF_GROUPS, Arg::list(&ids)).await
-    }
-
-    /// The players of the locked groups whom the changes may reach without naming them.
-    fn reached_in_groups(&self, changes: &[&Relate]) -> BTreeSet<PlayerId> {
-        let mut reach_all: BTreeMap<GroupId, bool> = BTreeMap::new();
-        for change in changes {
-            if let Some(group) = change.group() {
-                *reach_all.entry(group).or_default() |= change.may_reach_all(self.graph.owner_of(group));
-            }
-        }
-        let mut reached = BTreeSet::new();
-        for (group, all) in reach_all {
-            let players = self.graph.players_of(group).filter(|(_, link)| all || link.leads());
-            reached.extend(players.map(|(player, _)| player));
-        }
-        reached
     }
 
     /// Reads the relations among the players and the group of each change.
@@ -211,65 +195,11 @@ impl SocialDraft {
 
     async fn load_links(&mut self, transaction: &mut Transaction, sql: &Sql, list: Arg) -> Result<(), StoreError> {
         for row in transaction.rows(sql, vec![list]).await? {
-            self.graph
+            self.social
+                .graph
                 .load_link(row.parse("player")?, rows::target(&row)?, rows::link(&row)?);
         }
         Ok(())
-    }
-
-    /// Applies one of the changes for which the draft was locked.
-    pub(crate) fn relate(&mut self, change: &Relate, limits: SocialLimits) -> Result<(), RelateRefusal> {
-        if !change.only_ends() && change.players().any(|player| self.erased.has_player(player)) {
-            return Ok(());
-        }
-        rules::apply(&mut self.graph, change, limits)
-    }
-
-    /// Adds a notification to one of the players for whom the draft was locked.
-    pub(crate) fn notify(&mut self, notification: NewNotification) {
-        if !self.erased.has_player(notification.notify.player) {
-            self.notifications.push(notification);
-        }
-    }
-
-    #[cfg(test)]
-    pub(crate) fn now_ms(&self) -> u64 {
-        self.graph.now_ms
-    }
-
-    pub(crate) fn notification_count(&self) -> usize {
-        self.notifications.len()
-    }
-
-    /// Keeps what was done so far from being undone.
-    pub(crate) fn keep(&mut self) {
-        self.graph.keep();
-        self.notifications_kept = self.notifications.len();
-    }
-
-    /// Undoes what was done since [`SocialDraft::keep`].
-    pub(crate) fn undo(&mut self) {
-        self.graph.undo();
-        self.notifications.truncate(self.notifications_kept);
-    }
-
-    /// The name of the group that a change is about.
-    pub(super) fn group_name(&self, change: &Relate) -> Option<String> {
-        if let Relate::Found { group, .. } = change {
-            return Some(group.name.clone());
-        }
-        Some(self.graph.group(change.group()?)?.name.clone())
-    }
-
-    /// A relation as it is now, without its names. One that has ended has the present time, which says nothing of its past.
-    pub(super) fn relation(&self, player: PlayerId, target: Target) -> Relation {
-        let link = self.graph.link(player, target);
-        let at_ms = if link.state == RelationState::None {
-            self.graph.now_ms
-        } else {
-            link.at_ms
-        };
-        rows::unnamed(player, target, Link { at_ms, ..link })
     }
 
     /// Notes that a session gets the relation that its change names as the answer.
@@ -283,7 +213,13 @@ impl SocialDraft {
         let mut after = self.inboxes.clone();
         self.write_graph(transaction).await?;
         self.write_changes(transaction, &mut after).await?;
-        inboxes::append(transaction, &mut after, &self.notifications, self.graph.now_ms).await?;
+        inboxes::append(
+            transaction,
+            &mut after,
+            &self.social.notifications,
+            self.social.graph.now_ms,
+        )
+        .await?;
         after.retain(|player, inbox| self.inboxes.get(player) != Some(inbox));
         inboxes::write(transaction, &after).await?;
         if !self.erased.all().is_empty() {
@@ -295,8 +231,8 @@ impl SocialDraft {
             players: after.into_keys().collect(),
             ..SocialNews::default()
         };
-        for (player, target) in self.graph.changed().0 {
-            match (target, self.graph.link(player, target).state) {
+        for (player, target) in self.social.graph.changed().0 {
+            match (target, self.social.graph.link(player, target).state) {
                 (Target::Block(other), RelationState::Active) => news.blocked.push((player, other)),
                 (Target::Group(group), RelationState::None) => news.removed.push((player, group)),
                 (Target::Friend(_) | Target::Block(_) | Target::Group(_), _) => {}
@@ -306,10 +242,14 @@ impl SocialDraft {
     }
 
     async fn write_graph(&self, transaction: &mut Transaction) -> Result<(), StoreError> {
-        let (links, groups) = self.graph.changed();
+        let (links, groups) = self.social.graph.changed();
         let (mut put, mut deleted) = (Vec::new(), Vec::new());
         for (player, target) in links {
-            let (link, kind, id) = (self.graph.link(player, target), target.kind(), target.to_string());
+            let (link, kind, id) = (
+                self.social.graph.link(player, target),
+                target.kind(),
+                target.to_string(),
+            );
             match link.is_void() {
                 true => deleted.push((player, kind, id)),
                 false => put.push((
@@ -326,7 +266,7 @@ impl SocialDraft {
         }
         let (mut founded, mut dissolved) = (Vec::new(), Vec::new());
         for id in groups {
-            match self.graph.group(id) {
+            match self.social.graph.group(id) {
                 Some(group) => {
                     let open = u8::from(group.open);
                     founded.push((
@@ -335,8 +275,8 @@ impl SocialDraft {
                         &group.name_key,
                         open,
                         group.max_members,
-                        self.graph.now_ms,
-                        self.graph.owner_of(id),
+                        self.social.graph.now_ms,
+                        self.social.graph.owner_of(id),
                     ));
                 }
                 None => dissolved.push(id),
@@ -368,7 +308,7 @@ impl SocialDraft {
             target,
             state,
             role,
-        } in self.graph.told()
+        } in self.social.graph.told()
         {
             let loses_group = target.group().is_some() && to == player && state == RelationState::None;
             if let Target::Block(other) = target {
@@ -392,7 +332,7 @@ impl SocialDraft {
                 state,
                 role,
                 answered,
-                self.graph.now_ms,
+                self.social.graph.now_ms,
             ));
         }
         if !changes.is_empty() {

@@ -4,44 +4,13 @@ use std::collections::BTreeMap;
 
 use rookery_protocol::client::{Group, GroupPage, Relation, RelationKind, RelationPage};
 use rookery_protocol::{GroupId, PlayerId, SessionId};
+use rookery_rules::relations::GroupRow;
+use rookery_rules::requests::{Paging, Shown};
 
-use super::change::GroupRow;
 use super::rows::{self, named};
 use crate::inboxes::Unsent;
 use crate::sql::{Arg, Row, Sql, args};
 use crate::{Store, StoreError};
-
-/// The default and the largest length of a page.
-const PAGE_LEN: u32 = 100;
-const PAGE_LEN_MAX: u32 = 1_000;
-
-/// The page of a list that is asked for.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Paging {
-    pub limit: Option<u32>,
-    /// The cursor of the page before.
-    pub cursor: Option<String>,
-}
-
-impl Paging {
-    /// The key after which the page begins, and its length.
-    fn bounds(self) -> (String, u32) {
-        (
-            self.cursor.unwrap_or_default(),
-            self.limit.unwrap_or(PAGE_LEN).clamp(1, PAGE_LEN_MAX),
-        )
-    }
-}
-
-/// The players of a group whom a list shows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Shown {
-    Members,
-    /// Also those who are invited or have asked.
-    All,
-    /// This player, if they are a member, are invited or have asked.
-    One(PlayerId),
-}
 
 /// A change of a relation that a player is to be sent.
 #[derive(Debug, Clone, PartialEq, Eq)]

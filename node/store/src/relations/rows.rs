@@ -1,10 +1,8 @@
 //! Reads the columns of relations and groups, and turns them into what clients get.
 
-use rookery_protocol::PlayerId;
 use rookery_protocol::client::{GroupRole, Relation, RelationKind, RelationState};
+use rookery_rules::relations::{GroupRow, Link, Target};
 
-use super::change::{GroupRow, Target};
-use super::graph::Link;
 use crate::StoreError;
 use crate::sql::Row;
 
@@ -49,20 +47,6 @@ pub(crate) fn group(row: &Row) -> Result<GroupRow, StoreError> {
     })
 }
 
-/// A relation without its names.
-pub(crate) fn unnamed(player: PlayerId, target: Target, link: Link) -> Relation {
-    Relation {
-        kind: target.kind(),
-        player: target.shown(player),
-        name: None,
-        group: target.group().map(|group| group.to_string()),
-        group_name: None,
-        state: link.state,
-        role: link.role,
-        at: link.at_ms,
-    }
-}
-
 /// Reads a row of [`named`].
 pub(crate) fn relation(row: &Row) -> Result<Relation, StoreError> {
     let link = Link {
@@ -74,7 +58,7 @@ pub(crate) fn relation(row: &Row) -> Result<Relation, StoreError> {
     Ok(Relation {
         name: row.get("name")?,
         group_name: row.get("group_name")?,
-        ..unnamed(row.parse("subject")?, target(row)?, link)
+        ..link.relation(row.parse("subject")?, target(row)?)
     })
 }
 

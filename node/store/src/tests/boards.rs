@@ -113,28 +113,6 @@ fn scores(page: &LeaderboardPage) -> Vec<(&str, i64)> {
     page.entries.iter().map(|entry| (&*entry.owner, entry.score)).collect()
 }
 
-#[test]
-fn a_submission_beyond_a_limit_is_invalid() {
-    for (field, value, says) in [
-        ("score", json!(1_i64 << 53), "a score is between"),
-        ("score", json!(1.5), "floating point"),
-        ("owner", json!(""), "the owner of a score"),
-        ("owner", json!("a\0b"), "control characters"),
-        ("bucket", json!("b".repeat(129)), "a bucket"),
-        ("board", json!("wi\0ns"), "name"),
-        ("data", json!("d".repeat(1_023)), "1024 bytes"),
-        ("period", json!(-1), "unknown field"),
-    ] {
-        let mut op = submit("wins", "ana", 1);
-        op[field] = value;
-        let refused = Op::read_all("game", &[&to_raw_value(&op).unwrap()]).unwrap_err();
-        assert!(
-            refused.error == "invalid" && refused.message.contains(says),
-            "{refused}"
-        );
-    }
-}
-
 async fn many_nodes_submit_to_one_board_and_every_point_counts(place: &Place) {
     // A writer waits for five others, which takes long on a busy machine. A deadlock is still found.
     const NO_TIMEOUTS: Sql = Sql {

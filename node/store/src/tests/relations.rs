@@ -1,15 +1,18 @@
 //! Relations in the database: they come out as the rules say, alone and in commits, and limits hold when nodes race.
 
+#[path = "../../../../rules/tests/rules/world.rs"]
+mod world;
+
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rookery_protocol::GroupId;
 use rookery_protocol::client::{GroupRole, RelationKind, RelationState};
+use rookery_rules::relations::{Graph, rules};
 use serde_json::{Value, json};
 
+use self::world::{LIMITS, PLAYERS, check, draw, picture, player};
 use super::*;
-use crate::relations::graph::Graph;
-use crate::relations::rules::tests::{LIMITS, PLAYERS, check, draw, picture, player};
-use crate::relations::{rows, rules};
+use crate::relations::rows;
 
 suite! {
     the_database_follows_the_rules_in_transactions_of_any_size,
@@ -101,15 +104,15 @@ async fn the_database_follows_the_rules_in_transactions_of_any_size(place: &Plac
         let named: Vec<&Relate> = changes.iter().collect();
         let make = async |transaction: &mut Transaction| {
             let mut draft = crate::relations::draft::SocialDraft::lock(transaction, &named, &[]).await?;
-            model.now_ms = draft.now_ms();
+            model.now_ms = draft.social.graph.now_ms;
             for change in &changes {
-                let verdict = draft.relate(change, LIMITS);
+                let verdict = draft.social.relate(change, LIMITS);
                 assert_eq!(verdict, rules::apply(&mut model, change, LIMITS), "{change:?}");
                 if random.random_bool(0.1) {
-                    draft.undo();
+                    draft.social.undo();
                     model.undo();
                 }
-                draft.keep();
+                draft.social.keep();
                 model.keep();
             }
             draft.write(transaction).await

@@ -43,8 +43,8 @@ fn only_request(turn: Turn) -> (u32, Value) {
 }
 
 #[test]
-fn the_tests_of_the_backend_and_of_the_card_game_pass() {
-    for dir in ["test/backend", "templates/cards"] {
+fn the_tests_of_the_sdk_and_of_the_templates_pass() {
+    for dir in ["test", "templates"] {
         test(&Path::new(SCRIPTS).join(dir), |line| println!("{line}")).unwrap();
     }
 }

@@ -96,34 +96,6 @@ impl Stage {
 }
 
 #[test]
-fn the_tests_of_the_sdk_and_of_the_templates_pass() {
-    let files = [
-        "test/ending",
-        "test/sdk",
-        "test/state",
-        "test/graphs",
-        "test/schema",
-        "test/synced",
-        "test/sight",
-        "test/globals",
-        "test/language",
-        "templates/arena/match",
-        "templates/realtime/match",
-        "templates/turn-based/match",
-        "templates/zone/match",
-    ];
-    let mut project = project(concat!(env!("CARGO_MANIFEST_DIR"), "/../typescript").as_ref());
-    let bundle = project.tests(&files.map(|file| format!("{file}.test.ts"))).unwrap();
-    let budget = Budget {
-        cpu: Duration::from_secs(60),
-        ..BUDGET
-    };
-    engine()
-        .preinit(ENGINE, &bundle, budget, |line| println!("{line}"))
-        .unwrap();
-}
-
-#[test]
 fn what_is_thrown_has_the_lines_of_the_authors_file_and_is_undone() {
     let text = "interface Unused {\n  a: 1;\n}\nenum Kind { A, B }\n\nfunction boom(kind: Kind): never {\n  throw new Error(Kind[kind]);\n}\n";
     let members = "count = 0;\n\n async message(ctx, from, input) {\n ctx.send(from, ++this.count);\n await 0;\n if (input) boom(1); }";

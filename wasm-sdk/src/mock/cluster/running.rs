@@ -5,21 +5,20 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
-use serde_json::{Value, json};
+use rookery_rules::commit::Seen;
+use rookery_rules::requests::Way;
+use serde_json::Value;
 
-use super::answering::{Outcome, Services, outcome};
-use super::database::Seen;
-use super::wire::{Asked, Op};
+use super::answering::{Outcome, Services};
+use crate::backend::Backend;
 use crate::backend::executor::Running;
-use crate::backend::{Backend, Failed};
 use crate::context::{Context, Level};
 use crate::manifest::Manifest;
 use crate::mock::budget::{self, Meter, fail};
 use crate::mock::recorder::Recorder;
 
-/// A node's limits on the requests of one run, and on a function's answer.
+/// A node's limit on the requests of one run.
 const REQUESTS_MAX: u32 = 1_000;
-const ANSWER_BYTES_MAX: usize = 256 << 10;
 
 /// Why a call has no answer. Nothing was committed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -36,25 +35,8 @@ pub enum CallError {
     Failed(String),
 }
 
-impl CallError {
-    /// A condition that does not hold is an answer to the caller. A malformed commit is the author's fault.
-    pub(super) fn of_commit(failed: Failed) -> Self {
-        match failed.code.as_str() {
-            "invalid" | "not_found" => Self::Failed(format!("its commit was refused, {failed}")),
-            _ => Self::Refused(failed.message),
-        }
-    }
-}
-
-/// The end of a run that has not failed.
-#[derive(Default)]
-pub(super) struct Returned {
-    /// `{"data": ..}` or `{"refused": ..}`.
-    pub(super) answer: Value,
-    pub(super) once: Option<String>,
-    pub(super) ops: Vec<Op>,
-    pub(super) seen: Vec<Seen>,
-}
+/// The request that has ended a run, and what the run has read.
+type Returned = (String, Vec<Seen>);
 
 /// The runs of one call. They draw the same random numbers, and share the answers to their requests to the outside.
 pub(super) struct Runs<'a> {
@@ -74,7 +56,7 @@ impl<'a> Runs<'a> {
             backend,
             services,
             call: call.to_string(),
-            seed: services.database().serial(),
+            seed: services.memory().serial(),
             outside: BTreeMap::new(),
             log: Vec::new(),
         }
@@ -82,7 +64,7 @@ impl<'a> Runs<'a> {
 
     pub(super) fn run(&mut self) -> Result<Returned, CallError> {
         let mut host = Recorder::new(Manifest::json("function"), self.seed);
-        host.unix_start_ms = self.services.database().now_ms;
+        host.unix_start_ms = self.services.memory().queue.now_ms();
         let context = Context {
             host,
             input_number: 0,
@@ -109,41 +91,22 @@ impl<'a> Runs<'a> {
                 fail("host_calls", format_args!("too many requests at once"));
             }
             for (request, json) in requests {
-                let answer = match Asked::read(&json).unwrap_or_else(|failed| panic!("{failed}")) {
-                    Asked::Return { .. } | Asked::Refuse { .. } if has_acted => {
+                let answer = match Way::of(&json) {
+                    Way::Over if has_acted => {
                         panic!("it returned before a request to an endpoint or for a match was answered: await it")
                     }
-                    Asked::Return { data, .. } if data.to_string().len() > ANSWER_BYTES_MAX => fail(
-                        "bytes",
-                        format_args!("its answer has more than {ANSWER_BYTES_MAX} bytes"),
-                    ),
-                    Asked::Return { data, once, ops } => {
-                        let answer = json!({ "data": data });
-                        return Returned {
-                            answer,
-                            once,
-                            ops,
-                            seen,
-                        };
-                    }
-                    Asked::Refuse { reason } => {
-                        let answer = json!({ "refused": reason });
-                        return Returned {
-                            answer,
-                            ..Returned::default()
-                        };
-                    }
+                    Way::Over => return (json, seen),
                     _ if request >= REQUESTS_MAX => fail(
                         "host_calls",
                         format_args!("more than {REQUESTS_MAX} requests in one call"),
                     ),
-                    asked @ (Asked::Http(_) | Asked::CreateMatch(_)) => {
+                    Way::Outside => {
                         has_acted = true;
                         let count = *made.entry(json.clone()).and_modify(|count| *count += 1).or_default();
-                        let act = || outcome(self.services.answer(asked, "", &mut seen));
-                        self.outside.entry((json, count)).or_insert_with(act).clone()
+                        let act = || self.services.answer(&json, "", &mut seen);
+                        self.outside.entry((json.clone(), count)).or_insert_with(act).clone()
                     }
-                    asked => outcome(self.services.answer(asked, "", &mut seen)),
+                    Way::Read | Way::Commit => self.services.answer(&json, "", &mut seen),
                 };
                 running.answer(request, answer);
             }

@@ -1,0 +1,310 @@
+//! A commit and its outcome as data, and how the request of a match or the end of a function becomes one. `subjects` applies it.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use rookery_protocol::{GroupId, MatchId, PlayerId};
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+
+use crate::boards::SeenScore;
+use crate::counters::{Add, SeenCounter};
+use crate::jobs::Enqueue;
+use crate::notifications::{Notify, read_notify};
+use crate::op::{self, ReadPlayer, Rejection};
+use crate::relations::op::{NO_ID, read_relate};
+use crate::relations::{Relate, SocialLimits};
+use crate::scores::Submit;
+use crate::values::{self, ValueChange, ValueKey};
+
+/// The most operations of one commit. Other commits of the node wait while they are written.
+const OPS_MAX: usize = 1_000;
+
+/// The longest key that an author or a player may choose.
+const KEY_BYTES_MAX: usize = 256;
+
+/// The values, counters and scores that one commit may depend on. All are locked.
+const SEEN_MAX: usize = 5_000;
+
+/// The longest answer, and the longest reason of a refusal. They are kept with the call's key, and must fit a session's outbox.
+const ANSWER_BYTES_MAX: usize = 256 << 10;
+const REASON_CHARS_MAX: usize = 1_000;
+
+/// Operations that take effect together or not at all.
+#[derive(Debug, Clone)]
+pub struct Commit {
+    pub namespace: String,
+    /// The module that has made it.
+    pub module: String,
+    /// Who has made it, for the ledger: `match:ID`, `function:MODULE.NAME` or `operator`.
+    pub source: String,
+    /// The player whose call has made it. Their erasure removes its answer, its jobs, and the texts that it has left for others.
+    pub player: Option<PlayerId>,
+    /// The Unix time of the event or call that has made it.
+    pub at_ms: u64,
+    /// If any of these was used before, the commit is a repeat.
+    pub keys: Vec<CommitKey>,
+    /// The commit is stale unless all these still hold.
+    pub seen: Vec<Seen>,
+    pub ops: Vec<Op>,
+    /// The answer that repeats get. None for the results of the operations.
+    pub receipt: Option<Receipt>,
+    /// The limits of its operations `relate` and `notify`. A node sets them from its configuration.
+    pub social: SocialLimits,
+}
+
+/// A key under which a commit counts once, in its namespace.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CommitKey {
+    pub key: String,
+    pub keep_ms: u64,
+}
+
+/// Something that a function has read.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Seen {
+    /// The version is none if the value was absent.
+    Value {
+        key: ValueKey,
+        version: Option<String>,
+    },
+    Counter(SeenCounter),
+    Score(SeenScore),
+}
+
+/// The first answer under a key.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Receipt {
+    /// Of the operations of a match's commit.
+    Results(Vec<Value>),
+    /// A function's answer, as JSON text.
+    Data(String),
+    /// A function's reason.
+    Refused(String),
+}
+
+/// The outcome of a commit. Only an applied one has changed anything.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Committed {
+    /// The result of each operation.
+    Applied(Vec<Value>),
+    Repeat(Receipt),
+    /// The places in [`Commit::seen`] of what has changed.
+    Stale(Vec<usize>),
+    Refused(Rejection),
+}
+
+/// One operation of a commit.
+#[derive(Debug, Clone)]
+pub enum Op {
+    Value(ValueChange),
+    Add(Add),
+    Submit(Submit),
+    Relate(Relate),
+    Notify(Notify),
+    Enqueue(Enqueue),
+}
+
+/// Why the end of a function's run makes no commit.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum BadEnd {
+    #[error("its commit was refused, {0}")]
+    Malformed(Rejection),
+    #[error("its answer has {0} bytes, and the most is {ANSWER_BYTES_MAX}")]
+    LongAnswer(usize),
+    #[error("a function that commits reads at most {SEEN_MAX} values, counters and scores")]
+    ManyReads,
+}
+
+impl Committed {
+    /// The result of a match's request `commit`, as JSON.
+    pub fn answer(self) -> Result<String, Rejection> {
+        let result = |results: &[Value], repeat| json!({ "results": results, "repeat": repeat }).to_string();
+        match self {
+            Self::Applied(results) => Ok(result(&results, false)),
+            Self::Repeat(Receipt::Results(results)) => Ok(result(&results, true)),
+            Self::Repeat(Receipt::Data(_) | Receipt::Refused(_)) => Ok(result(&[], true)),
+            Self::Refused(rejection) => Err(rejection),
+            Self::Stale(_) => unreachable!("a match's commit depends on no reads"),
+        }
+    }
+}
+
+impl Op {
+    /// Reads the operations of a commit in this namespace.
+    ///
+    /// # Errors
+    /// `invalid`, with the index of the operation.
+    pub fn read_all(namespace: &str, ops: &[&RawValue]) -> Result<Vec<Self>, Rejection> {
+        Self::read_each(namespace, ops, &mut op::player)
+    }
+
+    fn read_each(namespace: &str, ops: &[&RawValue], players: ReadPlayer) -> Result<Vec<Self>, Rejection> {
+        if ops.len() > OPS_MAX {
+            let message = format!("a commit has at most {OPS_MAX} operations, not {}", ops.len());
+            return Err(Rejection::invalid(message));
+        }
+        let one =
+            |(index, op): (usize, &&RawValue)| Self::read(namespace, op.get(), players).map_err(|why| why.at(index));
+        ops.iter().enumerate().map(one).collect()
+    }
+
+    fn read(namespace: &str, json: &str, players: ReadPlayer) -> Result<Self, Rejection> {
+        Ok(match &*op::op_of(json)? {
+            "put" => Self::Value(values::read_put(namespace, json, players)?),
+            "delete" => Self::Value(values::read_delete(namespace, json, players)?),
+            "add" => Self::Add(Add::read(json)?),
+            "submit" => Self::Submit(Submit::read(json)?),
+            "relate" => Self::Relate(read_relate(json, players)?),
+            "notify" => Self::Notify(read_notify(json, players)?),
+            kind @ ("job" | "webhook" | "signal") => Self::Enqueue(Enqueue::read(kind, json)?),
+            other => return Err(Rejection::invalid(format!("there is no operation {other:.64?}"))),
+        })
+    }
+}
+
+impl CommitKey {
+    /// A key that somebody has chosen, within the scope in which it counts.
+    ///
+    /// # Errors
+    /// The key is empty, too long, or has control characters.
+    pub fn chosen(scope: impl fmt::Display, key: &str, keep_ms: u64) -> Result<Self, Rejection> {
+        op::check_text("a key", key, 1..=KEY_BYTES_MAX)?;
+        let key = format!("{scope}/{key}");
+        Ok(Self { key, keep_ms })
+    }
+
+    /// A key that counts in the whole namespace.
+    ///
+    /// # Errors
+    /// As [`CommitKey::chosen`].
+    pub fn once(key: &str, keep_ms: u64) -> Result<Self, Rejection> {
+        Self::chosen("once", key, keep_ms)
+    }
+}
+
+impl Commit {
+    /// A commit without keys, conditions or operations.
+    pub fn new(namespace: &str, module: &str, source: String, at_ms: u64) -> Self {
+        Self {
+            namespace: namespace.to_owned(),
+            module: module.to_owned(),
+            source,
+            player: None,
+            at_ms,
+            keys: Vec::new(),
+            seen: Vec::new(),
+            ops: Vec::new(),
+            receipt: None,
+            social: SocialLimits::default(),
+        }
+    }
+
+    /// The owners of the values, counters and scores that it writes, and its player.
+    pub fn owners(&self) -> impl Iterator<Item = String> {
+        let owners = self.ops.iter().filter_map(|op| match op {
+            Op::Value(change) => Some(change.key.owner_text()),
+            Op::Add(add) => add.owner.clone(),
+            Op::Submit(submit) => Some(submit.owner.clone()),
+            Op::Relate(_) | Op::Notify(_) | Op::Enqueue(_) => None,
+        });
+        owners.chain(self.player.map(|player| player.to_string()))
+    }
+
+    /// Completes the commit with the keys and operations of a match's request `commit`.
+    ///
+    /// # Errors
+    /// `invalid`.
+    pub fn of_match(self, match_id: MatchId, request: &str, keep_ms: u64) -> Result<Self, Rejection> {
+        self.of_request(&match_id, request, keep_ms, &mut op::player)
+    }
+
+    pub(crate) fn of_request(
+        mut self,
+        match_id: &dyn fmt::Display,
+        request: &str,
+        keep_ms: u64,
+        players: ReadPlayer,
+    ) -> Result<Self, Rejection> {
+        #[derive(Deserialize)]
+        #[serde(deny_unknown_fields)]
+        struct Asked<'a> {
+            #[serde(rename = "op")]
+            _op: IgnoredAny,
+            key: String,
+            once: Option<String>,
+            #[serde(borrow)]
+            ops: Vec<&'a RawValue>,
+        }
+        let Asked { key, once, ops, .. } = op::read(request)?;
+        let scope = format_args!("match/{match_id}");
+        self.keys.push(CommitKey::chosen(scope, &key, keep_ms)?);
+        self.keys
+            .extend(once.map(|once| CommitKey::once(&once, keep_ms)).transpose()?);
+        self.ops = Op::read_each(&self.namespace, &ops, players)?;
+        Ok(self)
+    }
+
+    /// Completes the commit with a function's request `return` or `refuse`, and with what the function has read. It gets the answer as
+    /// its receipt, and no key but that of `once`.
+    pub fn of_function(
+        mut self,
+        request: &str,
+        seen: Vec<Seen>,
+        keep_ms: u64,
+        players: ReadPlayer,
+    ) -> Result<Self, BadEnd> {
+        #[derive(Deserialize)]
+        #[serde(deny_unknown_fields)]
+        struct Over<'a> {
+            op: String,
+            reason: Option<String>,
+            #[serde(borrow)]
+            data: Option<&'a RawValue>,
+            once: Option<String>,
+            #[serde(borrow)]
+            ops: Option<Vec<&'a RawValue>>,
+        }
+        let over: Over = op::read(request).map_err(BadEnd::Malformed)?;
+        if over.op == "refuse" {
+            let reason = over.reason.unwrap_or_default().chars().take(REASON_CHARS_MAX).collect();
+            self.receipt = Some(Receipt::Refused(reason));
+            return Ok(self);
+        }
+        let data = over.data.map_or("null", RawValue::get);
+        if data.len() > ANSWER_BYTES_MAX {
+            return Err(BadEnd::LongAnswer(data.len()));
+        }
+        self.receipt = Some(Receipt::Data(data.to_owned()));
+        self.ops = Op::read_each(&self.namespace, &over.ops.unwrap_or_default(), players).map_err(BadEnd::Malformed)?;
+        if seen.len() > SEEN_MAX && !self.ops.is_empty() {
+            return Err(BadEnd::ManyReads);
+        }
+        let once = over.once.map(|once| CommitKey::once(&once, keep_ms));
+        self.keys.extend(once.transpose().map_err(BadEnd::Malformed)?);
+        self.seen = seen;
+        Ok(self)
+    }
+
+    /// The commit with an id for each group that it founds. It must have these before it is applied.
+    pub fn with_group_ids(&self, mut draw: impl FnMut() -> u128) -> Cow<'_, Self> {
+        let mut commit = Cow::Borrowed(self);
+        for (index, op) in self.ops.iter().enumerate() {
+            if matches!(op, Op::Relate(Relate::Found { group, .. }) if group.id == NO_ID)
+                && let Op::Relate(Relate::Found { group, .. }) = &mut commit.to_mut().ops[index]
+            {
+                group.id = GroupId::from_parts(self.at_ms, draw());
+            }
+        }
+        commit
+    }
+
+    /// Its keys, each with the namespace.
+    pub fn key_names(&self) -> impl Iterator<Item = (String, String)> {
+        self.keys.iter().map(|key| (self.namespace.clone(), key.key.clone()))
+    }
+}

@@ -1,0 +1,48 @@
+//! Rows in memory, with the changes of one commit that can still be taken back.
+
+use std::collections::BTreeMap;
+
+#[derive(Debug)]
+pub struct Draft<K, V> {
+    rows: BTreeMap<K, V>,
+    /// The earlier state of each row that the current commit has set, in order.
+    undo: Vec<(K, Option<V>)>,
+}
+
+impl<K, V> Default for Draft<K, V> {
+    fn default() -> Self {
+        BTreeMap::new().into()
+    }
+}
+
+impl<K, V> From<BTreeMap<K, V>> for Draft<K, V> {
+    fn from(rows: BTreeMap<K, V>) -> Self {
+        Self { rows, undo: Vec::new() }
+    }
+}
+
+impl<K: Ord + Clone, V> Draft<K, V> {
+    pub fn rows(&self) -> &BTreeMap<K, V> {
+        &self.rows
+    }
+
+    pub(crate) fn set(&mut self, key: K, row: V) {
+        let was = self.rows.insert(key.clone(), row);
+        self.undo.push((key, was));
+    }
+
+    /// The current commit is accepted.
+    pub(crate) fn keep(&mut self) {
+        self.undo.clear();
+    }
+
+    /// The current commit is refused.
+    pub(crate) fn undo(&mut self) {
+        while let Some((key, was)) = self.undo.pop() {
+            match was {
+                Some(was) => self.rows.insert(key, was),
+                None => self.rows.remove(&key),
+            };
+        }
+    }
+}

@@ -1,0 +1,369 @@
+//! The rules of friendships, blocks and groups. A change is applied to a [`Graph`], whole or not at all.
+//!
+//! Invariants: the two sides of a friendship or an invitation agree; no friendship and no invitation crosses a block; a group has one owner
+//! and no more members than it may; nobody passes a limit; and one player reaches another with at most [`TRIES_MAX`] invitations a day
+//! unless these are accepted.
+
+use std::cmp::Reverse;
+
+use rookery_protocol::client::RelationState::{self, Active, Asked, Invited};
+use rookery_protocol::client::{GroupRole, RelationKind};
+use rookery_protocol::{GroupId, PlayerId};
+
+use super::change::{GroupRow, Limit, Relate, RelateRefusal, SocialLimits, Target};
+use super::graph::{Graph, Link};
+
+/// The most invitations of one kind that wait for a player. A group has as many open invitations, and as many requests to join.
+pub const INVITATIONS_MAX: u32 = 100;
+
+/// How often a player may invite another one in vain, to anything, or ask to join one group.
+pub const TRIES_MAX: u32 = 5;
+
+/// How long an invitation that has ended counts as a try.
+pub const TRIES_COUNT_MS: u64 = 86_400_000;
+
+/// How long an invitation or a request to join waits for its answer.
+pub const INVITATION_MS: u64 = 30 * 86_400_000;
+
+type Verdict = Result<(), RelateRefusal>;
+
+/// Applies a change. A refusal leaves the graph as it was.
+pub fn apply(graph: &mut Graph, change: &Relate, limits: SocialLimits) -> Verdict {
+    let mut rules = Rules { graph, limits };
+    match *change {
+        Relate::Invite { player, other } => rules.invite(player, other),
+        Relate::Befriend { player, other } => rules.befriend(player, other),
+        Relate::Unfriend { player, other } => {
+            rules.unfriend(player, other);
+            Ok(())
+        }
+        Relate::Block { player, other } => rules.block(player, other),
+        Relate::Unblock { player, other } => {
+            rules.end(player, Target::Block(other));
+            Ok(())
+        }
+        Relate::Found { player, ref group } => rules.found(player, group),
+        Relate::Join { player, group } => rules.join(player, group),
+        Relate::Add { by, player, group } => rules.add(by, player, group),
+        Relate::Place { player, group, role } => rules.place(player, group, role),
+        Relate::Remove { by, player, group } => rules.remove(by, player, group),
+        Relate::SetRole {
+            by,
+            player,
+            group,
+            role,
+        } => rules.set_role(by, player, group, role),
+        Relate::Dissolve { group } => rules.dissolve(group),
+        Relate::Expire { player, target } => {
+            rules.expire(player, target);
+            Ok(())
+        }
+    }
+}
+
+struct Rules<'a> {
+    graph: &'a mut Graph,
+    limits: SocialLimits,
+}
+
+impl Rules<'_> {
+    // Friends and blocks
+
+    fn invite(&mut self, player: PlayerId, other: PlayerId) -> Verdict {
+        if player == other {
+            return Err(RelateRefusal::Oneself);
+        }
+        let own = self.graph.link(player, Target::Friend(other));
+        match own.state {
+            Active | Asked => Ok(()),
+            Invited => self.befriend(player, other),
+            RelationState::None => {
+                self.check_room(player, Target::Friend(other))?;
+                self.send_invitation(player, other, Target::Friend(player))?;
+                // The invitations that `player` had from `other` still count against `other`.
+                let (state, tries) = (Asked, self.tries(&own));
+                self.graph
+                    .set(player, Target::Friend(other), Link { state, tries, ..own });
+                Ok(())
+            }
+        }
+    }
+
+    fn befriend(&mut self, player: PlayerId, other: PlayerId) -> Verdict {
+        if player == other {
+            return Err(RelateRefusal::Oneself);
+        }
+        if self.are_apart(player, other) {
+            return Err(RelateRefusal::Blocked);
+        }
+        self.check_room(player, Target::Friend(other))?;
+        self.check_room(other, Target::Friend(player))?;
+        self.graph.set(player, Target::Friend(other), active(None));
+        self.graph.set(other, Target::Friend(player), active(None));
+        Ok(())
+    }
+
+    fn unfriend(&mut self, player: PlayerId, other: PlayerId) {
+        self.end(player, Target::Friend(other));
+        self.end(other, Target::Friend(player));
+    }
+
+    /// The blocked player is told only what a removal would tell them.
+    fn block(&mut self, player: PlayerId, other: PlayerId) -> Verdict {
+        if player == other {
+            return Err(RelateRefusal::Oneself);
+        }
+        self.check_room(player, Target::Block(other))?;
+        self.graph.set(player, Target::Block(other), active(None));
+        self.unfriend(player, other);
+        let pairs = [(player, Some(other)), (other, Some(player))];
+        let links = self.graph.links();
+        let crossing =
+            links.filter(|(invited, _, link)| link.state == Invited && pairs.contains(&(*invited, link.inviter)));
+        for (invited, target, _) in crossing.collect::<Vec<_>>() {
+            self.end(invited, target);
+        }
+        Ok(())
+    }
+
+    fn are_apart(&self, player: PlayerId, other: PlayerId) -> bool {
+        let blocks = |player, other| self.graph.link(player, Target::Block(other)).state == Active;
+        blocks(player, other) || blocks(other, player)
+    }
+
+    // Groups
+
+    fn found(&mut self, player: PlayerId, group: &GroupRow) -> Verdict {
+        if self
+            .graph
+            .groups()
+            .any(|other| other.name_key == group.name_key || other.id == group.id)
+        {
+            return Err(RelateRefusal::NameTaken);
+        }
+        self.check_room(player, Target::Group(group.id))?;
+        self.graph.set_group(group.id, Some(group.clone()));
+        self.graph
+            .set(player, Target::Group(group.id), active(Some(GroupRole::Owner)));
+        Ok(())
+    }
+
+    fn join(&mut self, player: PlayerId, group: GroupId) -> Verdict {
+        let own = self.membership(player, group)?;
+        if own.state == Invited || self.graph.group(group).is_some_and(|group| group.open) {
+            return self.place(player, group, None);
+        }
+        if own.state != RelationState::None {
+            return Ok(());
+        }
+        self.check_room(player, Target::Group(group))?;
+        self.check_places(group)?;
+        self.check_waiting(group, Asked)?;
+        self.check_tries([own].into_iter().filter(|own| own.inviter == Some(player)))?;
+        let asked = self.tried(own, Asked, player);
+        self.graph.set(player, Target::Group(group), asked);
+        Ok(())
+    }
+
+    fn add(&mut self, by: PlayerId, player: PlayerId, group: GroupId) -> Verdict {
+        if !self.membership(by, group)?.leads() {
+            return Err(RelateRefusal::NotAllowed);
+        }
+        match self.membership(player, group)?.state {
+            Active | Invited => Ok(()),
+            Asked => self.place(player, group, None),
+            RelationState::None => {
+                self.check_places(group)?;
+                self.check_waiting(group, Invited)?;
+                self.send_invitation(by, player, Target::Group(group))
+            }
+        }
+    }
+
+    /// A new owner makes the old one an admin. An owner who gets a lower role has a successor, or else stays the owner.
+    fn place(&mut self, player: PlayerId, group: GroupId, role: Option<GroupRole>) -> Verdict {
+        let (before, target) = (self.membership(player, group)?, Target::Group(group));
+        if before.state != Active {
+            self.check_room(player, target)?;
+            self.check_places(group)?;
+        }
+        let role = role.or(before.role).unwrap_or(GroupRole::Member);
+        match (self.graph.owner_of(group), role) {
+            (Some(owner), GroupRole::Owner) if owner != player => {
+                self.graph.set(owner, target, active(Some(GroupRole::Admin)));
+            }
+            (Some(owner), GroupRole::Admin | GroupRole::Member) if owner == player => {
+                let Some(successor) = self.successor(group) else {
+                    return Ok(());
+                };
+                self.graph.set(successor, target, active(Some(GroupRole::Owner)));
+            }
+            _ => {}
+        }
+        self.graph.set(player, target, active(Some(role)));
+        Ok(())
+    }
+
+    fn remove(&mut self, by: Option<PlayerId>, player: PlayerId, group: GroupId) -> Verdict {
+        let removed = self.membership(player, group)?;
+        if let Some(by) = by.filter(|by| *by != player) {
+            let remover = self.membership(by, group)?;
+            if !remover.leads() || remover.rank() <= removed.rank() {
+                return Err(RelateRefusal::NotAllowed);
+            }
+        }
+        if removed.role == Some(GroupRole::Owner) {
+            let Some(successor) = self.successor(group) else {
+                return self.dissolve(group);
+            };
+            self.graph
+                .set(successor, Target::Group(group), active(Some(GroupRole::Owner)));
+        }
+        self.end(player, Target::Group(group));
+        Ok(())
+    }
+
+    fn set_role(&mut self, by: PlayerId, player: PlayerId, group: GroupId, role: GroupRole) -> Verdict {
+        if self.membership(by, group)?.role != Some(GroupRole::Owner) {
+            return Err(RelateRefusal::NotAllowed);
+        }
+        if self.membership(player, group)?.state != Active {
+            return Err(RelateRefusal::NoMember);
+        }
+        self.place(player, group, Some(role))
+    }
+
+    /// The group goes first, so that each player is told only of their own membership.
+    fn dissolve(&mut self, group: GroupId) -> Verdict {
+        self.graph.group(group).ok_or(RelateRefusal::NoGroup)?;
+        self.graph.set_group(group, None);
+        for (player, _) in self.graph.players_of(group).collect::<Vec<_>>() {
+            self.end(player, Target::Group(group));
+        }
+        Ok(())
+    }
+
+    /// The member besides the owner who has had the highest role for longest.
+    fn successor(&self, group: GroupId) -> Option<PlayerId> {
+        let players = self.graph.players_of(group);
+        let members = players.filter(|(_, link)| link.state == Active && link.role != Some(GroupRole::Owner));
+        let first = members.min_by_key(|(player, link)| (Reverse(link.rank()), link.at_ms, *player));
+        first.map(|(player, _)| player)
+    }
+
+    fn membership(&self, player: PlayerId, group: GroupId) -> Result<Link, RelateRefusal> {
+        self.graph.group(group).ok_or(RelateRefusal::NoGroup)?;
+        Ok(self.graph.link(player, Target::Group(group)))
+    }
+
+    // Invitations
+
+    /// Invites `player` to `target`. The refusals that depend on the sender come first, so that their order says nothing about a block.
+    fn send_invitation(&mut self, by: PlayerId, player: PlayerId, target: Target) -> Verdict {
+        // The admins of a group share their tries.
+        let counts =
+            |to: Target, link: &Link| link.inviter == Some(by) || (to == target && link.inviter != Some(player));
+        let earlier = self
+            .graph
+            .links()
+            .filter(|(invited, to, link)| *invited == player && counts(*to, link));
+        self.check_tries(earlier.map(|(_, _, link)| link))?;
+        if self.are_apart(by, player) || self.graph.count(player, target.kind(), Invited) >= INVITATIONS_MAX {
+            return Err(RelateRefusal::Unwelcome);
+        }
+        let invited = self.tried(self.graph.link(player, target), Invited, by);
+        self.graph.set(player, target, invited);
+        Ok(())
+    }
+
+    fn tried(&self, before: Link, state: RelationState, by: PlayerId) -> Link {
+        Link {
+            state,
+            inviter: Some(by),
+            tries: self.tries(&before) + 1,
+            ..before
+        }
+    }
+
+    /// The tries of a link that still count.
+    fn tries(&self, link: &Link) -> u32 {
+        let is_old = link.state == RelationState::None && link.at_ms + TRIES_COUNT_MS <= self.graph.now_ms;
+        if is_old { 0 } else { link.tries }
+    }
+
+    fn expire(&mut self, player: PlayerId, target: Target) {
+        let link = self.graph.link(player, target);
+        if link.is_pending() && link.at_ms + INVITATION_MS <= self.graph.now_ms {
+            match target.other() {
+                Some(other) => self.unfriend(player, other),
+                None => self.end(player, target),
+            }
+        }
+    }
+
+    /// Ends one side of a relation, and keeps its tries.
+    fn end(&mut self, player: PlayerId, target: Target) {
+        let (state, role) = (RelationState::None, None);
+        let before = self.graph.link(player, target);
+        self.graph.set(player, target, Link { state, role, ..before });
+    }
+
+    // Limits
+
+    /// Checks that a player may have this relation. A player who has asked for it has its place already.
+    fn check_room(&self, player: PlayerId, target: Target) -> Result<(), Limit> {
+        if matches!(self.graph.link(player, target).state, Active | Asked) {
+            return Ok(());
+        }
+        let limit = match target.kind() {
+            RelationKind::Friend => Limit::Friends(self.limits.friends),
+            RelationKind::Block => Limit::Blocks(self.limits.blocks),
+            RelationKind::Member => Limit::Groups(self.limits.groups),
+        };
+        let count = |state| self.graph.count(player, target.kind(), state);
+        below(count(Active) + count(Asked), limit)
+    }
+
+    fn check_places(&self, group: GroupId) -> Result<(), Limit> {
+        let max = self.graph.group(group).map_or(0, |group| group.max_members);
+        below(self.count_in(group, Active), Limit::Members(max))
+    }
+
+    fn check_waiting(&self, group: GroupId, state: RelationState) -> Result<(), Limit> {
+        below(self.count_in(group, state), Limit::Waiting(INVITATIONS_MAX))
+    }
+
+    fn count_in(&self, group: GroupId, state: RelationState) -> u32 {
+        self.graph
+            .players_of(group)
+            .filter(|(_, link)| link.state == state)
+            .count() as u32
+    }
+
+    fn check_tries(&self, earlier: impl Iterator<Item = Link>) -> Verdict {
+        let (mut tries, mut retry_ms) = (0, TRIES_COUNT_MS);
+        for link in earlier.filter(|link| self.tries(link) > 0) {
+            tries += link.tries;
+            if link.state == RelationState::None {
+                retry_ms = retry_ms.min(link.at_ms + TRIES_COUNT_MS - self.graph.now_ms);
+            }
+        }
+        if tries < TRIES_MAX {
+            Ok(())
+        } else {
+            Err(RelateRefusal::TooOften { retry_ms })
+        }
+    }
+}
+
+fn active(role: Option<GroupRole>) -> Link {
+    Link {
+        state: Active,
+        role,
+        ..Link::NONE
+    }
+}
+
+fn below(count: u32, limit: Limit) -> Result<(), Limit> {
+    if count < limit.max() { Ok(()) } else { Err(limit) }
+}

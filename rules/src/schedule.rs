@@ -1,0 +1,110 @@
+//! A schedule as a module declares it, and its due times. The time zones are those of this build, not of the machine.
+
+use croner::Cron;
+use croner::parser::{CronParser, FixedTimeRule};
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, ZonedDateTime};
+use serde::{Deserialize, Serialize};
+
+use crate::jobs::JOB_DATA_BYTES_MAX;
+
+const CRON_BYTES_MAX: usize = 256;
+
+/// A schedule's declaration.
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Schedule {
+    pub cron: String,
+    /// One of the module's `jobs`.
+    pub job: String,
+    pub time_zone: Option<String>,
+    pub missed: Option<Missed>,
+    #[serde(default)]
+    pub data: serde_json::Value,
+}
+
+/// Which due times are made up for after no node was there to see them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum Missed {
+    All,
+    #[default]
+    Latest,
+    None,
+}
+
+/// The due times of a schedule, in Unix milliseconds. They are whole seconds.
+#[derive(Debug, Clone)]
+pub struct Calendar {
+    cron: Cron,
+    zone: TimeZone,
+}
+
+impl Schedule {
+    pub fn zone_name(&self) -> &str {
+        self.time_zone.as_deref().map_or("UTC", str::trim)
+    }
+
+    /// Checks the declaration against the module's `jobs`, and returns its due times.
+    ///
+    /// # Errors
+    /// The fault, for the author.
+    pub fn check(&self, is_job: impl Fn(&str) -> bool) -> Result<Calendar, String> {
+        let calendar = self.calendar()?;
+        if calendar.after(0).is_none() {
+            return Err(format!("no day has the time {:?}", self.cron));
+        }
+        if !is_job(&self.job) {
+            return Err(format!("\"{:.64}\" is not among the module's jobs", self.job));
+        }
+        if self.data.to_string().len() > JOB_DATA_BYTES_MAX {
+            return Err(format!("its data is larger than {JOB_DATA_BYTES_MAX} bytes"));
+        }
+        Ok(calendar)
+    }
+
+    fn calendar(&self) -> Result<Calendar, String> {
+        if self.cron.len() > CRON_BYTES_MAX || !self.cron.is_ascii() {
+            return Err(format!("cron is at most {CRON_BYTES_MAX} characters of ASCII"));
+        }
+        // As in cron itself, `0 2,14 * * *` runs twice also on the days when the clocks change.
+        let parser = CronParser::builder().fixed_time_rule(FixedTimeRule::NoWildcard).build();
+        let cron = parser.parse(&self.cron).map_err(|error| {
+            format!(
+                "{:?} is not a cron expression such as \"0 3 * * *\": {error}",
+                self.cron
+            )
+        })?;
+        let name = self.zone_name();
+        let zone =
+            TimeZone::get(name).map_err(|_| format!("\"{name:.64}\" is not a time zone such as \"Europe/Berlin\""))?;
+        Ok(Calendar { cron, zone })
+    }
+}
+
+impl Calendar {
+    /// The first due time after this time.
+    pub fn after(&self, unix_ms: u64) -> Option<u64> {
+        in_ms(&self.cron.find_next_occurrence(&self.second_of(unix_ms)?, false).ok()?)
+    }
+
+    fn second_of(&self, unix_ms: u64) -> Option<ZonedDateTime> {
+        let second = Timestamp::from_second((unix_ms / 1_000) as i64).ok()?;
+        Some(second.to_zoned_datetime(self.zone.clone()))
+    }
+
+    /// The last due time up to and including this time.
+    pub fn up_to(&self, unix_ms: u64) -> Option<u64> {
+        in_ms(
+            &self
+                .cron
+                .find_previous_occurrence(&self.second_of(unix_ms)?, true)
+                .ok()?,
+        )
+    }
+}
+
+fn in_ms(time: &ZonedDateTime) -> Option<u64> {
+    time.timestamp().as_millisecond().try_into().ok()
+}

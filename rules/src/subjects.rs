@@ -1,0 +1,106 @@
+//! Applies commits to rows in memory, one after the other.
+//!
+//! Invariants: a commit that is not applied changes nothing and leaves its keys free, and a repeat gets the first answer. A row that is
+//! not here counts as absent, so a store must first load all that its commits name.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use crate::commit::{Commit, Committed, Op, Receipt, Seen};
+use crate::counters::Counters;
+use crate::draft::Draft;
+use crate::notifications::NewNotification;
+use crate::relations::op::rejection;
+use crate::relations::{Relate, Social};
+use crate::scores::Scores;
+use crate::values::{Columns, Locked};
+
+/// The first answer under each key, by namespace and key.
+pub type Receipts = BTreeMap<(String, String), Receipt>;
+
+/// Rows, as the commits so far have left them. Jobs refuse nothing, so the caller takes them from the commits that are applied.
+#[derive(Debug, Default)]
+pub struct Subjects {
+    pub receipts: Receipts,
+    pub values: Draft<Columns, Locked>,
+    pub counters: Counters,
+    pub scores: Scores,
+    pub social: Social,
+}
+
+impl Subjects {
+    /// The first answer, if the commit is a repeat.
+    pub fn receipt(&self, commit: &Commit) -> Option<&Receipt> {
+        commit.key_names().find_map(|name| self.receipts.get(&name))
+    }
+
+    /// Applies a commit whole or not at all. `new_version` returns a version that no value has had.
+    pub fn commit(&mut self, commit: &Commit, new_version: impl FnMut() -> String) -> Committed {
+        if let Some(receipt) = self.receipt(commit) {
+            return Committed::Repeat(receipt.clone());
+        }
+        let committed = self.try_commit(commit, new_version);
+        if let Committed::Applied(results) = &committed {
+            let receipt = || (commit.receipt.clone()).unwrap_or_else(|| Receipt::Results(results.clone()));
+            self.receipts.extend(commit.key_names().map(|name| (name, receipt())));
+            self.values.keep();
+            self.counters.keep();
+            self.scores.draft.keep();
+            self.social.keep();
+        } else {
+            self.values.undo();
+            self.counters.undo();
+            self.scores.draft.undo();
+            self.social.undo();
+        }
+        committed
+    }
+
+    fn try_commit(&mut self, commit: &Commit, mut new_version: impl FnMut() -> String) -> Committed {
+        let holds = |seen: &&Seen| match seen {
+            Seen::Value { key, version } => self.values.version(key) == version.as_deref(),
+            Seen::Counter(seen) => self.counters.holds(commit, seen),
+            Seen::Score(seen) => self.scores.holds(commit, seen),
+        };
+        let stale = commit.seen.iter().enumerate().filter(|(_, seen)| !holds(seen));
+        let stale: Vec<usize> = stale.map(|(index, _)| index).collect();
+        if !stale.is_empty() {
+            return Committed::Stale(stale);
+        }
+        let mut results = Vec::new();
+        for (index, op) in commit.ops.iter().enumerate() {
+            let result = match op {
+                Op::Value(change) => self.values.apply(change, &mut new_version),
+                Op::Add(add) => self.counters.apply(commit, add),
+                Op::Submit(submit) => self.scores.apply(commit, submit),
+                Op::Relate(change) => {
+                    let related = self.social.relate(change, commit.social);
+                    related.map(|()| result_of(change)).map_err(rejection)
+                }
+                Op::Notify(notify) => {
+                    self.social.notify(NewNotification {
+                        notify: notify.clone(),
+                        module: Some(commit.module.clone()).filter(|module| !module.is_empty()),
+                        keep: commit.social.notifications,
+                        author: commit.player.filter(|author| *author != notify.player),
+                    });
+                    Ok(json!({}))
+                }
+                Op::Enqueue(_) => Ok(json!({})),
+            };
+            match result {
+                Ok(result) => results.push(result),
+                Err(rejection) => return Committed::Refused(rejection.at(index)),
+            }
+        }
+        Committed::Applied(results)
+    }
+}
+
+fn result_of(change: &Relate) -> Value {
+    if let Relate::Found { group, .. } = change {
+        return json!({ "group": group.id });
+    }
+    json!({})
+}

@@ -1,0 +1,51 @@
+//! The cases that a node and both mocks answer alike, on this mock. `rules/README.md` in Rookery's repository has their format.
+
+use std::collections::BTreeMap;
+
+use super::*;
+
+#[test]
+fn the_mock_answers_the_shared_cases() {
+    let suite = parse(&std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../rules/cases.json")).unwrap());
+    let (cluster, mut bound, mut failed) = (Cluster::new(Backend::new()), BTreeMap::new(), Vec::new());
+    for (name, rules) in suite["leaderboards"].as_object().unwrap() {
+        let definition = Definition::declared(rules).unwrap();
+        cluster.0.services.memory().define(name, definition);
+    }
+    for (name, steps) in Vec::<(String, Vec<(Value, Value)>)>::deserialize(&suite["cases"]).unwrap() {
+        for (step, (mut request, expected)) in steps.into_iter().enumerate() {
+            cluster.advance(2);
+            if let Some(ops) = request.as_array() {
+                let ops = Vec::from_iter(ops.iter().flat_map(repeated));
+                request = json!({"op": "commit", "key": format!("{name} {step}"), "ops": ops});
+            }
+            let fill = |json: String, (name, text): (&String, &String)| json.replace(name, text);
+            let answer = decode(cluster.serve("match", &bound.iter().fold(request.to_string(), fill)));
+            let answer = answer.unwrap_or_else(|failed| json!({"error": failed.code, "index": failed.index}));
+            if !fits(&answer, &expected, &mut bound) {
+                failed.push(format!("{name}, step {step}: {:.500}", answer.to_string()));
+            }
+        }
+    }
+    assert_eq!(failed, [""; 0]);
+}
+
+fn repeated(op: &Value) -> Vec<Value> {
+    let mut op = op.as_object().unwrap().clone();
+    let times = op.remove("times").map_or(1, |times| times.as_u64().unwrap());
+    let one = |at: u64| parse(&json!(op).to_string().replace('#', &at.to_string()));
+    (0..times).map(one).collect()
+}
+
+fn fits(answer: &Value, expected: &Value, bound: &mut BTreeMap<String, String>) -> bool {
+    match (answer, expected) {
+        (Value::String(text), Value::String(name)) if name.starts_with('$') => {
+            bound.entry(name.clone()).or_insert(text.clone()) == text
+        }
+        (Value::Array(items), Value::Array(parts)) => {
+            items.len() == parts.len() && items.iter().zip(parts).all(|(item, part)| fits(item, part, bound))
+        }
+        (_, Value::Object(fields)) => fields.iter().all(|(key, part)| fits(&answer[key], part, bound)),
+        _ => answer == expected,
+    }
+}
