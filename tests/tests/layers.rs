@@ -3,6 +3,7 @@
 
 mod layers {
     pub(crate) mod graph;
+    mod library;
     pub(crate) mod source;
 }
 
