@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use rookery_tests::harness::{
-    Account, Builder, Client, Encoding, Refused, TestCluster, Trouble, bundled, eventually, rookery_binary, until,
+    Account, Builder, Client, Encoding, Refused, TestCluster, Trouble, eventually, rookery_binary, until,
 };
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -173,6 +173,7 @@ async fn move_between_versions(module: &str, backups: Backups) {
 async fn players_on_nodes_of_both_versions_talk_travel_and_are_matched() {
     let released = Released::find();
     let cluster = both(&released, TestCluster::builder(2)).await;
+    cluster.ops(NOW).publish(&released.component("sprint")).await;
     for (here, there) in [(THEN, NOW), (NOW, THEN)] {
         let ana = cluster.node(here).guest(Encoding::Json).await;
         let ben = cluster.node(there).guest(Encoding::MsgPack).await;
@@ -197,6 +198,20 @@ async fn players_on_nodes_of_both_versions_talk_travel_and_are_matched() {
         }
         ana.ask("presence.set", json!({"status": "busy"})).await.unwrap();
         assert_eq!(ben.push_of("presence.changed").await["status"], "busy");
+
+        // An invitation, and gold that one version gives and the other spends.
+        ana.ask("friend.add", json!({"player": ben.player()})).await.unwrap();
+        assert_eq!(ben.push_of("relation.changed").await["relation"]["state"], "invited");
+        let gift = json!({"ops": [
+            {"op": "add", "owner": ben.player(), "name": "gold", "amount": 25},
+            {"op": "notify", "player": ben.player(), "kind": "gift"},
+        ]});
+        assert_eq!(cluster.ops(here).post("/v1/commits/sprint", gift).await.0, 200);
+        assert_eq!(ben.push_of("notification.received").await["kind"], "gift");
+        let buy = json!({"module": "sprint", "function": "buy", "data": "boots"});
+        ben.ask("function.call", buy).await.unwrap();
+        let purse = ben.ask("counter.list", json!({"module": "sprint"})).await;
+        assert_eq!(purse.unwrap()["counters"], json!({"boots": 1, "gold": 5}));
 
         // Mail, and a journey from one version to the other and back.
         let mill = place(&cluster, &ana, "courier", here).await;
@@ -582,49 +597,4 @@ async fn count_of_the_mill(cluster: &TestCluster, index: usize) -> u64 {
     until("the zone is open", async || visitor.join("town/mill").await.ok()).await;
     let said = visitor.push_where("the count", |push| push["key"] == "count").await;
     said["data"].as_u64().expect("a number")
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
-async fn a_module_with_synced_state_or_a_backend_is_refused_until_the_released_node_is_gone() {
-    let released = Released::find();
-    let builder = TestCluster::builder(2).program_on(THEN, &released.program());
-    let mut cluster = builder.start().await;
-    // What the released node can do arrives by gossip. Once it has a copy of a match, that is known.
-    cluster.ops(THEN).publish(&released.component("ledger")).await;
-    let player = cluster.node(NOW).guest(Encoding::Json).await;
-    let id = place(&cluster, &player, "ledger", NOW).await;
-    let has_backup = async || cluster.ops(NOW).match_view(&id).await["backup"].is_string();
-    eventually("the match has a backup", has_backup).await;
-
-    let (status, refusal) = cluster.ops(NOW).put("/v1/modules", bundled("arena")).await;
-    assert_eq!(refusal["code"], "module.invalid", "{status} {refusal}");
-    let reason = refusal["details"]["reason"].as_str().unwrap();
-    assert!(
-        reason.contains("synced state") && reason.contains(cluster.node(THEN).name()),
-        "{reason}"
-    );
-
-    let (script, built) = (cluster.dir().join("bank.ts"), cluster.dir().join("bank.wasm"));
-    std::fs::write(&script, "export const functions = { rate: () => 1 };").unwrap();
-    let mut build = std::process::Command::new(rookery_binary());
-    build.arg("build").arg(script).arg("--out").arg(&built);
-    let output = tokio::task::spawn_blocking(move || build.output()).await;
-    assert!(output.unwrap().unwrap().status.success());
-    let bank = &std::fs::read(built).unwrap()[..];
-    let (_, refusal) = cluster.ops(NOW).put("/v1/modules", bank).await;
-    assert!(
-        refusal["details"]["reason"].as_str().unwrap().contains("a backend"),
-        "{refusal}"
-    );
-    // The tables of the backend are in use beside the released node, and a module of that release has a namespace too.
-    let commit = json!({"ops": [{"op": "add", "name": "gold", "amount": 1}]});
-    assert_eq!(cluster.ops(NOW).post("/v1/commits/ledger", commit).await.0, 200);
-    cluster.node(THEN).guest(Encoding::Json).await.join(&id).await.unwrap();
-
-    cluster.node_mut(THEN).terminate();
-    for module in [bundled("arena"), bank] {
-        let is_published = async || cluster.ops(NOW).put("/v1/modules", module).await.0 == 200;
-        eventually("the module is published", is_published).await;
-    }
 }

@@ -64,7 +64,9 @@ impl Choice {
 fn sample(placeholder: &str) -> &'static str {
     match placeholder.trim_matches(|letter: char| "<>[]=.".contains(letter)) {
         "URL" => "http://127.0.0.1:1",
-        "DURATION" | "DEADLINE" => "3s",
+        "DURATION" | "DEADLINE" | "TIME" => "3s",
+        "NAME" => "a",
+        "CLASSES" => "view",
         "ADDRESS" | "HOST:PORT" => "127.0.0.1:1",
         // Numbers are names and files too.
         _ => "3",
@@ -164,7 +166,7 @@ async fn every_command_and_option_of_the_released_version_is_understood() {
 }
 
 /// What operators' scripts ask, in order. `FILE` is a component, `OUT` a file to be written, `PLAYER` who sits in the match `hall`.
-const ORDERS: [&str; 22] = [
+const ORDERS: [&str; 36] = [
     "module check FILE",
     "module publish FILE",
     "module list",
@@ -177,6 +179,8 @@ const ORDERS: [&str; 22] = [
     "match upgrade hall",
     "match move hall",
     "match export hall --out OUT",
+    "match logs hall",
+    "match signal hall 1",
     "match kick hall PLAYER --reason loud",
     "match end hall",
     "records --module echo",
@@ -184,6 +188,18 @@ const ORDERS: [&str; 22] = [
     "content list items",
     "content get items duel",
     "content delete items duel",
+    "counter add echo gold 5 --owner PLAYER",
+    "counter list echo --owner PLAYER",
+    "counter ledger echo gold --owner PLAYER",
+    "function list",
+    "leaderboard list",
+    "job list",
+    "group list",
+    "relations PLAYER",
+    "notification send PLAYER gift",
+    "player mute PLAYER --reason loud",
+    "player counters PLAYER",
+    "operator list",
     "join nowhere",
     "module remove echo@0000",
     "node forget nobody",

@@ -14,6 +14,8 @@ const OF_TWO: &[&str] = &[
     "id",
     // Times and what they are of.
     "at",
+    "at_ms",
+    "at_us",
     "now",
     "seq",
     "waited_ms",
@@ -28,12 +30,18 @@ const OF_TWO: &[&str] = &[
     "published_at",
     "saved_at",
     "updated_at",
+    "failed_at",
+    "exported_at",
+    "expires_at",
+    "refreshed_at",
     "since_ms",
     "heard_ms",
     // Drawn by lot.
     "access_token",
     "refresh_token",
     "resume_token",
+    "token",
+    "recording",
     "state_hash",
     "generation",
     // Where a node listens, and where something was written.

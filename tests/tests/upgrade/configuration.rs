@@ -25,6 +25,9 @@ fn write_files(dir: &Path) {
     write("secret", "a secret that was written into a file long ago\n");
     write("next-secret", "another secret that was written into a file\n");
     write("token", "open sesame\n");
+    write("webhooks", "whsec_ZXhhbXBsZS1vbmx5LW1ha2UteW91ci1vd24=\n");
+    write("headers", "Authorization: Bearer 0123456789\n");
+    std::fs::create_dir(dir.join("page")).expect("there is room");
     let key = || KeyPair::generate().expect("a key can be made");
     let mut authority = CertificateParams::new(Vec::new()).expect("no names");
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -154,9 +157,7 @@ fn variable(key: &str, value: &Value) -> Option<(String, String)> {
 
 fn assert_same(what: &str, then: &BTreeMap<String, Value>, now: &BTreeMap<String, Value>) {
     let mut comparison = Comparison::of_the_same(&[]);
-    // A time that is not set is longer now. The files set another one than this.
-    let is_old_default = |key: &str, then: &Value| key == "limits.match_cpu" && then == "10ms";
-    for (key, then) in then.iter().filter(|(key, then)| !is_old_default(key, then)) {
+    for (key, then) in then {
         comparison.compare(&format!("{what}: {key}"), then, now.get(key).unwrap_or(&Value::Null));
     }
     comparison.assert_nothing_is_lost();

@@ -17,7 +17,7 @@ const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(50);
 const PUSHES_MAX: usize = 1_000;
 
 /// A line of the script, and what was heard.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Said {
     pub(super) line: String,
     pub(super) heard: Value,
@@ -121,7 +121,7 @@ impl Speakers<'_> {
     async fn say(&mut self, line: &Line) -> Value {
         let rest = self.fill_in(line.rest);
         let heard = match line.what {
-            "GET" | "POST" | "POST+TOKEN" | "PUT" | "DELETE" => self.call(line, &rest).await,
+            "GET" | "POST" | "GET+TOKEN" | "POST+TOKEN" | "PUT" | "DELETE" => self.call(line, &rest).await,
             "<" => self.hear(line, &rest).await,
             "session.open" => {
                 let client = Client::try_open_with(self.node.client_address(), self.encoding, fields(&rest)).await;
@@ -141,6 +141,9 @@ impl Speakers<'_> {
         };
         for (key, value) in heard.as_object().into_iter().flatten() {
             self.told.insert(format!("{}.{key}", line.who), value.clone());
+            for (field, value) in value.get(0).unwrap_or(value).as_object().into_iter().flatten() {
+                self.told.insert(format!("{}.{key}_{field}", line.who), value.clone());
+            }
         }
         heard
     }
@@ -180,12 +183,12 @@ impl Speakers<'_> {
             Some(component) => self.released.expect("a version to take it from").component(component),
             None => body.into(),
         };
-        let address = match line.who {
-            "ops" => self.node.ops_address(),
-            _ => self.node.client_address(),
+        let (address, token) = match line.who {
+            "ops" => (self.node.ops_address(), "token"),
+            _ => (self.node.client_address(), "access_token"),
         };
         let (method, token) = match line.what.strip_suffix("+TOKEN") {
-            Some(method) => (method, Some(self.fill_in(&format!("${}.access_token", line.who)))),
+            Some(method) => (method, Some(self.fill_in(&format!("${}.{token}", line.who)))),
             None => (line.what, None),
         };
         let (status, answer) = http(method, address, path, token, body).await;

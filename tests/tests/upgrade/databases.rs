@@ -41,6 +41,7 @@ const OF_THE_MOMENT: &[&str] = &[
     "waited_ms",
     "oldest_ms",
     "estimate_ms",
+    "next_at",
     "former",
     "epoch",
     "state_hash",
@@ -126,27 +127,27 @@ fn timeless(said: &Said) -> Value {
 fn assert_nothing_is_refused(all: &[Said]) {
     for said in all {
         assert_ne!(said.heard["type"], "error", "{}: {}", said.line, said.heard);
+        assert!(said.heard["http"].as_u64() < Some(400), "{}: {}", said.line, said.heard);
     }
 }
 
-/// Has a node of the released version fill its database. Returns what it shows of that, too.
-async fn fill(builder: Builder, released: &Released) -> (TestCluster, Conversation, Vec<Said>) {
+/// Has a node of the released version fill its database, keeps that in `folder`, and starts the versions on it in turn.
+async fn check(builder: Builder, folder: &str) {
+    let released = Released::find();
     let builder = SETTINGS
         .iter()
         .fold(builder, |builder, (key, value)| builder.set(key, value));
-    let cluster = builder.program_on(0, &released.program()).start().await;
-    let mut conversation = Conversation::with(released);
+    let mut cluster = builder.program_on(0, &released.program()).start().await;
+    let mut conversation = Conversation::with(&released);
     assert_nothing_is_refused(&conversation.play(FILLED, cluster.node(0), Encoding::Json).await);
     let left = conversation.play(SEEN, cluster.node(0), Encoding::Json).await;
-    (cluster, conversation, left)
-}
-
-async fn check(builder: Builder, released: Released) {
-    let (mut cluster, mut conversation, left) = fill(builder, &released).await;
+    stop(&mut cluster).await;
+    keep(&cluster, conversation.told.clone(), left.clone(), folder).await;
     let mut play =
         async |script, cluster: &TestCluster| conversation.play(script, cluster.node(0), Encoding::Json).await;
 
-    restart(&mut cluster, rookery_binary()).await;
+    cluster.node_mut(0).next_life().program(rookery_binary());
+    cluster.restart(0).await;
     let seen = play(SEEN, &cluster).await;
     assert_all_is_there("this version", &left, &seen);
 
@@ -163,15 +164,10 @@ async fn check(builder: Builder, released: Released) {
     assert_nothing_is_refused(&play(PLAYED_ON, &cluster).await);
 }
 
-/// Has the released version fill a database, and writes it into this folder with the scripts that fit it.
-async fn keep(builder: Builder, released: &Released, kept: &Kept, folder: &str) {
-    let (mut cluster, Conversation { mut told, .. }, seen) = fill(builder, released).await;
-    stop(&mut cluster).await;
-    told.retain(|key, _| {
-        [SEEN, PLAYED_ON]
-            .iter()
-            .any(|script| script.contains(&format!("${key}")))
-    });
+/// Writes the database of a stopped cluster into this folder, with the scripts that fit it.
+async fn keep(cluster: &TestCluster, mut told: BTreeMap<String, Value>, seen: Vec<Said>, folder: &str) {
+    let kept = Kept::to_write();
+    told.retain(|key, _| key == "ops.token" || [SEEN, PLAYED_ON].concat().contains(&format!("${key}")));
     let beside = Beside {
         kept_at_ms: now_ms(),
         node: cluster.node(0).name().into(),
@@ -219,16 +215,13 @@ async fn check_kept(empty: Builder, kept: &Kept, folder: &str) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
 async fn a_sqlite_database_of_the_released_version_is_all_there_and_can_go_back() {
-    let released = Released::find();
-    check(TestCluster::builder(1), released).await;
+    check(TestCluster::builder(1), "sqlite").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL, released"]
 async fn a_postgresql_database_of_the_released_version_is_all_there_and_can_go_back() {
-    let released = Released::find();
-    let builder = TestCluster::builder(1).postgres();
-    check(builder, released).await;
+    check(TestCluster::builder(1).postgres(), "postgres").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -245,24 +238,4 @@ async fn every_kept_postgresql_database_is_all_there() {
     for kept in Kept::all() {
         check_kept(empty.clone(), &kept, "postgres").await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
-async fn a_sqlite_database_of_the_released_version_can_be_kept() {
-    let released = Released::find();
-    let kept = Kept::to_write();
-    keep(TestCluster::builder(1), &released, &kept, "sqlite").await;
-    check_kept(TestCluster::builder(0), &kept, "sqlite").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs PostgreSQL, released"]
-async fn a_postgresql_database_of_the_released_version_can_be_kept() {
-    let released = Released::find();
-    let builder = TestCluster::builder(1).postgres();
-    let empty = TestCluster::builder(0).postgres();
-    let kept = Kept::to_write();
-    keep(builder, &released, &kept, "postgres").await;
-    check_kept(empty, &kept, "postgres").await;
 }

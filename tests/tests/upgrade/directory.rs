@@ -114,6 +114,11 @@ async fn a_node_without_any_configuration_finds_what_the_released_version_left_i
     let released = Released::find();
     let dir = tempfile::tempdir().expect("a directory");
     let beside = leave(&released, dir.path()).await;
+    let (kept, data) = (Kept::to_write(), dir.path().join(NODE));
+    kept.write_json("directory/beside.json", &beside);
+    kept.write_database("directory/database.sql", &database_url(&data))
+        .await;
+    copy_files(&data, kept.path("directory").as_ref());
     assert_all_is_found(dir.path(), &beside).await;
 }
 
@@ -122,17 +127,4 @@ async fn a_node_without_any_configuration_finds_what_is_in_every_kept_directory(
     for kept in Kept::all() {
         check_kept(&kept).await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
-async fn a_directory_of_the_released_version_can_be_kept() {
-    let released = Released::find();
-    let (dir, kept) = (tempfile::tempdir().expect("a directory"), Kept::to_write());
-    let data = dir.path().join(NODE);
-    kept.write_json("directory/beside.json", &leave(&released, dir.path()).await);
-    kept.write_database("directory/database.sql", &database_url(&data))
-        .await;
-    copy_files(&data, kept.path("directory").as_ref());
-    check_kept(&kept).await;
 }

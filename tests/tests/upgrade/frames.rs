@@ -140,9 +140,9 @@ async fn ask(socket: &mut Socket, id: i64, mut frame: BTreeMap<String, Tree>) ->
 }
 
 /// Says what to add to the conversation after a release.
-#[test]
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs released"]
-fn the_conversation_has_every_request_and_route_of_the_released_version() {
+async fn the_conversation_has_every_request_and_route_of_the_released_version() {
     let released = Released::find();
     let golden = released.source("protocol/tests/golden/requests.msgpack.txt");
     let requests = golden
@@ -152,24 +152,25 @@ fn the_conversation_has_every_request_and_route_of_the_released_version() {
         .filter(|kind| !lines(SCRIPT).any(|line| line.what == kind))
         .collect();
 
-    // Both pages have a table whose rows begin with a route. That of accounts names no method: all are posts.
-    let pages = ["docs/protocol.md", "docs/operator-api.md"].map(|page| released.source(page));
-    let cells = pages
-        .iter()
-        .flat_map(|page| page.lines())
+    // Clients' routes are the rows of a table that begin with a path, and all are posts.
+    let page = released.source("docs/protocol.md");
+    let cells = page
+        .lines()
         .filter_map(|row| row.strip_prefix("| `")?.split('`').next());
-    let routes: Vec<(&str, &str)> = cells
-        .map(|cell| cell.split_once(' ').unwrap_or(("POST", cell)))
-        .filter(|(_, path)| path.starts_with('/'))
-        .collect();
-    assert!(
-        routes.len() > 25,
-        "the tables of routes were not understood: {routes:?}"
-    );
+    let paths = cells.filter(|cell| cell.starts_with('/'));
+    let mut routes: Vec<(String, &str)> = paths.map(|path| ("POST".into(), path)).collect();
+    assert!(routes.len() > 5, "the table of routes was not understood: {routes:?}");
+    let dir = tempfile::tempdir().expect("a directory");
+    let node = node("rook", &released, true, dir.path()).await;
+    let (_, document) = node.ops().get("/v1/openapi.json").await;
+    for (path, methods) in document["paths"].as_object().expect("operators have routes") {
+        let methods = methods.as_object().expect("a path has methods").keys();
+        routes.extend(methods.map(|method| (method.to_uppercase(), path.as_str())));
+    }
     for (method, path) in routes {
-        let is_called = lines(SCRIPT).any(|line| line.what.starts_with(method) && is_of_route(line.rest, path));
-        // metrics.rs compares `/metrics`. The released version refused `/console/`, which is a page now.
-        if !is_called && !["/metrics", "/console/"].contains(&path) {
+        let is_called = lines(SCRIPT).any(|line| line.what.starts_with(&method) && is_of_route(line.rest, path));
+        // metrics.rs compares the metrics. The document describes the other routes, in words that may change.
+        if !is_called && !["/metrics", "/v1/openapi.json"].contains(&path) {
             missing.push(format!("{method} {path}"));
         }
     }

@@ -1,4 +1,4 @@
-//! Reads and writes the files that are kept of a release: `tests/kept/format-<n>`, whose README says what each is.
+//! Reads and writes the files that are kept of a release: `tests/kept/format-<n>`. tests/kept/README.md says what each is.
 //!
 //! No test depends on the date. A database is loaded with its clock set back to when it was kept, and no row is changed. Nodes check
 //! tokens by their own clock, so tokens are signed again with later times.
@@ -17,6 +17,9 @@ use tempfile::TempDir;
 
 const ALL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/kept");
 
+/// The formats of all releases.
+const FORMATS: [u32; 3] = [1, 2, 6];
+
 /// The directory in which the files of the released version stay after the tests, to become the next kept format.
 const VARIABLE: &str = "ROOKERY_KEEP";
 
@@ -31,16 +34,13 @@ pub(super) struct Kept {
 }
 
 impl Kept {
-    /// Every format in the repository. Formats count from 1, and none may be missing.
+    /// Every format in the repository.
     pub(super) fn all() -> Vec<Self> {
-        let folders = names_in(Path::new(ALL));
-        let count = folders.iter().filter(|name| name.starts_with("format-")).count();
-        assert!(count > 0, "{ALL} has no format");
         let format = |number| Self {
             dir: Path::new(ALL).join(format!("format-{number}")),
             _temporary: None,
         };
-        (1..=count).map(format).collect()
+        FORMATS.map(format).into()
     }
 
     /// A place for the files of the released version: the directory that `ROOKERY_KEEP` names, or else a temporary one.
@@ -87,10 +87,10 @@ impl Kept {
     }
 
     pub(super) fn write_json(&self, name: &str, value: &impl Serialize) {
-        self.write(name, serde_json::to_string_pretty(value).expect("plain data") + "\n");
+        self.write(name, serde_json::to_string(value).expect("plain data") + "\n");
     }
 
-    /// Writes a database as plain SQL. No node may run on it.
+    /// Writes a database as SQL, compressed, into `<name>.zst`. No node may run on it.
     pub(super) async fn write_database(&self, name: &str, url: &str) {
         let (mut dump, components) = if url.starts_with("sqlite:") {
             dump_sqlite(url).await
@@ -102,12 +102,17 @@ impl Kept {
             self.write(&file, &component);
             dump = dump.replace(&hex(&component), &format!("<{file}>"));
         }
-        self.write(name, dump);
+        let compressed = zstd::encode_all(dump.as_bytes(), 9).expect("it is in memory");
+        self.write(&format!("{name}.zst"), compressed);
     }
 
     /// Fills an empty database from a dump, and sets its clock back to `kept_at_ms`, from where it runs on.
     pub(super) async fn load_database(&self, name: &str, url: &str, kept_at_ms: u64) {
-        let mut dump = self.text(name);
+        // The dumps of format 1 are not compressed.
+        let mut dump = match std::fs::File::open(self.path(&format!("{name}.zst"))) {
+            Ok(file) => std::io::read_to_string(zstd::Decoder::new(file).expect("a decoder")).expect("a dump is text"),
+            Err(_) => self.text(name),
+        };
         for file in self.files(COMPONENTS) {
             let file = format!("{COMPONENTS}/{file}");
             dump = dump.replace(&format!("<{file}>"), &hex(&self.bytes(&file)));

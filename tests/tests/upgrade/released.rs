@@ -25,7 +25,7 @@ impl Released {
         self.dir.join("rookery")
     }
 
-    /// A file of the repository as it was released. Paths are those of 8de8104: check them when another commit is released.
+    /// A file of the repository as it was released. Paths are those of e33e6ba: check them when another commit is released.
     pub(super) fn source(&self, path: &str) -> String {
         let path = self.dir.join("source").join(path);
         std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))

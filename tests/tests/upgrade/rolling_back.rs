@@ -1,4 +1,4 @@
-//! A backup of the released version follows a match through all that this version does to it anew, and takes it over.
+//! A backup of the released version follows a match through a failed timer and a rollback, and takes it over.
 
 use rookery_test_guest::{breaking_tape, tape};
 use rookery_tests::harness::{Encoding, TestCluster, eventually, until};

@@ -37,7 +37,7 @@ async fn the_released_version_plays_a_script_and_this_one_replays_that() {
 async fn a_project_of_the_released_version_passes_its_tests_and_is_built() {
     let released = Released::find();
     let dir = tempfile::tempdir().expect("a directory");
-    for template in ["realtime", "turn-based", "zone"] {
+    for template in ["realtime", "turn-based", "zone", "arena", "cards"] {
         let path = dir.path().join(template);
         let project = path.to_str().expect("a plain path");
         printed(
@@ -46,6 +46,10 @@ async fn a_project_of_the_released_version_passes_its_tests_and_is_built() {
         )
         .await;
         printed(rookery_binary(), &["test", project]).await;
+        // Its page is built by Vite.
+        if template == "cards" {
+            continue;
+        }
         printed(
             rookery_binary(),
             &["build", project, "--server", "https://play.example"],

@@ -1,6 +1,15 @@
-// A `stored` script that adds as the guest `ledger` does. The released version builds it, so it uses only what that version has.
+// A `stored` script that adds as the guest `ledger` does, and has a board, a job and a schedule. The released version builds it, so it
+// uses only what that version has.
 
-import type { Context, Manifest, Match, Seat } from "rookery";
+import type { Context, Jobs, Leaderboards, Manifest, Match, Seat } from "rookery";
+
+export const leaderboards = { best: { keep: "best" } } satisfies Leaderboards;
+export const schedules = { leap: { cron: "0 3 29 2 *", job: "pay" } };
+export const jobs = {
+  pay(ctx) {
+    ctx.commit.add(null, "paid", 1);
+  },
+} satisfies Jobs;
 
 export default class Tally implements Match {
   static manifest: Manifest = { name: "tally", maxPlayers: 10, durability: "stored" };

@@ -382,3 +382,21 @@ async fn what_has_no_room_is_compiled_by_its_first_use() {
     reader.load(large_digest, Purpose::NewMatch).await.unwrap();
     assert_eq!(count(&reader, "rookery_module_compile_seconds_count{for=\"use\"}"), 1);
 }
+
+#[tokio::test]
+async fn synced_state_is_refused_while_a_node_cannot_run_it() {
+    let world = World::new();
+    let node = world.node("a", world.rules(&[])).await;
+    let among = async |component: &Bytes, older: &[String]| {
+        let (component, signature) = (component.clone(), None);
+        let published = node.publish_among(Publication { component, signature }, older).await;
+        published.map(|module| module.digest())
+    };
+    let arena = Bytes::from_static(include_bytes!("../../../../examples/arena/arena.wasm"));
+    let older = ["rook-1".to_owned()];
+    let (code, reason) = why(among(&arena, &older).await);
+    assert_eq!(code, ErrorCode::ModuleInvalid);
+    assert!(reason.contains("synced state") && reason.contains("rook-1"), "{reason}");
+    among(&component("duel", "1.0.0"), &older).await.unwrap();
+    among(&arena, &[]).await.unwrap();
+}
