@@ -10,6 +10,7 @@ pub mod output;
 pub mod peer;
 #[cfg(feature = "schema")]
 mod schema;
+pub mod trap;
 pub mod version;
 
 pub use error::ErrorCode;

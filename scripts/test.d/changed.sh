@@ -37,7 +37,7 @@ select_changed() {
                 tested+=(rookery-protocol rookery-config rookery-base rookery-cli rookery-sdk)
                 ;;&
             docs/* | llms.txt) ;;
-            migrations/*) changed+=(rookery-store) ;;
+            migrations/*) changed+=(rookery-database) ;;
             rules/*) steps+=(guests) ;;&
             node/assets/*) changed+=(rookery-admin rookery-tools) ;;
             clients/typescript/*) steps+=(client) changed+=(rookery-tools) ;;

@@ -22,20 +22,8 @@ counted() {
     "$@" 2>&1 | tee "$said"
     status=$?
     sed -E 's/^(#|ℹ) (pass|fail) ([0-9]+)$/\3 \2ed/; s/^(#|ℹ) skipped ([0-9]+)$/\2 skipped/; s/([0-9]+) ignored/\1 skipped/' "$said" |
-        grep -aoE '[0-9]+ (passed|failed|skipped)' >> "${counts:-$logs/counts}"
+        grep -aoE '[0-9]+ (passed|failed|skipped)' >> "$logs/counts"
     rm "$said"
-    return $status
-}
-
-# twice STEP: runs a step, and once more if it fails, as the queue does with its tests. The last run is the one that is counted.
-twice() {
-    local counts=$logs/$1.counts status=0
-    if ! "step_$1"; then
-        echo "the step $1 has failed, and is repeated"
-        : > "$counts"
-        if "step_$1"; then remark "passed only when repeated: the step $1"; else status=1; fi
-    fi
-    [ ! -f "$counts" ] || cat "$counts" >> "$logs/counts"
     return $status
 }
 

@@ -16,13 +16,20 @@ step_licences() {
     cargo fetch --locked --quiet && cargo deny --offline check licenses
 }
 
+# linting COMMAND...: cargo, with Clippy as the compiler of our crates. Lints and documentation then check each crate once between them.
+linting() { RUSTC_WORKSPACE_WRAPPER=clippy-driver cargo "$@" --locked --quiet --workspace; }
+
+# Any warning fails.
 step_clippy() {
-    cargo clippy --locked --quiet --workspace --all-targets -- -D warnings
+    local said status=0
+    said=$(linting check --all-targets --keep-going 2>&1) || status=1
+    echo "$said"
+    ! grep -q '^warning' <<< "$said" && return $status
 }
 
 # The documentation, and the examples in it, which nextest does not run.
 step_docs() {
-    RUSTDOCFLAGS='-D warnings -A rustdoc::private_intra_doc_links' cargo doc --locked --quiet --workspace --no-deps &&
+    RUSTDOCFLAGS='-D warnings -A rustdoc::private_intra_doc_links' linting doc --no-deps &&
         counted cargo test --locked --quiet --workspace --doc
 }
 

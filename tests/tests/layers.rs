@@ -1,7 +1,8 @@
-//! The structure of the code: the crates of the server are layers, all crates share one set of features, and no circle
-//! of files grows beyond a few.
+//! The structure of the code: the crates of the server are layers, all crates share one set of features, and no crate
+//! or circle of files grows too large.
 
 mod layers {
+    pub(crate) mod boxing;
     pub(crate) mod graph;
     mod library;
     pub(crate) mod source;
@@ -14,13 +15,27 @@ use layers::graph::Graph;
 use toml::Table;
 
 /// The crates below `node/`, from the ground up. Cargo refuses a circle; this order also refuses a first step towards one.
-const LAYERS: [&str; 17] = [
-    "config", "base", "store", "cluster", "executor", "hosting", "auth", "gateway", "session", "backend", "services",
-    "admin", "server", "load", "tools", "cli", "fuzzing",
+const LAYERS: [&str; 19] = [
+    "boxed", "config", "base", "database", "store", "cluster", "executor", "hosting", "auth", "gateway", "session",
+    "backend", "services", "admin", "server", "load", "tools", "cli", "fuzzing",
+];
+
+/// The layers whose public async functions are `#[boxed]`. The executor and the gateway are on the path of a message.
+const BOXED: [&str; 10] = [
+    "database", "store", "cluster", "hosting", "auth", "session", "backend", "services", "admin", "server",
 ];
 
 /// The most files that may import each other in a circle. A type and the few files that carry out its methods are one thing; more are a knot.
 const CIRCLE_MAX: usize = 6;
+
+/// The most lines of a crate, with its tests, examples and benchmarks.
+fn lines_max(member: &str) -> usize {
+    match member {
+        "gossip" => 25_000,
+        "runtime" => 22_000,
+        _ => 20_000,
+    }
+}
 
 fn path(below_root: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(below_root)
@@ -33,6 +48,17 @@ fn manifest(directory: &str) -> Table {
 
 fn members() -> Vec<String> {
     manifest(".")["workspace"]["members"].clone().try_into().unwrap()
+}
+
+/// The Rust files below a directory, without those of other crates.
+fn rust_files(directory: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let files = entries.flat_map(|entry| match entry.is_dir() {
+        true if entry.join("Cargo.toml").exists() || entry.ends_with("target") => Vec::new(),
+        true => rust_files(&entry),
+        false => vec![entry],
+    });
+    files.filter(|file| file.extension() == Some("rs".as_ref())).collect()
 }
 
 /// The names in a table of a crate's manifest, each with the features that it adds, as `tokio/test-util`.
@@ -96,12 +122,42 @@ fn an_edit_of_the_server_does_not_rebuild_the_cluster_tests() {
 }
 
 #[test]
+fn an_edit_of_the_runtime_does_not_rebuild_the_store() {
+    for layer in &LAYERS[..=LAYERS.iter().position(|layer| *layer == "store").unwrap()] {
+        let used = dependencies(&format!("node/{layer}"), "dependencies");
+        assert!(!used.contains("rookery-runtime"), "{layer} depends on the runtime");
+    }
+}
+
+#[test]
+fn async_bodies_are_compiled_once() {
+    for layer in BOXED {
+        for file in rust_files(&path(&format!("node/{layer}/src"))) {
+            let unboxed = layers::boxing::unboxed(&std::fs::read_to_string(&file).unwrap());
+            assert!(unboxed.is_empty(), "{}: {unboxed:?} need #[boxed]", file.display());
+        }
+    }
+}
+
+#[test]
+fn crates_stay_small() {
+    // The package `tests` is a harness and some test binaries, each a crate that is compiled by itself.
+    let binaries = ["src", "tests/cluster", "tests/chaos", "tests/upgrade"].map(|part| format!("tests/{part}"));
+    for member in members().into_iter().filter(|member| member != "tests").chain(binaries) {
+        let lines = |file| std::fs::read_to_string(file).unwrap().lines().count();
+        let lines: usize = rust_files(&path(&member)).into_iter().map(lines).sum();
+        assert!(lines <= lines_max(&member), "{member} has {lines} lines: split it");
+    }
+}
+
+#[test]
 fn every_crate_is_tested_with_the_same_features() {
     let unified = dependencies("tests/features", "dependencies");
-    // The SDK's manifests are copied into users' crates, so they cannot name a crate of this workspace.
+    // The SDK's manifests are copied into users' crates, so they cannot name a crate of this workspace. With a macro, all
+    // dependencies would be compiled once more, for the compiler's use.
     for member in members()
         .iter()
-        .filter(|member| !["wasm-sdk", "wasm-sdk/derive", "tests/features"].contains(&member.as_str()))
+        .filter(|member| !["wasm-sdk", "wasm-sdk/derive", "node/boxed", "tests/features"].contains(&member.as_str()))
     {
         let for_tests = dependencies(member, "dev-dependencies");
         assert!(

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rookery_base::metrics::Metrics;
+use rookery_boxed::boxed;
 use rookery_store::{AuditRow, Store};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
@@ -48,6 +49,7 @@ pub struct Audit {
     is_behind: AtomicBool,
 }
 
+#[boxed]
 impl Audit {
     pub fn new(store: Store, metrics: Arc<Metrics>, node: &str) -> Arc<Self> {
         let (writes, waiting) = mpsc::channel(WAITING_MAX);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rookery_boxed::boxed;
 use rookery_cluster::roll::Standing;
 use rookery_gateway::outbox::Close;
 use rookery_session::hub::Hub;
@@ -10,6 +11,7 @@ use rookery_session::hub::Hub;
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 
 /// Runs until the node stops.
+#[boxed]
 pub async fn send_players_on(hub: Arc<Hub>) {
     loop {
         tokio::time::sleep(CHECK_EVERY).await;

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_hosting::matches::Matches;
 use rookery_store::SAMPLES_KEPT_MS;
@@ -81,6 +82,7 @@ impl Reading {
 }
 
 /// Samples the node until it stops. The samples of a database's outage are written afterwards.
+#[boxed]
 pub async fn keep(context: Arc<NodeContext>, matches: Arc<Matches>) {
     let mut before = Reading::take(&context);
     let mut waiting = VecDeque::new();

@@ -42,6 +42,7 @@ use axum::Router;
 use axum::body::Bytes;
 use rookery_backend::Backend;
 use rookery_base::metrics::Metrics;
+use rookery_boxed::boxed;
 use rookery_hosting::modules::Publication;
 use rookery_protocol::ErrorCode;
 use rookery_protocol::error::Refusal;
@@ -242,6 +243,7 @@ fn declared<O: Operations>(metrics: Arc<Metrics>) -> api::Api<O> {
 }
 
 /// Serves the routes until the shutdown. Running requests are completed.
+#[boxed]
 pub async fn serve(listener: TcpListener, router: Router, shutdown: CancellationToken) -> io::Result<()> {
     axum::serve(listener, router)
         .with_graceful_shutdown(shutdown.cancelled_owned())

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use axum::body::Bytes;
 use parking_lot::Mutex;
+use rookery_boxed::boxed;
 use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::{Purpose, unavailable};
 use rookery_hosting::recordings;
@@ -70,6 +71,7 @@ struct Replay {
     until: Instant,
 }
 
+#[boxed]
 impl Timelines {
     pub fn new(matches: Arc<Matches>, store: Store) -> Self {
         Self {

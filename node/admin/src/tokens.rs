@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use ring::digest;
+use rookery_boxed::boxed;
 use rookery_store::{OperatorRow, Store};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -63,6 +64,7 @@ pub struct Tokens {
     wanted: Notify,
 }
 
+#[boxed]
 impl Tokens {
     pub fn new(store: Store) -> Arc<Self> {
         Arc::new(Self {

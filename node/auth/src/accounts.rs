@@ -18,6 +18,7 @@ use governor::clock::{Clock, DefaultClock};
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
 use parking_lot::{Mutex, RwLock};
 use prometheus::IntCounter;
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::peer::players::Access;
 use rookery_store::{
@@ -133,6 +134,7 @@ pub enum OpenError {
     Hashing(#[from] AuthError),
 }
 
+#[boxed]
 impl Accounts {
     /// Prepares the keys and reads the revocations.
     pub async fn open(store: Store, options: AuthOptions) -> Result<Arc<Self>, OpenError> {

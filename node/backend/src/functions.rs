@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_base::metrics::CallOutcome;
+use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_config::Config;
 use rookery_hosting::commits::count;
@@ -63,6 +64,7 @@ impl Calls {
     }
 }
 
+#[boxed]
 impl Backend {
     /// Calls a function, and returns its answer as JSON. The call takes its place among those of its player now, not when it is polled.
     ///

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use rookery_auth::{Gates, Passed};
+use rookery_boxed::boxed;
 use rookery_hosting::declared::{Declared, Kind};
 use rookery_protocol::client::{JsonText, QueueRequest};
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -18,6 +19,7 @@ use serde_json::json;
 
 use crate::{Backend, Call, CallError, Caller, Player};
 
+#[boxed]
 impl Backend {
     /// Whether sign-ins, names and chat have gates.
     pub fn has_gates(&self) -> bool {

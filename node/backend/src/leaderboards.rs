@@ -9,6 +9,7 @@ mod upkeep;
 use std::sync::Arc;
 
 use rookery_base::metrics::BoardView;
+use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_hosting::modules::{Modules, unavailable};
 use rookery_protocol::PlayerId;
@@ -43,6 +44,7 @@ pub fn refusal(fault: Fault) -> Refusal {
     }
 }
 
+#[boxed]
 impl Leaderboards {
     /// Starts the tasks that keep the counts of ranks and delete old periods.
     pub fn start(context: &Arc<NodeContext>, modules: &Modules) -> Self {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use rookery_boxed::boxed;
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::client::{
     CounterMessage, CounterRequest, FunctionMessage, FunctionRequest, JsonText, Payload, PayloadCodec, PayloadOut,
@@ -26,6 +27,7 @@ impl Player {
     }
 }
 
+#[boxed]
 impl Backend {
     /// Serves `function.call`. The call takes its place behind the player's earlier ones now, not when the future is polled.
     pub fn serve_function(

@@ -6,6 +6,8 @@ mod matches;
 
 use std::sync::Arc;
 
+use rookery_boxed::boxed;
+
 use rookery_cluster::context::NodeContext;
 use rookery_rules::requests::{self, COUNTERS_MAX, Read, json_of};
 pub use rookery_rules::requests::{Way, answer_json};
@@ -42,6 +44,7 @@ impl Reads {
     }
 }
 
+#[boxed]
 impl Backend {
     /// Performs a request that changes nothing, and returns the JSON of its result. A function's commit holds only if what is added to
     /// `seen` is unchanged.

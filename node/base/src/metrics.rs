@@ -20,7 +20,7 @@ use prometheus::{
 };
 use rookery_config::ProviderKind;
 use rookery_gossip::DirectoryStats;
-use rookery_runtime::matches::event::TrapKind;
+use rookery_protocol::trap::TrapKind;
 
 use families::{CALL_SECONDS, Families, GATHER_SECONDS, LATE_SECONDS, TRIP_SECONDS, WAIT_SECONDS};
 pub use labels::{

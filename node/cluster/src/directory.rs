@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
+use rookery_boxed::boxed;
 use rookery_gossip::{Entry, Key};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest, PresenceFact, Whereabouts, decode, encode};
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
@@ -112,6 +113,7 @@ pub fn player_key(player: PlayerId) -> Key {
     Key::new(PLAYERS, &player.to_u128().to_be_bytes())
 }
 
+#[boxed]
 impl ClusterDirectory {
     // Matches and names
 

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use rookery_boxed::boxed;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -27,6 +28,7 @@ impl Default for Draining {
     }
 }
 
+#[boxed]
 impl Draining {
     /// Orders the node to drain. Only the first order counts.
     pub fn order(&self, within: Duration) {

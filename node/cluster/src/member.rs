@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rookery_boxed::boxed;
 use rookery_gossip::{Member, MemberState, NodeId, Peer};
 use rookery_protocol::{NodeLife, NodeName};
 
@@ -32,6 +33,7 @@ pub struct LocalMember {
     pub(super) preparing: Mutex<Option<String>>,
 }
 
+#[boxed]
 impl LocalMember {
     pub fn new(context: Arc<NodeContext>) -> Self {
         Self {

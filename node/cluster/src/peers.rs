@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_base::traces::TARGET;
+use rookery_boxed::boxed;
 use rookery_gossip::{BoxFuture, MemberState};
 use rookery_protocol::NodeName;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -29,6 +30,7 @@ pub struct Peers {
     here: Arc<dyn AnswerPeers>,
 }
 
+#[boxed]
 impl Peers {
     /// `here` answers requests that this node sends to itself.
     pub fn new(context: Arc<NodeContext>, here: Arc<dyn AnswerPeers>) -> Self {

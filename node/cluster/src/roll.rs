@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
+use rookery_boxed::boxed;
 use rookery_config::Timing;
 use rookery_gossip::MemberState;
 use rookery_ownership::quorum::Witness;
@@ -56,6 +57,7 @@ impl Roll {
     }
 }
 
+#[boxed]
 impl LocalMember {
     pub fn standing(&self) -> Standing {
         match self.hears(may_answer) {

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rookery_boxed::boxed;
 use rookery_cluster::facts::{self, FULL, Headroom, LOAD};
 use rookery_cluster::placement::{self, Candidate};
 use rookery_config::Create;
@@ -41,6 +42,7 @@ pub struct CreateRequest {
     pub quick_key: Option<String>,
 }
 
+#[boxed]
 impl Matches {
     /// Creates a match for a player, on the less loaded of two random ready nodes of this region.
     ///

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rookery_boxed::boxed;
 use rookery_cluster::peers::ASK_WITHIN;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -15,6 +16,7 @@ pub const LIST_MAX: u32 = 500;
 /// The number of matches if the request names none.
 const LIST_LEN: u32 = 100;
 
+#[boxed]
 impl Matches {
     /// Live matches of the whole cluster, in the order of their ids, and the cursor for the next page.
     ///

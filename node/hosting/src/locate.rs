@@ -4,6 +4,7 @@
 //! is a cache and may be out of date. A caller that followed it and did not find the match asks again, with the epoch
 //! that proved stale.
 
+use rookery_boxed::boxed;
 use rookery_cluster::directory::Tenure;
 use rookery_protocol::{MatchId, NodeLife};
 use rookery_store::{MatchRow, StoreError};
@@ -40,6 +41,7 @@ pub enum Located {
     Nowhere,
 }
 
+#[boxed]
 impl Matches {
     /// Finds out where a match is. If its owner did not have it any more, the caller passes the owner's epoch as
     /// `stale`. Then only later owners count, and the store is asked at the same time as the directory: the directory

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::peers::Peers;
 use rookery_protocol::MatchId;
@@ -110,6 +111,7 @@ pub struct Logs {
     waiting: Mutex<Waiting>,
 }
 
+#[boxed]
 impl Logs {
     pub fn start(context: &Arc<NodeContext>) -> Arc<Self> {
         let logs = Arc::new(Self {
@@ -205,6 +207,7 @@ impl Logs {
 ///
 /// # Errors
 /// `unavailable` without the store.
+#[boxed]
 pub async fn read(peers: &Peers, store: &Store, match_id: MatchId, after_us: u64) -> Result<Vec<LogLine>, Refusal> {
     let request = PeerRequest::Log {
         target: match_id,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_base::backoff;
+use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_store::{Configuration, MatchRow, MatchStatus, StoreError};
 
@@ -22,6 +23,7 @@ const CHECKED_AT_ONCE: usize = 256;
 /// Rows that get a new owner in one statement.
 const REASSIGNED_AT_ONCE: u32 = 256;
 
+#[boxed]
 impl Matches {
     /// Marks the matches of an earlier life of this node as lost.
     ///

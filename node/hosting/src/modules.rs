@@ -22,6 +22,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use rookery_base::metrics::{Metrics, ModuleFault, ModuleWork, Publishing};
+use rookery_boxed::boxed;
 use rookery_config::signature::{KeyId, Keys, NotASignature, Signature, Untrusted};
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -125,6 +126,7 @@ impl From<Refusal> for Unusable {
     }
 }
 
+#[boxed]
 impl Modules {
     pub fn new(engine: Engine, store: Store, rules: Rules, metrics: Arc<Metrics>) -> Self {
         let inner = Inner {

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rookery_base::metrics::{MoveReason, PauseReason};
+use rookery_boxed::boxed;
 use rookery_cluster::facts::FULL;
 use rookery_cluster::retry;
 use rookery_executor::executor::{Frozen, Origin, Restored};
@@ -47,6 +48,7 @@ const ARRIVES_WITHIN: Duration = Duration::from_secs(1);
 /// How long a node that asks for a move waits for the owner.
 const MOVE_WITHIN: Duration = Duration::from_secs(40);
 
+#[boxed]
 impl Matches {
     /// Releases a match that has come from another node with the streams of these gateways, and announces it.
     pub(super) async fn release_arrived(&self, row: &MatchRow, gateways: Vec<NodeLife>, cause: Option<MoveCause>) {
@@ -130,6 +132,7 @@ impl Matches {
 }
 
 /// Moves a match of this node to another one.
+#[boxed]
 pub async fn hand_over(matches: Arc<Matches>, match_id: MatchId, to: NodeName, cause: MoveCause) -> PeerAnswer {
     // The row names this node a moment before the match runs here.
     let asked = Instant::now();
@@ -324,6 +327,7 @@ async fn settle(matches: &Arc<Matches>, match_id: MatchId, from: Configuration) 
 }
 
 /// Compiles a module for a match that will be moved here.
+#[boxed]
 pub async fn prepare(matches: &Arc<Matches>, digest: rookery_protocol::Digest) -> PeerAnswer {
     match matches.modules.load(digest, Purpose::RunningMatch).await {
         Ok(_) => PeerAnswer::Done,
@@ -332,6 +336,7 @@ pub async fn prepare(matches: &Arc<Matches>, digest: rookery_protocol::Digest) -
 }
 
 /// Takes one piece of a match's state. With the last piece, this node becomes the owner.
+#[boxed]
 pub async fn take(
     matches: &Arc<Matches>,
     match_id: MatchId,

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use rookery_boxed::boxed;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_protocol::{MatchId, NodeName};
@@ -152,6 +153,7 @@ pub(super) async fn keep(store: &Store, recordings: &Arc<Recordings>, match_id: 
 }
 
 /// Offers the recording of a match that is or was on this node, to this node or another that serves an operator.
+#[boxed]
 pub async fn offer(matches: &Matches, recordings: &Recordings, match_id: MatchId) -> PeerAnswer {
     match recording_here(matches, recordings, match_id).await {
         Ok(None) => PeerAnswer::NotHere,
@@ -193,6 +195,7 @@ async fn recording_here(
 ///
 /// # Errors
 /// `match.not_found` if there is no recording, `match.closed` if the match cannot be recorded, `unavailable`.
+#[boxed]
 pub async fn fetch(matches: &Matches, row: &MatchRow) -> Result<Bytes, Refusal> {
     let kept = match row.status.is_live() {
         true => None,

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
+use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_store::StoreError;
@@ -69,6 +70,7 @@ pub struct Records {
     turn: Semaphore,
 }
 
+#[boxed]
 impl Records {
     pub fn start(context: &Arc<NodeContext>) -> Arc<Self> {
         let records = Arc::new(Self {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rookery_base::metrics::UpgradeOutcome;
+use rookery_boxed::boxed;
 use rookery_executor::executor::Switch;
 use rookery_executor::rollback::Rollback;
 use rookery_executor::room::Room;
@@ -30,6 +31,7 @@ const CONFIRM_WITHIN: Duration = Duration::from_secs(2);
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
 
 /// Rolls back the matches that ask for it, until the node stops.
+#[boxed]
 pub async fn run(matches: Arc<Matches>, mut failing: mpsc::UnboundedReceiver<MatchId>) {
     while let Some(match_id) = failing.recv().await {
         matches.context.spawn(roll_back(Arc::clone(&matches), match_id));

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
+use rookery_boxed::boxed;
 use rookery_executor::executor::Listing;
 use rookery_executor::primary::OwnerInput;
 use rookery_protocol::peer::{MoveCause, PeerAnswer};
@@ -39,6 +40,7 @@ impl Pinned {
     }
 }
 
+#[boxed]
 impl Matches {
     /// Moves up to so many matches to a node, first those of which it has a copy. Zones stay: the leader places them. Returns how many moved.
     pub async fn shed_matches(self: &Arc<Self>, to: &NodeName, count: usize) -> u64 {

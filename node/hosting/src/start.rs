@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_base::metrics::PauseReason;
+use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_executor::executor::{NewMatch, Origin, Restored};
 use rookery_executor::room::{BackupRule, Resumption, RoomConfig};
@@ -43,6 +44,7 @@ const STARTED_AT_ONCE: usize = 64;
 /// One match may use this share of `matches.image_rate`.
 const MATCHES_PER_IMAGE_RATE: u64 = 8;
 
+#[boxed]
 impl Matches {
     /// Starts those matches of this node that nobody else has started, until the node stops.
     pub async fn start_what_waits(self: Arc<Self>) {

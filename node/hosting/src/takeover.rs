@@ -33,6 +33,7 @@ mod renewal;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rookery_boxed::boxed;
 use rookery_gossip::MemberState;
 
 use rookery_store::{MatchRow, StoreError};
@@ -60,6 +61,7 @@ const LAST_SAVES_WITHIN: Duration = Duration::from_millis(2_500);
 
 /// Looks for matches without an owner, until the node stops. Each node takes its share, so that they are spread over
 /// the cluster.
+#[boxed]
 pub async fn adopt(matches: Arc<Matches>) {
     let mut looks = 0_u64;
     loop {
@@ -166,6 +168,7 @@ async fn restore(matches: &Arc<Matches>, taken: Vec<MatchRow>) {
 
 /// Hands back the matches of a node that stops: they stop sending and are saved a last time, and other nodes may take
 /// them over at once.
+#[boxed]
 pub async fn hand_back(matches: &Arc<Matches>) -> Result<(), StoreError> {
     last_ends::wait(matches, LAST_SAVES_WITHIN).await;
     matches.fence.seal();

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rookery_base::metrics::{PauseReason, UpgradeOutcome};
+use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_executor::executor::Switch;
 use rookery_executor::trial::stays;
@@ -50,6 +51,7 @@ impl Care {
     }
 }
 
+#[boxed]
 impl Matches {
     /// Asks the owner of this live match to continue under this version of its module.
     ///
@@ -99,11 +101,13 @@ impl Matches {
 }
 
 /// Upgrades a match of this node.
+#[boxed]
 pub async fn upgrade(matches: Arc<Matches>, match_id: MatchId, digest: Digest) -> PeerAnswer {
     upgrade_with(matches, match_id, digest, Care::Tried).await
 }
 
 /// Like [`upgrade`], with or without precautions.
+#[boxed]
 pub async fn upgrade_with(matches: Arc<Matches>, match_id: MatchId, digest: Digest, care: Care) -> PeerAnswer {
     if matches.executor.epoch_of(match_id).is_none() {
         return PeerAnswer::NotHere;

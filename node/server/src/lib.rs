@@ -24,11 +24,12 @@ use std::time::Duration;
 
 use anyhow::Context;
 use rookery_admin::cut_off::next_order;
+use rookery_boxed::boxed;
 use rookery_cluster::facts::{REGION, ZONE, zone_fact};
 use rookery_gossip::{Cluster, MemberState};
 
 use tokio::net::TcpListener;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -90,6 +91,7 @@ pub struct Listeners {
     pub ops: TcpListener,
 }
 
+#[boxed]
 impl Listeners {
     /// Binds the addresses of the configuration.
     ///
@@ -137,6 +139,14 @@ pub struct Orders {
 /// # Errors
 /// What kept the node from starting, or which of its tasks ended by itself.
 pub async fn run(config: Config, ready: impl FnOnce(&Addresses), orders: Orders) -> anyhow::Result<()> {
+    // Only these lines are generic, and so compiled by each caller.
+    let (up, is_up) = oneshot::channel();
+    let announce = async { is_up.await.map(|addresses| ready(&addresses)) };
+    tokio::join!(live(config, up, orders), announce).0
+}
+
+#[boxed]
+async fn live(config: Config, up: oneshot::Sender<Addresses>, orders: Orders) -> anyhow::Result<()> {
     open_files::raise();
     let listeners = Listeners::bind(&config).await?;
     let addresses = listeners.addresses(config.node_name().to_string())?;
@@ -156,7 +166,7 @@ pub async fn run(config: Config, ready: impl FnOnce(&Addresses), orders: Orders)
         Err(error) => return Err(error),
     };
     let mut node = node;
-    ready(&addresses);
+    let _ = up.send(addresses);
     let ended = node.wait_for_end(&orders).await;
     let is_store_current = !ended.as_ref().is_err_and(|error| error.is::<DatabaseWentBack>());
     node.stop(is_store_current).await;

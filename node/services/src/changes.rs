@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use parking_lot::{Mutex, MutexGuard};
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use tokio::sync::Notify;
 
@@ -14,6 +15,7 @@ pub struct Changes {
     added: Notify,
 }
 
+#[boxed]
 impl Changes {
     pub fn add(&self, players: impl IntoIterator<Item = PlayerId>) {
         let has_some = {

@@ -16,6 +16,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use rookery_backend::Backend;
 use rookery_backend::requests::{Fault, answer_json};
+use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_executor::Executor;
 use rookery_executor::executor::EffectOf;
@@ -60,6 +61,7 @@ pub struct Effects {
     pub logs: Arc<Logs>,
 }
 
+#[boxed]
 impl Effects {
     /// Performs the effects of each match in their order, and answers them.
     pub async fn perform(self: Arc<Self>, mut wanted: mpsc::UnboundedReceiver<EffectOf>) {

@@ -28,6 +28,7 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 use rookery_base::metrics::QueueMetrics;
+use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::member::LocalMember;
 use rookery_cluster::peers::Peers;
@@ -140,6 +141,7 @@ impl Queue {
     }
 }
 
+#[boxed]
 impl Matchmaker {
     /// Starts the tasks that serve the configured queues; none if there is no queue.
     pub fn start(parts: MatchmakerParts) -> Arc<Self> {

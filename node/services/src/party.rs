@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
+use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::retry;
 use rookery_gossip::Membership;
@@ -79,6 +80,7 @@ struct Known {
     sessions: BTreeMap<SessionId, Option<(PartyId, u64)>>,
 }
 
+#[boxed]
 impl Parties {
     pub fn start(context: &Arc<NodeContext>, sessions: &Arc<Sessions>, matchmaker: &Arc<Matchmaker>) -> Arc<Self> {
         let group = context.cluster().join(GROUP).map_err(|error| {

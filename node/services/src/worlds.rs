@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use rookery_boxed::boxed;
 use rookery_cluster::channels::MODULES_GROUP;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::leader::Leader;
@@ -79,6 +80,7 @@ pub struct Worlds {
     wake: Notify,
 }
 
+#[boxed]
 impl Worlds {
     pub fn start(context: &Arc<NodeContext>, peers: &Peers, matches: &Arc<Matches>, leader: &Arc<Leader>) -> Arc<Self> {
         let worlds = Arc::new(Self {

@@ -8,6 +8,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use rookery_auth::{Accounts, Admission, ResumeToken};
 use rookery_base::metrics::ResumedFrom;
+use rookery_boxed::boxed;
 use rookery_executor::player_search::PlayerLocation;
 use rookery_gateway::outbox::Close;
 use rookery_gateway::{SessionHost, SocketInfo};
@@ -45,6 +46,7 @@ pub struct Host {
     heartbeat: Duration,
 }
 
+#[boxed]
 impl Host {
     pub fn new(hub: Arc<Hub>, accounts: Arc<Accounts>, heartbeat: Duration) -> Self {
         Self {

@@ -3,6 +3,7 @@
 //! No write brings back what the erasure of a player has removed: an entry that names a player who does not exist is stored without its
 //! path and detail, and a later write of an entry that names a player sets only its status.
 
+use rookery_boxed::boxed;
 use ulid::Ulid;
 
 use super::sql::{Arg, Sql, args};
@@ -98,6 +99,7 @@ pub struct AuditQuery {
     pub limit: u32,
 }
 
+#[boxed]
 impl Store {
     /// Adds entries, or completes those that have no status yet. Their ids must differ.
     pub async fn append_audit(&self, rows: &[&AuditRow]) -> Result<(), StoreError> {

@@ -1,12 +1,9 @@
-//! Reads the database's clock along with this node's own, and prevents that anybody loses a lease because the
-//! database's clock stepped. `clock_watch` decides when to trust it.
+//! Prevents that anybody loses a lease because the database's clock stepped. [`rookery_database::clock`] knows when to trust it.
 
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
 
-use super::clock_watch::{ClockWatch, Reading};
 use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError};
 
@@ -22,39 +19,6 @@ pub(super) const EXPIRY_PAUSE: Duration = Duration::from_secs(10);
 pub(super) const DELETION_PAUSE: Duration = Duration::from_secs(3_600);
 
 const NOW: Sql = Sql::both("select now_ms from clock");
-
-/// The database's clock as this node sees it.
-#[derive(Debug, Default)]
-pub(super) struct DatabaseClock {
-    watch: Mutex<ClockWatch>,
-}
-
-impl DatabaseClock {
-    /// Records a row with `now_ms` that was requested at `asked_ms` and has just arrived. True if the clock has stepped.
-    pub(super) fn read(&self, asked_ms: u64, row: &Row) -> Result<bool, StoreError> {
-        let reading = Reading {
-            asked_ms,
-            answered_ms: boot_ms(),
-            database_ms: row.get("now_ms")?,
-        };
-        let step = self.watch().read(reading);
-        if let Some(by_ms) = step {
-            tracing::warn!(
-                by_ms,
-                "the database's clock stepped: for some seconds nothing is taken over, until all nodes have renewed their leases"
-            );
-        }
-        Ok(step.is_some())
-    }
-
-    pub(super) fn interrupt(&self) {
-        self.watch().interrupt();
-    }
-
-    fn watch(&self) -> parking_lot::MutexGuard<'_, ClockWatch> {
-        self.watch.lock()
-    }
-}
 
 impl Store {
     /// How often this node saw the database's clock step.

@@ -8,6 +8,7 @@ use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use rookery_boxed::boxed;
 use rookery_protocol::client::ChatLine;
 use serde_json::json;
 
@@ -150,6 +151,7 @@ const SWEEP_CHANNELS: Sql = Sql {
 /// How many lines of a channel are deleted in one sweep.
 const SWEPT_AT_ONCE: u32 = 500;
 
+#[boxed]
 impl Store {
     /// A channel's last number, and at most `limit` of the newest lines above `since`.
     pub async fn view_channel(&self, channel: &str, since: u64, limit: u32) -> Result<ChannelView, StoreError> {

@@ -1,5 +1,6 @@
 //! Gives a guest a name that is theirs alone, and a password. The player stays the same, with all that belongs to them.
 
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use serde_json::json;
 
@@ -23,6 +24,7 @@ pub(super) const LOCK_PLAYER: Sql = Sql::both("update players set name = name wh
 
 const PASSWORDS_OF: Sql = Sql::both("select key from credentials where player = $1 and kind = 'password'");
 
+#[boxed]
 impl Store {
     /// Gives a player their first password credential, and its name. May be repeated.
     pub async fn claim_account(

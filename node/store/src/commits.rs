@@ -23,6 +23,7 @@ pub mod op {
 
 use std::collections::BTreeSet;
 
+use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
 pub use rookery_rules::commit::{Commit, CommitKey, Committed, Op, Receipt, Seen};
 pub use rookery_rules::op::{Json, Rejection};
@@ -31,8 +32,8 @@ use rookery_rules::subjects::Subjects;
 use self::jobs::Jobs;
 use self::keys::Keys;
 pub use self::news::News;
-use super::batch::Write;
 use super::effects::values;
+use super::grouped::{Key, Kind, Rank};
 use super::matches::{self, Cas, Finish};
 use super::relations::draft::SocialDraft;
 use super::sql::{Arg, Sql, Transaction};
@@ -59,6 +60,14 @@ const LIVE: Sql = Sql {
                where m.epoch = (r.v ->> 1)::bigint and m.ended_at is null",
 };
 
+const GROUPED: Kind<Box<CommitWrite>, CommitAnswer> = Kind {
+    operation: "commit",
+    rank: Rank::Commits,
+    key: |write| write.end.as_ref().map(|end| Key::Match(end.id)),
+    apply: |transaction, writes, news| Box::pin(write(transaction, writes, news)),
+};
+
+#[boxed]
 impl Store {
     /// Applies a commit, in one transaction with others that wait. After an outage it may have happened: a repeat with one of its keys
     /// finds out.
@@ -84,8 +93,7 @@ impl Store {
     }
 
     async fn submit_commits(&self, write: CommitWrite) -> Result<CommitAnswer, StoreError> {
-        self.submit("commit", |reply| Write::Commits(Box::new(write), reply))
-            .await
+        self.submit(&GROUPED, Box::new(write)).await
     }
 }
 

@@ -6,6 +6,7 @@
 //! tells whether two nodes have the same content.
 
 use bytes::Bytes;
+use rookery_boxed::boxed;
 
 use super::by_clock::DELETION_PAUSE;
 use super::sql::{Row, Sql, args};
@@ -112,6 +113,7 @@ const SWEEP: Sql = Sql::both(
 
 const SET_SWEPT: Sql = Sql::both("update content_state set swept = $1");
 
+#[boxed]
 impl Store {
     /// Writes or deletes a value if it has the expected version. Repeating a write that expects a version conflicts
     /// with its own first attempt.

@@ -13,6 +13,8 @@ pub(super) mod values;
 
 use std::collections::BTreeMap;
 
+use rookery_boxed::boxed;
+
 pub use self::id::{EffectId, Fenced};
 use super::chat::{self, Line, WrittenLine};
 use super::commits::{self, Commit, Committed, News};
@@ -91,6 +93,7 @@ const FORGET: Sql = Sql {
                    limit $2))",
 };
 
+#[boxed]
 impl Store {
     /// Applies effects in their order, in one transaction, and returns the answer to each. An effect that is fenced, or
     /// whose condition is not met, does not affect the others. No id may occur twice. May be repeated.

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
 
 use super::sql::{Sql, args};
@@ -82,6 +83,7 @@ const PIN_STARTING: Sql = Sql::both(
     "update matches set digest = $4 where id = $1 and epoch = $2 and digest in ($3, $4) and ended_at is null returning id",
 );
 
+#[boxed]
 impl Store {
     /// Stores these images in one transaction and returns the matches that were refused, because they belong to another epoch or have a
     /// newer image. Pass them in the order of their ids, in which rows are locked.

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::{JsonText, Notification, NotificationPage};
 use rookery_rules::notifications::NewNotification;
@@ -157,6 +158,7 @@ const SWEPT_AT_ONCE: u32 = 2_000;
 /// The highest number that the database takes.
 const NUMBER_MAX: u64 = u64::MAX >> 1;
 
+#[boxed]
 impl Store {
     /// Writes an operator's notification, and returns its number: 0 for a player who is erased.
     pub async fn notify(&self, notify: Notify, limits: SocialLimits) -> Result<u64, StoreError> {

@@ -100,6 +100,7 @@ macro_rules! columns {
     };
 }
 use columns;
+use rookery_boxed::boxed;
 
 /// Each row `[id, lane, kind, module, target, event, path, data, delay, due time or null, player]`.
 const INSERT: Sql = Sql {
@@ -173,6 +174,7 @@ const REPORT: Sql = Sql {
                where jobs.id = r.v ->> 0 and jobs.claim = (r.v ->> 1)::bigint",
 };
 
+#[boxed]
 impl Store {
     /// Returns when a transaction of this process may have made a job due. For one waiter.
     pub async fn job_enqueued(&self) {

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use rookery_base::clock::boot_ms;
+use rookery_boxed::boxed;
 use rookery_protocol::{NodeLife, NodeName};
 
 use super::sql::{Row, Sql, args};
@@ -68,6 +69,7 @@ const RELEASE: Sql = Sql::both(
      returning name",
 );
 
+#[boxed]
 impl Store {
     /// Acquires or renews a lease for this long, and returns its state afterwards, whoever holds it. A name must always be used with
     /// the same length: a longer remaining time means that the lease is from before the clock was set back.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rookery_boxed::boxed;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -49,6 +50,7 @@ pub struct LedgerLine {
     pub at: u64,
 }
 
+#[boxed]
 impl Store {
     /// The values of counters by namespace, owner and name; 0 for one that was never changed. The owner of a namespace's own is empty.
     pub async fn counter_values(&self, names: &[[String; 3]]) -> Result<Vec<i64>, StoreError> {

@@ -1,5 +1,7 @@
 //! Deletes rows that nothing needs any more: the effects of matches that have ended, and nodes that are long gone.
 
+use rookery_boxed::boxed;
+
 use super::by_clock::DELETION_PAUSE;
 use super::sql::{Sql, args};
 use super::{Store, StoreError};
@@ -30,6 +32,7 @@ const SWEEP_NODES: Sql = Sql::both(
          and not exists (select 1 from matches m where m.backup = nodes.name and m.backup is not null and m.ended_at is null)",
 );
 
+#[boxed]
 impl Store {
     /// Forgets at most `limit` effects of matches that ended at least this long ago, and returns how many.
     pub async fn sweep_effects(&self, over_for_ms: u64, limit: u32) -> Result<u64, StoreError> {

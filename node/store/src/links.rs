@@ -3,6 +3,7 @@
 //! Invariants: a credential never changes its player, a player has at most one subject of each provider, and unlinking leaves a
 //! credential. Each change locks the player first, so that these hold for changes on several nodes at once.
 
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use serde_json::json;
 
@@ -79,6 +80,7 @@ const GIVE_UP_TOKENS: Sql = Sql::both(
     "update provider_tokens set player = '', revoke_at = (select now_ms from clock) where player = $1 and provider = $2",
 );
 
+#[boxed]
 impl Store {
     /// Returns a player's credentials, the oldest first.
     pub async fn held_credentials(&self, player: PlayerId) -> Result<Vec<HeldCredential>, StoreError> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
 use rookery_protocol::peer::MatchFailure;
 use rookery_protocol::peer::insight::LogLine;
@@ -58,6 +59,7 @@ const LAST_FAILURES: Sql = of_matches!(
 
 const READ: Sql = Sql::both("select lines from match_logs where match_id = $1 and last_us > $2 order by last_us");
 
+#[boxed]
 impl Store {
     /// Adds lines to the logs of these matches. Older ones go as soon as `bytes_max` of newer ones are there.
     pub async fn append_logs(&self, logs: &[(MatchId, Vec<LogLine>)], bytes_max: u64) -> Result<(), StoreError> {

@@ -10,13 +10,14 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use bytes::Bytes;
+use rookery_boxed::boxed;
 use rookery_protocol::{Digest, MatchId, PlayerId};
 use serde::ser::SerializeSeq;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::json;
 
-use super::batch::Write;
 use super::by_clock::DELETION_PAUSE;
+use super::grouped::{Key, Kind, Rank};
 use super::nodes::NodeLife;
 use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::text::{hex, readable};
@@ -400,11 +401,32 @@ const SWEEP: Sql = Sql::both(
      returning id",
 );
 
+const GROUPED_CREATE: Kind<Box<NewMatch>, Result<Created, CreateMatchError>> = Kind {
+    operation: "create_match",
+    rank: Rank::Create,
+    key: |new| Some(Key::Match(new.id)),
+    apply: |transaction, writes, _| Box::pin(insert(transaction, writes)),
+};
+
+const GROUPED_START: Kind<SetRunning, Cas> = Kind {
+    operation: "set_running",
+    rank: Rank::SetRunning,
+    key: |start| Some(Key::Match(start.id)),
+    apply: |transaction, writes, _| Box::pin(set_running(transaction, writes)),
+};
+
+const GROUPED_FINISH: Kind<Box<Finish>, Cas> = Kind {
+    operation: "finish_match",
+    rank: Rank::Finish,
+    key: |end| Some(Key::Match(end.id)),
+    apply: |transaction, writes, _| Box::pin(finish(transaction, writes)),
+};
+
+#[boxed]
 impl Store {
     /// Creates the row of a new match. Repeating this with the same id returns the existing row.
     pub async fn create_match(&self, new: NewMatch) -> Result<Created, CreateMatchError> {
-        self.submit("create_match", |reply| Write::Create(Box::new(new), reply))
-            .await?
+        self.submit(&GROUPED_CREATE, Box::new(new)).await?
     }
 
     /// Marks a match as running. Only its current owner under the current epoch may do so, and must release no output before.
@@ -414,8 +436,7 @@ impl Store {
             epoch,
             owner: owner.clone(),
         };
-        self.submit("set_running", |reply| Write::SetRunning(running, reply))
-            .await
+        self.submit(&GROUPED_START, running).await
     }
 
     /// Moves a running match to another version of its module, under its epoch. May be repeated.
@@ -434,8 +455,7 @@ impl Store {
 
     /// Ends a match under its epoch, and releases its names and quick key.
     pub async fn finish_match(&self, finish: Finish) -> Result<Cas, StoreError> {
-        self.submit("finish_match", |reply| Write::Finish(Box::new(finish), reply))
-            .await
+        self.submit(&GROUPED_FINISH, Box::new(finish)).await
     }
 
     /// A match by its id, live or ended.

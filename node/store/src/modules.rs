@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 
 use bytes::Bytes;
+use rookery_boxed::boxed;
 use rookery_protocol::Digest;
 
 use super::boards::{self, BoardRefusal, Definitions};
@@ -207,6 +208,7 @@ const READ_PREVIOUS: Sql = read!(
 const LIST_HEADS: Sql = read!(" from module_heads n join modules m on m.digest = n.digest order by m.digest");
 const LIST: Sql = read!(" from modules m order by m.name, m.published_at, m.digest");
 
+#[boxed]
 impl Store {
     /// Stores a component with its signature and makes it the newest of its name.
     pub async fn put_module(&self, module: &NewModule, limits: ModuleLimits) -> Result<ModulePut, StoreError> {

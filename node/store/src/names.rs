@@ -2,6 +2,7 @@
 //!
 //! A claim counts only while its match is live. Rows that a crash left behind are replaced by the next claim.
 
+use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
 use serde_json::json;
 
@@ -52,6 +53,7 @@ const FREE: Sql = Sql {
     postgres: "delete from names where match_id in (select v from jsonb_array_elements_text($1::jsonb) as a (v))",
 };
 
+#[boxed]
 impl Store {
     /// Claims a name for a live match under its epoch. Claiming a name that the match already has succeeds.
     pub async fn claim_name(&self, name: &str, id: MatchId, epoch: u64) -> Result<(), ClaimError> {

@@ -2,6 +2,7 @@
 //!
 //! Generations are issued here, so that they rise with every start whatever a machine's clock says.
 
+use rookery_boxed::boxed;
 pub use rookery_protocol::NodeLife;
 use rookery_protocol::NodeName;
 
@@ -79,6 +80,7 @@ const LIST: Sql = Sql::both(select!("order by name"));
 
 const READ: Sql = Sql::both(select!("where name = $1"));
 
+#[boxed]
 impl Store {
     /// Starts a new life of a node and returns its generation, which is above all earlier ones.
     pub async fn register_node(&self, registration: &Registration) -> Result<u64, StoreError> {

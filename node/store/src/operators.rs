@@ -1,5 +1,7 @@
 //! Operators' named tokens. Only their hashes are stored.
 
+use rookery_boxed::boxed;
+
 use super::sql::{Sql, args};
 use super::{Store, StoreError};
 
@@ -39,6 +41,7 @@ pub enum OperatorAdded {
     TooMany,
 }
 
+#[boxed]
 impl Store {
     /// Stores a token under a name that is free.
     pub async fn add_operator(&self, row: &OperatorRow) -> Result<OperatorAdded, StoreError> {

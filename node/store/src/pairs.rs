@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rookery_boxed::boxed;
 use rookery_ownership::row::Swap;
 use rookery_protocol::MatchId;
 use serde_json::json;
@@ -89,6 +90,7 @@ const DISSOLVE: Sql = Sql {
     postgres: dissolve!("for share of n skip locked"),
 };
 
+#[boxed]
 impl Store {
     /// Changes those rows of running matches that still equal `from` in every part. Whether a swap has happened shows in the row, so this
     /// may be repeated.

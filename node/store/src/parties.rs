@@ -4,6 +4,7 @@
 //! raises the party's version. When a player leaves, the party's waiting tickets leave their queues in the same
 //! transaction, because a party only plays as a whole.
 
+use rookery_boxed::boxed;
 use rookery_protocol::{PartyId, PlayerId};
 use serde_json::json;
 
@@ -165,6 +166,7 @@ const UNSEEN: Sql = Sql::both(
 const STILL_UNSEEN: Sql =
     Sql::both("select party from party_members where player = $1 and seen_at < (select now_ms from clock) - $2");
 
+#[boxed]
 impl Store {
     /// Creates a party with one member, or returns the player's current one. None if another party has this `code`:
     /// retry with another one.

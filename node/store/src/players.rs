@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use serde_json::json;
 
-use super::batch::Write;
 use super::by_clock::DELETION_PAUSE;
+use super::grouped::{Key, Kind, Rank};
 use super::sql::{Row, Sql, Transaction, args};
 use super::text::is_storable;
 use super::{Store, StoreError};
@@ -219,11 +220,21 @@ const SWEEP_REVOCATIONS: Sql = Sql::both("delete from revocations where revoked_
 
 const SWEEP_FAMILIES: Sql = Sql::both("delete from refresh_tokens where expires_at < (select now_ms from clock)");
 
+const GROUPED_OPEN: Kind<Box<NewAccount>, AccountOutcome> = Kind {
+    operation: "open_account",
+    rank: Rank::Account,
+    key: |new| match &new.credential {
+        Some(credential) => Some(Key::Credential(credential.kind as u8, credential.key.clone())),
+        None => Some(Key::Player(new.player)),
+    },
+    apply: |transaction, writes, _| Box::pin(open(transaction, writes)),
+};
+
+#[boxed]
 impl Store {
     /// Creates an account, or finds the one that the credential belongs to. May be repeated with the same credential.
     pub async fn open_account(&self, new: NewAccount) -> Result<AccountOutcome, StoreError> {
-        self.submit("open_account", |reply| Write::Account(Box::new(new), reply))
-            .await
+        self.submit(&GROUPED_OPEN, Box::new(new)).await
     }
 
     /// The player with this credential.

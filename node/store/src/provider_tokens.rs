@@ -2,6 +2,7 @@
 //!
 //! Invariant: a row has a player who has that provider's credential, or else a time at which it is to be revoked.
 
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 
 use super::links::lock_credentials;
@@ -52,6 +53,7 @@ const CLAIM: Sql = Sql {
 
 const DELETE: Sql = Sql::both("delete from provider_tokens where id = $1 and token = $2 and revoke_at is not null");
 
+#[boxed]
 impl Store {
     /// Keeps a token for the player who has the credential `key`. If they have lost it meanwhile, the token is due at once.
     pub async fn keep_provider_token(

@@ -1,6 +1,7 @@
 //! Recordings of matches that failed or were lost. They are kept for as long as the row of their match, whatever becomes of its node.
 
 use bytes::Bytes;
+use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
 
 use super::sql::{Sql, args};
@@ -19,6 +20,7 @@ const READ: Sql = Sql::both("select recording from recordings where match_id = $
 /// The most recordings. Their sizes are added up for each new one.
 const KEPT_MAX: u64 = 10_000;
 
+#[boxed]
 impl Store {
     /// Keeps the recording of a match. False if the match has no row, or if all recordings together would have more than `total_bytes_max`.
     pub async fn keep_recording(

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, PlayerId};
 use serde_json::json;
 
@@ -77,6 +78,7 @@ const PLAYERS: Sql = Sql {
 
 const HAS_PLAYED: Sql = Sql::both("select player from match_players where match_id = $1 and player = $2");
 
+#[boxed]
 impl Store {
     /// Whether a player had a seat in a match, not counting spectators. False once the record is deleted.
     pub async fn has_played(&self, match_id: MatchId, player: PlayerId) -> Result<bool, StoreError> {

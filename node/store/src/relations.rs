@@ -10,6 +10,7 @@ mod lists;
 mod lookups;
 pub(crate) mod rows;
 
+use rookery_boxed::boxed;
 use rookery_protocol::client::Relation;
 use rookery_protocol::peer::SocialNews;
 use rookery_protocol::{PlayerId, SessionId};
@@ -57,6 +58,7 @@ const EXPIRED_AT_ONCE: u32 = 100;
 /// Rows of ended invitations that one sweep deletes.
 const FORGOTTEN_AT_ONCE: u32 = 2_000;
 
+#[boxed]
 impl Store {
     /// Changes relations. A refused change changes nothing. The session `answered` is not sent the relation that is returned.
     pub async fn relate(

@@ -3,6 +3,7 @@
 //! Nodes that do not hear each other still share the database, so this is where they learn who lives. The rules are in
 //! `rookery_ownership::quorum`.
 
+use rookery_boxed::boxed;
 use rookery_ownership::quorum::{self, Renewal};
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use serde::{Deserialize, Serialize};
@@ -125,6 +126,7 @@ const LIVE_OF: Sql = Sql::both(concat!(
     " from matches m where m.owner = $1 and m.owner_generation = $2 and m.ended_at is null and m.id > $3 order by m.id limit $4"
 ));
 
+#[boxed]
 impl Store {
     /// Renews a node's row with a report. `confirmed` is the number of the last renewal that was answered.
     pub async fn renew_and_report(

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 
 use super::cursor::{self, BadCursor, Page};
@@ -125,6 +126,7 @@ const LIVE: Sql = Sql::both(concat!(
      order by m.id"
 ));
 
+#[boxed]
 impl Store {
     /// A player by id.
     pub async fn player_row(&self, player: PlayerId) -> Result<Option<PlayerRow>, StoreError> {

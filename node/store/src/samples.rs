@@ -1,5 +1,7 @@
 //! The recent figures of all nodes. They are in the database so that those of a node outlive it.
 
+use rookery_boxed::boxed;
+
 use super::sql::{Arg, Sql, args};
 use super::{Store, StoreError};
 
@@ -40,6 +42,7 @@ pub struct SampleRow {
     pub figures: String,
 }
 
+#[boxed]
 impl Store {
     /// Adds samples of a node, each with its age in milliseconds, and deletes old ones of all nodes.
     pub async fn append_samples(&self, node: &str, samples: &[(u64, String)]) -> Result<(), StoreError> {

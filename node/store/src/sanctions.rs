@@ -2,6 +2,7 @@
 //!
 //! Nodes enforce a ban where tokens are issued and accepted, and a mute is enforced by the transaction that writes a line.
 
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::peer::players::{Access, PlayerAccess};
 
@@ -125,6 +126,7 @@ const BARRED: Sql = Sql {
     postgres: barred!(" and player = any (array(select jsonb_array_elements_text($1::jsonb)))"),
 };
 
+#[boxed]
 impl Store {
     /// Bans or mutes a player. Refresh tokens stay valid for `refresh_ms` after a ban. Returns the database's time of the change; none if
     /// there is no such player.

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
 use serde_json::json;
 
@@ -70,6 +71,7 @@ const WRITE: Sql = Sql {
 const READ: Sql =
     Sql::both("select epoch, incarnation, event, saved_by, state, part, saved_at from saves where match_id = $1");
 
+#[boxed]
 impl Store {
     /// Saves these states in one transaction and returns the matches that were refused, because they belong to another
     /// epoch or have a newer saved state.

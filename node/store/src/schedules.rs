@@ -3,6 +3,7 @@
 //! Any node may advance a schedule. It is one compare-and-swap on `done_until`, in the transaction that enqueues the jobs, so each due
 //! time gets one job. Every change names the version that it was decided by, and is refused once the module has another one.
 
+use rookery_boxed::boxed;
 use rookery_protocol::Digest;
 
 use super::jobs::{self, Entry, NewJob};
@@ -66,6 +67,7 @@ const DECLARE: Sql = Sql {
 const ADVANCE: Sql =
     Sql::both("update schedules set done_until = $4 where module = $1 and name = $2 and done_until = $3");
 
+#[boxed]
 impl Store {
     pub async fn list_schedules(&self) -> Result<Vec<ScheduleRow>, StoreError> {
         let rows = self.read("read_jobs", &LIST, args![]).await?;

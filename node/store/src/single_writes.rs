@@ -1,11 +1,31 @@
 //! One line or one value: a player's goes through the group commit, and a match's is applied as an effect.
 
-use super::batch::Write;
+use rookery_boxed::boxed;
+
 use super::chat::{Line, NewLine, WrittenLine};
 use super::effects::{Change, Changed, Fenced};
+use super::grouped::{Key, Kind, Rank};
 use super::values::{ValueChange, ValueWrite, WriteOutcome};
-use super::{Store, StoreError};
+use super::{Store, StoreError, chat, values};
 
+const GROUPED_LINE: Kind<Box<Line>, Result<WrittenLine, Fenced>> = Kind {
+    operation: "append_line",
+    rank: Rank::Line,
+    key: |_| None,
+    apply: |transaction, writes, _| Box::pin(chat::append_allowed(transaction, writes)),
+};
+
+const GROUPED_VALUE: Kind<Box<ValueWrite>, WriteOutcome> = Kind {
+    operation: "write_value",
+    rank: Rank::Value,
+    key: |write| {
+        let key = write.key.clone();
+        Some(Key::Value(key.module, key.owner, key.collection, key.key))
+    },
+    apply: |transaction, writes, _| Box::pin(values::write(transaction, writes)),
+};
+
+#[boxed]
 impl Store {
     /// Writes a line and returns its number. Lines of one channel are numbered in the order in which they are queued. The line
     /// of a player who is muted, banned or erased is fenced.
@@ -20,7 +40,7 @@ impl Store {
         } = line;
         let line = Line { channel, sender, text };
         let Some(effect) = effect else {
-            let written = self.submit("append_line", |reply| Write::Line(Box::new(line), reply));
+            let written = self.submit(&GROUPED_LINE, Box::new(line));
             return written.await;
         };
         match self.apply_effect(effect, Change::Line(line)).await? {
@@ -36,7 +56,7 @@ impl Store {
     /// version conflicts with its own first attempt.
     pub async fn write_value(&self, write: ValueWrite) -> Result<Result<WriteOutcome, Fenced>, StoreError> {
         let Some(effect) = write.effect else {
-            let written = self.submit("write_value", |reply| Write::Value(Box::new(write), reply));
+            let written = self.submit(&GROUPED_VALUE, Box::new(write));
             return written.await.map(Ok);
         };
         let ValueWrite { key, value, expect, .. } = write;

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, NodeName};
 use serde_json::json;
 
@@ -254,6 +255,7 @@ const REASSIGN: Sql = Sql {
     ),
 };
 
+#[boxed]
 impl Store {
     /// Changes the owner of a live match if its row still equals `from` in every part.
     pub async fn swap_owner(&self, swap: &Swap) -> Result<Cas, StoreError> {

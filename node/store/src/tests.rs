@@ -2,13 +2,15 @@
 //! `ROOKERY_TEST_POSTGRES` names (scripts/with-postgres starts one).
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use rookery_database::migrate::{MIGRATIONS, Migration, migrate};
 use rookery_protocol::{Digest, MatchId, NodeName, PlayerId};
 
-use super::migrate::{MIGRATIONS, Migration, migrate};
-use super::sql::args;
+use super::sql::{Database, Sql, Transaction, args};
 use super::*;
 
 /// The database of one test.

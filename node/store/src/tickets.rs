@@ -11,11 +11,12 @@ mod sweep;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, PartyId, PlayerId, TicketId};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::batch::Write;
+use super::grouped::{Key, Kind, Rank};
 use super::matches::MatchStatus;
 use super::sql::{Row, Sql, Transaction, args};
 use super::tombstones::Excluded;
@@ -282,11 +283,18 @@ const JOINED: Sql = Sql {
                returning id",
 };
 
+const GROUPED_JOIN: Kind<Box<NewTickets>, QueueOutcome> = Kind {
+    operation: "join_queue",
+    rank: Rank::Tickets,
+    key: |new| Some(Key::Ticket(new.players.first().map(|first| first.id))),
+    apply: |transaction, writes, _| Box::pin(insert(transaction, writes)),
+};
+
+#[boxed]
 impl Store {
     /// Adds players to a queue.
     pub async fn join_queue(&self, new: NewTickets) -> Result<QueueOutcome, StoreError> {
-        self.submit("join_queue", |reply| Write::Tickets(Box::new(new), reply))
-            .await
+        self.submit(&GROUPED_JOIN, Box::new(new)).await
     }
 
     /// Withdraws a player's ticket. If it was waiting, those of its party expire, too. Returns the players concerned,

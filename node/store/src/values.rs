@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 pub use rookery_rules::values::{Expect, ValueChange, ValueKey, ValueRow, WriteOutcome};
 use serde_json::json;
@@ -133,6 +134,7 @@ const SCAN: Sql = Sql {
                order by key collate \"C\" limit $6",
 };
 
+#[boxed]
 impl Store {
     /// Reads many values with one statement, and returns them in the order of the keys.
     pub async fn read_values(&self, keys: &[&ValueKey]) -> Result<Vec<Option<ValueRow>>, StoreError> {

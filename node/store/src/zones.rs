@@ -1,5 +1,6 @@
 //! The live rows of zones by their names, for worlds. Zones are created, moved and ended like all matches (`matches.rs`).
 
+use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, NodeLife};
 use serde_json::json;
 
@@ -26,6 +27,7 @@ const ZONES: Sql = Sql {
                where m.kind = 'zone' order by m.name",
 };
 
+#[boxed]
 impl Store {
     /// The live zones among these names.
     pub async fn zones(&self, names: &[&str]) -> Result<Vec<ZoneRow>, StoreError> {

@@ -6,6 +6,7 @@ use rookery_protocol::client::{LeaveReason, Role};
 pub use rookery_protocol::output::Attachment;
 pub use rookery_protocol::peer::TransferredPlayer;
 use rookery_protocol::peer::backfill::Invitee;
+pub use rookery_protocol::trap::TrapKind;
 use rookery_protocol::{Digest, MatchId, PlayerId, Seat};
 use serde::{Deserialize, Serialize};
 
@@ -246,61 +247,6 @@ pub enum Outcome {
     Trapped(TrapKind),
     /// No guest call: the seat, timer or effect of this event does not exist (any more), or the match has ended.
     Stale,
-}
-
-/// Why a call was aborted. The metric label is [`TrapKind::as_str`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum TrapKind {
-    Trap,
-    Time,
-    Memory,
-    HostCalls,
-    Bytes,
-    LogLines,
-    BadOutput,
-}
-
-impl TrapKind {
-    /// Every kind, for metrics that exist from the start.
-    pub const ALL: [TrapKind; 7] = [
-        Self::Trap,
-        Self::Time,
-        Self::Memory,
-        Self::HostCalls,
-        Self::Bytes,
-        Self::LogLines,
-        Self::BadOutput,
-    ];
-
-    /// The number of the kind in journals. Numbers are never reused.
-    pub(crate) fn code(self) -> u8 {
-        match self {
-            Self::Trap => 0,
-            Self::Time => 1,
-            Self::Memory => 2,
-            Self::HostCalls => 3,
-            Self::Bytes => 4,
-            Self::LogLines => 5,
-            Self::BadOutput => 6,
-        }
-    }
-
-    pub(crate) fn of_code(code: u8) -> Option<TrapKind> {
-        Self::ALL.into_iter().find(|kind| kind.code() == code)
-    }
-
-    /// The kind as a metric label and in messages.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Trap => "trap",
-            Self::Time => "time",
-            Self::Memory => "memory",
-            Self::HostCalls => "host_calls",
-            Self::Bytes => "bytes",
-            Self::LogLines => "log_lines",
-            Self::BadOutput => "bad_output",
-        }
-    }
 }
 
 /// The record of one event. Replaying records on a snapshot gives the same outputs and effects, bit for bit.

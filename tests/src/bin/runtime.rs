@@ -2,7 +2,7 @@
 //! figure stands what an empty call of wasmtime costs in the same run, for a ratio travels to other machines better than a figure
 //! does. `scripts/bench runtime` runs it and holds it against our limits.
 //!
-//!     cargo run --release -p rookery-tests --bin runtime
+//!     cargo run --profile dist -p rookery-tests --bin runtime
 //!
 //! prints one line of JSON. Each figure is the middle one of several rounds. The guest is `tests/guests/crowd`. With the path of
 //! a component as its argument it measures that one instead, for `scripts/bench scripts`; a second one says where compiled engines are.
@@ -200,7 +200,8 @@ fn measure_game(module: &Module) {
         playing.game.renew_base();
         matches.push(playing);
     }
-    let [kib, rss_kib] = before.map(|(kind, before)| (resident_bytes(kind) - before) / 1_024 / matches.len());
+    let [kib, rss_kib] =
+        before.map(|(kind, before)| resident_bytes(kind).saturating_sub(before) / 1_024 / matches.len());
     let create = each(50, || matches.push(Playing::recorded(module, 1)));
     let mut playing = Playing::recorded(module, 1).with_player();
     let message = each(5_000, || {
@@ -292,7 +293,7 @@ fn main() {
     }
     figure(
         "kib_per_match",
-        (resident_bytes("Rss:") - before) as f64 / 1_024.0 / MATCHES as f64,
+        resident_bytes("Rss:").saturating_sub(before) as f64 / 1_024.0 / MATCHES as f64,
     );
     let round = each(1, || matches.iter_mut().for_each(Playing::recorded_tick));
     figure("core_for_10000_at_10_hz", round.as_secs_f64() * 10.0);

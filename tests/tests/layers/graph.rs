@@ -62,8 +62,15 @@ impl Graph {
             .uses
             .iter()
             .filter(|named| !named.is_reexport || source.words.contains(&named.alias));
-        let paths = uses.map(|named| &named.path).chain(&source.inline);
-        let imports = paths.filter_map(|path| self.resolve(file, path, 0));
+        // A path may begin with a module that the file has imported, as `boards::counts::fold` after `use crate::boards`.
+        let whole = |path: &Vec<String>| match source.uses.iter().find(|named| named.alias == path[0]) {
+            Some(named) => [&named.path, &path[1..]].concat(),
+            None => path.clone(),
+        };
+        let paths = uses
+            .map(|named| named.path.clone())
+            .chain(source.inline.iter().map(whole));
+        let imports = paths.filter_map(|path| self.resolve(file, &path, 0));
         imports.filter(|to| to != file).collect()
     }
 
@@ -158,4 +165,22 @@ fn module_of(file: &str) -> Module {
         Some("lib" | "main") | None => Module::new(),
         Some(path) => path.split('/').map(str::to_owned).collect(),
     }
+}
+
+#[test]
+fn a_circle_is_seen_through_paths_that_begin_with_a_module() {
+    let src = tempfile::tempdir().unwrap();
+    std::fs::create_dir(src.path().join("boards")).unwrap();
+    for (file, text) in [
+        ("lib.rs", "mod batch; mod boards; struct Store(batch::Queue);"),
+        ("batch.rs", "use crate::boards; struct Queue(boards::counts::Count);"),
+        ("boards.rs", "pub mod counts;"),
+        ("boards/counts.rs", "struct Count(crate::Store);"),
+    ] {
+        std::fs::write(src.path().join(file), text).unwrap();
+    }
+    assert_eq!(
+        Graph::read(src.path()).circles(),
+        [["batch.rs", "boards/counts.rs", "lib.rs"]]
+    );
 }

@@ -21,7 +21,7 @@ pub(crate) struct Named {
 pub(crate) struct Source {
     /// In `use` statements.
     pub uses: Vec<Named>,
-    /// Within expressions and types.
+    /// Within expressions and types, whatever they begin with.
     pub inline: Vec<Vec<String>>,
     /// Every word outside of `use` statements.
     pub words: BTreeSet<String>,
@@ -83,7 +83,7 @@ impl Source {
             }
             if colons != 2 || !matches!(token, Some(TokenTree::Ident(_))) {
                 let ended = std::mem::take(&mut path);
-                if ended.len() > 1 && matches!(ended[0].as_str(), "crate" | "self" | "super") {
+                if ended.len() > 1 {
                     self.inline.push(ended);
                 }
             }
@@ -120,13 +120,13 @@ fn a_source_is_read_without_its_tests() {
         mod inline {
             use crate::hidden::No;
         }
-        struct Last(crate::k::L);
+        struct Last(crate::k::L, batch::Queue);
     ";
     let source = Source::read(text);
     let paths: Vec<String> = source.uses.iter().map(|named| named.path.join("::")).collect();
     assert_eq!(paths, ["std::sync::Arc", "self::a::B", "self::a::c::D"]);
     assert!(source.uses[2].is_reexport && source.uses[2].alias == "E" && !source.uses[0].is_reexport);
     let inline: Vec<String> = source.inline.iter().map(|path| path.join("::")).collect();
-    assert_eq!(inline, ["super::g::h", "crate::k::L"]);
+    assert_eq!(inline, ["super::g::h", "crate::k::L", "batch::Queue"]);
     assert_eq!(source.test_modules, ["tests"]);
 }

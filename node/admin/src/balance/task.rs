@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use rookery_boxed::boxed;
 use rookery_cluster::facts::zone_fact;
 use rookery_cluster::leader::Leader;
 use rookery_cluster::member::life_of;
@@ -36,6 +37,7 @@ pub struct Balancer {
     sent_on: Mutex<HashMap<PlayerId, Instant>>,
 }
 
+#[boxed]
 impl Balancer {
     pub fn new(hub: Arc<Hub>, peers: Peers) -> Arc<Self> {
         Arc::new(Self {

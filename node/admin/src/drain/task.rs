@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::member::LocalMember;
 use rookery_executor::Executor;
@@ -34,6 +35,7 @@ const CHECK_MOVES_EVERY: Duration = Duration::from_millis(20);
 const MOVE_TRIES: usize = 3;
 
 /// Waits for the order to drain, and carries it out.
+#[boxed]
 pub async fn run(context: Arc<NodeContext>, member: Arc<LocalMember>, hub: Arc<Hub>) {
     let Some(within) = member.draining().ordered().await else {
         return;

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use rookery_boxed::boxed;
 use rookery_cluster::leader::Leader;
 use rookery_protocol::PlayerId;
 use rookery_session::hub::Hub;
@@ -25,6 +26,7 @@ const SEEN_AT_ONCE: usize = 1_000;
 const EXPIRY_EVERY: Duration = Duration::from_secs(3_600);
 
 /// Runs until the node stops.
+#[boxed]
 pub async fn run(players: Arc<Players>, hub: Arc<Hub>, leader: Arc<Leader>) {
     let seeing = async {
         let mut all_seen_at = Instant::now();

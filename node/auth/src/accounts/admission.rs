@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use rookery_boxed::boxed;
+
 use super::super::error::{AuthError, TokenError};
 use super::super::token::{Identity, REFRESH_LIFETIME, ResumeToken};
 use super::{Accounts, OpenPolicy, unix_s};
@@ -20,6 +22,7 @@ pub struct Admission {
     authenticated_s: u64,
 }
 
+#[boxed]
 impl Accounts {
     /// Checks the tokens of a `session.open`. `external_for` is `auth.reauthenticate_after`.
     pub async fn admit_session(

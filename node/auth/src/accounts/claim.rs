@@ -1,5 +1,6 @@
 //! A guest becomes a player with a name and a password, and keeps everything.
 
+use rookery_boxed::boxed;
 use rookery_store::{AccountClaim, CredentialKind, NewCredential, Player};
 
 use super::super::error::{AuthError, TokenError};
@@ -8,6 +9,7 @@ use super::{Accounts, EXTERNAL, IssuedTokens, OpenPolicy, check_password, checke
 
 const HAS_PASSWORD: AuthError = AuthError::Forbidden("the account has a name and a password already");
 
+#[boxed]
 impl Accounts {
     /// Gives the guest with this access token a unique name and a password. A client that lost the answer may repeat it.
     pub async fn claim(&self, access_token: &str, name: &str, password: &str) -> Result<IssuedTokens, AuthError> {

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use rookery_boxed::boxed;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::{ErrorCode, PlayerId};
 use rookery_store::{
@@ -25,6 +26,7 @@ pub(crate) struct ProviderSignIn {
     pub(crate) provider_token: Option<String>,
 }
 
+#[boxed]
 impl Accounts {
     /// Lets players sign in with these providers from now on. Only the first call counts.
     pub fn set_providers(&self, providers: Providers) {

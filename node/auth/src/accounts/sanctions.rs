@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use axum::http::HeaderMap;
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::players::{Access, PlayerAccess};
@@ -26,6 +27,7 @@ pub fn banned(reason: &str, until_ms: Option<u64>) -> Refusal {
     refusal.with("reason", reason).with("until", until_ms)
 }
 
+#[boxed]
 impl Accounts {
     /// Why a player may have no session now, as far as this node knows. Never waits.
     pub fn barred(&self, player: PlayerId) -> Option<Access> {

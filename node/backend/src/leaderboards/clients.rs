@@ -1,11 +1,13 @@
 //! The clients' requests `leaderboard.*`. A client names a module, and reads the boards of its namespace.
 
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::{LeaderboardRequest, ServerMessage};
 use rookery_protocol::error::Refusal;
 
 use super::{Leaderboards, Query, View, refusal};
 
+#[boxed]
 impl Leaderboards {
     /// Answers a player's request.
     ///

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use rookery_base::metrics::ScoreRemoval;
+use rookery_boxed::boxed;
 use rookery_store::boards::{self, Definition, Removal};
 use rookery_store::{ModuleRow, StoreError};
 use schemars::JsonSchema;
@@ -42,6 +43,7 @@ pub struct Removed {
     pub declared_by: Vec<String>,
 }
 
+#[boxed]
 impl Leaderboards {
     /// Returns all boards, by namespace and name.
     pub async fn list(&self) -> Result<Vec<BoardSummary>, Fault> {

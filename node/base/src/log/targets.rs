@@ -22,6 +22,7 @@ const PATHS: &[(&str, &str)] = &[
     ("rookery_cluster::retry", "rookery::base::retry"),
     ("rookery_cluster", "rookery::cluster"),
     ("rookery_config", "rookery::base::config"),
+    ("rookery_database", "rookery::base::store"),
     ("rookery_gateway", "rookery::players::gateway"),
     ("rookery_hosting", "rookery::hosting"),
     ("rookery_load", "rookery::tools::load"),

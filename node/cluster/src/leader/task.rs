@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
+use rookery_boxed::boxed;
 use rookery_protocol::NodeName;
 use rookery_store::{LeaseRow, StoreError};
 use tokio::sync::Notify;
@@ -46,6 +47,7 @@ pub struct Leader {
     wake: Notify,
 }
 
+#[boxed]
 impl Leader {
     pub fn start(context: &Arc<NodeContext>, member: &Arc<LocalMember>) -> Arc<Self> {
         let times = context.config().timing().leader;

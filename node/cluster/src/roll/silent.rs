@@ -1,5 +1,6 @@
 //! Finds the nodes that are neither heard nor renew their rows, and the matches that wait for them. For operators only: nothing is decided here.
 
+use rookery_boxed::boxed;
 use rookery_config::Timing;
 use rookery_ownership::quorum;
 use rookery_protocol::NodeLife;
@@ -28,6 +29,7 @@ pub struct SilentNode {
     pub left_ms: u64,
 }
 
+#[boxed]
 impl LocalMember {
     /// Reads which nodes are silent.
     ///

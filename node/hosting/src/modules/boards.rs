@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use rookery_boxed::boxed;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::wasm::Manifest;
 use rookery_store::boards::{BOARDS_MAX, BoardRefusal, Definitions};
@@ -10,6 +11,7 @@ use rookery_store::{ModuleRow, StoreError};
 use super::{Modules, UNUSABLE};
 use crate::declared::Declared;
 
+#[boxed]
 impl Modules {
     /// Returns the boards that a stored version declares.
     pub fn boards_of(&self, row: &ModuleRow) -> Definitions {

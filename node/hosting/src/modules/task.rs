@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt;
 use rookery_base::clock::boot_ms;
 use rookery_base::metrics::{ModuleFault, ModuleWork};
+use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_protocol::Digest;
 use rookery_protocol::error::ErrorCode;
@@ -40,6 +41,7 @@ pub async fn compile_in_use(modules: &Modules, mut progress: impl FnMut(usize, u
 }
 
 /// Keeps the newest version of each module compiled.
+#[boxed]
 pub async fn run(modules: Modules) {
     let mut ahead = PrecompileQueue::new(modules.inner.rules.ahead_bytes_max);
     let (mut seen, mut looked, mut announced) = (None, Instant::now(), false);

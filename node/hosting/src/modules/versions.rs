@@ -1,5 +1,6 @@
 //! The versions of one module as operators name them, and taking a name back to an earlier one.
 
+use rookery_boxed::boxed;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::ModuleRow;
 
@@ -8,6 +9,7 @@ use super::{Modules, Published, boards, unavailable};
 /// The shortest beginning of a digest that stands for it.
 const SHORT_DIGEST_MIN: usize = 6;
 
+#[boxed]
 impl Modules {
     /// The version of a module with this digest, with a digest that begins so, or with this `version` in its manifest.
     ///

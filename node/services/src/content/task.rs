@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
+use rookery_boxed::boxed;
 use rookery_cluster::context::NodeContext;
 use rookery_executor::Executor;
 use rookery_gossip::Membership;
@@ -44,6 +45,7 @@ pub struct Content {
     _group: Option<Membership>,
 }
 
+#[boxed]
 impl Content {
     /// Starts reading. Reads are refused before [`Content::loaded`] returns.
     pub fn start(context: &Arc<NodeContext>, executor: &Executor) -> Arc<Self> {

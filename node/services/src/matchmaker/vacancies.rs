@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use rookery_boxed::boxed;
 use rookery_executor::executor::Listing;
 use rookery_protocol::peer::backfill::{Reservation, Vacancy, VacancyNews};
 use rookery_protocol::peer::{self, PeerAnswer};
@@ -60,6 +61,7 @@ impl Announced {
     }
 }
 
+#[boxed]
 impl Matchmaker {
     /// Runs until the node stops.
     pub(super) async fn announce_vacancies(self: Arc<Self>) {

@@ -1,5 +1,6 @@
 //! Carries out operators' requests about relations, groups and notifications. Paths and bodies are in the operators' interface.
 
+use rookery_boxed::boxed;
 use rookery_hosting::commits::social_limits;
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::client::{Group, GroupPage, JsonText, NotificationPage, RelationKind, RelationPage};
@@ -11,6 +12,7 @@ use rookery_store::{Notify, Paging, Relate, RelateRefusal, Shown, StoreError};
 use super::Social;
 use super::requests::worded;
 
+#[boxed]
 impl Social {
     /// A page of a player's relations of one kind.
     pub async fn relations(

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use rookery_backend::Player;
+use rookery_boxed::boxed;
 use rookery_config::GroupChanges;
 use rookery_hosting::commits::social_limits;
 use rookery_hosting::modules::unavailable;
@@ -20,6 +21,7 @@ use super::Social;
 
 type Answer = Result<Option<ServerMessage>, Refusal>;
 
+#[boxed]
 impl Social {
     /// Serves `friend.*`, `block.*`, `group.*` and `relation.*`.
     ///

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use rookery_boxed::boxed;
 use rookery_hosting::locate::{Located, Owner};
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::MatchId;
@@ -15,6 +16,7 @@ use crate::Session;
 use crate::link::{JoinOptions, Route, SeatRequest};
 use crate::listener::Moved;
 
+#[boxed]
 impl Hub {
     /// Asks for a seat in a match that has a link or runs on this node, which needs no waiting.
     ///

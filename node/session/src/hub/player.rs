@@ -7,6 +7,7 @@ mod ending;
 
 use std::time::{Duration, Instant};
 
+use rookery_boxed::boxed;
 use rookery_executor::player_search::{Answer, PlayerLocation, PlayerSearch, Step};
 use rookery_hosting::locate::Located;
 use rookery_protocol::peer::{PeerAnswer, PeerRequest, Standing};
@@ -21,6 +22,7 @@ const ASK_AGAIN: Duration = Duration::from_millis(100);
 /// later question finds its successor.
 const ANSWERED_WITHIN: Duration = Duration::from_millis(400);
 
+#[boxed]
 impl Hub {
     /// Finds the match in which a player is who was in `first`. Returns what is known at the time `by`.
     pub async fn where_player_is(&self, first: MatchId, player: PlayerId, by: Instant) -> PlayerLocation {

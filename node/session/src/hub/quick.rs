@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
+use rookery_boxed::boxed;
 use rookery_hosting::create::CreateRequest;
 use rookery_hosting::list::LIST_MAX;
 use rookery_hosting::modules::{Published, unavailable};
@@ -107,6 +108,7 @@ struct Criteria {
     label: Vec<(String, String)>,
 }
 
+#[boxed]
 impl Hub {
     /// Joins the match with most connected players that has room, or creates one. No match is created while others have
     /// room, however many players call at once and on whichever nodes.

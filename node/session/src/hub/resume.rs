@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
 use rookery_protocol::client::{JoinRole, ResumedMatch};
 use rookery_protocol::peer::{Returning, WirePayload};
@@ -13,6 +14,7 @@ use crate::Session;
 use crate::link::{JoinOptions, SeatRequest};
 use crate::listener::Listener;
 
+#[boxed]
 impl Hub {
     /// Takes the seat back that the session's client had in a match. What it missed, or a reset, is queued for it then.
     /// None if the player has no seat there any more, or if the owner does not answer by the time `by`.

@@ -13,6 +13,7 @@
 
 use std::collections::BTreeMap;
 
+use rookery_boxed::boxed;
 use rookery_rules::boards::place;
 
 use super::Board;
@@ -140,6 +141,7 @@ pub struct Folded {
     pub next: Option<Vec<u8>>,
 }
 
+#[boxed]
 impl Store {
     /// Whether any move waits to be folded.
     pub async fn has_moves(&self) -> Result<bool, StoreError> {

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use rookery_boxed::boxed;
 use rookery_rules::boards::place;
 use serde::de::DeserializeOwned;
 
@@ -68,6 +69,7 @@ const UPDATE_INITIAL: Sql = Sql::both("update boards set initial = $3 where name
 
 const DELETE: Sql = Sql::both("delete from boards where namespace = $1 and board = $2");
 
+#[boxed]
 impl Store {
     /// Returns a board, with the database's time.
     pub async fn find_board(&self, namespace: &str, name: &str) -> Result<Option<Board>, StoreError> {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rookery_boxed::boxed;
 use rookery_protocol::client::{JsonText, LeaderboardEntry, LeaderboardPage};
 use rookery_rules::boards::around;
 
@@ -75,6 +76,7 @@ macro_rules! of_owners {
 const AMONG: Sql = of_owners!(entry!(), "order by s.place limit $6");
 const SCORES: Sql = of_owners!("select s.owner, s.score", "");
 
+#[boxed]
 impl Store {
     /// Returns the first entries of a ranking.
     pub async fn top_scores(&self, ranking: &Ranking<'_>, limit: u32) -> Result<LeaderboardPage, StoreError> {

@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use rookery_boxed::boxed;
 use rookery_rules::boards::place;
 
 use super::definitions::ANY_SCORE;
@@ -54,6 +55,7 @@ const ANY_OF_OWNER: Sql = Sql::both(concat!(
     " order by period limit 1"
 ));
 
+#[boxed]
 impl Store {
     /// Removes scores of an owner: in the period of this ranking and in this bucket, or in all.
     pub async fn remove_scores(

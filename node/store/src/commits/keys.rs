@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_rules::commit::{Commit, Receipt};
 use rookery_rules::subjects::Receipts;
@@ -117,6 +118,7 @@ impl Keys {
     }
 }
 
+#[boxed]
 impl Store {
     /// The first answer under a key, if a commit has used it.
     pub async fn read_receipt(&self, namespace: &str, key: &str) -> Result<Option<Receipt>, StoreError> {

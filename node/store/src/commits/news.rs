@@ -7,8 +7,6 @@ use std::sync::Arc;
 use rookery_protocol::peer::SocialNews;
 use tokio::sync::broadcast;
 
-use crate::Store;
-
 /// The news of one transaction.
 #[derive(Debug, Default, PartialEq)]
 pub struct News {
@@ -26,12 +24,5 @@ impl News {
             // Nobody may listen.
             let _ = listeners.send(Arc::new(self));
         }
-    }
-}
-
-impl Store {
-    /// The news of this node's commits from now on.
-    pub fn news(&self) -> broadcast::Receiver<Arc<News>> {
-        self.inner.news.subscribe()
     }
 }

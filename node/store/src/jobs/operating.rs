@@ -1,5 +1,7 @@
 //! Operators' requests about jobs, and the upkeep of failed ones.
 
+use rookery_boxed::boxed;
+
 use super::{JobRow, columns, job_row};
 use crate::by_clock::DELETION_PAUSE;
 use crate::sql::{Arg, Sql, args};
@@ -67,6 +69,7 @@ impl JobQuery {
     }
 }
 
+#[boxed]
 impl Store {
     pub async fn list_jobs(&self, query: &JobQuery) -> Result<Vec<JobRow>, StoreError> {
         let rows = self.read("read_jobs", &LIST, query.args()).await?;

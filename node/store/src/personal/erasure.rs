@@ -5,6 +5,7 @@
 
 use std::time::{Duration, Instant};
 
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use serde_json::json;
 
@@ -79,6 +80,7 @@ const UNMARK: Sql = in_list!("delete from erased_matches where match_id", "and d
 const MARK_AGAIN: Sql =
     in_list!("update erased_matches set due_at = (select now_ms from clock) + 60000 where match_id");
 
+#[boxed]
 impl Store {
     /// Deletes a player's account and stops all writes for them. [`Store::continue_erasure`] removes the rest. Returns whether this call
     /// has begun the erasure.

@@ -1,5 +1,6 @@
 //! Notes when players were last seen, and erases the guests who have stayed away. A guest is a player with no credential but devices.
 
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 
 use super::erasure::{ErasureCause, bury};
@@ -42,6 +43,7 @@ const STILL: Sql = Sql::both(concat!(
     is_expired!()
 ));
 
+#[boxed]
 impl Store {
     /// Notes that these players have a session.
     pub async fn see_players(&self, players: &[PlayerId]) -> Result<(), StoreError> {

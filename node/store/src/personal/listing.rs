@@ -2,6 +2,7 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::JsonText;
 use serde_json::Value;
@@ -37,6 +38,7 @@ pub(super) enum Column {
     Payload(&'static str),
 }
 
+#[boxed]
 impl Store {
     /// A page of a player's rows. It has a cursor unless it is empty: a short page need not be the last.
     pub async fn personal_page(

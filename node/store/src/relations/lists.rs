@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rookery_boxed::boxed;
 use rookery_protocol::client::{Group, GroupPage, Relation, RelationKind, RelationPage};
 use rookery_protocol::{GroupId, PlayerId, SessionId};
 use rookery_rules::relations::GroupRow;
@@ -86,6 +87,7 @@ const FIRST_CHANGES: Sql = Sql {
                where r.number is not null",
 };
 
+#[boxed]
 impl Store {
     /// A page of a player's relations of one kind, in the order of the others' ids.
     pub async fn relations_of(

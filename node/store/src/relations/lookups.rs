@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rookery_boxed::boxed;
 use rookery_protocol::client::GroupRole;
 use rookery_protocol::{GroupId, PlayerId};
 
@@ -46,6 +47,7 @@ const MEMBERSHIPS: Sql = Sql {
                where r.state = 'active'",
 };
 
+#[boxed]
 impl Store {
     /// The friends of a player, without invitations, in the order of their ids.
     pub async fn friends_of(&self, player: PlayerId) -> Result<Vec<PlayerId>, StoreError> {

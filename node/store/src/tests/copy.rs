@@ -1,8 +1,8 @@
 //! Copying a database: everything arrives, in every direction, or nothing does.
 
 use super::*;
-use crate::connect::Schema;
 use crate::copy::{CopyError, Progress, copy};
+use rookery_database::connect::{self, Schema};
 
 suite! {
     everything_arrives_and_comes_back_the_same,

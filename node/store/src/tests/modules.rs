@@ -181,7 +181,7 @@ async fn a_large_component_goes_over_a_slow_link_both_ways_while_others_are_serv
     rand::fill(&mut component[..]);
     large.component = component.into();
 
-    let (done, is_done) = watch::channel(false);
+    let (done, is_done) = tokio::sync::watch::channel(false);
     let others = tokio::spawn({
         let store = store.clone();
         async move {

@@ -32,7 +32,7 @@ async fn run(store: &Store, sql: String) {
 }
 
 async fn tables(store: &Store) -> Vec<String> {
-    let rows = store.read("ping", &crate::copy::schema::TABLES, args![]).await.unwrap();
+    let rows = store.read("ping", &crate::copy::TABLES, args![]).await.unwrap();
     rows.iter().map(|row| row.get("name").unwrap()).collect()
 }
 

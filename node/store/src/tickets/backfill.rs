@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, TicketId};
 use serde_json::json;
 
@@ -46,6 +47,7 @@ const SEND: Sql = Sql {
                returning id, matched_at - created_at as waited",
 };
 
+#[boxed]
 impl Store {
     /// Marks tickets as matched, for each claim all or none. Returns how long they had waited, or none for a claim of which a ticket
     /// no longer waits. A claim that is repeated succeeds, without waiting times.

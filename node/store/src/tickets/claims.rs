@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, PartyId, PlayerId, TicketId};
 use serde_json::json;
 
@@ -90,6 +91,7 @@ const NOTE_WAIT: Sql = Sql::both(
      returning queue",
 );
 
+#[boxed]
 impl Store {
     /// The tickets of a queue whose players were connected within this time, the oldest first.
     pub async fn ticket_pool(&self, queue: &str, seen_within_ms: u64, limit: u32) -> Result<Vec<PoolRow>, StoreError> {

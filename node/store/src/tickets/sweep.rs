@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rookery_boxed::boxed;
 use rookery_protocol::{PartyId, PlayerId, TicketId};
 use serde_json::json;
 
@@ -78,6 +79,7 @@ const SWEEP_FORMED: Sql = Sql::both(
      returning match_id",
 );
 
+#[boxed]
 impl Store {
     /// Expires tickets that waited for too long or whose players did not join their match within `reserve_ms`, and requeues tickets
     /// whose match failed or was lost, in each case `late_ms` after it is due. Tickets whose players joined are deleted. `queue` limits

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use rookery_boxed::boxed;
 use rookery_protocol::client::{PayloadCodec, PayloadOut};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::{MatchId, PlayerId};
@@ -51,6 +52,7 @@ fn as_json(result: &PayloadOut) -> Option<serde_json::Value> {
     }
 }
 
+#[boxed]
 impl Hub {
     /// How the match ended, as far as this player may know. None if it is not over, or nothing is kept of it.
     ///

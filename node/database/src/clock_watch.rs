@@ -30,15 +30,15 @@ const GAP_MS: u64 = 5_000;
 
 /// A reading of the database's clock, and this node's time before and after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Reading {
-    pub(super) asked_ms: u64,
-    pub(super) answered_ms: u64,
-    pub(super) database_ms: i64,
+pub struct Reading {
+    pub asked_ms: u64,
+    pub answered_ms: u64,
+    pub database_ms: i64,
 }
 
 /// What one node has seen of the database's clock.
 #[derive(Debug, Default)]
-pub(super) struct ClockWatch {
+pub struct ClockWatch {
     readings: VecDeque<Reading>,
     /// Since when the readings agree, without a gap.
     steady_since_ms: Option<u64>,
@@ -48,7 +48,7 @@ pub(super) struct ClockWatch {
 
 impl ClockWatch {
     /// Records a reading. Returns by how much the clock has stepped, if it has.
-    pub(super) fn read(&mut self, reading: Reading) -> Option<i64> {
+    pub fn read(&mut self, reading: Reading) -> Option<i64> {
         let step = self.readings.iter().find_map(|earlier| step(earlier, &reading));
         if let Some(step) = step {
             self.readings.clear();
@@ -64,30 +64,30 @@ impl ClockWatch {
 
     /// Whether a lease of this length is over when the database's clock says so. The clock has been steady for as long
     /// as the lease, so every live holder has had the time to renew it.
-    pub(super) fn is_steady_for(&self, now_ms: u64, lease_ms: u64) -> bool {
+    pub fn is_steady_for(&self, now_ms: u64, lease_ms: u64) -> bool {
         self.steady_since_ms.is_some() && self.steady_for_ms(now_ms) >= lease_ms.min(COMPARED_MS)
     }
 
     /// A request has failed: the database may have been down for all nodes, however briefly.
-    pub(super) fn interrupt(&mut self) {
+    pub fn interrupt(&mut self) {
         self.steady_since_ms = None;
     }
 
     /// For how long the database has worked without a step of its clock.
-    pub(super) fn steady_for_ms(&self, now_ms: u64) -> u64 {
+    pub fn steady_for_ms(&self, now_ms: u64) -> u64 {
         let is_recent = self.last().is_some_and(|last| now_ms <= last.answered_ms + GAP_MS);
         let since_ms = self.steady_since_ms.filter(|_| is_recent);
         since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms))
     }
 
     /// Whether the clock was seen to step within this time.
-    pub(super) fn stepped_within(&self, now_ms: u64, within_ms: u64) -> bool {
+    pub fn stepped_within(&self, now_ms: u64, within_ms: u64) -> bool {
         self.stepped_at_ms
             .is_some_and(|stepped_at_ms| now_ms < stepped_at_ms.saturating_add(within_ms))
     }
 
     /// How often the clock stepped.
-    pub(super) fn steps(&self) -> u64 {
+    pub fn steps(&self) -> u64 {
         self.steps
     }
 

@@ -5,7 +5,7 @@
 //! committed after the comparison: a copy that fails or is interrupted leaves it without a table.
 
 mod rows;
-pub(crate) mod schema;
+mod schema;
 
 use std::path::Path;
 use std::time::Duration;
@@ -13,11 +13,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use self::rows::{Batch, Checksum, Reader};
+#[doc(hidden)]
+pub use self::schema::TABLES;
 use self::schema::Table;
 use super::connect::{self, Schema};
-use super::migrate::{self, MIGRATIONS};
+use super::migrate::{self, BUILD, MIGRATIONS};
 use super::sql::{Database, Row, Sql, Transaction, args};
-use super::{BUILD, StoreError, StoreOptions};
+use super::{StoreError, StoreOptions};
 
 /// A node whose row is silent for this long does not run. Nodes renew it every 2.5 s.
 const SILENT_MS: i64 = 8_000;

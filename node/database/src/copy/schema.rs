@@ -4,7 +4,7 @@ use crate::StoreError;
 use crate::sql::{Row, Sql, Transaction, args};
 
 /// The tables of the database, or of PostgreSQL's current schema, without those of SQLite itself and of extensions.
-pub(crate) const TABLES: Sql = Sql {
+pub const TABLES: Sql = Sql {
     sqlite: "select name from sqlite_schema where type = 'table' and name not glob 'sqlite_*' order by name",
     postgres: "select relname::text as name from pg_class c
                where relnamespace = (select oid from pg_namespace where nspname = current_schema())

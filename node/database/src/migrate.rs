@@ -4,14 +4,19 @@
 //! A newer one is used as it is, because migrations only add. A database that needs a newer build is refused. All of
 //! this is one transaction under a lock, so any number of nodes may start at once.
 
-use super::sql::{Database, Sql, Transaction, args};
-use super::{BUILD, StoreError, transact};
+use rookery_boxed::boxed;
+
+use super::StoreError;
+use super::sql::{Database, Sql, Transaction, args, transact};
+
+/// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
+pub const BUILD: u64 = 7;
 
 /// One migration. Its number is its position in the list, counted from 1.
-pub(super) struct Migration {
-    pub(super) sql: Sql,
+pub struct Migration {
+    pub sql: Sql,
     /// The oldest build that can use the database afterwards. It rises one release after something is no longer used.
-    pub(super) min_build: u64,
+    pub min_build: u64,
 }
 
 /// The SQL of a migration, in both dialects.
@@ -24,7 +29,7 @@ macro_rules! migration {
     };
 }
 
-pub(super) const MIGRATIONS: &[Migration] = &[
+pub const MIGRATIONS: &[Migration] = &[
     Migration {
         sql: migration!("0001_start"),
         min_build: 1,
@@ -109,7 +114,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
 
 /// On PostgreSQL, nodes that start at the same time wait here for each other, for longer than a statement may usually
 /// take. On SQLite the writer already has the lock.
-pub(super) const LOCK: Sql = Sql {
+pub const LOCK: Sql = Sql {
     sqlite: "select 1",
     postgres: "set local statement_timeout = '30s'; set local lock_timeout = '30s'; \
                select pg_advisory_xact_lock(hashtextextended('rookery migrations', 0))",
@@ -134,18 +139,16 @@ const WRITE_META: Sql = Sql::both(
 );
 
 /// Migrates the database to this build's schema, accepts a newer usable one, or refuses it.
-pub(super) async fn run(database: &Database) -> Result<(), StoreError> {
+#[boxed]
+pub async fn run(database: &Database) -> Result<(), StoreError> {
     transact(database, async |transaction| {
         migrate(transaction, MIGRATIONS, BUILD).await
     })
     .await
 }
 
-pub(super) async fn migrate(
-    transaction: &mut Transaction,
-    migrations: &[Migration],
-    build: u64,
-) -> Result<(), StoreError> {
+#[boxed]
+pub async fn migrate(transaction: &mut Transaction, migrations: &[Migration], build: u64) -> Result<(), StoreError> {
     transaction.script(&LOCK).await?;
     transaction.script(&CREATE_META).await?;
     let (version, min_build) = match transaction.row(&READ_META, args![]).await? {

@@ -14,19 +14,19 @@ pub struct EndListener {
 
 /// The state about jobs that all transactions of one process share.
 #[derive(Debug, Default)]
-pub(super) struct JobHub {
-    pub(super) enqueued: Notify,
-    pub(super) end_listeners: OnceLock<Vec<EndListener>>,
+pub struct JobHub {
+    pub enqueued: Notify,
+    pub end_listeners: OnceLock<Vec<EndListener>>,
 }
 
 /// Part of a transaction. If it is set, it wakes the runner when the transaction is over, which may have committed even without an answer.
-pub(super) struct JobBell {
-    pub(super) hub: Arc<JobHub>,
-    pub(super) is_set: bool,
+pub struct JobBell {
+    pub hub: Arc<JobHub>,
+    pub is_set: bool,
 }
 
 impl JobBell {
-    pub(super) fn new(hub: &Arc<JobHub>) -> Self {
+    pub fn new(hub: &Arc<JobHub>) -> Self {
         Self {
             hub: Arc::clone(hub),
             is_set: false,

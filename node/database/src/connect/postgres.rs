@@ -17,7 +17,8 @@ use super::Schema;
 use super::advice::{Advice, SECOND_CONNECTION, advice, is_about_encryption};
 use crate::error::{Outage, StoreError};
 use crate::sql::{Database, Server, Sessions, Sql, args, timeouts};
-use crate::{POSTGRES_DEADLINE, StoreOptions, migrate};
+use crate::timing::POSTGRES_DEADLINE;
+use crate::{StoreOptions, migrate};
 
 /// A connection that was idle for longer is pinged before it is used, so that after a restart of the database the next
 /// caller gets a new connection instead of an error.

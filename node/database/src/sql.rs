@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use rookery_boxed::boxed;
 use serde::{Serialize, Serializer};
 use sqlx::pool::PoolConnection;
 use sqlx::postgres::{PgArguments, PgRow};
@@ -15,11 +16,11 @@ use sqlx::sqlite::{SqliteArguments, SqliteRow};
 use sqlx::{Arguments, Decode, PgPool, Postgres, Row as _, Sqlite, SqliteConnection, SqlitePool, Type};
 use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
+use super::StoreError;
 use super::job_bell::{JobBell, JobHub};
-use super::{StoreError, transact};
 
 /// An open database.
-pub(super) enum Database {
+pub enum Database {
     /// All writes use one connection, so that this process's writers wait in our fair queue and not in SQLite's busy
     /// handler, which sleeps. Readers never wait for it.
     Sqlite {
@@ -31,14 +32,14 @@ pub(super) enum Database {
 }
 
 /// A PostgreSQL server, or a pooler in front of one.
-pub(super) struct Server {
-    pub(super) pool: PgPool,
-    pub(super) sessions: Sessions,
+pub struct Server {
+    pub pool: PgPool,
+    pub sessions: Sessions,
     /// Limits how many connections may transfer a whole component at a time.
-    pub(super) large: Semaphore,
+    pub large: Semaphore,
     /// Limits the connections of all requests but [urgent](urgently) ones, so that one is left for these.
-    pub(super) ordinary: Arc<Semaphore>,
-    pub(super) jobs: Arc<JobHub>,
+    pub ordinary: Arc<Semaphore>,
+    pub jobs: Arc<JobHub>,
 }
 
 tokio::task_local! {
@@ -46,13 +47,13 @@ tokio::task_local! {
 }
 
 /// Runs requests on which the node's lease depends. A flood of others must not make them wait for a connection.
-pub(super) async fn urgently<T>(work: impl Future<Output = T>) -> T {
+pub async fn urgently<T>(work: impl Future<Output = T>) -> T {
     URGENT.scope((), work).await
 }
 
 /// Whether a connection keeps its session on the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Sessions {
+pub enum Sessions {
     /// A connection keeps its session, with its settings and prepared statements.
     Dedicated,
     /// A pooler assigns any session to a connection for one transaction at a time. Other clients see what is left behind in a session.
@@ -77,7 +78,7 @@ macro_rules! timeouts {
         )
     };
 }
-pub(super) use timeouts;
+pub(crate) use timeouts;
 
 const BEGIN_POOLED: &str = concat!("begin; ", timeouts!("set local", "2s", "3s"));
 
@@ -95,14 +96,14 @@ const NORMAL_TIMEOUTS: Sql = Sql {
 
 /// One statement in both dialects.
 #[derive(Clone, Copy)]
-pub(super) struct Sql {
-    pub(super) sqlite: &'static str,
-    pub(super) postgres: &'static str,
+pub struct Sql {
+    pub sqlite: &'static str,
+    pub postgres: &'static str,
 }
 
 impl Sql {
     /// A statement that is the same in both dialects.
-    pub(super) const fn both(text: &'static str) -> Self {
+    pub const fn both(text: &'static str) -> Self {
         Self {
             sqlite: text,
             postgres: text,
@@ -112,7 +113,7 @@ impl Sql {
 
 /// A bound argument. Null values keep their type, because PostgreSQL needs it.
 #[derive(Debug, Clone)]
-pub(super) enum Arg {
+pub enum Arg {
     Int(Option<i64>),
     Text(Option<String>),
     Blob(Option<Vec<u8>>),
@@ -120,7 +121,7 @@ pub(super) enum Arg {
 
 impl Arg {
     /// A JSON array, for a statement that handles many rows.
-    pub(super) fn list(items: impl IntoIterator<Item: Serialize>) -> Self {
+    pub fn list(items: impl IntoIterator<Item: Serialize>) -> Self {
         let mut text = serde_json::Serializer::new(Vec::new());
         text.collect_seq(items).expect("plain values");
         String::from_utf8(text.into_inner()).expect("JSON is UTF-8").into()
@@ -153,20 +154,21 @@ arg_from! {
 }
 
 /// The arguments of a statement, each converted by its `From`.
+#[macro_export]
 macro_rules! args {
     ($($value:expr),* $(,)?) => { vec![$($crate::sql::Arg::from($value)),*] };
 }
-pub(super) use args;
+pub use args;
 
 /// One row of a result.
-pub(super) enum Row {
+pub enum Row {
     Sqlite(SqliteRow),
     Postgres(PgRow),
 }
 
 impl Row {
     /// The value of a column. It is a bug or a damaged database if the column is missing or of another type.
-    pub(super) fn get<T>(&self, column: &str) -> Result<T, StoreError>
+    pub fn get<T>(&self, column: &str) -> Result<T, StoreError>
     where
         T: for<'r> Decode<'r, Sqlite> + Type<Sqlite> + for<'r> Decode<'r, Postgres> + Type<Postgres>,
     {
@@ -178,14 +180,14 @@ impl Row {
     }
 
     /// A text column, parsed as one of our types.
-    pub(super) fn parse<T: std::str::FromStr>(&self, column: &'static str) -> Result<T, StoreError> {
+    pub fn parse<T: std::str::FromStr>(&self, column: &'static str) -> Result<T, StoreError> {
         self.get::<String>(column)?
             .parse()
             .map_err(|_| StoreError::Damaged { column })
     }
 
     /// A text column that may be null, parsed as one of our types.
-    pub(super) fn parse_opt<T: std::str::FromStr>(&self, column: &'static str) -> Result<Option<T>, StoreError> {
+    pub fn parse_opt<T: std::str::FromStr>(&self, column: &'static str) -> Result<Option<T>, StoreError> {
         match self.get::<Option<String>>(column)? {
             None => Ok(None),
             Some(text) => text.parse().map(Some).map_err(|_| StoreError::Damaged { column }),
@@ -193,12 +195,12 @@ impl Row {
     }
 
     /// An unsigned number.
-    pub(super) fn unsigned(&self, column: &str) -> Result<u64, StoreError> {
+    pub fn unsigned(&self, column: &str) -> Result<u64, StoreError> {
         Ok(self.get::<i64>(column)? as u64)
     }
 
     /// An unsigned number that may be null.
-    pub(super) fn unsigned_opt(&self, column: &str) -> Result<Option<u64>, StoreError> {
+    pub fn unsigned_opt(&self, column: &str) -> Result<Option<u64>, StoreError> {
         Ok(self.get::<Option<i64>>(column)?.map(|number| number as u64))
     }
 }
@@ -313,21 +315,22 @@ enum Exchange {
 }
 
 /// A writing transaction. Dropping it without [`commit`](Self::commit) rolls it back.
-pub(super) struct Transaction(Exchange, JobBell);
+pub struct Transaction(Exchange, JobBell);
 
 /// The connection of a transaction.
-pub(super) enum RawConnection<'a> {
+pub enum RawConnection<'a> {
     Sqlite(&'a mut SqliteConnection),
     Postgres(&'a mut sqlx::PgConnection),
 }
 
+#[boxed]
 impl Transaction {
-    pub(super) fn bell(&mut self) -> &mut JobBell {
+    pub fn bell(&mut self) -> &mut JobBell {
         &mut self.1
     }
 
     /// The connection, for statements whose text is made at run time. They must not be prepared under a name: there may be a pooler.
-    pub(super) fn connection(&mut self) -> RawConnection<'_> {
+    pub fn connection(&mut self) -> RawConnection<'_> {
         match &mut self.0 {
             Exchange::Sqlite(writer) => RawConnection::Sqlite(writer.connection()),
             Exchange::Postgres(checkout) => RawConnection::Postgres(checkout.connection()),
@@ -335,7 +338,7 @@ impl Transaction {
     }
 
     /// Runs a statement and returns its rows.
-    pub(super) async fn rows(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+    pub async fn rows(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
         match &mut self.0 {
             Exchange::Sqlite(writer) => {
                 let query = sqlx::query_with(sql.sqlite, sqlite_arguments(args)?);
@@ -350,7 +353,7 @@ impl Transaction {
     }
 
     /// Runs a statement and returns how many rows it has changed.
-    pub(super) async fn change(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<u64, StoreError> {
+    pub async fn change(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<u64, StoreError> {
         Ok(match &mut self.0 {
             Exchange::Sqlite(writer) => {
                 let query = sqlx::query_with(sql.sqlite, sqlite_arguments(args)?);
@@ -364,12 +367,12 @@ impl Transaction {
     }
 
     /// Runs a statement and returns its first row.
-    pub(super) async fn row(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<Option<Row>, StoreError> {
+    pub async fn row(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<Option<Row>, StoreError> {
         Ok(self.rows(sql, args).await?.into_iter().next())
     }
 
     /// Runs several statements without arguments in this transaction.
-    pub(super) async fn script(&mut self, sql: &Sql) -> Result<(), StoreError> {
+    pub async fn script(&mut self, sql: &Sql) -> Result<(), StoreError> {
         match &mut self.0 {
             Exchange::Sqlite(writer) => sqlx::raw_sql(sql.sqlite)
                 .execute(writer.connection())
@@ -385,7 +388,7 @@ impl Transaction {
 
     /// Runs a statement that transfers a whole component. Only this statement gets the long timeouts, so that a process
     /// that is paused later in its transaction blocks others no longer than usual.
-    pub(super) async fn large_rows(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+    pub async fn large_rows(&mut self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
         self.script(&LONG_TIMEOUTS).await?;
         let rows = self.rows(sql, args).await?;
         self.script(&NORMAL_TIMEOUTS).await?;
@@ -393,7 +396,7 @@ impl Transaction {
     }
 
     /// Commits the transaction. If this fails, it is unknown whether the writes happened.
-    pub(super) async fn commit(mut self) -> Result<(), StoreError> {
+    pub async fn commit(mut self) -> Result<(), StoreError> {
         match &mut self.0 {
             Exchange::Sqlite(writer) => {
                 sqlx::raw_sql("commit").execute(writer.connection()).await?;
@@ -410,7 +413,7 @@ impl Transaction {
     }
 
     /// Rolls the transaction back and keeps the connection.
-    pub(super) async fn rollback(mut self) {
+    pub async fn rollback(mut self) {
         let undone = match &mut self.0 {
             Exchange::Sqlite(writer) => {
                 let undone = sqlx::raw_sql("rollback").execute(writer.connection()).await.map(|_| ());
@@ -428,15 +431,16 @@ impl Transaction {
     }
 }
 
+#[boxed]
 impl Database {
-    pub(super) fn jobs(&self) -> &Arc<JobHub> {
+    pub fn jobs(&self) -> &Arc<JobHub> {
         match self {
             Self::Sqlite { jobs, .. } | Self::Postgres(Server { jobs, .. }) => jobs,
         }
     }
 
     /// Begins a writing transaction. On SQLite it has the write lock from the start.
-    pub(super) async fn begin(&self) -> Result<Transaction, StoreError> {
+    pub async fn begin(&self) -> Result<Transaction, StoreError> {
         match self {
             Self::Sqlite { write, .. } => {
                 let guard = write.clone().lock_owned().await;
@@ -463,7 +467,7 @@ impl Database {
     }
 
     /// Runs one reading statement outside of a transaction.
-    pub(super) async fn rows(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+    pub async fn rows(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
         match self {
             Self::Sqlite { read, .. } => {
                 let query = sqlx::query_with(sql.sqlite, sqlite_arguments(args)?);
@@ -493,7 +497,7 @@ impl Database {
     }
 
     /// Waits until another connection may transfer a whole component. On SQLite components are read from the disk and nobody waits.
-    pub(super) async fn large_permit(&self) -> Option<SemaphorePermit<'_>> {
+    pub async fn large_permit(&self) -> Option<SemaphorePermit<'_>> {
         match self {
             Self::Sqlite { .. } => None,
             Self::Postgres(server) => server.large.acquire().await.ok(),
@@ -501,7 +505,7 @@ impl Database {
     }
 
     /// Runs one reading statement whose result contains a whole component.
-    pub(super) async fn large_rows(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+    pub async fn large_rows(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
         match self {
             // A transaction would block the only writer.
             Self::Sqlite { .. } => self.rows(sql, args).await,
@@ -510,10 +514,33 @@ impl Database {
     }
 
     /// Closes all connections.
-    pub(super) async fn close(&self) {
+    pub async fn close(&self) {
         match self {
             Self::Sqlite { read, .. } => read.close().await,
             Self::Postgres(server) => server.pool.close().await,
+        }
+    }
+}
+
+/// Runs `work` in a transaction: everything or nothing is written.
+pub async fn transact<T, F>(database: &Database, work: F) -> Result<T, StoreError>
+where
+    F: AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,
+{
+    let mut transaction = database.begin().await?;
+    match work(&mut transaction).await {
+        Ok(value) => {
+            transaction.commit().await?;
+            Ok(value)
+        }
+        Err(error) => {
+            // If the connection is lost no rollback can be sent; dropping the transaction has the same effect.
+            if error.is_unavailable() {
+                drop(transaction);
+            } else {
+                transaction.rollback().await;
+            }
+            Err(error)
         }
     }
 }

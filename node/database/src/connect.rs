@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rookery_boxed::boxed;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous};
 use sqlx::{ConnectOptions, Connection};
 use tokio::sync::Mutex;
@@ -18,7 +19,7 @@ use tokio::time::Instant;
 
 use super::error::{Outage, StoreError};
 use super::sql::Database;
-use super::{StoreOptions, migrate};
+use super::{Observe, migrate};
 
 /// How long a SQLite writer waits for another process.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,15 +27,36 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Reading connections to a SQLite file. Each is a thread.
 const SQLITE_READERS: u32 = 4;
 
+/// Options for opening a store.
+#[derive(Clone)]
+pub struct StoreOptions {
+    pub observe: Option<Observe>,
+    /// How long an unreachable or busy database is retried before opening fails. A node must report the failure and exit within 10 s.
+    pub reach_within: Duration,
+    /// The maximum number of connections to PostgreSQL.
+    pub connections: u32,
+}
+
+impl Default for StoreOptions {
+    fn default() -> Self {
+        Self {
+            observe: None,
+            reach_within: Duration::from_secs(8),
+            connections: 8,
+        }
+    }
+}
+
 /// What opening a database does to its tables.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Schema {
+pub enum Schema {
     Migrate,
     Leave,
 }
 
 /// Opens the database. While it cannot be reached, this is retried until `reach_within` has passed.
-pub(super) async fn open(url: &str, options: &StoreOptions, schema: Schema) -> Result<Database, StoreError> {
+#[boxed]
+pub async fn open(url: &str, options: &StoreOptions, schema: Schema) -> Result<Database, StoreError> {
     let until = Instant::now() + options.reach_within;
     let (scheme, rest) = url.split_once("://").unwrap_or_default();
     match scheme.to_ascii_lowercase().as_str() {

@@ -11,7 +11,7 @@ pub fn is_storable(text: &str) -> bool {
 }
 
 /// Replaces U+0000 in a message for people by its visible symbol.
-pub(super) fn readable(mut sentence: String) -> String {
+pub fn readable(mut sentence: String) -> String {
     if !is_storable(&sentence) {
         sentence = sentence.replace('\0', "\u{2400}");
     }
@@ -20,13 +20,13 @@ pub(super) fn readable(mut sentence: String) -> String {
 
 /// Whether a query cannot match any row because one of its texts cannot be stored. SQLite may contain such rows from
 /// earlier versions, and finds them.
-pub(super) fn finds_nothing(database: &Database, args: &[Arg]) -> bool {
+pub fn finds_nothing(database: &Database, args: &[Arg]) -> bool {
     let is_foreign = |arg: &Arg| matches!(arg, Arg::Text(Some(text)) if !is_storable(text));
     matches!(database, Database::Postgres(_)) && args.iter().any(is_foreign)
 }
 
 /// Encodes bytes for JSON text, from which both databases can decode them.
-pub(super) fn hex(bytes: &[u8]) -> String {
+pub fn hex(bytes: &[u8]) -> String {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut text = String::with_capacity(bytes.len() * 2);
     for byte in bytes {

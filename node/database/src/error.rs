@@ -73,11 +73,13 @@ pub enum Outage {
 }
 
 impl StoreError {
-    pub(super) fn closed() -> Self {
+    #[doc(hidden)]
+    pub fn closed() -> Self {
         Self::Unavailable { cause: Outage::Closed }
     }
 
-    pub(super) fn late(operation: &'static str, deadline: Duration) -> Self {
+    #[doc(hidden)]
+    pub fn late(operation: &'static str, deadline: Duration) -> Self {
         Self::Unavailable {
             cause: Outage::Late { operation, deadline },
         }
@@ -89,7 +91,7 @@ impl StoreError {
     }
 
     /// Whether a write failed for lack of space: PostgreSQL's `disk_full`, or SQLite's `FULL`.
-    pub(super) fn is_disk_full(&self) -> bool {
+    pub(crate) fn is_disk_full(&self) -> bool {
         let Self::Unavailable {
             cause: Outage::Database(cause),
         } = self

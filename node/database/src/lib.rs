@@ -1,0 +1,20 @@
+//! A connection to SQLite or PostgreSQL behind one interface: opening, transactions, group commit, migrations, health and copying.
+//!
+//! It has no statement about the game: those are in `rookery-store`. No other crate calls sqlx.
+
+pub mod batch;
+pub mod clock;
+pub mod clock_watch;
+pub mod connect;
+pub mod copy;
+mod error;
+pub mod health;
+pub mod job_bell;
+pub mod migrate;
+pub mod sql;
+pub mod text;
+mod timing;
+
+pub use self::connect::StoreOptions;
+pub use self::error::{Outage, StoreError};
+pub use self::timing::{Observe, deadline, timed};
