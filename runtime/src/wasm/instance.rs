@@ -251,7 +251,7 @@ fn with_budgets<R>(
     let _running = engine.running(state.call.cpu_budget);
     let began = Instant::now();
     state.call.begin(began);
-    state.guard.memory_refused = false;
+    state.guard.begin_call();
     if let Some(samples) = &mut state.samples {
         samples.skip();
     }

@@ -2,7 +2,12 @@
 
 use wasmtime::ResourceLimiter;
 
+use crate::wasm::give_way::give_way;
 use crate::wasm::limits::Limits;
+
+/// The first touch of more new memory than this takes longer than other matches should wait. One `memory.fill` can touch all of it,
+/// and nothing interrupts an instruction, so the call gives way beforehand.
+const QUICK_GROWTH_BYTES_MAX: u64 = 8 << 20;
 
 /// Limits the growth of memories and tables, over all core instances of the match.
 pub(crate) struct ResourceGuard {
@@ -11,6 +16,8 @@ pub(crate) struct ResourceGuard {
     table_elements: u64,
     table_elements_max: u64,
     instances_max: usize,
+    /// The size of the memories when this call began.
+    memory_bytes_before: u64,
     /// Growth was refused in this call. That is often the cause of a trap that follows.
     pub(crate) memory_refused: bool,
 }
@@ -24,8 +31,13 @@ impl ResourceGuard {
             table_elements_max: limits.table_elements,
             // The accessor is one more instance, which does not count as the author's.
             instances_max: limits.instances as usize + 1,
+            memory_bytes_before: 0,
             memory_refused: false,
         }
+    }
+
+    pub(crate) fn begin_call(&mut self) {
+        (self.memory_bytes_before, self.memory_refused) = (self.memory_bytes, false);
     }
 
     pub(crate) fn memory_bytes(&self) -> u64 {
@@ -41,6 +53,10 @@ impl ResourceLimiter for ResourceGuard {
             return Ok(false);
         }
         self.memory_bytes = after;
+        // A memory that is being made is not touched yet.
+        if current > 0 && after - self.memory_bytes_before > QUICK_GROWTH_BYTES_MAX {
+            give_way();
+        }
         Ok(true)
     }
 
@@ -74,5 +90,34 @@ impl ResourceLimiter for ResourceGuard {
 
     fn memories(&self) -> usize {
         self.instances_max
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+    use crate::wasm::give_way::on_long_call;
+
+    thread_local! {
+        static GAVE_WAY: Cell<bool> = const { Cell::new(false) };
+    }
+
+    #[test]
+    fn a_call_gives_way_before_it_can_touch_much_new_memory() {
+        on_long_call(|| GAVE_WAY.set(true));
+        let mut guard = ResourceGuard::new(&Limits::default());
+        let mut call_gives_way = |steps_mib: &[usize]| {
+            guard.begin_call();
+            for step_mib in steps_mib {
+                let current = guard.memory_bytes() as usize;
+                assert!(guard.memory_growing(current, current + (step_mib << 20), None).unwrap());
+            }
+            GAVE_WAY.take()
+        };
+        assert!(!call_gives_way(&[9]), "the memory is made");
+        assert!(!call_gives_way(&[8]) && !call_gives_way(&[4, 4]));
+        assert!(call_gives_way(&[9]) && call_gives_way(&[3, 3, 3]));
     }
 }
