@@ -4,12 +4,12 @@ use std::process::ExitCode;
 
 use clap::Args;
 use rookery_admin::ops::audit::{AuditEntry, AuditPage};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 use serde_json::Value;
 
 use super::logs::printable;
 use super::records::time;
-use super::say;
 use super::table::{or_dash, table};
 
 /// List the changes that operators have made or tried, the newest first.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context;
+use rookery_tools::console::say;
 use rookery_tools::script::site::{MAIN, Site, own_server};
 use rookery_tools::script::{self, Script};
 
@@ -49,14 +50,14 @@ impl Build {
         let engine = script::engine()?;
         let component = script.component_in(self.compile.mode(), &engine, &mut script.sources())?;
         let report = with_progress(&component, || script::check(&engine, &component));
-        super::say(&report);
+        say(&report);
         let manifest = report.manifest.as_ref().filter(|_| report.is_ok());
         let name = &manifest
             .context("it would be refused or fail its first player: see the errors above")?
             .name;
         let out = self.out.unwrap_or_else(|| script.root.join(format!("{name}.wasm")));
         script::write(&out, &component)?;
-        super::say(format!("{} ({} KiB)", out.display(), component.len().div_ceil(1024)));
+        say(format!("{} ({} KiB)", out.display(), component.len().div_ceil(1024)));
         if Site::exists(script) {
             let server = self
                 .server
@@ -69,7 +70,7 @@ impl Build {
                 false => site.write(&dist)?,
             }
             let dist = dist.display();
-            super::say(match self.server {
+            say(match self.server {
                 Some(_) => format!("{dist} has the page, which connects to {server}"),
                 None => {
                     format!("{dist} has the page, which connects to where it is served: rookery node --page-dir {dist}")
@@ -82,10 +83,10 @@ impl Build {
     fn build_crate(self) -> anyhow::Result<ExitCode> {
         let built = rookery_component::build::build(&self.dir, self.out.as_deref())?;
         let path = built.component.display();
-        super::say(format!("{path} ({} KiB)", built.size_bytes.div_ceil(1024)));
+        say(format!("{path} ({} KiB)", built.size_bytes.div_ceil(1024)));
         let component = std::fs::read(&built.component).with_context(|| format!("cannot read {path}"))?;
         let report = script::check(&script::engine()?, &component);
-        super::say(&report);
+        say(&report);
         if !report.is_ok() {
             anyhow::bail!("{path} was built, but it would be refused or fail its first player: see the errors above");
         }

@@ -15,11 +15,11 @@ use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use rookery_client::{Code, LinkState, Rookery};
 use rookery_config::parse_duration;
+use rookery_tools::console::say;
 use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::say;
 use session::Received;
 use step::{LastValues, Step};
 

@@ -5,8 +5,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use rookery_config::{self as config, Sources};
-
-use super::say;
+use rookery_tools::console::say;
 
 /// Check or print what a node would start with.
 #[derive(Debug, Args)]

@@ -8,9 +8,9 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use rookery_admin::ops::view::{ContentItem, ContentPage, ContentSummary, ContentWritten};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsClient, OpsOptions, pretty, segment};
 
-use super::say;
 use super::table::table;
 
 /// Read and write shared content: items, skills, texts that every node has.

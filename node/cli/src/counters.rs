@@ -4,12 +4,12 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use rookery_admin::ops::counters::{CommitRequest, CommitView, CountersPage, LedgerPage, owner_of};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 use serde_json::json;
 use serde_json::value::to_raw_value;
 
 use super::records::time;
-use super::say;
 use super::table::{or_dash, table};
 
 /// The most lines that one request returns.

@@ -6,7 +6,7 @@ use clap::Args;
 use rookery_base::log;
 use rookery_tools::demo;
 
-use super::LogOptions;
+use super::log_options::LogOptions;
 
 /// Start a cluster of real nodes on loopback with the example modules and some bots, to play on and to watch.
 #[derive(Debug, Args)]

@@ -13,8 +13,8 @@ use rookery_tools::dev;
 use rookery_tools::dev::outside::OutsidePage;
 use rookery_tools::script::{Mode, Script};
 
-use super::LogOptions;
 use super::config::FileOption;
+use super::log_options::LogOptions;
 use super::new::BadArgument;
 
 /// The default log level for authors: warnings but those about crowds, and everything that match logic logs.

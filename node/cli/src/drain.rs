@@ -8,10 +8,9 @@ use anyhow::bail;
 use clap::Args;
 use rookery_admin::ops::view::{ClusterView, DrainOrdered, DrainRequest};
 use rookery_config::parse_duration;
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsError, OpsOptions, pretty, segment};
 use serde_json::json;
-
-use super::say;
 
 /// The pause between two checks of the progress.
 const CHECK_EVERY: Duration = Duration::from_millis(500);

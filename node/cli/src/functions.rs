@@ -5,12 +5,12 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use rookery_admin::ops::functions::{CallRequest, Called, FunctionsView};
 use rookery_protocol::client::JsonText;
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 use serde_json::value::RawValue;
 
 use super::logs::printable;
 use super::matches::orders::read_data;
-use super::say;
 use super::table::table;
 
 /// List the functions of published modules, or call one.

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use rookery_tools::console::say;
 use rookery_tools::operator::OpsOptions;
 
 /// Exit with 0 when the node is ready for players, with 1 and the reason when it is not.
@@ -23,9 +24,9 @@ impl Health {
         let (is_well, said) = self.ops.client()?.probe(path)?;
         let said = said.trim_end();
         if self.ops.json {
-            super::say(serde_json::json!({ "ok": is_well, "said": said }).to_string());
+            say(serde_json::json!({ "ok": is_well, "said": said }).to_string());
         } else {
-            super::say(said);
+            say(said);
         }
         Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }

@@ -4,12 +4,12 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use rookery_admin::ops::jobs::{FailedJobs, JobPage, JobView, JobsChanged, ScheduleView, SchedulesView};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsClient, OpsOptions, pretty, segment};
 use serde_json::{Value, json};
 
 use super::logs::printable;
 use super::records::time;
-use super::say;
 use super::table::{list, or_dash, table};
 
 /// List, retry and delete jobs and webhooks; list schedules.

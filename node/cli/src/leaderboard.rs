@@ -5,11 +5,11 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use rookery_admin::ops::leaderboards::{BoardSummary, BoardsView, Removed};
 use rookery_protocol::client::{LeaderboardEntry, LeaderboardPage};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 
 use super::logs::printable;
 use super::records::time;
-use super::say;
 use super::table::{or_dash, table};
 
 /// List and read leaderboards, and remove scores.

@@ -18,6 +18,7 @@ mod health;
 mod jobs;
 mod leaderboard;
 mod load;
+mod log_options;
 mod logs;
 mod matches;
 mod mesh;
@@ -44,10 +45,9 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use rookery_base::log::{LevelError, LogFormat};
+use rookery_base::log::LevelError;
 pub use rookery_component::build;
 use rookery_config::Faults;
-use rookery_tools::console::say;
 use rookery_tools::operator;
 
 /// `EX_USAGE` of sysexits.h: the command line or the configuration is wrong.
@@ -131,28 +131,6 @@ impl Command {
             Self::Call(command) => command.run(),
             Self::Load(command) => command.run(),
         }
-    }
-}
-
-/// Options of commands that run nodes.
-#[derive(Debug, Clone, clap::Args)]
-struct LogOptions {
-    /// How log lines are written, on stderr.
-    #[arg(long, value_enum, default_value_t)]
-    log_format: LogFormat,
-    /// What is logged: a level, or levels by target such as `warn,rookery=debug`. The variable ROOKERY_LOG says it too.
-    #[arg(long, value_name = "LEVEL")]
-    log_level: Option<String>,
-}
-
-impl LogOptions {
-    /// The level of the flag, else of the variable, else `default`.
-    fn level_or(&self, default: &str) -> String {
-        let variable = || std::env::var("ROOKERY_LOG").ok().filter(|level| !level.is_empty());
-        self.log_level
-            .clone()
-            .or_else(variable)
-            .unwrap_or_else(|| default.into())
     }
 }
 

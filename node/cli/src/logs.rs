@@ -8,9 +8,8 @@ use rookery_admin::ops::insight::LogPage;
 use rookery_protocol::ErrorCode;
 use rookery_protocol::peer::MatchFailure;
 use rookery_protocol::peer::insight::LogLine;
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsError, OpsOptions, pretty, segment};
-
-use super::say;
 
 const ASK_EVERY: Duration = Duration::from_millis(300);
 

@@ -10,6 +10,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use rookery_admin::ops::view::{KickRequest, MatchPage, MatchView, MoveRequest, Moved};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsClient, OpsError, OpsOptions, pretty, segment};
 use serde_json::{Value, json};
 
@@ -19,7 +20,6 @@ use super::logs::{Logs, failure_lines};
 use super::profile::Profile;
 use super::records::time;
 use super::replay::Replay;
-use super::say;
 use super::table::{list, or_dash, table};
 
 /// List, show, move and end matches.

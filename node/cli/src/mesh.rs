@@ -8,10 +8,10 @@ use rookery_admin::ops::view::{
 };
 use rookery_cluster::clocks::APART_MS;
 use rookery_protocol::error::Refusal;
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsError, OpsOptions, pretty};
 use serde_json::{Value, json};
 
-use super::say;
 use super::table::{or_dash, table};
 
 /// Show the cluster's nodes, their states, versions and load, its leader, and the depths of its queues; and below, what is wrong.

@@ -14,13 +14,13 @@ use rookery_admin::ops::view::{ModuleView, ModulesView, Published};
 use rookery_config::signature::SigningKey;
 use rookery_runtime::wasm::Severity;
 use rookery_runtime::wasm::module::digest_of;
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 use rookery_tools::script;
 use serde_json::{Value, json};
 
 use self::rollback::Rollback;
 use super::compiling::{CompileOption, with_progress};
-use super::say;
 use super::table::table;
 
 /// The maximum width of the list of nodes in a module's row.

@@ -18,9 +18,9 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail};
 use clap::ValueEnum;
+use rookery_tools::console::say;
 use rookery_tools::script::{self, Script, types, write};
 
-use super::say;
 use super::state_types::StateTypes;
 use sdk::Dependency;
 

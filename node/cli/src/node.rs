@@ -13,7 +13,7 @@ use rookery_base::log;
 use rookery_base::traces::Traces;
 use rookery_config::{Config, Sources};
 use rookery_server::Addresses;
-use rookery_tools::console::ready_line;
+use rookery_tools::console::{ready_line, say};
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -21,7 +21,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tracing::{info, warn};
 
 use super::config::FileOption;
-use super::{LogOptions, say};
+use super::log_options::LogOptions;
 
 /// How long a drained node may take to stop: it saves its last states and leaves the cluster.
 const STOP_TIMEOUT: Duration = Duration::from_secs(12);

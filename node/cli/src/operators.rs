@@ -6,11 +6,11 @@ use std::time::{Duration, UNIX_EPOCH};
 use clap::{Args, Subcommand};
 use rookery_admin::ops::api::Class;
 use rookery_admin::ops::operators::{NewOperator, OperatorRequest, OperatorView, OperatorsView};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 use serde_json::Value;
 
 use super::records::time;
-use super::say;
 use super::table::{or_dash, table};
 
 /// Make, list and revoke named tokens, which have fewer rights than ops.token. It needs ops.token.

@@ -13,12 +13,12 @@ use rookery_admin::ops::players::view::{
     DisconnectRequest, Disconnected, Erased, Imposed, Moment, PlayerPage, PlayerSummary, PlayerView, SanctionRequest,
     SanctionView,
 };
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, segment};
 use serde::Serialize;
 use serde_json::Value;
 
 use super::records::time;
-use super::say;
 use super::table::{list, or_dash, table};
 
 /// Find, ban, mute, export and erase players.

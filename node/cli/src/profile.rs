@@ -11,10 +11,10 @@ use rookery_protocol::peer::insight::{FunctionTime, MatchProfile, PROFILE_MAX};
 use rookery_runtime::matches::machine::Applied;
 use rookery_runtime::matches::recording::Recording;
 use rookery_runtime::wasm::profile::Samples;
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 
 use super::logs::printable;
-use super::say;
 use super::table::{or_dash, table};
 
 /// The functions of the table. JSON has more.

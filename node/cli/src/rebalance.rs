@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use clap::Args;
 use rookery_admin::ops::view::Rebalanced;
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty};
 use serde_json::json;
-
-use super::say;
 
 /// The pause between two rounds. Sessions that were sent on have arrived by then.
 const ROUND_EVERY: Duration = Duration::from_secs(2);

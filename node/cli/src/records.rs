@@ -5,10 +5,10 @@ use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use rookery_admin::ops::view::{RecordPage, RecordView};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 
 use super::logs::printable;
-use super::say;
 use super::table::{or_dash, table};
 
 /// List matches that are over: ended, failed and lost ones, the newest first.

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use rookery_tools::console::say;
 use rookery_tools::secret::fresh;
 
 /// Print a new cluster secret.
@@ -12,7 +13,7 @@ pub(super) struct Secret {}
 
 impl Secret {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        super::say(fresh());
+        say(fresh());
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -7,11 +7,11 @@ use rookery_admin::ops::social::{Notified, NotifyRequest};
 use rookery_protocol::client::{
     Group, GroupPage, GroupRole, JsonText, Notification, NotificationPage, Relation, RelationPage,
 };
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsClient, OpsOptions, pretty, segment};
 use serde::Serialize;
 use serde_json::json;
 
-use super::say;
 use super::table::{list, or_dash, table};
 
 /// List a player's friends, blocks and groups, with the invitations.

@@ -6,12 +6,11 @@ use anyhow::{Context, bail};
 use clap::ValueEnum;
 use rookery_state::Schema;
 use rookery_state::schema::MANIFEST_KEY;
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, segment};
 use rookery_tools::script::{self, Script, types};
 use rookery_tools::state_types::{Language, Namespace, source};
 use serde_json::Value;
-
-use super::say;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct StateTypes {

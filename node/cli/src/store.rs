@@ -8,11 +8,11 @@ use bytesize::ByteSize;
 use clap::{Args, Subcommand};
 use rookery_config::{Config, Sources, mask, parse_store_url};
 use rookery_store::copy::{Copied, CopiedTable, CopyError, Progress, copy};
+use rookery_tools::console::say;
 use rookery_tools::operator::pretty;
 use serde_json::{Value, json};
 
 use super::config::FileOption;
-use super::say;
 use super::table::table;
 
 /// The pause between two lines of progress.

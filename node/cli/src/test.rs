@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use rookery_tools::console::say;
 use rookery_tools::script;
 
 /// Run the tests of match logic in TypeScript or JavaScript, in the engine that nodes use. Needs no node.
@@ -16,6 +17,6 @@ pub(super) struct Test {
 
 impl Test {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        script::test(&self.path, |line| super::say(line)).map(|()| ExitCode::SUCCESS)
+        script::test(&self.path, |line| say(line)).map(|()| ExitCode::SUCCESS)
     }
 }

@@ -93,11 +93,17 @@ impl Source {
                     self.words.insert(word.to_string());
                     path.push(word.to_string());
                 }
+                // `pub(in crate::a)` imports nothing.
+                Some(TokenTree::Group(group)) if is_visibility(&group.stream()) => {}
                 Some(TokenTree::Group(group)) => self.read_tokens(group.stream()),
                 _ => {}
             }
         }
     }
+}
+
+fn is_visibility(within_brackets: &TokenStream) -> bool {
+    matches!(within_brackets.clone().into_iter().next(), Some(TokenTree::Ident(word)) if word == "in")
 }
 
 /// Whether an item has the attribute `#[cfg(test)]`.
@@ -120,7 +126,7 @@ fn a_source_is_read_without_its_tests() {
         mod inline {
             use crate::hidden::No;
         }
-        struct Last(crate::k::L, batch::Queue);
+        pub(in crate::seen) struct Last(crate::k::L, batch::Queue);
     ";
     let source = Source::read(text);
     let paths: Vec<String> = source.uses.iter().map(|named| named.path.join("::")).collect();

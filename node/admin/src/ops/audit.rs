@@ -14,7 +14,9 @@ use serde_json::{Map, Value};
 use ulid::Ulid;
 
 use super::api::{Api, Class, Route};
-use super::{Answer, Node, Operations, PAGE_LEN, PAGE_LEN_MAX};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::{Node, PAGE_LEN, PAGE_LEN_MAX};
 
 /// An empty parameter counts as absent. A misspelt one is refused, or the answer would look filtered.
 #[derive(Debug, Deserialize, JsonSchema)]

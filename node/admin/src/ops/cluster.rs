@@ -7,8 +7,10 @@ use axum::extract::{Path, State};
 use axum::http::Method;
 
 use super::api::{Api, Class, Done, Route};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::{Node, read};
 use super::view::{ClusterView, DrainOrdered, DrainRequest, JoinPeerRequest, QueuesView, Rebalanced, WorldsView};
-use super::{Answer, Node, Operations, read};
 
 pub(super) fn api<O: Operations>() -> Api<O> {
     Api::new()

@@ -15,8 +15,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::api::{Api, BYTES, Class, JSON, Route};
+use super::failure::{Answer, Failure};
+use super::operations::Operations;
+use super::request::{Node, PAGE_LEN, PAGE_LEN_MAX};
 use super::view::{ContentItem, ContentPage, ContentPageRequest, ContentSummary, ContentWritten};
-use super::{Answer, Failure, Node, Operations, PAGE_LEN, PAGE_LEN_MAX};
 
 /// The content type that curl and browsers send if none is set.
 const DEFAULT_FORM: &str = "application/x-www-form-urlencoded";

@@ -16,7 +16,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::api::{Api, Class, Route};
-use super::{Answer, Node, Operations, PAGE_LEN, PAGE_LEN_MAX, read};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::{Node, PAGE_LEN, PAGE_LEN_MAX, read};
 
 type Module = Result<Path<String>, PathRejection>;
 

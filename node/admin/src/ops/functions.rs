@@ -15,7 +15,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::api::{Api, Class, Route};
-use super::{Answer, Node, Operations, read};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::{Node, read};
 
 /// The answer of `GET /v1/functions`.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]

@@ -8,7 +8,8 @@ use axum::response::{IntoResponse, Response};
 use rookery_base::metrics::Metrics;
 
 use super::api::{Api, Class, Need, Route, TEXT};
-use super::{Node, Operations};
+use super::operations::Operations;
+use super::request::Node;
 
 pub(super) fn api<O: Operations>(metrics: Arc<Metrics>) -> Api<O> {
     Api::new()

@@ -9,7 +9,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::api::{Api, Class, Route};
-use super::{Answer, Node, Operations};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::Node;
 use crate::history::{Figures, SAMPLE_EVERY};
 
 #[derive(Debug, Deserialize, JsonSchema)]

@@ -13,7 +13,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::api::{Api, Class, Route};
-use super::{Answer, Node, Operations, Target};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::{Node, Target};
 
 /// For how long a match is sampled if the request does not say.
 pub const PROFILE_SECONDS: u64 = 5;

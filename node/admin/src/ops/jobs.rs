@@ -17,7 +17,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::api::{Api, Class, Done, Route};
-use super::{Answer, Failure, Node, Operations, PAGE_LEN, PAGE_LEN_MAX, read};
+use super::failure::{Answer, Failure};
+use super::operations::Operations;
+use super::request::{Node, PAGE_LEN, PAGE_LEN_MAX, read};
 
 type Body = Result<Bytes, BytesRejection>;
 type Id = Result<Path<String>, PathRejection>;

@@ -13,7 +13,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::api::{Api, Class, Route};
-use super::{Answer, Node, Operations};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::Node;
 
 /// All boards.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]

@@ -8,11 +8,13 @@ use axum::http::{Method, header};
 use axum::response::{IntoResponse, Response};
 
 use super::api::{Api, BYTES, Class, Done, Route};
+use super::failure::{Answer, Failure};
+use super::operations::Operations;
+use super::request::{Node, PAGE_LEN, PAGE_LEN_MAX, Target, read};
 use super::view::{
     KickRequest, MatchPage, MatchView, MoveRequest, Moved, PageRequest, RecordPage, RecordRequest, UpgradeRequest,
     Upgraded,
 };
-use super::{Answer, Failure, Node, Operations, PAGE_LEN, PAGE_LEN_MAX, Target, read};
 
 pub(super) fn api<O: Operations>() -> Api<O> {
     Api::new()

@@ -10,8 +10,10 @@ use rookery_config::MODULE_BYTES_MAX;
 use rookery_hosting::modules::Publication;
 
 use super::api::{Api, BYTES, Class, Done, Route};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::Node;
 use super::view::{ModulesView, Published};
-use super::{Answer, Node, Operations};
 
 /// The header with the signature of the component in the body.
 pub const SIGNATURE: HeaderName = HeaderName::from_static("x-rookery-signature");

@@ -15,7 +15,9 @@ use serde::{Deserialize, Serialize};
 
 use super::access::{Caller, ROOT};
 use super::api::{Api, Author, Class, Done, Need, Route};
-use super::{Answer, Node, Operations, read};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::{Node, read};
 use crate::tokens;
 
 const NAME_LEN_MAX: usize = 64;

@@ -7,8 +7,10 @@ use axum::extract::{Path, State};
 use axum::http::Method;
 
 use super::api::{Api, Class, Done, Route};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::{Node, Target, read};
 use super::view::{CreateMatchRequest, CreatedMatch, RollbackRequest, RolledBack, SignalRequest};
-use super::{Answer, Node, Operations, Target, read};
 
 type Body = Result<Bytes, BytesRejection>;
 

@@ -24,7 +24,9 @@ use self::view::{
     CredentialView, Erased, LiveMatchView, PlayerPage, PlayerSummary, PlayerView, SanctionView, SessionView,
 };
 use super::api::{Api, Class, Route};
-use super::{Answer, Failure, Node, Operations, PAGE_LEN, PAGE_LEN_MAX};
+use super::failure::{Answer, Failure};
+use super::operations::Operations;
+use super::request::{Node, PAGE_LEN, PAGE_LEN_MAX};
 use crate::players::{Players, stored};
 
 /// How long one request works on an erasure.

@@ -12,7 +12,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::api::{Api, Class, Done, Route};
-use super::{Answer, Failure, Node, Operations, not_served, read};
+use super::failure::{Answer, Failure, not_served};
+use super::operations::Operations;
+use super::request::{Node, read};
 
 /// A notification that an operator sends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

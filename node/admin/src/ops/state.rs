@@ -10,7 +10,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::api::{Api, Class, Route};
-use super::{Answer, Node, Operations, Target};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::{Node, Target};
 
 /// The query of `GET /v1/matches/{id}/state`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]

@@ -1,13 +1,21 @@
 use std::net::SocketAddr;
+use std::time::Duration;
 
+use axum::body::Bytes;
 use parking_lot::Mutex;
-use rookery_protocol::{Digest, MatchId};
+use rookery_hosting::modules::Publication;
+use rookery_protocol::error::Refusal;
+use rookery_protocol::{Digest, ErrorCode, MatchId};
+use rookery_services::content::Item;
 use rookery_store::Store;
 use serde_json::{Value, json};
 
 use super::api::REQUEST_BYTES_MAX;
-use super::view::{LocalView, NodeView, SourceView, SuspicionView};
+use super::content::PutContent;
+use super::view::*;
 use super::*;
+use crate::audit::Audit;
+use crate::tokens::Tokens;
 
 mod entries;
 mod rights;

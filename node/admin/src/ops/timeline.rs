@@ -6,7 +6,9 @@ use axum::extract::{Path, Query, State};
 use axum::http::Method;
 
 use super::api::{Api, Class, Route};
-use super::{Answer, Node, Operations};
+use super::failure::Answer;
+use super::operations::Operations;
+use super::request::Node;
 use crate::timeline::view::{EventRequest, EventView, TimelineRequest, TimelineView};
 
 pub(super) fn api<O: Operations>() -> Api<O> {

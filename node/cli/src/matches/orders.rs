@@ -4,11 +4,10 @@ use std::process::ExitCode;
 
 use clap::Args;
 use rookery_admin::ops::view::{CreateMatchRequest, CreatedMatch, SignalRequest};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 use serde_json::Value;
 use serde_json::value::RawValue;
-
-use crate::say;
 
 /// Create a match, also of a module that clients may not create, and print its id.
 #[derive(Debug, Args)]

@@ -10,9 +10,8 @@ use rookery_admin::ops::view::{UpgradeRequest, Upgraded};
 use rookery_config::parse_duration;
 use rookery_protocol::Digest;
 use rookery_protocol::peer::{LastUpgrade, UpgradeState};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
-
-use crate::say;
 
 /// Have a match go on under another version of its module. That is tried on a copy first, and a match that keeps failing in the
 /// next minute returns to its old version.

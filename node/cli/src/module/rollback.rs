@@ -4,9 +4,8 @@ use std::process::ExitCode;
 
 use clap::Args;
 use rookery_admin::ops::view::{RollbackRequest, RolledBack};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
-
-use crate::say;
 
 /// Make a module's name mean the version before its last publication again. New matches get that one; running ones keep theirs.
 #[derive(Debug, Args)]

@@ -4,10 +4,9 @@ use std::process::ExitCode;
 
 use clap::Args;
 use rookery_admin::ops::view::ClusterView;
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
 use serde_json::{Value, json};
-
-use crate::say;
 
 /// Count a node that will not return as dead, so that nobody waits for its leases to end.
 #[derive(Debug, Args)]

@@ -23,7 +23,9 @@ use super::view::{
 };
 use super::{Id, bad, bad_cursor, named, page_len};
 use crate::ops::api::{Api, Class, Done, Route};
-use crate::ops::{Answer, Failure, Node, Operations, read};
+use crate::ops::failure::{Answer, Failure};
+use crate::ops::operations::Operations;
+use crate::ops::request::{Node, read};
 use crate::players::{Players, stored};
 
 /// The highest number that the database takes.

@@ -12,7 +12,9 @@ use rookery_store::{Sanction, SanctionKind};
 use super::view::{DisconnectRequest, Disconnected, Imposed, Moment, SanctionRequest};
 use super::{Id, bad, named, sanction};
 use crate::ops::api::{Api, Author, Class, Done, Route};
-use crate::ops::{Answer, Node, Operations, read};
+use crate::ops::failure::Answer;
+use crate::ops::operations::Operations;
+use crate::ops::request::{Node, read};
 
 const REASON_CHARS_MAX: usize = 500;
 

@@ -9,12 +9,12 @@ use anyhow::bail;
 use rookery_admin::ops::view::{MatchView, ModuleView, ModulesView, UpgradeRequest, Upgraded};
 use rookery_protocol::peer::UpgradeState;
 use rookery_protocol::{Digest, ErrorCode, MatchId};
+use rookery_tools::console::say;
 use rookery_tools::operator::{OpsClient, OpsError, pretty};
 use serde_json::{Value, json};
 
 use super::{Upgrade, describe, short};
 use crate::matches::fetch;
-use crate::say;
 
 /// Matches that are upgraded at the same time. So many may fail before the first failure is known.
 const AT_ONCE: usize = 8;

@@ -1,0 +1,167 @@
+//! The requests that the routes make of their node.
+
+use std::future::Future;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Bytes;
+use rookery_backend::Backend;
+use rookery_hosting::modules::Publication;
+use rookery_protocol::ErrorCode;
+use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::insight::MatchProfile;
+use rookery_services::content::Item;
+use rookery_services::social::Social;
+
+use super::content::PutContent;
+use super::failure::not_served;
+use super::view::{
+    self, ClusterView, ContentPage, ContentPageRequest, ContentSummary, DrainOrdered, DrainRequest, KickRequest,
+    MatchPage, MatchView, ModulesView, MoveRequest, Moved, PageRequest, Published, QueuesView, RecordPage,
+    RecordRequest, UpgradeRequest, Upgraded, WorldsView,
+};
+use super::{insight, state};
+use crate::audit::Audit;
+use crate::tokens::Tokens;
+
+/// The requests of operators. Every method answers for the whole cluster, on whichever node it is called.
+pub trait Operations: Send + Sync + 'static {
+    /// Whether players may be sent here. `Ok` may contain a problem that exists all the same; the error is the reason
+    /// why not. Both are one line.
+    fn ready(&self) -> Result<Option<String>, String>;
+    fn cluster(&self) -> impl Future<Output = Result<ClusterView, Refusal>> + Send;
+    /// A page of live matches. `limit` is always set, to a value from 1 to 1,000.
+    fn matches(&self, page: PageRequest) -> impl Future<Output = Result<MatchPage, Refusal>> + Send;
+    /// A match by id or name, live or ended.
+    fn match_view(&self, target: &str) -> impl Future<Output = Result<MatchView, Refusal>> + Send;
+    /// A recording of a match, live or failed, for `rookery match replay`.
+    fn recording(&self, target: &str) -> impl Future<Output = Result<Bytes, Refusal>> + Send {
+        let message = format!("no recording of match {target} is kept here");
+        async { Err(Refusal::new(ErrorCode::MatchNotFound, message)) }
+    }
+    /// The lines of a match's log after this time, in Unix microseconds.
+    fn log(&self, target: &str, _after_us: u64) -> impl Future<Output = Result<insight::LogPage, Refusal>> + Send {
+        let message = format!("no log of match {target} is kept here");
+        async { Err(Refusal::new(ErrorCode::MatchNotFound, message)) }
+    }
+    /// Samples a live match for this long.
+    fn profile(&self, target: &str, _time: Duration) -> impl Future<Output = Result<MatchProfile, Refusal>> + Send {
+        let message = format!("match {target} cannot be profiled here");
+        async { Err(Refusal::new(ErrorCode::MatchNotFound, message)) }
+    }
+    /// The synced state of a live match.
+    fn state(
+        &self,
+        _target: &str,
+        _request: state::StateRequest,
+    ) -> impl Future<Output = Result<state::StateView, Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
+    /// The schema of the synced state of a published module, `name` or `name@digest`.
+    fn schema(&self, _reference: &str) -> impl Future<Output = Result<serde_json::Value, Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
+    fn end_match(&self, target: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
+    fn kick(&self, target: &str, request: KickRequest) -> impl Future<Output = Result<(), Refusal>> + Send;
+    /// Moves a running match to another node without ending it.
+    fn move_match(&self, target: &str, request: MoveRequest) -> impl Future<Output = Result<Moved, Refusal>> + Send;
+    /// Moves a running match to another version of its module.
+    fn upgrade_match(
+        &self,
+        target: &str,
+        request: UpgradeRequest,
+    ) -> impl Future<Output = Result<Upgraded, Refusal>> + Send;
+    /// Creates a match, also of a module that clients may not create.
+    fn create_match(
+        &self,
+        _request: view::CreateMatchRequest,
+    ) -> impl Future<Output = Result<view::CreatedMatch, Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
+    /// Gives a match the signal `operator`. Returns after the call.
+    fn signal(&self, _target: &str, _request: view::SignalRequest) -> impl Future<Output = Result<(), Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
+    /// Makes the name of a module mean an earlier version again.
+    fn roll_back_module(
+        &self,
+        _name: &str,
+        _request: view::RollbackRequest,
+    ) -> impl Future<Output = Result<view::RolledBack, Refusal>> + Send {
+        async { Err(not_served().await.0) }
+    }
+    /// Carries out one round of evening out matches, backups and sessions.
+    fn rebalance(&self) -> impl Future<Output = Result<view::Rebalanced, Refusal>> + Send {
+        async { Ok(view::Rebalanced::default()) }
+    }
+
+    /// The service for relations, groups and notifications.
+    fn social(&self) -> Option<&Social> {
+        None
+    }
+
+    /// Acts on players for their routes.
+    fn players(&self) -> Result<&crate::players::Players, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "no players are served here"))
+    }
+
+    /// Declares a node dead that will not return.
+    fn forget_node(&self, name: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
+    fn modules(&self) -> impl Future<Output = Result<ModulesView, Refusal>> + Send;
+    /// Returns when the module is stored, and compiled on this node.
+    fn publish(&self, publication: Publication) -> impl Future<Output = Result<Published, Refusal>> + Send;
+    /// Removes a version of a module, `name@digest`, that no match uses.
+    fn remove_module(&self, reference: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
+    /// Joins a cluster through the peer at `host:port`. Fails if it does not answer, but keeps it as a seed and retries.
+    fn join_peer(&self, peer: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
+    /// Orders a node to leave the cluster; `*` is the node that gets the request. Returns when the drain begins.
+    fn drain(&self, name: &str, request: DrainRequest) -> impl Future<Output = Result<DrainOrdered, Refusal>> + Send;
+    /// Closes the data connections to all peers, to test that nothing is lost. Refused unless `ops.faults` is set.
+    fn cut_data_links(&self) -> Result<(), Refusal>;
+    /// A page of ended matches. `limit` is always set, to a value from 1 to 1,000.
+    fn records(&self, request: RecordRequest) -> impl Future<Output = Result<RecordPage, Refusal>> + Send;
+    /// A summary of this node's copy of shared content.
+    fn content(&self) -> Result<ContentSummary, Refusal>;
+    /// A page of one collection. `limit` is always set, to a value from 1 to 1,000.
+    fn content_list(&self, collection: &str, page: ContentPageRequest) -> Result<ContentPage, Refusal>;
+    fn content_get(&self, collection: &str, key: &str) -> Result<Item, Refusal>;
+    /// Writes a value for all nodes. Returns its version when this node's copy contains it.
+    fn content_put(
+        &self,
+        collection: &str,
+        key: &str,
+        put: PutContent,
+    ) -> impl Future<Output = Result<u64, Refusal>> + Send;
+    fn content_delete(
+        &self,
+        collection: &str,
+        key: &str,
+        expect: Option<u64>,
+    ) -> impl Future<Output = Result<u64, Refusal>> + Send;
+    /// The backend of games, which its routes ask directly.
+    fn backend(&self) -> Result<&Arc<Backend>, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "no backend is served here"))
+    }
+    /// The database, which routes ask directly where they need nothing else.
+    fn store(&self) -> Result<&rookery_store::Store, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "no database is served here"))
+    }
+    /// Replays recordings for the routes of timelines.
+    fn timelines(&self) -> Result<&crate::timeline::Timelines, Refusal> {
+        Err(Refusal::new(ErrorCode::Unavailable, "no recordings are replayed here"))
+    }
+    /// The named tokens. Without them only `ops.token` is accepted.
+    fn tokens(&self) -> Option<&Arc<Tokens>> {
+        None
+    }
+    /// The audit log. Without it requests are not recorded.
+    fn audit(&self) -> Option<&Arc<Audit>> {
+        None
+    }
+    fn queues(&self) -> impl Future<Output = Result<QueuesView, Refusal>> + Send {
+        async { Ok(QueuesView::default()) }
+    }
+    fn worlds(&self) -> impl Future<Output = Result<WorldsView, Refusal>> + Send {
+        async { Ok(WorldsView::default()) }
+    }
+}
