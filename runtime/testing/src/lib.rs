@@ -23,6 +23,7 @@ pub struct Guest {
     items: String,
     pages: u32,
     declines_images: bool,
+    has_backend: bool,
 }
 
 /// The exports: name, parameters, result, and default body.
@@ -151,6 +152,7 @@ impl Guest {
             items: String::new(),
             pages: 4,
             declines_images: false,
+            has_backend: false,
         }
     }
 
@@ -160,6 +162,12 @@ impl Guest {
 
     pub fn ticking(self, tick_hz: u32) -> Guest {
         Guest { tick_hz, ..self }
+    }
+
+    /// It imports the backend's `ask`.
+    pub fn with_backend(mut self) -> Guest {
+        self.has_backend = true;
+        self
     }
 
     pub fn pages(self, pages: u32) -> Guest {
@@ -197,6 +205,9 @@ impl Guest {
         let mut wat = String::from("(module\n");
         for (interface, function, signature, name) in IMPORTS {
             wat += &format!("(import \"rookery:game/{interface}@1.0.0\" \"{function}\" (func {name} {signature}))\n");
+        }
+        if self.has_backend {
+            wat += "(import \"rookery:backend/requests@1.0.0\" \"ask\" (func $ask (param i32 i32 i32)))\n";
         }
         wat += &format!(
             "(memory (export \"memory\") {})\n(global $heap (mut i32) (i32.const {HEAP}))\n",
@@ -375,12 +386,13 @@ pub const KEEP_PLAYER: &str = "(memory.copy (i32.const 4096) (local.get $id) (lo
 /// Makes a component of the match-logic world from a core module.
 pub fn component_of(mut core: Vec<u8>) -> Vec<u8> {
     let mut resolve = Resolve::default();
-    let package = resolve
-        .push_str("match.wit", include_str!("../../../wasm-sdk/wit/match.wit"))
-        .expect("match.wit is valid");
-    let world = resolve
-        .select_world(&[package], Some("match-logic"))
-        .expect("the world is there");
+    let mut push = |name, text| resolve.push_str(name, text).expect("it is valid");
+    push("match.wit", include_str!("../../../wasm-sdk/wit/match.wit"));
+    push("backend.wit", include_str!("../../../wasm-sdk/wit/backend.wit"));
+    // The component imports only what the core module does.
+    let both = "package test:guest; world guest { include rookery:game/match-logic@1.0.0; include rookery:backend/backed@1.0.0; }";
+    let package = push("guest.wit", both);
+    let world = resolve.select_world(&[package], None).expect("the world is there");
     embed_component_metadata(&mut core, &resolve, world, StringEncoding::UTF8).expect("metadata");
     let encoder = ComponentEncoder::default().validate(true).module(&core);
     encoder

@@ -518,6 +518,8 @@ async fn a_zone_that_starts_long_after_its_row_was_written_knows_the_time_of_day
     cluster.ops(0).publish(counter()).await;
     let client = cluster.node(0).guest(Encoding::Json).await;
     until("the zone is joined", async || client.join("w/z").await.ok()).await;
-    let at = client.push_of("match.data").await["data"]["at"].as_u64().unwrap();
+    // If the zone has ticked before the join, its published count comes first.
+    let beat = client.push_where("a beat", |push| push["data"]["at"].is_u64()).await;
+    let at = beat["data"]["at"].as_u64().unwrap();
     assert!((before..=unix_ms() + BEAT_MS).contains(&at), "{at} after {before}");
 }

@@ -384,7 +384,7 @@ async fn what_has_no_room_is_compiled_by_its_first_use() {
 }
 
 #[tokio::test]
-async fn synced_state_is_refused_while_a_node_cannot_run_it() {
+async fn synced_state_and_a_backend_are_refused_while_a_node_cannot_run_them() {
     let world = World::new();
     let node = world.node("a", world.rules(&[])).await;
     let among = async |component: &Bytes, older: &[String]| {
@@ -397,6 +397,9 @@ async fn synced_state_is_refused_while_a_node_cannot_run_it() {
     let (code, reason) = why(among(&arena, &older).await);
     assert_eq!(code, ErrorCode::ModuleInvalid);
     assert!(reason.contains("synced state") && reason.contains("rook-1"), "{reason}");
+    let backed = Bytes::from(Guest::new("backed").with_backend().component());
+    let (_, reason) = why(among(&backed, &older).await);
+    assert!(reason.contains("a backend") && reason.contains("rook-1"), "{reason}");
     among(&component("duel", "1.0.0"), &older).await.unwrap();
     among(&arena, &[]).await.unwrap();
 }
