@@ -1,17 +1,20 @@
 # shellcheck shell=bash disable=SC2154
 # Times the steps of scripts/test, keeps their logs, and sums them up. Steps run in several processes, so all of it goes through files.
 
-# timed NAME COMMAND...: runs a step and notes its time and outcome. With `quietly` set, its output is shown only if it fails.
+# timed NAME COMMAND...: runs a step and notes its time, its CPU time and its outcome. With `quietly` set, its output is shown only if it fails.
 timed() {
-    local name=$1 began=$SECONDS outcome=ok
+    local name=$1 began=$SECONDS outcome=ok TIMEFORMAT='%0U %0S' user system
     shift
     if [ -n "${quietly:-}" ]; then
-        "$@" > "$logs/$name.log" 2>&1 || { outcome=FAILED && printf '\n== %s\n%s\n' "$name" "$(tail -n 200 "$logs/$name.log")"; }
+        { time "$@" > "$logs/$name.log" 2>&1; } 2> "$logs/$name.cpu" ||
+            { outcome=FAILED && printf '\n== %s\n%s\n' "$name" "$(tail -n 200 "$logs/$name.log")"; }
     else
         printf '\n== %s\n' "$name"
-        "$@" 2>&1 | tee "$logs/$name.log" || outcome=FAILED
+        { time "$@" 2>&1 | tee "$logs/$name.log"; } 2> "$logs/$name.cpu" || outcome=FAILED
     fi
-    printf '%-12s %5d s  from %5d s  %s\n' "$name" $((SECONDS - began)) $began $outcome | tee -a "$logs/steps" | sed 's/^/-- /'
+    read -r user system < "$logs/$name.cpu"
+    printf '%-12s %5d s  from %5d s  %5d s of CPU  %s\n' "$name" $((SECONDS - began)) $began $((user + system)) $outcome |
+        tee -a "$logs/steps" | sed 's/^/-- /'
     [ $outcome = ok ]
 }
 

@@ -1,5 +1,5 @@
-//! Facilities that every part of a node uses: metrics, logs, traces, the clock of leases and back-off. It knows no match, player or
-//! database.
+//! Facilities that every part of a node uses: metrics, logs, traces, the clock of leases, back-off and the codec of frequent peer messages.
+//! It knows no match, player or database.
 
 pub mod backoff;
 pub mod clock;
@@ -7,3 +7,4 @@ pub mod log;
 pub mod metrics;
 pub mod standstill;
 pub mod traces;
+pub mod wire;

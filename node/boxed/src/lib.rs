@@ -64,7 +64,13 @@ fn split(
     let mut plain = outer.clone();
     plain.ident = format_ident!("{}_boxed", signature.ident);
     plain.asyncness = None;
-    let mut arguments = Arguments::default();
+    // A result that borrows must keep the whole lifetime of its argument.
+    let mut result = Arguments::default();
+    result.visit_return_type_mut(&mut signature.output.clone());
+    let mut arguments = Arguments {
+        references_share: result.lifetimes.is_empty(),
+        ..Arguments::default()
+    };
     for input in &mut plain.inputs {
         arguments.visit_fn_arg_mut(input);
     }
@@ -112,10 +118,20 @@ fn plain_name((position, input): (usize, &mut FnArg)) -> TokenStream {
 #[derive(Default)]
 struct Arguments {
     lifetimes: Vec<Lifetime>,
+    /// References get the future's own lifetime. Lifetimes of their own need bounds, and for each function with bounds the compiler proves
+    /// anew that all types of the node are `Send`. That takes most of the time in which a layer is checked.
+    references_share: bool,
     has_impl_trait: bool,
 }
 
 impl Arguments {
+    fn of_reference(&mut self) -> Lifetime {
+        match self.references_share {
+            true => parse_quote!('future),
+            false => self.fresh(),
+        }
+    }
+
     fn fresh(&mut self) -> Lifetime {
         let lifetime = Lifetime::new(&format!("'elided_{}", self.lifetimes.len()), Span::call_site());
         self.lifetimes.push(lifetime.clone());
@@ -126,14 +142,16 @@ impl Arguments {
 impl VisitMut for Arguments {
     fn visit_receiver_kind_mut(&mut self, kind: &mut ReceiverKind) {
         if let ReceiverKind::Reference(_, lifetime @ None, _) = kind {
-            *lifetime = Some(self.fresh());
+            *lifetime = Some(self.of_reference());
         }
         visit_mut::visit_receiver_kind_mut(self, kind);
     }
 
     fn visit_type_mut(&mut self, of: &mut Type) {
         match of {
-            Type::Reference(reference) if reference.lifetime.is_none() => reference.lifetime = Some(self.fresh()),
+            Type::Reference(reference) if reference.lifetime.is_none() => {
+                reference.lifetime = Some(self.of_reference())
+            }
             Type::ImplTrait(_) => self.has_impl_trait = true,
             // The lifetimes in `fn(&T)` are its own.
             Type::FnPtr(_) => return,

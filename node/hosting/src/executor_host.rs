@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_base::metrics::PauseReason;
+use rookery_base::wire::Wire;
 use rookery_cluster::channels::DOWN;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::{ClusterDirectory, Tenure};
@@ -17,7 +18,7 @@ use rookery_executor::log_limit::one_line;
 use rookery_executor::primary::PrimaryIo;
 use rookery_executor::room::MatchEnd;
 use rookery_executor::saver::Saver;
-use rookery_protocol::peer::{self, Down, MailMessage, MailWord, MatchFailure, Receipt};
+use rookery_protocol::peer::{Down, MailMessage, MailWord, MatchFailure, Receipt};
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::TrapKind;
@@ -125,7 +126,7 @@ impl Callbacks for ExecutorHost {
             return self.parts.lanes.push(lane, message);
         }
         let Some(node) = node_id(&to.name) else { return true };
-        match context.cluster().send(&node, DOWN, peer::encode(&message)) {
+        match context.cluster().send(&node, DOWN, message.to_wire()) {
             Ok(()) => true,
             Err(rookery_gossip::SendError::Full) => false,
             // The node is gone: its streams end with that news. Or the frame is too large to be sent, and nobody can be

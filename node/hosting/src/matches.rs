@@ -8,6 +8,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use rookery_base::wire::Wire;
 use rookery_cluster::channels::DOWN;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::ClusterDirectory;
@@ -20,7 +21,7 @@ use rookery_executor::fence::Fence;
 use rookery_executor::lanes::Lanes;
 use rookery_executor::saver::Saver;
 use rookery_gossip::MemberState;
-use rookery_protocol::peer::{self, Down};
+use rookery_protocol::peer::Down;
 use rookery_protocol::{MatchId, NodeName};
 use tokio::sync::mpsc;
 
@@ -166,7 +167,7 @@ impl Matches {
             epoch,
             incarnation,
         };
-        let bytes = peer::encode(&message);
+        let bytes = message.to_wire();
         let members = self.context.cluster().members().borrow().clone();
         for member in members.iter() {
             let listens = match member.state {

@@ -20,6 +20,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rookery_base::wire::Wire;
 use tokio::runtime::Handle;
 
 use rookery_gossip::{Member, MemberState};
@@ -182,7 +183,7 @@ impl Replicator {
 
     /// Handles a message of an owner or a backup. Returns whether it could be decoded.
     pub fn message(self: &Arc<Self>, from: NodeLife, bytes: &[u8]) -> bool {
-        let Ok(Replication { match_id, epoch, body }) = peer::decode(bytes) else {
+        let Ok(Replication { match_id, epoch, body }) = Replication::from_wire(bytes) else {
             return false;
         };
         let answered = |answer| {
@@ -202,7 +203,7 @@ impl Replicator {
                     told(Body::Image { at, image }, None);
                 } else {
                     let body = ReplicationBody::Refused;
-                    self.send_small(&from, peer::encode(&Replication { match_id, epoch, body }));
+                    self.send_small(&from, Replication { match_id, epoch, body }.to_wire());
                 }
             }
             ReplicationBody::Append {
@@ -264,7 +265,7 @@ impl Replicator {
                         Answer::Lacks { after } => ReplicationBody::Lacks { after },
                         Answer::Refused => ReplicationBody::Refused,
                     };
-                    self.send_small(&to, peer::encode(&Replication { match_id, epoch, body }));
+                    self.send_small(&to, Replication { match_id, epoch, body }.to_wire());
                 }
                 CopyEffect::AskRow(swap) => self.rows.ask(match_id, Asker::Backup, swap),
                 CopyEffect::Count { module, by } => self.parts.context.metrics().module(&module).backed_up.add(by),
@@ -372,7 +373,7 @@ impl Replicator {
 
 impl PrimaryIo for Replicator {
     fn send(&self, to: &NodeLife, message: Replication) {
-        let bytes = peer::encode(&message);
+        let bytes = message.to_wire();
         if bytes.len() > SMALL_BYTES_MAX {
             return self.transfers.send(to, bytes.len(), move || bytes);
         }
@@ -392,7 +393,7 @@ impl PrimaryIo for Replicator {
         self.transfers.send(to, room.bytes(), move || {
             let snapshot = Box::new(room.encode(format));
             let body = ReplicationBody::Snapshot { at, snapshot };
-            peer::encode(&Replication { match_id, epoch, body })
+            Replication { match_id, epoch, body }.to_wire()
         });
     }
 

@@ -304,7 +304,7 @@ impl Node {
         node.supervise(
             &fault,
             "the client listener",
-            rookery_gateway::http::serve(client, host, routes, settings, node.stopping.clone()),
+            host.serve(client, routes, settings, node.stopping.clone()),
         );
 
         let join = node.become_ready(&cluster, &config);

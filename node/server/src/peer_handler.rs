@@ -10,6 +10,7 @@ use bytes::Bytes;
 use rookery_admin::balance::task::Balancer;
 use rookery_auth::Accounts;
 use rookery_base::metrics::Metrics;
+use rookery_base::wire::Wire;
 use rookery_cluster::channels::{CHAT, DIRECTORY, DOWN, MAIL, MODULES_GROUP, REPLICATION, SNAPSHOTS, UP};
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::ClusterDirectory;
@@ -101,7 +102,7 @@ impl Inbound for PeerHandler {
             return;
         };
         let is_read = match channel {
-            UP => match peer::decode::<Up>(&bytes) {
+            UP => match Up::from_wire(&bytes) {
                 Ok(up) => {
                     // If the inbox is full the message is dropped; the gateway resends it.
                     node.matches.executor().up(life, up);
@@ -109,7 +110,7 @@ impl Inbound for PeerHandler {
                 }
                 Err(_) => false,
             },
-            DOWN => match peer::decode::<Down>(&bytes) {
+            DOWN => match Down::from_wire(&bytes) {
                 Ok(down) => {
                     let announced = match down {
                         Down::Here { target, epoch, .. } => Some((target, epoch)),

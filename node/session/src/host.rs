@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use axum::Router;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use rookery_auth::{Accounts, Admission, ResumeToken};
@@ -11,12 +12,15 @@ use rookery_base::metrics::ResumedFrom;
 use rookery_boxed::boxed;
 use rookery_executor::player_search::PlayerLocation;
 use rookery_gateway::outbox::Close;
+use rookery_gateway::settings::Settings;
 use rookery_gateway::{SessionHost, SocketInfo};
 use rookery_protocol::client::{GoneMatch, ResumedMatch, ServerMessage, SessionOpen};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
 use rookery_protocol::peer::Returning;
 use rookery_protocol::{MatchId, PlayerId, SessionId};
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
 
 use super::hub::Hub;
 use super::listener::Listener;
@@ -54,6 +58,18 @@ impl Host {
             accounts,
             heartbeat,
         }
+    }
+
+    /// Runs [`rookery_gateway::http::serve`] with this host. The code of sockets is generic, and gets the optimisation of the crate that
+    /// names its host.
+    pub async fn serve(
+        self: Arc<Self>,
+        listener: TcpListener,
+        routes: Router,
+        settings: Settings,
+        shutdown: CancellationToken,
+    ) -> std::io::Result<()> {
+        rookery_gateway::http::serve(listener, self, routes, settings, shutdown).await
     }
 
     /// Closes the sessions of players who sign out, or are banned or erased, here or on another node. Runs until the node stops.

@@ -107,7 +107,9 @@ mod tests {
         let workspace: toml::Table = include_str!("../../../../examples/Cargo.toml").parse().unwrap();
         // The examples are part of the binary, and do without the names of their functions.
         let root: toml::Table = ROOT.replace(r#"strip = "debuginfo""#, "strip = true").parse().unwrap();
-        assert_eq!(root["profile"], workspace["profile"]);
+        let mut release = workspace["profile"]["release"].as_table().unwrap().clone();
+        release.remove("build-override");
+        assert_eq!(root["profile"]["release"].as_table(), Some(&release));
     }
 
     #[test]

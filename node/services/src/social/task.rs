@@ -146,8 +146,8 @@ impl Social {
             for change in read.remove(&range.player).unwrap_or_default() {
                 let relation = change.relation;
                 let message = ServerMessage::Relation(RelationMessage::Changed { relation });
-                let others = sessions.iter().filter(|session| Some(**session) != change.answered);
-                let pushed = self.push(others, &message);
+                let mut others = sessions.iter().filter(|session| Some(**session) != change.answered);
+                let pushed = self.push(&mut others, &message);
                 self.parts.context.metrics().relation_pushes.inc_by(pushed);
             }
         }
@@ -165,7 +165,7 @@ impl Social {
                 let number = notification.number;
                 let message = ServerMessage::Notification(NotificationMessage::Received { notification });
                 let lacking = due.iter().filter(|(_, above)| *above < number);
-                let pushed = self.push(lacking.map(|(session, _)| session), &message);
+                let pushed = self.push(&mut lacking.map(|(session, _)| session), &message);
                 self.parts.context.metrics().notification_pushes.inc_by(pushed);
             }
         }
@@ -173,7 +173,7 @@ impl Social {
     }
 
     /// Returns how many of the sessions are still there.
-    fn push<'a>(&self, sessions: impl Iterator<Item = &'a SessionId>, message: &ServerMessage) -> u64 {
+    fn push(&self, sessions: &mut dyn Iterator<Item = &SessionId>, message: &ServerMessage) -> u64 {
         let mut pushed = 0;
         for session in sessions.filter_map(|session| self.parts.sessions.get(*session)) {
             session.send(None, message);

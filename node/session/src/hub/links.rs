@@ -7,11 +7,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
+use rookery_base::wire::Wire;
 use rookery_cluster::channels::UP;
 use rookery_cluster::member::node_id;
 use rookery_gossip::MemberState;
 use rookery_hosting::locate::Owner;
-use rookery_protocol::peer::{self, Down, DownFrame, Up, UpBody};
+use rookery_protocol::peer::{Down, DownFrame, Up, UpBody};
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use tokio::sync::mpsc;
 
@@ -221,7 +222,7 @@ impl Uplink for Hub {
             self.matches().executor().up(self.context().local().clone(), up);
         } else if let Some(node) = node_id(&owner.name) {
             // If the queue is full or there is no connection the message is dropped, and the link resends it.
-            if let Err(error) = self.context().cluster().send(&node, UP, peer::encode(&up)) {
+            if let Err(error) = self.context().cluster().send(&node, UP, up.to_wire()) {
                 tracing::trace!(target = %match_id, %error, "not sent; it will be said again");
             }
         }
