@@ -141,7 +141,7 @@ impl Target {
     }
 }
 
-/// What the driver tells [`Discovery`].
+/// An input of [`Discovery`], from its driver.
 #[derive(Debug)]
 pub enum Input<L> {
     /// Time has passed; who is connected, by every address that led there.

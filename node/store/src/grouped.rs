@@ -1,4 +1,4 @@
-//! What the store's frequent writes need to share a transaction: their keys, and the order of their kinds. The queue itself is
+//! The keys and the order of the store's frequent writes, which share transactions. The queue itself is
 //! [`rookery_database::batch`].
 //!
 //! The effects of matches are not grouped here: their owner groups them, and one that is stuck must not hold the queue up.
@@ -31,7 +31,7 @@ pub(crate) enum Rank {
     Commits,
 }
 
-/// What a write is about. Two writes with the same key are never in one group, and those of a kind are written in the order of their keys.
+/// The subject of a write. Two writes with the same key are never in one group, and those of a kind are written in the order of their keys.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Key {
     Match(MatchId),

@@ -1,10 +1,10 @@
-//! What the store knows of the database's health, and the renewals that show whether it takes writes.
+//! The database's health, and the renewals that show whether it takes writes.
 
 use super::sql::{Transaction, urgently};
 use super::{Store, StoreError};
 
 impl Store {
-    /// What is wrong with the database while it is not [up](Store::up), such as `does not answer`.
+    /// The database's fault while it is not [up](Store::up), such as `does not answer`.
     pub fn fault(&self) -> Option<&'static str> {
         self.inner.health.fault().filter(|_| !*self.inner.up.borrow())
     }

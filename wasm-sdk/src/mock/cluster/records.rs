@@ -1,4 +1,4 @@
-//! What a test sees of the mock's backend: the requests that leave it, and what commits have left.
+//! The records of the mock's backend, for tests to inspect: outgoing requests, and the results of commits.
 
 use std::collections::BTreeMap;
 
