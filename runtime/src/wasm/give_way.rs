@@ -9,8 +9,8 @@ pub const GIVE_WAY_AFTER: Duration = Duration::from_millis(10);
 
 static HOOK: OnceLock<fn()> = OnceLock::new();
 
-/// Sets what is called about every millisecond by a call that has taken longer than [`GIVE_WAY_AFTER`], and before work that will
-/// and cannot be interrupted. It holds for the whole process; only the first one counts.
+/// Sets what is called about every millisecond by a call that has taken longer than [`GIVE_WAY_AFTER`], and before long work that
+/// cannot be interrupted. It holds for the whole process; only the first one counts.
 pub fn on_long_call(hook: fn()) {
     HOOK.get_or_init(|| hook);
 }
