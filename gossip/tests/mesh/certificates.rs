@@ -256,6 +256,7 @@ async fn a_certificate_that_expires_is_refused_at_the_next_handshake_with_a_line
     let n1 = Node::start("n1", options(&files, vec![])).await;
     assert_eq!(n1.cluster.stats().certificate_expiry_s, now_s + lifetime_s);
     assert!(n1.cluster.join_peer(&n0.addr()).await.is_ok());
+    eventually(|| n0.member("n1").is_some()).await;
     n0.cluster.send(&n1.name(), ONE, number(1)).unwrap();
     eventually(|| n1.inbox.count(ONE) == 1).await;
     let expired = || {

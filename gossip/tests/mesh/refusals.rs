@@ -83,7 +83,7 @@ async fn secrets_are_rotated_node_by_node() {
     let both = Node::start("n0", with(old.clone(), Some(new.clone()), vec![])).await;
     let only_old = Node::start("n1", with(old.clone(), None, vec![both.addr()])).await;
     let only_new = Node::start("n2", with(new.clone(), None, vec![both.addr()])).await;
-    eventually(|| both.members().len() == 3).await;
+    eventually(|| both.members().len() == 3 && only_old.member("n0").is_some()).await;
     eventually(|| {
         only_old.cluster.stats().control_connections >= 1 && only_new.cluster.stats().control_connections >= 1
     })
