@@ -21,8 +21,8 @@ bench_node() {
         row 'echo, 1,000 players: CPU a message' echo server_cpu_us_per_message µs baseline:1.6 colyseus:0.6 before:cost
         row 'echo in MessagePack' echo-msgpack server_cpu_us_per_message µs baseline:1.6 colyseus:0.6 before:cost
         row 'echo over TLS, on the baseline too' echo-tls server_cpu_us_per_message µs baseline:1.6 before:cost
-        row '500 players at 10 Hz in rooms of 10, all to all: p50' fanout p50_ms ms baseline:2 before:latency
-        row '500 players in rooms of 10: CPU a delivery' fanout server_cpu_us_per_delivery µs
+        row "$fanout_players players at 10 Hz in rooms of 10, all to all: p50" fanout p50_ms ms baseline:2 before:latency
+        row "$fanout_players players in rooms of 10: CPU a delivery" fanout server_cpu_us_per_delivery µs
         row '500 players in one room, 50,000 deliveries/s: CPU a delivery' crowd server_cpu_us_per_delivery µs \
             baseline:1 colyseus:0.6 before:cost
         row '2,000 players at 10 Hz in rooms of 10, all to all: p99' players p99_ms ms baseline:1.3 before:latency

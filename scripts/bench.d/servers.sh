@@ -1,12 +1,15 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 # Starts one server at a time, puts a scenario on it and keeps the generator's line of figures.
 
+# 500 players fill the core of a slow machine, and two short rounds of latencies then differ by a factor of five. So CI has fewer.
+fanout_players=$((slack > 1 ? 200 : 500))
+
 # What the generator plays, by the names that the rows and --only have.
 declare -A scenario=(
     [echo]='echo --connections 1000'
     [echo-msgpack]='echo --connections 1000 --encoding msgpack'
     [echo-tls]='echo --connections 1000'
-    [fanout]='fanout --connections 500 --room-size 10 --rate 10'
+    [fanout]="fanout --connections $fanout_players --room-size 10 --rate 10"
     [crowd]='fanout --connections 500 --room-size 500 --rate 0.2'
     [players]='fanout --connections 2000 --room-size 10 --rate 10'
     [connections]='idle --connections 5000'
