@@ -1,37 +1,43 @@
 //! What a process writes, line by line.
 
+use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
-use std::sync::{Arc, Mutex};
+use std::os::unix::fs::FileExt;
+use std::process::Stdio;
 
-/// The lines of one stream so far. Clones share them.
-#[derive(Debug, Clone, Default)]
-pub struct Lines(Arc<Mutex<Vec<String>>>);
+/// The lines of one stream so far. They go to a file and not through a pipe, so a test that has seen what a process did also finds
+/// what it wrote before.
+#[derive(Debug)]
+pub struct Lines(File);
+
+impl Default for Lines {
+    fn default() -> Self {
+        Self(tempfile::tempfile().expect("a temporary file can be made"))
+    }
+}
 
 impl Lines {
-    /// Collects until the other end closes, which it does when the process ends.
-    pub fn collect(&self, from: impl Read + Send + 'static) {
-        let lines = Arc::clone(&self.0);
-        each_line(from, move |line| {
-            lines.lock().expect("no thread panics holding it").push(line);
-        });
+    /// The end to which a process writes.
+    pub fn stream(&self) -> Stdio {
+        self.0.try_clone().expect("a file can be shared").into()
     }
 
     pub fn find_map<T>(&self, look: impl Fn(&str) -> Option<T>) -> Option<T> {
-        self.0
-            .lock()
-            .expect("no thread panics holding it")
-            .iter()
-            .find_map(|line| look(line))
+        self.text().lines().find_map(look)
     }
 
+    /// All whole lines, without the end of the last one.
     pub fn text(&self) -> String {
-        self.0.lock().expect("no thread panics holding it").join("\n")
+        let mut bytes = vec![0; self.0.metadata().expect("the file is open").len() as usize];
+        self.0.read_exact_at(&mut bytes, 0).expect("the file only grows");
+        bytes.truncate(bytes.iter().rposition(|byte| *byte == b'\n').unwrap_or(0));
+        String::from_utf8_lossy(&bytes).into_owned()
     }
 
     /// Prints the last lines, each behind a name.
     pub fn print_last(&self, count: usize, name: &str) {
-        let lines = self.0.lock().expect("no thread panics holding it");
-        for line in lines.iter().skip(lines.len().saturating_sub(count)) {
+        let text = self.text();
+        for line in text.lines().skip(text.lines().count().saturating_sub(count)) {
             eprintln!("{name} | {line}");
         }
     }

@@ -80,18 +80,17 @@ impl MeshSpec {
         let mut words = self.by.iter().map(String::as_str).chain([program]);
         let mut command = Command::new(words.next().expect("there is a program"));
         command.args(words).arg(setup).env("RUST_LOG", &self.log);
+        let (heard, logged) = (Arc::new(Heard::default()), Lines::default());
         command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
+            .stderr(logged.stream());
         let name = &self.setup.name;
         let mut child = command
             .spawn()
             .unwrap_or_else(|error| panic!("{name} does not start: {error}"));
-        let (heard, logged) = (Arc::new(Heard::default()), Lines::default());
         let said = Arc::clone(&heard);
         each_line(child.stdout.take().expect("it is piped"), move |line| said.take(&line));
-        logged.collect(child.stderr.take().expect("it is piped"));
         MeshProcess {
             spec,
             stdin: Mutex::new(child.stdin.take().expect("it is piped")),

@@ -100,17 +100,15 @@ impl NodeSpec {
                 command.env_remove(key);
             }
         }
+        let (said, logged) = (Lines::default(), Lines::default());
         command
             .envs(&spec.environment)
             .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
-        let mut child = command
+            .stdout(said.stream())
+            .stderr(logged.stream());
+        let child = command
             .spawn()
             .unwrap_or_else(|error| panic!("{} does not start: {error}", self.name));
-        let (said, logged) = (Lines::default(), Lines::default());
-        said.collect(child.stdout.take().expect("it is piped"));
-        logged.collect(child.stderr.take().expect("it is piped"));
         NodeProcess {
             spec,
             running: Running::new(child),

@@ -28,14 +28,13 @@ fn start(network: &Namespaces, machine: usize, any: &str, seed: &str, dir: &Path
     for (key, value) in keys {
         command.env(format!("ROOKERY_{key}"), value);
     }
-    let mut child = command
+    let logged = Lines::default();
+    let child = command
         .stdin(Stdio::null())
         .stdout(Stdio::null())
-        .stderr(Stdio::piped())
+        .stderr(logged.stream())
         .spawn()
         .unwrap();
-    let logged = Lines::default();
-    logged.collect(child.stderr.take().unwrap());
     (Running::new(child), logged)
 }
 
