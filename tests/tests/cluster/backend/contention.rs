@@ -7,10 +7,22 @@ use rookery_tests::harness::{Account, Encoding};
 
 use super::*;
 
+/// Calls as the client libraries do: with a key, and again while a busy node answers `unavailable`.
+async fn patient_call(session: &Client, function: &str, data: Value) -> Result<Value, Refused> {
+    let (key, mut repeats) = (rand::random::<u64>().to_string(), 0);
+    loop {
+        let fields = json!({"data": data, "key": key, "fresh": repeats == 0});
+        match call(session, function, fields).await {
+            Err(refused) if refused.code == "unavailable" && repeats < 10 => repeats += 1,
+            answer => return answer,
+        }
+    }
+}
+
 /// Makes 1,000 calls at once, and returns how many succeed. All others must be refused by the function.
 async fn purchases(sessions: &[Client], function: &str) -> usize {
     let calls = sessions.iter().cycle().take(1_000);
-    let answers = join_all(calls.map(|session| call(session, function, json!({"data": "guild"})))).await;
+    let answers = join_all(calls.map(|session| patient_call(session, function, json!("guild")))).await;
     for refused in answers.iter().filter_map(|answer| answer.as_ref().err()) {
         assert_eq!(refused.details["reason"], "not enough gold", "{refused:?}");
     }
@@ -51,7 +63,7 @@ async fn purses_pay_exactly(builder: Builder) {
     let traded = join_all(of_trader.into_iter().map(async |trades| {
         let mut done = 0;
         for (trader, data) in trades {
-            match call(trader, "trade", json!({"data": data})).await {
+            match patient_call(trader, "trade", data).await {
                 Ok(_) => done += 1,
                 Err(refused) => assert_eq!(refused.code, "function.refused", "{refused:?}"),
             }
