@@ -49,6 +49,10 @@ pub struct ClockWatch {
 impl ClockWatch {
     /// Records a reading. Returns by how much the clock has stepped, if it has.
     pub fn read(&mut self, reading: Reading) -> Option<i64> {
+        // It may show the clock as it was before the step, or as it is now.
+        if self.stepped_at_ms.is_some_and(|at_ms| reading.asked_ms < at_ms) {
+            return None;
+        }
         let step = self.readings.iter().find_map(|earlier| step(earlier, &reading));
         if let Some(step) = step {
             self.readings.clear();
@@ -208,6 +212,23 @@ mod tests {
             assert!(world.watch.stepped_within(world.now_ms, 60_000));
             assert!(!world.watch.stepped_within(world.now_ms, 5_000));
         }
+    }
+
+    #[test]
+    fn a_late_answer_from_before_a_step_is_no_further_step() {
+        let mut world = World::new();
+        world.run(60);
+        let (asked_ms, database_ms) = (world.now_ms, world.database_ms);
+        world.database_ms += HOUR_MS;
+        assert!(world.read(4).is_some());
+        let late = Reading {
+            asked_ms,
+            answered_ms: world.now_ms,
+            database_ms,
+        };
+        assert_eq!(world.watch.read(late), None);
+        world.run(11);
+        assert_eq!(world.watch.steps(), 1);
     }
 
     #[test]

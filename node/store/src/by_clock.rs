@@ -49,9 +49,29 @@ impl Store {
             .stepped_within(boot_ms(), within.as_millis() as u64)
     }
 
-    /// Records a row with `now_ms` that was requested at `asked_ms`. True if the clock has stepped.
-    pub(super) fn note_clock(&self, asked_ms: u64, row: &Row) -> Result<bool, StoreError> {
-        self.inner.clock.read(asked_ms, row)
+    /// Records a row with `now_ms` that was requested at `asked_ms`. True if the clock has stepped since
+    /// [`Store::clock_steps_total`] was `steps`, whichever task was the first to see it.
+    pub(super) fn clock_stepped_since(&self, steps: u64, asked_ms: u64, row: &Row) -> Result<bool, StoreError> {
+        self.inner.clock.read(asked_ms, row)?;
+        Ok(self.clock_steps_total() != steps)
+    }
+
+    /// Runs a writing transaction that takes something because a lease is over. `work` gets the [effective](Store::effective_lease_ms)
+    /// length of the lease. It is determined within the transaction, so that any later step of the clock rolls the work back.
+    pub(super) async fn write_by_lease<T, F>(
+        &self,
+        operation: &'static str,
+        lease_ms: u64,
+        work: F,
+    ) -> Result<T, StoreError>
+    where
+        T: Default,
+        F: AsyncFnOnce(&mut Transaction, u64) -> Result<T, StoreError>,
+    {
+        self.write_by_clock(operation, Duration::ZERO, async |transaction| {
+            work(transaction, self.effective_lease_ms(lease_ms)).await
+        })
+        .await
     }
 
     /// Runs a writing transaction that takes or deletes something because its time is over. For `pause` after a step of the database's
@@ -66,6 +86,7 @@ impl Store {
         T: Default,
         F: AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,
     {
+        let steps = self.clock_steps_total();
         if self.clock_stepped_within(pause) {
             return Ok(T::default());
         }
@@ -76,7 +97,7 @@ impl Store {
                 let asked_ms = boot_ms();
                 let now = transaction.row(&NOW, args![]).await?;
                 let now = now.ok_or(StoreError::Damaged { column: "now_ms" })?;
-                stepped = self.note_clock(asked_ms, &now)?;
+                stepped = self.clock_stepped_since(steps, asked_ms, &now)?;
                 // An error, so that the transaction is rolled back.
                 if stepped { Err(StoreError::Busy) } else { Ok(value) }
             })

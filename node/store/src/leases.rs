@@ -75,6 +75,7 @@ impl Store {
     /// the same length: a longer remaining time means that the lease is from before the clock was set back.
     pub async fn acquire_lease(&self, name: &str, life: &NodeLife, ttl_ms: u64) -> Result<LeaseRow, StoreError> {
         loop {
+            let steps = self.clock_steps_total();
             // It does no harm if two nodes hold the lease at once. The check only avoids that it changes hands whenever
             // the clock steps.
             let is_trusted = !self.clock_stepped_within(Duration::from_millis(ttl_ms));
@@ -87,7 +88,7 @@ impl Store {
                     let asked_ms = boot_ms();
                     let row = transaction.row(&READ, args![name]).await?;
                     let row = row.ok_or(StoreError::Damaged { column: "leases" })?;
-                    stepped = self.note_clock(asked_ms, &row)? && is_trusted;
+                    stepped = self.clock_stepped_since(steps, asked_ms, &row)? && is_trusted;
                     // An error, so that the transaction is rolled back.
                     if stepped {
                         Err(StoreError::Busy)

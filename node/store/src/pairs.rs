@@ -9,6 +9,7 @@ use rookery_ownership::row::Swap;
 use rookery_protocol::MatchId;
 use serde_json::json;
 
+use super::by_clock::ENDLESS_MS;
 use super::matches::{MatchRow, MatchStatus, READ_MANY, match_row};
 use super::nodes::NodeLife;
 use super::sql::{Sql, args};
@@ -136,20 +137,18 @@ impl Store {
     /// Takes the backup out of the rows of which both nodes have been superseded or have let this lease expire. Saved matches are then taken
     /// over like any other without a backup. The others are lost, and are returned to the node that marked them.
     pub async fn dissolve_dead_pairs(&self, lease_ms: u64) -> Result<Vec<MatchId>, StoreError> {
-        // A pair that is cut off from the database cannot renew, so a step of the clock begins the whole lease again.
-        let lease_ms = if self.clock_stepped_within(Duration::from_millis(lease_ms)) {
-            super::by_clock::ENDLESS_MS
-        } else {
-            self.effective_lease_ms(lease_ms)
-        };
-        if self
-            .read("count_unleased", &ANY_DEAD_PAIR, args![lease_ms])
-            .await?
-            .is_empty()
-        {
+        let args = args![self.effective_lease_ms(lease_ms)];
+        if self.read("count_unleased", &ANY_DEAD_PAIR, args).await?.is_empty() {
             return Ok(Vec::new());
         }
-        self.write_by_clock("take_over", Duration::ZERO, async |transaction| {
+        let whole_lease = Duration::from_millis(lease_ms);
+        self.write_by_lease("take_over", lease_ms, async |transaction, lease_ms| {
+            // A pair that is cut off from the database cannot renew, so a step of the clock begins the whole lease again.
+            let lease_ms = if self.clock_stepped_within(whole_lease) {
+                ENDLESS_MS
+            } else {
+                lease_ms
+            };
             let mut lost = Vec::new();
             for row in transaction.rows(&DISSOLVE, args![lease_ms]).await? {
                 if row.parse::<MatchStatus>("status")? == MatchStatus::Lost {

@@ -4,7 +4,6 @@
 //! gets the match. While a match is held under a lease, no other node changes it before the lease has expired by the database's clock.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, NodeName};
@@ -322,8 +321,7 @@ impl Store {
         limit: u32,
     ) -> Result<Option<WrittenOff>, StoreError> {
         let (name, generation) = (life.name.as_str(), life.generation);
-        let silent_ms = self.effective_lease_ms(silent_ms);
-        self.write_by_clock("lose_matches", Duration::ZERO, async |transaction| {
+        self.write_by_lease("lose_matches", silent_ms, async |transaction, silent_ms| {
             let row = transaction
                 .row(&HAS_STOPPED, args![silent_ms, name, generation])
                 .await?;
@@ -378,9 +376,8 @@ impl Store {
     /// Marks named matches as lost whose owner's lease has expired and that have no saved state. Any node may request
     /// this; each match is returned to the one that marked it.
     pub async fn lose_unleased(&self, lease_ms: u64) -> Result<Vec<MatchId>, StoreError> {
-        let args = args![self.effective_lease_ms(lease_ms)];
-        self.write_by_clock("lose_matches", Duration::ZERO, async |transaction| {
-            let rows = transaction.rows(&LOSE_UNLEASED, args).await?;
+        self.write_by_lease("lose_matches", lease_ms, async |transaction, lease_ms| {
+            let rows = transaction.rows(&LOSE_UNLEASED, args![lease_ms]).await?;
             let ids = ids(&rows)?;
             super::ends::follow_up(transaction, &ids).await?;
             Ok(ids)
@@ -410,8 +407,7 @@ impl Store {
         lease_ms: u64,
         limit: u32,
     ) -> Result<Vec<MatchRow>, StoreError> {
-        let lease_ms = self.effective_lease_ms(lease_ms);
-        self.write_by_clock("take_over", Duration::ZERO, async |transaction| {
+        self.write_by_lease("take_over", lease_ms, async |transaction, lease_ms| {
             take_over(transaction, to, lease_ms, limit).await
         })
         .await

@@ -17,6 +17,7 @@ suite! {
     an_image_counts_until_a_newer_state_is_saved_or_its_match_ends,
     matches_that_never_began_go_to_another_owner,
     when_the_databases_clock_steps_nobody_loses_what_they_renew,
+    nothing_is_taken_when_another_task_is_the_first_to_see_the_clock_step,
     a_ticket_outlives_a_step_of_the_databases_clock,
     matches_without_a_lease_are_lost_when_their_node_never_returns,
 }
@@ -442,8 +443,8 @@ async fn matches_that_never_began_go_to_another_owner(place: &Place) {
     assert_eq!(row(&store, running).await.configuration.owner, node("a", 1));
 }
 
-/// Sets the database's clock ahead of the time of day.
-async fn set_clock(store: &Store, ahead_ms: i64) {
+/// The statement that sets the database's clock ahead of the time of day.
+fn clock_ahead(ahead_ms: i64) -> Sql {
     let sqlite = format!(
         "drop view clock; create view clock as
              select cast(round(unixepoch('subsec') * 1000) as integer) + {ahead_ms} as now_ms"
@@ -451,10 +452,14 @@ async fn set_clock(store: &Store, ahead_ms: i64) {
     let postgres = format!(
         "create or replace view clock as select (extract(epoch from clock_timestamp()) * 1000)::bigint + {ahead_ms} as now_ms"
     );
-    let sql = Sql {
+    Sql {
         sqlite: sqlite.leak(),
         postgres: postgres.leak(),
-    };
+    }
+}
+
+async fn set_clock(store: &Store, ahead_ms: i64) {
+    let sql = clock_ahead(ahead_ms);
     let set = store.write("renew_node", async |transaction| transaction.script(&sql).await);
     set.await.unwrap();
 }
@@ -504,6 +509,55 @@ async fn when_the_databases_clock_steps_nobody_loses_what_they_renew(place: &Pla
     }
     assert_eq!(store.leased_by(&a).await.unwrap().len(), 2);
     assert!(store.leased_by(&a).await.unwrap().values().all(|epoch| *epoch == 1));
+}
+
+async fn nothing_is_taken_when_another_task_is_the_first_to_see_the_clock_step(place: &Place) {
+    const LEASE_MS: u64 = 2_000;
+    let store = place.open().await;
+    let (a, b) = (life(&store, "a").await, life(&store, "b").await);
+    let on_a = |new| NewMatch {
+        owner: a.clone(),
+        ..new
+    };
+    let with_backup = NewMatch {
+        backup: Some(b.clone()),
+        ..new_match()
+    };
+    let mut matches = Vec::new();
+    for new in [zone("w/1", &a), named("hall"), new_match(), with_backup] {
+        matches.push(run(&store, on_a(new)).await);
+    }
+    while store.steady_for_ms() < LEASE_MS {
+        assert!(store.renew_node(&a).await.unwrap() && store.renew_node(&b).await.unwrap());
+        store.ping().await.unwrap();
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+
+    // The requests begin while the clock is trusted, and wait for the transaction that sets it and sees the step.
+    let (is_set, wait_until_set) = tokio::sync::oneshot::channel();
+    let step = store.write("renew_node", async |transaction| {
+        transaction.script(&clock_ahead(3_600_000)).await?;
+        is_set.send(()).unwrap();
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        let asked_ms = rookery_base::clock::boot_ms();
+        let now = Sql::both("select now_ms from clock");
+        store.clock_stepped_since(0, asked_ms, &transaction.row(&now, args![]).await?.unwrap())
+    });
+    let requests = async {
+        wait_until_set.await.unwrap();
+        tokio::try_join!(
+            store.take_over_unleased(&b, LEASE_MS, 10),
+            store.lose_unleased(LEASE_MS),
+            store.write_off(&a, LEASE_MS, &b, 10),
+            store.lose_abandoned(&[], LEASE_MS),
+            store.dissolve_dead_pairs(LEASE_MS),
+        )
+    };
+    let (stepped, taken) = tokio::join!(step, requests);
+    assert!(stepped.unwrap());
+    assert_eq!(taken.unwrap(), (vec![], vec![], None, vec![], vec![]));
+    let unchanged = matches.into_iter().map(|id| (id, 1)).collect();
+    assert_eq!(store.running_on(&a).await.unwrap(), unchanged);
 }
 
 async fn a_ticket_outlives_a_step_of_the_databases_clock(place: &Place) {
