@@ -46,6 +46,12 @@ nextest_results() {
 report() {
     touch "$logs/counts" "$logs/remarks"
     nextest_results > "$logs/tests"
+    # Nextest's reports leave out the tests that it did not start.
+    local unstarted
+    sed -nE 's|^warning: ([0-9]+)/[0-9]+ tests? w[a-z]+ not run.*|\1|p' "$logs"/*.log | while read -r unstarted; do
+        echo "tests that nextest did not start: $unstarted" >> "$logs/remarks"
+        echo "$unstarted skipped" >> "$logs/counts"
+    done
     if [ -s "$logs/tests" ]; then
         printf '\n== slowest tests (all are in %s)\n' "$logs/tests"
         sort -rn "$logs/tests" | head -n 15 | awk '{ printf "%7.1f s  %s %s\n", $1, $3, $4 }'
