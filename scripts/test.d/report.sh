@@ -10,7 +10,8 @@ timed() {
             { outcome=FAILED && printf '\n== %s\n%s\n' "$name" "$(tail -n 200 "$logs/$name.log")"; }
     else
         printf '\n== %s\n' "$name"
-        { time "$@" 2>&1 | tee "$logs/$name.log"; } 2> "$logs/$name.cpu" || outcome=FAILED
+        # Without the subshell, `time` would add the CPU time of any background job that ends meanwhile.
+        (time "$@" 2>&1 | tee "$logs/$name.log") 2> "$logs/$name.cpu" || outcome=FAILED
     fi
     read -r user system < "$logs/$name.cpu"
     printf '%-12s %5d s  from %5d s  %5d s of CPU  %s\n' "$name" $((SECONDS - began)) $began $((user + system)) $outcome |
