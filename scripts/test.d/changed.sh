@@ -8,7 +8,7 @@ select_crate() {
     packages=(-p "$crate" -p rookery-features)
     [ -z "$2" ] || selection="test($2)"
     case $crate in
-        rookery-tests | rookery-mesh-tests) steps=(cluster) ;;
+        rookery-tests | rookery-mesh-tests) steps=(cluster measured) ;;
         *) steps=(unit) ;;
     esac
 }
