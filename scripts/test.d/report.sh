@@ -44,6 +44,15 @@ nextest_results() {
         END { done() }'
 }
 
+# The failed checks of each failed step, or else the end of its log. A reader of CI's output may see only its last lines.
+failures_of_steps() {
+    local name
+    awk '$NF == "FAILED" && $1 != "queue" { print $1 }' "$logs/steps" | while read -r name; do
+        printf '\n== failures of %s\n' "$name"
+        { grep -aE -m 5 -A 8 '^ *(FAIL|not ok|✖)' "$logs/$name.log" || tail -n 20 "$logs/$name.log"; } | cut -c 1-300
+    done
+}
+
 report() {
     touch "$logs/counts" "$logs/remarks"
     nextest_results > "$logs/tests"
@@ -57,6 +66,7 @@ report() {
         printf '\n== slowest tests (all are in %s)\n' "$logs/tests"
         sort -rn "$logs/tests" | head -n 15 | awk '{ printf "%7.1f s  %s %s\n", $1, $3, $4 }'
     fi
+    failures_of_steps
     printf '\n== steps\n'
     sort -k 5,5n "$logs/steps"
     printf '\n== %d min %d s; logs are in %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$logs"
