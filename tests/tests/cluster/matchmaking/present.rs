@@ -82,13 +82,19 @@ async fn who_leaves_the_queue_when_matched_already_leaves_a_free_seat() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_party_s_leader_hears_whom_the_queue_waits_for() {
-    let cluster = duels(2).start().await;
-    cluster.publish("duel").await;
+    // The party must not fill a match, or it can be matched before its leader has left the queue.
+    let cluster = duels(2)
+        .set("queues.trio.module", "echo")
+        .set("queues.trio.min_players", 3)
+        .set("queues.trio.max_players", 3)
+        .start()
+        .await;
+    cluster.publish("echo").await;
     let ana = cluster.node(0).guest(Encoding::Json).await;
     let ben = cluster.node(1).guest(Encoding::MsgPack).await;
     let party = ana.ask("party.create", json!({})).await.unwrap();
     ben.ask("party.join", json!({"code": party["code"]})).await.unwrap();
-    let asked = json!({"queue": "duel", "party": party["code"], "properties": {"mode": "party"}});
+    let asked = json!({"queue": "trio", "party": party["code"]});
     let joined = ana.ask("queue.join", asked.clone()).await.unwrap();
     assert_eq!(joined.get("absent"), None, "both are here");
     ana.ask("queue.leave", json!({"ticket": joined["ticket"]}))
