@@ -191,7 +191,7 @@ impl Client {
     /// When no answer comes on a connection that stays open.
     pub async fn attempt(&self, kind: &str, fields: Value) -> Result<Value, Trouble> {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let (answer, answered) = oneshot::channel();
+        let (answer, mut answered) = oneshot::channel();
         self.waiting
             .lock()
             .expect("no thread panics holding it")
@@ -199,15 +199,12 @@ impl Client {
         self.write(kind, Some(id), fields).await;
         let mut closed = self.closed.clone();
         let answer = tokio::select! {
-            biased;
-            answer = tokio::time::timeout(PATIENCE, answered) => answer,
-            _ = closed.wait_for(Option::is_some) => return Err(Trouble::Gone),
+            answer = &mut answered => answer.ok(),
+            // The answer to a last request comes just before the close.
+            _ = closed.wait_for(Option::is_some) => answered.try_recv().ok(),
+            () = tokio::time::sleep(PATIENCE) => panic!("no answer to {kind}"),
         };
-        let answer = match answer {
-            Ok(Ok(answer)) => answer,
-            Ok(Err(_)) => return Err(Trouble::Gone),
-            Err(_) => panic!("no answer to {kind}"),
-        };
+        let answer = answer.ok_or(Trouble::Gone)?;
         if answer["type"] != "error" {
             return Ok(answer);
         }
