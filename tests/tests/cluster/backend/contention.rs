@@ -70,7 +70,9 @@ async fn purses_pay_exactly(builder: Builder) {
         }
         done
     }));
-    assert!(traded.await.iter().sum::<usize>() > 150);
+    // About 270 succeed if the traders take turns, and about 110 if each finishes before the next begins.
+    let traded = traded.await.iter().sum::<usize>();
+    assert!(traded > 60, "{traded} trades");
     let mut all_gems = 0;
     for trader in traders {
         let gems = call(trader, "gems", json!({})).await.unwrap().as_i64().unwrap();
