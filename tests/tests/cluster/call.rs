@@ -71,7 +71,8 @@ async fn a_call_says_by_its_exit_code_that_something_was_refused_or_did_not_come
     assert_eq!(refused.status.code(), Some(1));
     assert!(text(&refused.stdout).contains(r#""code":"match.not_found""#));
 
-    let silent = call(&cluster, &[0], &["--within", "200ms", "wait:godot"], "").await;
+    // The sign-in and the opening of the session have the same limit.
+    let silent = call(&cluster, &[0], &["--within", "3s", "wait:godot"], "").await;
     assert_eq!(silent.status.code(), Some(1));
     assert!(text(&silent.stderr).contains("there was not a frame with `godot`"));
 
