@@ -192,20 +192,24 @@ async fn what_does_not_end_in_time_fails_at_the_deadline_and_a_second_signal_doe
 
     cluster.restart(1).await;
     cluster.settled().await;
+    // Without a session the node would be gone before the other one is seen to know that it drains.
+    let _stays = cluster.node(1).guest(Encoding::Json).await;
     let long = cluster
         .ops(1)
         .post("/v1/nodes/*/drain", json!({"deadline_ms": 600_000}))
         .await;
     assert_eq!((long.0, &long.1["node"]), (200, &json!("node-2")));
-    let _stays = cluster.node(0).guest(Encoding::Json).await;
-    let waits = loop {
-        // A match that began before keeps it.
-        if cluster.ops(0).members("draining").await == ["node-2"] {
-            break Instant::now();
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    };
+    eventually("the node drains again", async || {
+        cluster.ops(0).members("draining").await == ["node-2"]
+    })
+    .await;
+    let waits = Instant::now();
     cluster.node_mut(1).terminate();
+    // Two signals that wait together are delivered as one.
+    eventually("the first signal is taken", async || {
+        !cluster.node(1).log_lines("stopping").is_empty()
+    })
+    .await;
     cluster.node_mut(1).terminate();
     cluster.node_mut(1).exited(Duration::from_secs(10)).await;
     assert!(waits.elapsed() < Duration::from_secs(10));
