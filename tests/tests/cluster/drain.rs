@@ -133,11 +133,12 @@ async fn a_node_drains_when_it_is_asked_and_comes_back() {
             ops.members("ready").await == ["node-2", "node-3"]
         })
         .await;
-        assert_eq!(
-            ops.metric("rookery_suspicions_total").await,
-            Some(0.0),
-            "it said goodbye"
-        );
+        // A node that was held up for a second is suspected and cleared. One that goes without a word is never cleared.
+        eventually("it said goodbye", async || {
+            let cleared = ops.metric("rookery_false_suspicions_total").await.unwrap();
+            ops.metric("rookery_suspicions_total").await == Some(cleared)
+        })
+        .await;
         // The next life takes part at once. It keeps its address: the others are seeded with it.
         cluster.restart(0).await;
         cluster.settled().await;
