@@ -503,8 +503,10 @@ async fn who_asks_again_for_what_was_missed_hears_nothing_later_before_it() {
     let (to_ben, to_ana) = (format!("dm:{}", ben.player()), format!("dm:{}", ana.player()));
     let over = AtomicBool::new(false);
     let talking = async {
-        while !over.load(Ordering::SeqCst) {
-            say(&ana, &to_ben, "x").await;
+        // Each join asks for all lines, and is served the newest 500.
+        let mut said = 0;
+        while said < 500 && !over.load(Ordering::SeqCst) {
+            said = say(&ana, &to_ben, "x").await;
         }
     };
     let asking = async {
