@@ -225,10 +225,11 @@ async fn lines_have_a_rate_of_their_own() {
     for encoding in BOTH {
         let ana = cluster.node(0).guest(encoding).await;
         let send = async || ana.ask("channel.send", json!({"channel": "room:a", "text": "x"})).await;
-        for _ in 0..3 {
-            send().await.unwrap();
-        }
-        let refused = send().await.unwrap_err();
+        // All at once: a second spent on writing three lines would make room for a fourth.
+        let mut answers = join_all((0..4).map(|_| send())).await;
+        answers.retain(Result::is_err);
+        assert_eq!(answers.len(), 1, "{answers:?}");
+        let refused = answers.remove(0).unwrap_err();
         assert_eq!(refused.code, "rate_limited");
         assert!(refused.details["retry_ms"].as_u64().unwrap() <= 1_000);
         // Without a number too it is said what became of each line.
