@@ -131,12 +131,12 @@ async fn an_upgrade_waits_for_what_a_match_awaits_and_the_end_for_its_commit() {
 
     // The end waits for its commit, but not for long.
     run("begin; lock table ledger").await;
+    let asked = std::time::Instant::now();
     player
         .send_unnumbered(&id, json!({"key": "end", "gold": 5, "finish": true}))
         .await;
-    let early = tokio::time::timeout(std::time::Duration::from_millis(300), player.push_of("match.ended"));
-    assert!(early.await.is_err());
     player.push_of("match.ended").await;
+    assert!(asked.elapsed().as_millis() >= 300, "{:?}", asked.elapsed());
     run("commit").await;
     eventually("it has paid", async || {
         ledger(&cluster, player.player()).await == [5, 1, 1]
