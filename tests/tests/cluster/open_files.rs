@@ -1,7 +1,7 @@
 //! How many files a process may open ends what a node takes, and nothing else: players beyond it are refused, operators and other nodes are
 //! not. On a real node with real limits, as a shell's `ulimit` sets them.
 
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, ErrorKind};
 use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
 
@@ -78,9 +78,19 @@ async fn at_the_limit_of_open_files_players_are_refused_and_operators_and_nodes_
     let most = node.ops.metric("rookery_connections_max").await;
     assert_eq!(most, Some(80.0), "the rest is for the database, operators and files");
     // Within the time in which a socket that asks for nothing is given up.
-    let crowd = node.crowd(200).await;
+    let mut crowd = node.crowd(200).await;
+    // A busy node hangs up later than `crowd` waits for it.
+    eventually("all beyond the limit are refused", async || {
+        let is_open = |socket: &TcpStream| {
+            socket
+                .try_read(&mut [0])
+                .is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+        };
+        crowd.retain(is_open);
+        crowd.len() <= 80 && node.ops.metric("rookery_connections_refused_total").await >= Some(120.0)
+    })
+    .await;
     assert!((70..=80).contains(&crowd.len()), "{} were taken", crowd.len());
-    assert!(node.ops.metric("rookery_connections_refused_total").await >= Some(100.0));
     assert_eq!(node.ops.get_text("/readyz").await.unwrap(), (200, "ready\n".to_owned()));
     let mut newcomer = NodeSpec::new("newcomer", dir.path());
     newcomer.set("cluster.secret", SECRET).set("cluster.seeds", node.peer);
