@@ -261,7 +261,8 @@ async fn a_zone_that_is_moved_by_hand_is_counted_where_it_went() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_drain_command_shows_how_far_it_is_and_says_how_it_went_by_its_exit_code() {
-    let mut cluster = TestCluster::start(2).await;
+    // With backups the match moves away at once, possibly before the command first looks.
+    let mut cluster = TestCluster::builder(2).without_backups().start().await;
     cluster.publish("echo").await;
     let ana = cluster.node(0).guest(Encoding::Json).await;
 
