@@ -10,6 +10,8 @@ use rookery_tests::harness::{
 };
 use serde_json::{Value, json};
 
+use super::placed::metric_becomes;
+
 const ZONES: usize = 9;
 
 /// Outputs of one incarnation have numbers below this.
@@ -237,10 +239,7 @@ async fn a_zone_that_is_moved_by_hand_is_counted_where_it_went() {
     assert_ne!(owner, "node-3");
     let moved = command(&cluster, 1, &["match", "move", target, "--to", "node-3"]).await;
     assert_eq!(said(&moved), format!("{target} is on node-3\n"));
-    assert_eq!(
-        cluster.ops(2).metric("rookery_zone_moves_total").await,
-        Some(there + 1.0)
-    );
+    metric_becomes(&cluster, 2, "rookery_zone_moves_total", there + 1.0).await;
     let by_hand = "rookery_matches_moved_total{reason=\"operator\"}";
     assert_eq!(counted(&cluster, &all, by_hand).await, 1.0);
     // Four on one node and two on another: the leader evens them out, and counts that too.
