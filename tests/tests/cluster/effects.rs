@@ -257,7 +257,8 @@ async fn the_store_forgets_the_effects_of_a_match_that_plays_on() {
         assert_eq!(answer.await["data"]["ok"], true);
     };
     put().await;
-    let oldest = async || count(&cluster, "select min(event) from applied_effects").await;
+    // The newest effect may be forgotten too by the time of the query.
+    let oldest = async || count(&cluster, "select coalesce(min(event), 0) from applied_effects").await;
     let first = oldest().await;
     eventually("the first effect is forgotten", async || {
         put().await;
