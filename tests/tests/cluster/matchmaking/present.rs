@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rookery_tests::harness::{Account, Client, Encoding, eventually};
 use serde_json::json;
+use sqlx::Connection as _;
 
 use super::{duels, hears, queue};
 
@@ -28,8 +29,13 @@ async fn who_has_closed_the_session_is_not_matched_before_they_are_back() {
     let ana = cluster.node(0).guest(Encoding::Json).await;
     let ticket = queue(&ana, "duel", json!({})).await;
     ana.ask("session.close", json!({})).await.unwrap();
-    // The store hears of it behind the answer, within some milliseconds.
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    // The store hears of it behind the answer.
+    let mut store = sqlx::SqliteConnection::connect(cluster.store_url()).await.unwrap();
+    eventually("the store misses her", async || {
+        let seen_at = sqlx::query_scalar::<_, i64>("select seen_at from tickets");
+        seen_at.fetch_one(&mut store).await.unwrap() == 0
+    })
+    .await;
     let ben = cluster.node(1).guest(Encoding::Json).await;
     queue(&ben, "duel", json!({})).await;
     is_not_matched(&ben).await;
