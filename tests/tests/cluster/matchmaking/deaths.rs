@@ -21,7 +21,7 @@ use super::{BOTH, crowded, duels, hears, queue, scaled, sessions};
 async fn tickets_of_a_match_that_died_with_its_node_are_matched_again() {
     let mut cluster = duels(3).without_backups().start().await;
     cluster.publish("duel").await;
-    let clients = [
+    let mut clients = [
         cluster.node(0).guest(Encoding::Json).await,
         cluster.node(1).guest(Encoding::MsgPack).await,
     ];
@@ -39,17 +39,15 @@ async fn tickets_of_a_match_that_died_with_its_node_are_matched_again() {
     let (_, view) = cluster.ops(2).get(&format!("/v1/matches/{first}")).await;
     let owner = cluster.index_of(view["owner"].as_str().unwrap());
     cluster.node_mut(owner).kill();
+    // Whoever was on that node comes back on another, before anybody waits: an absent player is not matched.
+    if let Some(client) = clients.get_mut(owner) {
+        let fields = json!({"resume": {"token": client.opened()["resume_token"]}});
+        let address = cluster.node((owner + 1) % 3).client_address();
+        *client = Client::open_with(address, client.encoding(), fields).await;
+    }
     let mut second = BTreeSet::new();
-    for (home, (client, ticket)) in clients.into_iter().zip(&tickets).enumerate() {
-        // Whoever was on that node comes back on another.
-        let client = if home == owner {
-            let fields = json!({"resume": {"token": client.opened()["resume_token"]}});
-            let address = cluster.node((owner + 1) % 3).client_address();
-            Client::open_with(address, client.encoding(), fields).await
-        } else {
-            client
-        };
-        let matched = hears(&client, "queue.matched", |matched| matched["match"] != first).await;
+    for (client, ticket) in clients.iter().zip(&tickets) {
+        let matched = hears(client, "queue.matched", |matched| matched["match"] != first).await;
         assert_eq!(matched["ticket"], *ticket);
         second.insert(matched["match"].as_str().unwrap().to_owned());
         client.join(matched["match"].as_str().unwrap()).await.unwrap();
