@@ -30,6 +30,17 @@ fn states(answer: &Value) -> BTreeMap<String, Value> {
         .collect()
 }
 
+/// Watches these players, and waits until all are online: a watch can be answered before their nodes have told the directory of them.
+async fn watch_until_online(client: &Client, players: &[&str]) {
+    let mut missing = watch(client, players).await;
+    missing.retain(|_, state| state["online"] != true);
+    while !missing.is_empty() {
+        let change = client.push_of("presence.changed").await;
+        assert_eq!(change["online"], true, "{change}");
+        missing.remove(change["player"].as_str().expect("an id"));
+    }
+}
+
 /// The next change of a player that a client hears of.
 async fn change_of(client: &Client, player: &str) -> Value {
     let what = format!("a change of {player}");
@@ -50,6 +61,7 @@ async fn status_and_match_of_a_player_are_seen_from_other_nodes_in_both_encoding
         let cid = cluster.node(2).guest(encoding).await;
         let nobody = "00000000000000000000000000";
         for watcher in [&ben, &cid] {
+            watch_until_online(watcher, &[ana.player()]).await;
             let seen = watch(watcher, &[ana.player(), nobody]).await;
             assert_eq!(
                 seen[ana.player()],
@@ -150,7 +162,7 @@ async fn a_quick_reconnect_shows_nothing_and_the_last_session_counts() {
     let ana = account.player.as_str();
 
     let first = open(0).await;
-    assert_eq!(watch(&watcher, &[ana]).await[ana]["online"], true);
+    watch_until_online(&watcher, &[ana]).await;
     first.ask("presence.set", json!({"status": "one"})).await.unwrap();
     assert_eq!(change_of(&watcher, ana).await["status"], "one");
     // Gone, and back on another node well within the three seconds: the status came along.
@@ -202,8 +214,7 @@ async fn a_change_is_heard_on_other_nodes_within_a_second() {
     let ids: Vec<String> = players.iter().map(|player| player.player().to_owned()).collect();
     for index in 0..3 * WATCHERS {
         let watcher = cluster.node(index % 3).guest(Encoding::MsgPack).await;
-        let seen = watch(&watcher, &ids.iter().map(String::as_str).collect::<Vec<_>>()).await;
-        assert!(seen.values().all(|state| state["online"] == true), "{seen:?}");
+        watch_until_online(&watcher, &ids.iter().map(String::as_str).collect::<Vec<_>>()).await;
         watchers.push(watcher);
     }
     let began = Instant::now();
@@ -265,16 +276,13 @@ async fn a_killed_node_s_players_go_offline_within_the_failure_bound_and_leave_n
         cluster.node(1).guest(Encoding::MsgPack).await,
     ];
     for watcher in &watchers {
-        assert!(watch(watcher, &ids).await.values().all(|state| state["online"] == true));
+        watch_until_online(watcher, &ids).await;
     }
     let account = Account::guest(cluster.node(0).client_address()).await;
     let here = Client::open(cluster.node(0).client_address(), Encoding::Json, &account).await;
     let there = Client::open(cluster.node(2).client_address(), Encoding::Json, &account).await;
     for watcher in &watchers {
-        assert_eq!(
-            watch(watcher, &[&account.player]).await[&account.player]["online"],
-            true
-        );
+        watch_until_online(watcher, &[&account.player]).await;
     }
 
     let killed_at = Instant::now();
