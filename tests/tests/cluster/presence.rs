@@ -197,7 +197,10 @@ async fn a_quick_reconnect_shows_nothing_and_the_last_session_counts() {
         took >= LINGER - SLACK && took <= LINGER + SLACK + SLACK,
         "offline after {took:?}"
     );
-    assert_eq!(cluster.ops(1).get("/v1/cluster").await.1["players"], 1);
+    eventually("only the watcher is counted", async || {
+        cluster.ops(1).get("/v1/cluster").await.1["players"] == 1
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
