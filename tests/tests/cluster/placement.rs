@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rookery_tests::harness::{Encoding, TestCluster, eventually, mirror};
+use rookery_tests::harness::{Encoding, Outage, TestCluster, eventually, mirror};
 use serde_json::{Value, json};
 
 use super::placed::{command, create_on, move_to, output, pair, seated};
@@ -48,7 +48,12 @@ async fn a_node_on_an_empty_directory_is_ready_only_with_the_modules_that_are_in
     create_on(&cluster, "mirror", 0).await;
     // Nothing compiles a version ahead of its use that is not the newest.
     cluster.ops(0).publish(&[mirror(), &[0, 3, 1, b'v', 2]].concat()).await;
+    // A node that is stopped in the middle of a write would keep the file from the newcomer.
+    let Outage::Sqlite(lock) = cluster.take_store().await else {
+        unreachable!("the store is a file")
+    };
     cluster.node_mut(0).stop();
+    Outage::Sqlite(lock).end().await;
     let mut newcomer = cluster.newcomer("node-2").spawn();
     let (_, listed) = newcomer.ready().await.ops().get("/v1/modules").await;
     let module = listed["modules"]
