@@ -19,6 +19,10 @@ async fn ledger_on(cluster: &TestCluster, player: &Client, index: usize) -> Stri
     .await
 }
 
+fn tells_sum(push: &Value, game_match: &str, sum: i64) -> bool {
+    push["match"] == game_match && (push["data"]["sum"] == sum || push["data"]["view"]["sum"] == sum)
+}
+
 /// Waits until a player has heard these sums of these matches, in any order.
 async fn hears(player: &Client, sums: &[(&String, i64)]) {
     let mut missing: Vec<_> = sums.to_vec();
@@ -26,10 +30,7 @@ async fn hears(player: &Client, sums: &[(&String, i64)]) {
         let push = player
             .push_where(&format!("{missing:?}"), |push| push["data"].is_object())
             .await;
-        let data = &push["data"];
-        missing.retain(|(game_match, sum)| {
-            push["match"] != **game_match || (data["sum"] != *sum && data["view"]["sum"] != *sum)
-        });
+        missing.retain(|(game_match, sum)| !tells_sum(&push, game_match, *sum));
     }
 }
 
@@ -94,19 +95,22 @@ async fn two_sides_that_share_the_store_play_on_and_take_nothing_from_each_other
     relays.heal_all();
     cluster.settled().await;
     // Both had been given up on the other side. They are told from which input to go on, and nothing that waited is applied twice.
-    for (player, other) in [(&ana, &there), (&ben, &here)] {
-        let reset = player
-            .push_where("where to go on", |push| {
-                push["type"] == "match.reset" && push["match"] == **other
-            })
-            .await;
-        if reset["n"] == 0 {
-            player.send(other, 1, json!({"add": 10})).await;
+    let go_on = async |player: &Client, other: &str| {
+        // The other player's input may be heard before the reset.
+        let (mut missing, mut is_reset) = (vec![&here, &there], false);
+        while !is_reset || !missing.is_empty() {
+            let is_news = |push: &Value| push["type"] == "match.reset" || push["data"].is_object();
+            let push = player.push_where("where to go on, and both sums", is_news).await;
+            if push["type"] == "match.reset" && push["match"] == other {
+                is_reset = true;
+                if push["n"] == 0 {
+                    player.send(other, 1, json!({"add": 10})).await;
+                }
+            }
+            missing.retain(|game_match| !tells_sum(&push, game_match, 1_111));
         }
-    }
-    for player in [&ana, &ben] {
-        hears(player, &[(&here, 1_111), (&there, 1_111)]).await;
-    }
+    };
+    tokio::join!(go_on(&ana, &there), go_on(&ben, &here));
     ana.send(&there, 2, json!({"add": 10_000})).await;
     ben.send(&here, 2, json!({"add": 10_000})).await;
     for player in [&ana, &ben] {
