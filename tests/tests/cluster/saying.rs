@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use rookery_tests::harness::{
-    Builder, Client, Encoding, Network, Relays, TestCluster, courier, eventually, until_within,
+    Account, Builder, Client, Encoding, Network, Relays, TestCluster, courier, eventually, until_within,
 };
 use serde_json::{Value, json};
 
@@ -122,7 +122,9 @@ async fn what_a_match_says_on_a_node_that_is_cut_off_is_heard_by_all_and_once() 
     let relays = Relays::start(3).await;
     let cluster = TestCluster::builder(3).on(&relays).start().await;
     cluster.ops(0).publish(courier()).await;
-    let ana = cluster.node(2).guest(Encoding::Json).await;
+    let address = cluster.node(2).client_address();
+    let account = Account::guest(address).await;
+    let mut ana = Client::open(address, Encoding::Json, &account).await;
     let ben = cluster.node(0).guest(Encoding::MsgPack).await;
     let speaker = place(&cluster, &ana, 2, "speaker").await;
     ana.join(&speaker).await.unwrap();
@@ -146,6 +148,12 @@ async fn what_a_match_says_on_a_node_that_is_cut_off_is_heard_by_all_and_once() 
         relays.heal(other, 2);
     }
     cluster.settled().await;
+    // A node that was cut off for long enough has sent its players away, and its match waits for them.
+    if ana.attempt("session.ping", json!({})).await.is_err() {
+        ana = Client::open(address, Encoding::Json, &account).await;
+        ana.join(&speaker).await.unwrap();
+        join(&ana, "room:all").await;
+    }
     // What was on its way when the links broke does not come again, and the numbers go on.
     say(&ana, &speaker, "room:all", "back").await;
     for client in [&ana, &ben] {
