@@ -205,19 +205,20 @@ async fn a_match_of_which_the_store_says_too_late_that_it_runs_is_played() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_name_leads_to_its_match_from_every_node_and_then_to_the_next_one() {
     let cluster = TestCluster::builder(NODES)
-        .set("matches.empty_after", "500ms")
+        .set("matches.empty_after", "2s")
         .start()
         .await;
     publish(&cluster).await;
     for (encoding, other) in [(Encoding::Json, Encoding::MsgPack), (Encoding::MsgPack, Encoding::Json)] {
         let ana = cluster.node(0).guest(encoding).await;
         let fields = json!({"module": "lobby", "name": "square"});
-        let first = ana.create_with(fields.clone()).await.unwrap();
         let mut players = Vec::new();
         for index in 0..NODES {
-            let player = cluster.node(index).guest(other).await;
+            players.push(cluster.node(index).guest(other).await);
+        }
+        let first = ana.create_with(fields.clone()).await.unwrap();
+        for player in &players {
             assert_eq!(player.join("square").await.unwrap()["match"], first.as_str());
-            players.push(player);
         }
         let taken = players[1].create_with(fields.clone()).await.unwrap_err();
         assert_eq!(
