@@ -191,6 +191,8 @@ async fn says(node: &NodeProcess, line: &str) {
 async fn the_secret_is_replaced_node_by_node_under_a_player() {
     let mut cluster = TestCluster::builder(NODES)
         .set("cluster.secret", OLD)
+        // No node may be suspected, and with `lan` a pause of one second is enough for that.
+        .set("cluster.profile", "default")
         .set("drain.deadline", format!("{}s", DEADLINE.as_secs()))
         .start()
         .await;
