@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rookery_mesh_tests::{Lines, Running, free_ports};
 
@@ -122,6 +122,16 @@ impl NodeSpec {
 /// The environment variable of a configuration key.
 fn variable_of(key: &str) -> String {
     format!("ROOKERY_{}", key.replace('.', "__").to_uppercase())
+}
+
+/// Whether a process has a POSIX lock for writing. Only SQLite takes such locks in a node.
+fn writes_to_sqlite(pid: u32) -> bool {
+    let locks = std::fs::read_to_string("/proc/locks").unwrap_or_default();
+    let pid = pid.to_string();
+    let wanted = ["POSIX", "ADVISORY", "WRITE", pid.as_str()];
+    locks
+        .lines()
+        .any(|line| line.split_whitespace().skip(1).take(wanted.len()).eq(wanted))
 }
 
 /// Where a node listens, as its ready line says.
@@ -248,9 +258,17 @@ impl NodeProcess {
         self.running.kill();
     }
 
-    /// SIGSTOP: the process keeps its sockets and does nothing.
+    /// SIGSTOP: the process keeps its sockets and does nothing. It is not left in a write to SQLite, which would keep all other
+    /// nodes from writing.
     pub fn stop(&mut self) {
+        let since = Instant::now();
         self.running.stop();
+        while writes_to_sqlite(self.pid()) {
+            assert!(since.elapsed() < PATIENCE, "{} never ends its write", self.spec.name);
+            self.running.cont();
+            std::thread::sleep(Duration::from_millis(5));
+            self.running.stop();
+        }
     }
 
     /// SIGCONT, after [`NodeProcess::stop`].
