@@ -6,7 +6,7 @@ mod corners;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use rookery_tests::harness::{Client, Encoding, TestCluster, courier, until_within};
+use rookery_tests::harness::{Client, Encoding, TestCluster, courier, eventually, until_within};
 use serde_json::{Value, json};
 
 const BOTH: [Encoding; 2] = [Encoding::Json, Encoding::MsgPack];
@@ -28,6 +28,11 @@ async fn place(cluster: &TestCluster, player: &Client, index: usize, name: &str,
             return Some(made);
         }
         cluster.ops(0).post(&format!("/v1/matches/{made}/end"), json!({})).await;
+        // The answer comes before the end is written.
+        eventually("its name is free", async || {
+            cluster.ops(0).match_view(&made).await["record"].is_object()
+        })
+        .await;
         None
     })
     .await
