@@ -75,7 +75,10 @@ async fn a_world_comes_online_by_itself_when_its_module_is_published() {
         assert_eq!(world(&cluster.ops(0)).await["why"], why);
 
         cluster.ops(0).publish(counter()).await;
-        eventually("the world is online", async || is_online(&cluster.ops(1)).await).await;
+        // Each node keeps its answer for a second.
+        for index in 0..2 {
+            eventually("the world is online", async || is_online(&cluster.ops(index)).await).await;
+        }
         let shares = shares(&cluster.ops(0)).await;
         let counts: Vec<usize> = shares.iter().map(|(_, count)| *count).collect();
         assert!(counts == [1, 2] || counts == [2, 1], "{shares:?}");
