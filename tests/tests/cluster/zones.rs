@@ -167,6 +167,19 @@ impl Chronicle {
         .await;
     }
 
+    /// So many zones have been heard in another incarnation since `before`. A new beat does not show that: it may have been on its way.
+    async fn begun_anew(&self, before: &BTreeMap<String, (u64, Beat)>, count: usize, by: Instant) {
+        let within = by.saturating_duration_since(Instant::now());
+        until_within(within, "the silent node's zones are begun anew", async || {
+            let now = self.incarnations();
+            let anew = before
+                .iter()
+                .filter(|(target, (seq, _))| now[*target] > (seq >> INCARNATION_BITS));
+            (anew.count() >= count).then_some(())
+        })
+        .await;
+    }
+
     /// What went on in another incarnation since `before` did so from a state that was at most two seconds old at `at_ms`.
     fn assert_remembered(&self, before: &BTreeMap<String, (u64, Beat)>, at_ms: u64) -> usize {
         let zones = self.zones();
@@ -330,6 +343,7 @@ async fn thirty_zones_run_once_each_whichever_node_is_killed() {
                 &format!("all zones are back (round {round}, node {killed}, seed {seed})"),
             )
             .await;
+        chronicle.begun_anew(&before, theirs.len(), since + BACK_WITHIN).await;
         let took = since.elapsed();
         let restored = chronicle.assert_remembered(&before, at_ms);
         eprintln!(
@@ -457,6 +471,7 @@ async fn nothing_is_heard_of_an_owner_that_stood_still_when_it_runs_again() {
     cluster.node_mut(stopped).stop();
     let (since, at_ms, before) = (Instant::now(), unix_ms(), chronicle.last());
     chronicle.beat_on(BACK_WITHIN, "all zones are back").await;
+    chronicle.begun_anew(&before, theirs, since + BACK_WITHIN).await;
     assert_eq!(chronicle.assert_remembered(&before, at_ms), theirs);
     tokio::time::sleep_until(since + BACK_WITHIN).await;
     let incarnations = chronicle.incarnations();
