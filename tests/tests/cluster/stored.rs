@@ -171,7 +171,8 @@ async fn a_match_that_is_moved_keeps_its_players_who_miss_nothing_and_hear_no_re
         seats.push(player.join(&game_match).await.unwrap()["seat"].clone());
     }
     // A bell that was set before the moves rings after them.
-    players[1].send_unnumbered(&game_match, json!({"wait": 6_000})).await;
+    let bell = json!({"match": game_match, "data": {"wait": 6_000}});
+    players[1].ask("match.send", bell).await.unwrap();
     let (rounds, inputs) = (9, 20);
     for round in 0..rounds {
         let to = cluster.node((round + 1) % 3).name().to_owned();
