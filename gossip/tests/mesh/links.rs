@@ -105,8 +105,10 @@ async fn a_cut_link_says_what_is_lost_keeps_the_order_and_doubles_nothing() {
 async fn an_idle_link_that_is_cut_says_lost_once_and_comes_back_when_there_is_something_to_send() {
     let nodes = Node::cluster(2, NodeOptions::default()).await;
     nodes[0].cluster.send(&nodes[1].name(), ONE, number(1)).unwrap();
+    // One after the other: a dial that lost against a crossing one is tried again, and would bring the link back unasked.
+    eventually(|| nodes[1].inbox.count(ONE) == 1).await;
     nodes[1].cluster.send(&nodes[0].name(), OTHER, number(1)).unwrap();
-    eventually(|| nodes[1].inbox.count(ONE) == 1 && nodes[0].inbox.count(OTHER) == 1).await;
+    eventually(|| nodes[0].inbox.count(OTHER) == 1).await;
     nodes[1].cluster.cut_data_links();
     eventually(|| nodes[0].inbox.lost() == BTreeMap::from([(ONE, 1)])).await;
     eventually(|| nodes[1].inbox.lost() == BTreeMap::from([(OTHER, 1)])).await;
