@@ -59,12 +59,14 @@ async fn messages_arrive_in_order_both_ways_on_each_channel() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cut_link_says_what_is_lost_keeps_the_order_and_doubles_nothing() {
+    const INDEX_MAX: u64 = 3_000_000;
     let nodes = Node::cluster(2, NodeOptions::default()).await;
     let sending: Vec<_> = [(0, 1), (1, 0)]
         .map(|(from, to)| {
             let (sender, to) = (nodes[from].cluster.clone(), nodes[to].name());
             std::thread::spawn(move || {
-                for index in 0..300_000 {
+                let goes_on = |index: &u64| *index < 300_000 || sender.stats().links_lost_total < 3;
+                for index in (0..INDEX_MAX).take_while(goes_on) {
                     while sender.send(&to, ONE, number(index)) == Err(SendError::Full) {
                         std::thread::sleep(Duration::from_millis(1));
                     }
@@ -97,7 +99,7 @@ async fn a_cut_link_says_what_is_lost_keeps_the_order_and_doubles_nothing() {
         let lost = node.inbox.lost();
         assert!((1..=breaks).contains(&lost[&ONE]), "{lost:?} for {breaks} breaks");
         assert_eq!(lost.len(), 1, "only the channel that was written to");
-        println!("{breaks} breaks, {} of 300,000 arrived", got.len() - 1);
+        println!("{breaks} breaks, {} messages arrived", got.len());
     }
 }
 
