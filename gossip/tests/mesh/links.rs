@@ -85,11 +85,15 @@ async fn a_cut_link_says_what_is_lost_keeps_the_order_and_doubles_nothing() {
     }
     // A last message on each side shows that the links are back and that everything that will come has come.
     for (from, to) in [(0, 1), (1, 0)] {
-        nodes[from]
-            .cluster
-            .send(&nodes[to].name(), ONE, number(u64::MAX))
-            .unwrap();
-        eventually(|| numbers(&nodes[to].inbox, ONE).last() == Some(&u64::MAX)).await;
+        let mut index = INDEX_MAX;
+        eventually(|| {
+            // It may still be written to the connection that was cut, so another one follows.
+            let sent = nodes[from].cluster.send(&nodes[to].name(), ONE, number(index));
+            assert!(matches!(sent, Ok(()) | Err(SendError::Full)), "{sent:?}");
+            index += 1;
+            numbers(&nodes[to].inbox, ONE).last() >= Some(&INDEX_MAX)
+        })
+        .await;
     }
     for node in &nodes {
         let got = numbers(&node.inbox, ONE);
