@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use rookery_test_proxy::Trouble;
-use rookery_tests::harness::{Network, Relays, TestCluster};
+use rookery_tests::harness::{Network, Relays, TestCluster, eventually};
 use serde_json::json;
 
 use super::crowd::{Crowd, Resets, three_nodes, url};
@@ -13,11 +13,14 @@ use super::report::{self, seconds, size};
 async fn give_share(cluster: &TestCluster, crowd: &Crowd, node: usize) {
     for table in crowd.tables.iter().skip(node).step_by(3) {
         let to = json!({"to": cluster.node(node).name()});
-        let (status, answer) = cluster
-            .ops(node)
-            .post(&format!("/v1/matches/{}/move", table.id), to)
-            .await;
-        assert_eq!(status, 200, "{answer}");
+        let (ops, path) = (cluster.ops(node), format!("/v1/matches/{}/move", table.id));
+        // The order is refused while the match is being moved already, or when the node does not take it in time.
+        eventually("the match moves", async || {
+            let (status, answer) = ops.post(&path, to.clone()).await;
+            assert!(status == 200 || status == 503, "{status} {answer}");
+            status == 200
+        })
+        .await;
     }
 }
 
