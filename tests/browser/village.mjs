@@ -16,7 +16,12 @@ const BACK = { north: "south", south: "north", east: "west", west: "east" };
 
 /** One tab in the village. */
 class Village extends Tab {
-  async open(url) {
+  /** The page draws its guest's name from a few, and `tell` goes by name. Each `part`, from 0 to 2, draws from names of its own. */
+  async open(url, part) {
+    await this.page.addInitScript((part) => {
+      const { random } = Math;
+      Math.random = () => (2 * part + random()) / 5;
+    }, part);
     await this.page.goto(`${url}village`);
     return this.stands("square");
   }
@@ -74,16 +79,12 @@ await play("village.mjs", Village, 860, async (stage, { first, second, out }) =>
   let third;
 
   await check("a person who opens the page is soon in the village", async () => {
-    await ana.open(first);
+    await ana.open(first, 0);
     anaName = await ana.who();
   });
   await check("a second person meets the first one through another node", async () => {
-    await ben.open(second);
-    // Guests' names are drawn from a few; these two are to be told apart.
-    for (benName = await ben.who(); benName === anaName; benName = await ben.who()) {
-      await ben.page.evaluate(() => sessionStorage.clear());
-      await ben.open(second);
-    }
+    await ben.open(second, 1);
+    benName = await ben.who();
     const [a, b] = [await ana.data(), await ben.data()];
     expect(a.node && b.node && a.node !== b.node, `both are on ${a.node}`);
     await eventually("each sees the other", async () => (await ana.data()).people.includes(benName) && (await ben.data()).people.includes(anaName));
@@ -166,7 +167,7 @@ await play("village.mjs", Village, 860, async (stage, { first, second, out }) =>
 
   const phone = await stage.tab("the phone", { viewport: { width: 390, height: 844 }, deviceScaleFactor: 2, isMobile: true, hasTouch: true });
   await check("the village fits a phone, and is walked by its buttons", async () => {
-    await phone.open(second);
+    await phone.open(second, 2);
     const wide = await phone.page.evaluate(() => document.documentElement.scrollWidth);
     expect(wide <= 390, `the page is ${wide} px wide`);
     await phone.press("go in");
