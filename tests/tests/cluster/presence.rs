@@ -204,7 +204,7 @@ async fn a_quick_reconnect_shows_nothing_and_the_last_session_counts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_is_heard_on_other_nodes_within_a_second() {
+async fn measured_a_change_is_heard_on_other_nodes_within_a_second() {
     const PLAYERS: usize = 30;
     const WATCHERS: usize = 4;
     const CHANGES: usize = 20;
