@@ -75,8 +75,8 @@ impl<L: Listener> MatchLink<L> {
             .filter(|local| Arc::ptr_eq(&local.session, session))
         else {
             // The player may have been transferred a moment ago, and the client will be told where. An input without a
-            // request number needs no answer then.
-            if id.is_some() || !self.is_following(session) {
+            // request number needs no answer then. One in a frame never does: its client is told why the seat is gone.
+            if id.is_some() || matches!(came, Came::InRequest) && !self.is_following(session) {
                 session.refuse(id, not_joined());
             }
             return;

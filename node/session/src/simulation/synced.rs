@@ -519,6 +519,7 @@ fn synced_state_rides_through_everything() {
     a_stalled_client_gets_one_catch_up();
     a_version_without_state_takes_the_rows_away();
     a_client_that_is_behind_gets_the_last_state_before_the_end();
+    an_input_in_a_frame_that_crosses_the_end_is_not_refused();
     old_clients_take_turns_when_their_rows_are_too_much_work();
     let count = std::env::var("ROOKERY_SEEDS").map_or(6, |seeds| seeds.parse().unwrap());
     for seed in seeds().into_iter().take(count).chain(SEEDS..count as u64) {
@@ -596,6 +597,24 @@ fn a_client_that_is_behind_gets_the_last_state_before_the_end() {
         [1, 1]
     );
     assert_eq!(game.players[0].state()["ticks"], game.players[1].state()["ticks"]);
+}
+
+fn an_input_in_a_frame_that_crosses_the_end_is_not_refused() {
+    let mut game = Game::new(6, &versions().ticking[0]);
+    (0..100).for_each(|_| game.step(true));
+    let seat = game.players[0].seat.unwrap();
+    game.room.end(game.now_ms, EndReason::Operator, &mut Vec::new());
+    (0..100).for_each(|_| game.step(false));
+    let player = &game.players[0];
+    assert_eq!(player.count("match.ended"), 1);
+    let input = FrameInput {
+        n: player.next_n,
+        seen_ms: None,
+        data: Bytes::from("1"),
+    };
+    let Gateway { link, uplink, .. } = &mut game.gateways[player.gateway];
+    link.send_from_frame(game.now_ms, &player.socket, seat, input, uplink);
+    assert_eq!(player.socket.frames.lock().pop_front(), None);
 }
 
 fn old_clients_take_turns_when_their_rows_are_too_much_work() {
