@@ -109,10 +109,21 @@ struct Client {
 /// The lines of a conversation that are withheld from a session.
 #[derive(Debug)]
 struct CatchingUp {
-    /// Lines above this one are withheld.
-    above: u64,
+    /// The session has the lines up to this one.
+    since: u64,
+    /// The newest [`MISSED_MAX`] of the lines that were withheld.
+    withheld: VecDeque<ChatLine>,
     /// Joins that were not served yet.
     joins: u32,
+}
+
+impl CatchingUp {
+    fn withhold(&mut self, line: &ChatLine) {
+        if self.withheld.len() == MISSED_MAX as usize {
+            self.withheld.pop_front();
+        }
+        self.withheld.push_back(line.clone());
+    }
 }
 
 /// The channels of this node.
@@ -158,10 +169,12 @@ impl Channels {
             && let Ok(name) = ChannelName::read(channel, player)
             && name.players().is_some()
         {
-            let delivered = self.open.get(&name).and_then(|channel| channel.order.delivered());
-            let above = delivered.unwrap_or(0).max(*since);
-            let catching_up = client.catching_up.entry(name);
-            catching_up.or_insert(CatchingUp { above, joins: 0 }).joins += 1;
+            let catching_up = client.catching_up.entry(name).or_insert(CatchingUp {
+                since: *since,
+                withheld: VecDeque::new(),
+                joins: 0,
+            });
+            catching_up.joins += 1;
         }
         client.requests.push_back(request);
         Ok(())
@@ -187,34 +200,33 @@ impl Channels {
         client.is_served.then_some(requests)
     }
 
-    /// A join of a conversation was served. Returns above which line the conversation was
-    /// withheld from the session; none if another join of it waits, so that it still is.
-    fn stop_withholding(&mut self, session: SessionId, name: &ChannelName) -> Option<u64> {
+    /// A join of a conversation was served. Returns what was withheld from the
+    /// session; none if another join of the conversation waits, so that it still is.
+    fn stop_withholding(&mut self, session: SessionId, name: &ChannelName) -> Option<CatchingUp> {
         let client = self.clients.get_mut(&session)?;
         let catching_up = client.catching_up.get_mut(name)?;
         catching_up.joins -= 1;
         if catching_up.joins > 0 {
             return None;
         }
-        client.catching_up.remove(name).map(|catching_up| catching_up.above)
+        client.catching_up.remove(name)
     }
 
     /// A join from a line on was refused. The session receives the conversation as if it
-    /// had not asked: first the lines that were withheld since, as far as they are kept.
+    /// had not asked: first the lines that were withheld since, up to as many as a join is served.
     pub(super) fn join_refused(&mut self, session: SessionId, name: &ChannelName, out: &mut Vec<Effect>) {
-        let Some(above) = self.stop_withholding(session, name) else {
+        let Some(CatchingUp { since, withheld, .. }) = self.stop_withholding(session, name) else {
             return;
         };
         let (Some(channel), Some(client)) = (self.open.get(name), self.clients.get(&session)) else {
             return;
         };
         let floor = channel.sessions.get(&session).map_or(0, |member| member.floor);
-        for line in channel.order.kept_after(above.max(floor)) {
-            push(
-                vec![session],
-                line_message(name.seen_by(client.player), line.clone()),
-                out,
-            );
+        let mut lines = Vec::from(withheld);
+        lines.retain(|line| line.message > since.max(floor));
+        keep_newest(&mut lines, MISSED_MAX as usize);
+        for line in lines {
+            push(vec![session], line_message(name.seen_by(client.player), line), out);
         }
     }
 
@@ -642,7 +654,7 @@ impl Channels {
     }
 
     /// Sends a line to the sessions here that have not been served it: the channel's members, or all sessions of a `dm:`'s two players.
-    fn deliver(&self, name: &ChannelName, line: ChatLine, local: &[LocalSession], out: &mut Vec<Effect>) {
+    fn deliver(&mut self, name: &ChannelName, line: ChatLine, local: &[LocalSession], out: &mut Vec<Effect>) {
         let Some(channel) = self.open.get(name) else { return };
         let Some(players) = name.players() else {
             let below = channel
@@ -652,14 +664,17 @@ impl Channels {
             let sessions = below.map(|(session, _)| *session).collect();
             return push(sessions, line_message(name.to_string(), line), out);
         };
-        let receives = |session: &SessionId| {
-            let floor = channel.sessions.get(session).map_or(0, |member| member.floor);
-            let client = self.clients.get(session);
-            floor < line.message && !client.is_some_and(|client| client.catching_up.contains_key(name))
-        };
         for player in players {
-            let own = local.iter().filter(|local| local.player == player);
-            let sessions = own.map(|local| local.session).filter(receives).collect();
+            let mut sessions = Vec::new();
+            for LocalSession { session, .. } in local.iter().filter(|local| local.player == player) {
+                let floor = channel.sessions.get(session).map_or(0, |member| member.floor);
+                let client = self.clients.get_mut(session);
+                match client.and_then(|client| client.catching_up.get_mut(name)) {
+                    _ if line.message <= floor => {}
+                    Some(catching_up) => catching_up.withhold(&line),
+                    None => sessions.push(*session),
+                }
+            }
             push(sessions, line_message(name.seen_by(player), line.clone()), out);
         }
     }

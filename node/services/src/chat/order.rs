@@ -173,16 +173,11 @@ impl Order {
         Some(Entry { last, missed })
     }
 
-    /// The delivered lines above `after` that are still kept.
-    pub(super) fn kept_after(&self, after: u64) -> impl Iterator<Item = &ChatLine> {
-        self.recent.iter().filter(move |line| line.message > after)
-    }
-
     /// The delivered lines above `after`, if all of them are still kept.
     fn recent_after(&self, after: u64) -> Option<impl Iterator<Item = &ChatLine>> {
         let delivered = self.delivered?;
         let first = self.recent.front().map_or(delivered + 1, |line| line.message);
-        (after + 1 >= first).then(|| self.kept_after(after))
+        (after + 1 >= first).then(|| self.recent.iter().filter(move |line| line.message > after))
     }
 
     fn advance(&mut self, now_ms: u64, out: &mut Vec<ChatLine>) {

@@ -320,6 +320,23 @@ fn a_dm_reaches_all_sessions_of_its_players_without_a_join() {
 }
 
 #[test]
+fn a_refused_join_is_followed_by_as_many_withheld_lines_as_a_join_is_served() {
+    for (last, first) in [(200, 1), (500, 1), (700, 201)] {
+        let (mut world, both) = (World::default(), [local(1), local(2)]);
+        let dm = ChannelName::Dm(local(1).player, local(2).player);
+        world.ask_to_join(1, &dm, Some(0));
+        for number in 1..=last {
+            world.receive(&dm, number, &both);
+        }
+        world.step(|channels, now_ms, out| channels.open(now_ms, &dm, 0, &both, out));
+        assert_eq!(world.received(1), [""; 0]);
+        world.step(|channels, _, out| channels.join_refused(local(1).session, &dm, out));
+        let lines: Vec<_> = (first..=last).map(|number| format!("line {number}")).collect();
+        assert_eq!(world.received(1), lines);
+    }
+}
+
+#[test]
 fn a_channel_stays_open_while_the_last_member_leaves_and_another_session_joins() {
     let mut world = World::default();
     world.step(|channels, _, out| channels.add_node(&life("b", 1), out));

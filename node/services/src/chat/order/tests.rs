@@ -151,7 +151,7 @@ fn who_comes_in_reads_again_when_more_was_said_meanwhile_than_is_kept() {
     assert_eq!(entered(&order, Some(5), 10), None);
     let last = 11 + RECENT_MAX as u64;
     assert_eq!(entered(&order, Some(5), 11), Some(((6..=last).collect(), last)));
-    assert_eq!(order.kept_after(last - 2).count(), 2);
+    assert_eq!(order.recent_after(last - 2).unwrap().count(), 2);
 }
 
 /// What happens to a line that is sent to a node.
