@@ -143,5 +143,7 @@ impl Nodes {
     pub(super) async fn end(&self) {
         let running = std::mem::take(&mut *self.running.lock());
         process::end_all(running.into_values().map(|(process, _)| process).collect()).await;
+        // A build or a request that is under way can hold `self` until the process ends, and then nothing would remove it.
+        let _ = std::fs::remove_dir_all(self.directory.path());
     }
 }
