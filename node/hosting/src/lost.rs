@@ -1,7 +1,7 @@
 //! Matches that were lost with their node, and matches that this node does not own any more.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rookery_base::backoff;
 use rookery_boxed::boxed;
@@ -16,6 +16,9 @@ const VERDICT_WITHIN: Duration = Duration::from_secs(5);
 
 /// How often a node that takes another one for dead checks whether the store may bear that out.
 const STOPPED_POLL: Duration = Duration::from_millis(250);
+
+/// The mesh reports that a life is gone just before its list of members shows that. For this long the list does not count as a sign of life.
+const SHOWN_WITHIN: Duration = Duration::from_secs(5);
 
 /// Matches checked before the listings are read again.
 const CHECKED_AT_ONCE: usize = 256;
@@ -54,8 +57,9 @@ impl Matches {
     pub async fn write_off(self: &Arc<Self>, life: &NodeLife, mut on_error: impl FnMut(&StoreError)) {
         let (store, stopped_ms) = (self.context.store(), self.context.config().timing().stopped_after_ms());
         let mut again = backoff::STORE;
-        while !self.member.is_member(life) {
-            if !self.member.trusts_view() || !self.member.may_have_stopped(life) {
+        let began = Instant::now();
+        while began.elapsed() < SHOWN_WITHIN || !self.member.is_member(life) {
+            if self.member.is_member(life) || !self.member.trusts_view() || !self.member.may_have_stopped(life) {
                 tokio::time::sleep(STOPPED_POLL).await;
                 continue;
             }
