@@ -61,14 +61,15 @@ async fn a_copy_that_waits_for_long_is_not_taken_for_a_missing_match() {
     cluster.node_mut(owner).kill();
     // The take-over, and more than two comparisons of the node's matches with their rows.
     tokio::time::sleep(Duration::from_secs(16)).await;
-    let waiting = command(&cluster, backup, "status").await;
+    // The node tries to start the copy about once a second, and does not count it meanwhile.
+    eventually("the operator is told that it waits", async || {
+        let status = command(&cluster, backup, "status").await;
+        status.contains("1 matches that it took over wait for room")
+    })
+    .await;
     set_room(cluster.node(backup), true);
     ana.send(&id, 2, json!({"add": 1})).await;
     assert_eq!(output(&ana, &id, |data| data["sum"].is_number()).await["sum"], 6);
-    assert!(
-        waiting.contains("1 matches that it took over wait for room"),
-        "{waiting}"
-    );
     metric_becomes(&cluster, backup, "rookery_matches_awaiting_room", 0.0).await;
 }
 
