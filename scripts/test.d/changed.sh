@@ -4,6 +4,7 @@
 # select_crate CRATE FILTER: CRATE may lack the prefix `rookery-`.
 select_crate() {
     local crate=rookery-${1#rookery-}
+    [ "$crate" != rookery-store ] || crate=rookery-store-tests
     git grep --untracked -q "^name = \"$crate\"$" -- '*Cargo.toml' || refuse "no crate $crate; ARCHITECTURE.md lists them"
     packages=(-p "$crate" -p rookery-features)
     [ -z "$2" ] || selection="test($2)"

@@ -51,7 +51,8 @@ impl Store {
 
     /// Records a row with `now_ms` that was requested at `asked_ms`. True if the clock has stepped since
     /// [`Store::clock_steps_total`] was `steps`, whichever task was the first to see it.
-    pub(super) fn clock_stepped_since(&self, steps: u64, asked_ms: u64, row: &Row) -> Result<bool, StoreError> {
+    #[doc(hidden)]
+    pub fn clock_stepped_since(&self, steps: u64, asked_ms: u64, row: &Row) -> Result<bool, StoreError> {
         self.inner.clock.read(asked_ms, row)?;
         Ok(self.clock_steps_total() != steps)
     }

@@ -131,7 +131,8 @@ pub(super) async fn write(
 }
 
 /// Applies commits in their order, and returns the outcome of each.
-pub(super) async fn apply(
+#[boxed]
+pub async fn apply(
     transaction: &mut Transaction,
     commits: &[&Commit],
     news: &mut News,

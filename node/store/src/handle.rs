@@ -134,6 +134,12 @@ impl Store {
         self.inner.database.close().await;
     }
 
+    /// For the suite in `tests/store`.
+    #[doc(hidden)]
+    pub fn database(&self) -> &Arc<Database> {
+        &self.inner.database
+    }
+
     pub(crate) fn deadline(&self) -> Duration {
         deadline(&self.inner.database)
     }

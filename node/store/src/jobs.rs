@@ -230,17 +230,18 @@ impl Store {
 }
 
 /// A job with its id, ready to be inserted.
-pub(super) struct Entry<'a> {
-    pub(super) id: String,
-    pub(super) job: &'a NewJob,
+pub struct Entry<'a> {
+    pub id: String,
+    pub job: &'a NewJob,
     /// The due time of a schedule, which has passed.
-    pub(super) due_at_ms: Option<u64>,
+    pub due_at_ms: Option<u64>,
     /// The player with whom the job is erased.
-    pub(super) player: Option<rookery_protocol::PlayerId>,
+    pub player: Option<rookery_protocol::PlayerId>,
 }
 
 /// Inserts jobs, but none whose id is in the queue already.
-pub(super) async fn insert(transaction: &mut Transaction, entries: &[Entry<'_>]) -> Result<(), StoreError> {
+#[boxed]
+pub async fn insert(transaction: &mut Transaction, entries: &[Entry<'_>]) -> Result<(), StoreError> {
     if entries.is_empty() {
         return Ok(());
     }

@@ -1,6 +1,6 @@
 //! The database: nodes, matches, modules, players, names, values, and everything else that is durable. One [`Store`] for SQLite and
-//! PostgreSQL. The queries are in this crate by subject, both dialects side by side, and one test suite runs against both. Connections,
-//! transactions and migrations are in `rookery-database`.
+//! PostgreSQL. The queries are in this crate by subject, both dialects side by side, and one suite (`tests/store`) runs against both.
+//! Connections, transactions and migrations are in `rookery-database`.
 //!
 //! The store is never used on the message path and makes no decisions about the game. Leases expire by the database's clock. Frequent
 //! writes go through one bounded queue and are grouped into transactions (`grouped.rs`). Ownership changes are compare-and-swaps
@@ -121,5 +121,13 @@ use rookery_database::{job_bell, migrate, text};
 
 use self::handle::LARGE_DEADLINE;
 
-#[cfg(test)]
-mod tests;
+/// The parts that the suite in `tests/store` calls by itself, to overlap transactions or to compare them with a model.
+#[doc(hidden)]
+pub mod internals {
+    pub use crate::commits::apply as apply_commits;
+    pub use crate::jobs::{Entry, insert};
+    pub use crate::personal::tables::TABLES;
+    pub use crate::relations::draft::SocialDraft;
+    pub use crate::relations::rows;
+    pub use crate::succession::take_over;
+}

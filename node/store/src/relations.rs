@@ -8,7 +8,7 @@
 pub(crate) mod draft;
 mod lists;
 mod lookups;
-pub(crate) mod rows;
+pub mod rows;
 
 use rookery_boxed::boxed;
 use rookery_protocol::client::Relation;

@@ -457,7 +457,8 @@ impl Store {
 }
 
 /// Carries out [`Store::take_over_unleased`] in this transaction.
-pub(super) async fn take_over(
+#[boxed]
+pub async fn take_over(
     transaction: &mut Transaction,
     to: &NodeLife,
     lease_ms: u64,

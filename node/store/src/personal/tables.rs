@@ -9,12 +9,8 @@ use super::marks::in_list;
 use crate::sql::Sql;
 
 /// A table of the database.
-pub(crate) struct Table {
-    #[cfg_attr(
-        not(test),
-        expect(dead_code, reason = "a test compares the names with the catalogue")
-    )]
-    pub(crate) name: &'static str,
+pub struct Table {
+    pub name: &'static str,
     pub(super) export: Option<&'static Listing>,
     pub(super) erase: &'static [Step],
 }
@@ -76,7 +72,7 @@ const fn account(sql: &'static str) -> Step {
 }
 
 #[rustfmt::skip]
-pub(crate) const TABLES: &[Table] = &[
+pub const TABLES: &[Table] = &[
     // The account. Nodes of earlier versions end its sessions for the revocations.
     table("revocations", None, &[account(
         "insert into revocations (family, revoked_at) select family, now_ms from refresh_tokens, clock where player = $1

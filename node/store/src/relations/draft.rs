@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rookery_boxed::boxed;
 use rookery_protocol::client::{GroupRole, RelationState};
 use rookery_protocol::peer::SocialNews;
 use rookery_protocol::{GroupId, PlayerId, SessionId};
@@ -113,8 +114,8 @@ const DELETE_INBOXES: Sql = Sql {
 
 /// Relations and notifications within one transaction.
 #[derive(Debug, Default)]
-pub(crate) struct SocialDraft {
-    pub(crate) social: Social,
+pub struct SocialDraft {
+    pub social: Social,
     /// The inboxes of the players who are locked, as they were read.
     inboxes: BTreeMap<PlayerId, Inbox>,
     /// The erased ones among the locked players. They are told nothing, and keep no inbox.
@@ -123,9 +124,10 @@ pub(crate) struct SocialDraft {
     answered: Option<(SessionId, (PlayerId, PlayerId, Target))>,
 }
 
+#[boxed]
 impl SocialDraft {
     /// Locks and reads all that these changes, in any order, and notifications to these players need.
-    pub(crate) async fn lock(
+    pub async fn lock(
         transaction: &mut Transaction,
         changes: &[&Relate],
         notified: &[PlayerId],
@@ -209,7 +211,7 @@ impl SocialDraft {
     }
 
     /// Writes all that was not undone.
-    pub(crate) async fn write(&self, transaction: &mut Transaction) -> Result<SocialNews, StoreError> {
+    pub async fn write(&self, transaction: &mut Transaction) -> Result<SocialNews, StoreError> {
         let mut after = self.inboxes.clone();
         self.write_graph(transaction).await?;
         self.write_changes(transaction, &mut after).await?;

@@ -6,11 +6,11 @@ use rookery_rules::relations::{GroupRow, Link, Target};
 use crate::StoreError;
 use crate::sql::Row;
 
-pub(crate) fn kind(row: &Row) -> Result<RelationKind, StoreError> {
+pub fn kind(row: &Row) -> Result<RelationKind, StoreError> {
     RelationKind::parse(&row.get::<String>("kind")?).ok_or(StoreError::Damaged { column: "kind" })
 }
 
-pub(crate) fn state(row: &Row) -> Result<RelationState, StoreError> {
+pub fn state(row: &Row) -> Result<RelationState, StoreError> {
     RelationState::parse(&row.get::<String>("state")?).ok_or(StoreError::Damaged { column: "state" })
 }
 
@@ -19,7 +19,7 @@ fn role(row: &Row) -> Result<Option<GroupRole>, StoreError> {
     row.get::<Option<String>>("role")?.map(read).transpose()
 }
 
-pub(crate) fn target(row: &Row) -> Result<Target, StoreError> {
+pub fn target(row: &Row) -> Result<Target, StoreError> {
     Ok(match kind(row)? {
         RelationKind::Friend => Target::Friend(row.parse("target")?),
         RelationKind::Block => Target::Block(row.parse("target")?),
@@ -27,7 +27,7 @@ pub(crate) fn target(row: &Row) -> Result<Target, StoreError> {
     })
 }
 
-pub(crate) fn link(row: &Row) -> Result<Link, StoreError> {
+pub fn link(row: &Row) -> Result<Link, StoreError> {
     Ok(Link {
         state: state(row)?,
         role: role(row)?,
@@ -37,7 +37,7 @@ pub(crate) fn link(row: &Row) -> Result<Link, StoreError> {
     })
 }
 
-pub(crate) fn group(row: &Row) -> Result<GroupRow, StoreError> {
+pub fn group(row: &Row) -> Result<GroupRow, StoreError> {
     Ok(GroupRow {
         id: row.parse("id")?,
         name: row.get("name")?,
@@ -48,7 +48,7 @@ pub(crate) fn group(row: &Row) -> Result<GroupRow, StoreError> {
 }
 
 /// Reads a row of [`named`].
-pub(crate) fn relation(row: &Row) -> Result<Relation, StoreError> {
+pub fn relation(row: &Row) -> Result<Relation, StoreError> {
     let link = Link {
         state: state(row)?,
         role: role(row)?,

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::jobs::{Entry, insert};
+use rookery_store::internals::{Entry, insert};
 
 suite! {
     a_due_job_is_claimed_by_one_and_again_after_its_lease,
@@ -43,7 +43,7 @@ async fn enqueue(store: &Store, ids: &[&str], job: &NewJob) {
         player: None,
     };
     let entries: Vec<_> = ids.iter().map(entry).collect();
-    let written = store.write("change_jobs", async |transaction| insert(transaction, &entries).await);
+    let written = store.write(async |transaction| insert(transaction, &entries).await);
     written.await.unwrap();
 }
 

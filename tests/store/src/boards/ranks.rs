@@ -7,7 +7,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::model::seeds;
 use super::*;
-use crate::boards::RANK_EXACT_MAX;
+use rookery_store::boards::RANK_EXACT_MAX;
 
 suite! {
     ranks_are_those_of_a_plain_count_while_marks_are_split_and_joined,

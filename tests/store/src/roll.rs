@@ -33,7 +33,7 @@ async fn renew(store: &Store, life: &NodeLife, number: u64) -> Renewed {
 async fn run(store: &Store, statement: &'static str) {
     let sql = Sql::both(statement);
     store
-        .write("renew_node", async |transaction| transaction.script(&sql).await)
+        .write(async |transaction| transaction.script(&sql).await)
         .await
         .unwrap();
 }
@@ -148,7 +148,7 @@ async fn a_renewal_does_not_wait_behind_a_flood_of_other_requests() {
     let a = register(&store, "a").await;
     let mut flood = tokio::task::JoinSet::new();
     for store in vec![store.clone(); 100] {
-        flood.spawn(async move { store.read("read_match", &SLOW, Vec::new()).await.is_ok() });
+        flood.spawn(async move { store.read(&SLOW, Vec::new()).await.is_ok() });
     }
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert_eq!(renew(&store, &a, 1).await, Renewed::Done);

@@ -4,7 +4,7 @@
 use rookery_protocol::{PartyId, TicketId};
 
 use super::*;
-use crate::sql::{Sql, args};
+use rookery_database::sql::{Sql, args};
 
 suite! {
     a_player_waits_once_in_a_queue,
@@ -459,9 +459,7 @@ async fn tickets_go_to_a_running_match_whole_and_their_seats_are_kept_from_then(
     assert_eq!(standing(&store, &ana).await, Some(sent));
     let aged = Sql::both("update matches set started_at = started_at - 3600000");
     store
-        .write("use_tickets", async |transaction| {
-            transaction.rows(&aged, args![]).await
-        })
+        .write(async |transaction| transaction.rows(&aged, args![]).await)
         .await
         .unwrap();
     assert_eq!(store.sweep_tickets(None, 600 * SECOND, 0).await.unwrap(), []);

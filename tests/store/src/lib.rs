@@ -1,5 +1,6 @@
 //! One suite for both databases. Each test runs on its own SQLite file, and in its own schema of the PostgreSQL server that
 //! `ROOKERY_TEST_POSTGRES` names (scripts/with-postgres starts one).
+#![cfg(test)]
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,10 +9,31 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use rookery_database::migrate::{MIGRATIONS, Migration, migrate};
+use rookery_database::sql::{self, Database, Sql, Transaction, args, transact};
 use rookery_protocol::{Digest, MatchId, NodeName, PlayerId};
+use rookery_store::*;
 
-use super::sql::{Database, Sql, Transaction, args};
-use super::*;
+/// Statements of a test's own.
+trait Statements {
+    async fn read(&self, sql: &Sql, args: Vec<sql::Arg>) -> Result<Vec<sql::Row>, StoreError>;
+    async fn write<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError>;
+}
+
+impl Statements for Store {
+    async fn read(&self, sql: &Sql, args: Vec<sql::Arg>) -> Result<Vec<sql::Row>, StoreError> {
+        self.database().rows(sql, args).await
+    }
+
+    async fn write<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        transact(self.database(), work).await
+    }
+}
 
 /// The database of one test.
 struct Place {
@@ -200,9 +222,7 @@ async fn generations_rise_at_every_start(place: &Place) {
     // A machine whose clock was ahead must not get a lower generation at its next start.
     let ahead = Sql::both("update nodes set generation = 9000000000000");
     store
-        .write("renew_node", async |transaction| {
-            transaction.rows(&ahead, args![]).await.map(|_| ())
-        })
+        .write(async |transaction| transaction.rows(&ahead, args![]).await.map(|_| ()))
         .await
         .unwrap();
     assert_eq!(register(&store, "a").await, 9_000_000_000_001);

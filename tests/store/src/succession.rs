@@ -361,7 +361,7 @@ async fn an_image_counts_until_a_newer_state_is_saved_or_its_match_ends(place: &
     let id = run(&store, zone("w/1", &a)).await;
     let bytes: Bytes = (0..3_u32 << 20).map(|at| (at % 251) as u8).collect();
     let is_stored = async |epoch, event| {
-        let image = crate::ImageSave {
+        let image = rookery_store::ImageSave {
             id,
             epoch,
             event,
@@ -395,7 +395,7 @@ async fn an_image_counts_until_a_newer_state_is_saved_or_its_match_ends(place: &
 
     for (epoch, is_pinned) in [(1, false), (2, true)] {
         let (from, to) = (taken.digest, rookery_protocol::Digest([9; 32]));
-        let pin = crate::Pin { id, epoch, from, to };
+        let pin = rookery_store::Pin { id, epoch, from, to };
         assert_eq!(store.pin_to_image(&pin).await.unwrap(), is_pinned);
         assert_eq!(store.read_match(id).await.unwrap().unwrap().digest == to, is_pinned);
     }
@@ -460,7 +460,7 @@ fn clock_ahead(ahead_ms: i64) -> Sql {
 
 async fn set_clock(store: &Store, ahead_ms: i64) {
     let sql = clock_ahead(ahead_ms);
-    let set = store.write("renew_node", async |transaction| transaction.script(&sql).await);
+    let set = store.write(async |transaction| transaction.script(&sql).await);
     set.await.unwrap();
 }
 
@@ -535,7 +535,7 @@ async fn nothing_is_taken_when_another_task_is_the_first_to_see_the_clock_step(p
 
     // The requests begin while the clock is trusted, and wait for the transaction that sets it and sees the step.
     let (is_set, wait_until_set) = tokio::sync::oneshot::channel();
-    let step = store.write("renew_node", async |transaction| {
+    let step = store.write(async |transaction| {
         transaction.script(&clock_ahead(3_600_000)).await?;
         is_set.send(()).unwrap();
         tokio::time::sleep(Duration::from_millis(200)).await;
@@ -588,7 +588,7 @@ async fn a_ticket_outlives_a_step_of_the_databases_clock(place: &Place) {
         assert_eq!(pool.len(), 1, "its time goes on where it stood");
     }
     let expires = Sql::both("select expires_at - now_ms as left_ms from tickets, clock");
-    let rows = store.read("read_tickets", &expires, args![]).await.unwrap();
+    let rows = store.read(&expires, args![]).await.unwrap();
     let left_ms = rows[0].get::<i64>("left_ms").unwrap();
     assert!((30_000..=61_000).contains(&left_ms), "{left_ms}");
 }
@@ -629,7 +629,7 @@ async fn matches_without_a_lease_are_lost_when_their_node_never_returns(place: &
 /// SQLite has only one writer, but PostgreSQL's transactions overlap. Here the statements of both are begun and committed by hand.
 mod overlapping {
     use super::*;
-    use crate::succession::take_over;
+    use rookery_store::internals::take_over;
 
     const LEASE_MS: u64 = 10_000;
 
@@ -638,9 +638,7 @@ mod overlapping {
         let a = life(store, "a").await;
         let id = run(store, zone("w/1", &a)).await;
         let past = Sql::both("update nodes set renewed_at = renewed_at - 60000");
-        let set = store.write("renew_node", async |transaction| {
-            transaction.rows(&past, args![]).await.map(|_| ())
-        });
+        let set = store.write(async |transaction| transaction.rows(&past, args![]).await.map(|_| ()));
         set.await.unwrap();
         (a, id)
     }
@@ -653,7 +651,7 @@ mod overlapping {
         let (a, id) = lapsed(&store).await;
         let b = life(&store, "b").await;
 
-        let mut taking = store.inner.database.begin().await.unwrap();
+        let mut taking = store.database().begin().await.unwrap();
         let taken = take_over(&mut taking, &b, LEASE_MS, 10).await.unwrap();
         assert_eq!(taken.iter().map(|row| row.id).collect::<Vec<_>>(), [id]);
         let (former, life) = (store.clone(), a.clone());
@@ -676,9 +674,9 @@ mod overlapping {
 
         let renew =
             Sql::both("update nodes set renewed_at = (select now_ms from clock) where name = 'a' returning name");
-        let mut renewing = store.inner.database.begin().await.unwrap();
+        let mut renewing = store.database().begin().await.unwrap();
         assert!(renewing.row(&renew, args![]).await.unwrap().is_some());
-        let mut taking = store.inner.database.begin().await.unwrap();
+        let mut taking = store.database().begin().await.unwrap();
         let taken = take_over(&mut taking, &b, LEASE_MS, 10).await.unwrap();
         renewing.commit().await.unwrap();
         taking.commit().await.unwrap();

@@ -7,7 +7,7 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
 use super::*;
-use crate::op::WHOLE_MAX;
+use rookery_store::op::WHOLE_MAX;
 
 suite! {
     boards_answer_as_a_naive_model_does,

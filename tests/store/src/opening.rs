@@ -45,11 +45,10 @@ async fn an_older_database_is_migrated_and_keeps_its_rows(place: &Place) {
     // A build with one more migration opens the database, twice.
     for _ in 0..2 {
         let newer = async |transaction: &mut Transaction| migrate(transaction, &migrations, BUILD + 1).await;
-        transact(&store.inner.database, newer).await.unwrap();
+        transact(store.database(), newer).await.unwrap();
     }
     let rows = store
-        .inner
-        .database
+        .database()
         .rows(&Sql::both("select id from addition"), args![])
         .await
         .unwrap();
@@ -68,7 +67,7 @@ async fn a_newer_database_is_used_until_it_needs_a_newer_build(place: &Place) {
         let sql = Sql::both("update meta set schema_version = $1, min_build = $2");
         let update =
             async |transaction: &mut Transaction| transaction.rows(&sql, args![version, min_build]).await.map(|_| ());
-        transact(&store.inner.database, update).await.unwrap();
+        transact(store.database(), update).await.unwrap();
     };
     set(99, BUILD).await;
     place.open().await.create_match(new_match()).await.unwrap();
@@ -97,7 +96,7 @@ async fn a_writer_that_hangs_does_not_hold_others_up(place: &Place) {
                 held.send(()).unwrap();
                 std::future::pending::<Result<(), StoreError>>().await
             };
-            transact(&hung.inner.database, hold).await
+            transact(hung.database(), hold).await
         })
     };
     is_held.await.unwrap();

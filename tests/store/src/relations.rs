@@ -1,6 +1,6 @@
 //! Relations in the database: they come out as the rules say, alone and in commits, and limits hold when nodes race.
 
-#[path = "../../../../rules/tests/rules/world.rs"]
+#[path = "../../../rules/tests/rules/world.rs"]
 mod world;
 
 use rand::rngs::StdRng;
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use self::world::{LIMITS, PLAYERS, check, draw, picture, player};
 use super::*;
-use crate::relations::rows;
+use rookery_store::internals::rows;
 
 suite! {
     the_database_follows_the_rules_in_transactions_of_any_size,
@@ -26,7 +26,7 @@ suite! {
 
 pub(super) async fn execute(store: &Store, sql: &'static str) {
     let run = async |transaction: &mut Transaction| transaction.script(&Sql::both(sql)).await;
-    store.write("sweep", run).await.unwrap();
+    store.write(run).await.unwrap();
 }
 
 pub(super) async fn commit(store: &Store, ops: Value) -> Committed {
@@ -68,7 +68,7 @@ async fn found(store: &Store, player: PlayerId, name: &str, max_members: u32) ->
 /// All that the database has, with the counts.
 async fn stored(store: &Store) -> Graph {
     let mut graph = Graph::default();
-    let all = async |sql| store.read("sweep", &Sql::both(sql), args![]).await.unwrap();
+    let all = async |sql| store.read(&Sql::both(sql), args![]).await.unwrap();
     for row in all("select * from player_groups").await {
         graph.load_group(rows::group(&row).unwrap());
     }
@@ -103,7 +103,7 @@ async fn the_database_follows_the_rules_in_transactions_of_any_size(place: &Plac
             .collect();
         let named: Vec<&Relate> = changes.iter().collect();
         let make = async |transaction: &mut Transaction| {
-            let mut draft = crate::relations::draft::SocialDraft::lock(transaction, &named, &[]).await?;
+            let mut draft = internals::SocialDraft::lock(transaction, &named, &[]).await?;
             model.now_ms = draft.social.graph.now_ms;
             for change in &changes {
                 let verdict = draft.social.relate(change, LIMITS);
@@ -117,7 +117,7 @@ async fn the_database_follows_the_rules_in_transactions_of_any_size(place: &Plac
             }
             draft.write(transaction).await
         };
-        store.write("relate", make).await.unwrap();
+        store.write(make).await.unwrap();
         let stored = stored(&store).await;
         assert_eq!(
             Vec::from_iter(stored.links()),

@@ -13,7 +13,7 @@ const PLAYER: &str = "01hf7yat010000000000000008";
 
 async fn run(store: &Store, sql: &'static str) {
     let script = async |transaction: &mut Transaction| transaction.script(&Sql::both(sql)).await;
-    store.write("ping", script).await.unwrap();
+    store.write(script).await.unwrap();
 }
 
 async fn with_player(place: &Place) -> Store {

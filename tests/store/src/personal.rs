@@ -8,10 +8,10 @@ use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::boards::{Definition, Definitions, Keep, Order};
-use crate::personal::tables::TABLES;
-use crate::personal::{ErasureCause, listings};
-use crate::sql::RawConnection;
+use rookery_database::sql::RawConnection;
+use rookery_store::boards::{Definition, Definitions, Keep, Order};
+use rookery_store::internals::TABLES;
+use rookery_store::personal::{ErasureCause, listings};
 
 suite! {
     every_table_is_on_the_list,
@@ -27,23 +27,23 @@ const DAY_MS: u64 = 86_400_000;
 
 async fn run(store: &Store, sql: String) {
     let script = Sql::both(sql.leak());
-    let written = store.write("ping", async |transaction| transaction.script(&script).await);
+    let written = store.write(async |transaction| transaction.script(&script).await);
     written.await.unwrap();
 }
 
 async fn tables(store: &Store) -> Vec<String> {
-    let rows = store.read("ping", &crate::copy::TABLES, args![]).await.unwrap();
+    let rows = store.read(&rookery_store::copy::TABLES, args![]).await.unwrap();
     rows.iter().map(|row| row.get("name").unwrap()).collect()
 }
 
 /// The tables that have the mark in any column.
 async fn marked(store: &Store) -> BTreeSet<String> {
     let (mut found, names) = (BTreeSet::new(), tables(store).await);
-    let mut transaction = store.inner.database.begin().await.unwrap();
+    let mut transaction = store.database().begin().await.unwrap();
     for table in names {
         let mut sql = format!(
             "select 1 from {table} t where t::text ~ '{MARK}|{}'",
-            text::hex(MARK.as_bytes())
+            rookery_database::text::hex(MARK.as_bytes())
         );
         if matches!(transaction.connection(), RawConnection::Sqlite(_)) {
             let columns = Sql::both(
@@ -376,9 +376,9 @@ async fn nothing_of_an_erased_player_is_left_and_late_writes_bring_nothing_back(
 async fn an_erasure_waits_for_a_commit_that_is_under_way(place: &Place) {
     let (store, other) = (with_board(place).await, place.open().await);
     let ana = open(&store, "ana", CredentialKind::Device).await;
-    let mut transaction = other.inner.database.begin().await.unwrap();
+    let mut transaction = other.database().begin().await.unwrap();
     let commit = commit(None, rewards(ana));
-    crate::commits::apply(&mut transaction, &[&commit], &mut News::default())
+    internals::apply_commits(&mut transaction, &[&commit], &mut News::default())
         .await
         .unwrap();
     let erasing = async {

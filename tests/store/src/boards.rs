@@ -8,7 +8,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::boards::{BOARDS_MAX, Board, BoardRefusal, Definition, Definitions, Keep, NoPeriod, Order, Period};
+use rookery_store::boards::{BOARDS_MAX, Board, BoardRefusal, Definition, Definitions, Keep, NoPeriod, Order, Period};
 
 suite! {
     many_nodes_submit_to_one_board_and_every_point_counts,
@@ -37,11 +37,11 @@ const SUM: Definition = Definition {
 
 async fn run(store: &Store, sql: &'static str) {
     let script = async |transaction: &mut Transaction| transaction.script(&Sql::both(sql)).await;
-    store.write("ping", script).await.unwrap();
+    store.write(script).await.unwrap();
 }
 
 async fn number(store: &Store, sql: &'static str) -> i64 {
-    let rows = store.read("ping", &Sql::both(sql), args![]).await.unwrap();
+    let rows = store.read(&Sql::both(sql), args![]).await.unwrap();
     rows[0].get("n").unwrap()
 }
 
@@ -58,7 +58,7 @@ async fn stopped(place: &Place) -> Store {
 async fn set_clock(store: &Store, now_ms: i64) {
     let sql = Sql::both("update hand set now_ms = $1");
     let set = async |transaction: &mut Transaction| transaction.change(&sql, args![now_ms]).await;
-    store.write("ping", set).await.unwrap();
+    store.write(set).await.unwrap();
 }
 
 fn definitions(boards: &[(&str, Definition)]) -> Definitions {
@@ -134,10 +134,10 @@ async fn many_nodes_submit_to_one_board_and_every_point_counts(place: &Place) {
                 let ops: Vec<Value> = (0..97).map(|turn| submit("wins", &owner(turn), 1)).collect();
                 // Not through the queue, which would try again after a deadlock.
                 let commit = commit_of(THEN_MS, &ops);
-                let mut transaction = node.inner.database.begin().await.unwrap();
+                let mut transaction = node.database().begin().await.unwrap();
                 transaction.script(&NO_TIMEOUTS).await.unwrap();
                 let mut news = News::default();
-                crate::commits::apply(&mut transaction, &[&commit], &mut news)
+                internals::apply_commits(&mut transaction, &[&commit], &mut news)
                     .await
                     .unwrap();
                 transaction.commit().await.unwrap();
@@ -160,9 +160,9 @@ async fn an_open_transaction_holds_up_only_the_owners_that_it_names(place: &Plac
     let store = place.open().await;
     let wins = define(&store, "wins", SUM).await;
     applied(&store, THEN_MS, &[submit("wins", "ana", 1)]).await;
-    let mut open = store.inner.database.begin().await.unwrap();
+    let mut open = store.database().begin().await.unwrap();
     let first = commit_of(THEN_MS, &[submit("wins", "ana", 1)]);
-    crate::commits::apply(&mut open, &[&first], &mut News::default())
+    internals::apply_commits(&mut open, &[&first], &mut News::default())
         .await
         .unwrap();
     // SQLite has one writer.
@@ -299,7 +299,7 @@ async fn old_periods_can_be_read_until_they_are_swept(place: &Place) {
         postgres: "create view clock as select (extract(epoch from clock_timestamp()) * 1000)::bigint as now_ms",
     };
     let script = async |transaction: &mut Transaction| transaction.script(&ticking).await;
-    store.write("ping", script).await.unwrap();
+    store.write(script).await.unwrap();
     let store = place.open().await;
     assert_eq!(store.sweep_board(&daily).await.unwrap().removed, 1);
     assert_eq!(store.sweep_board(&always).await.unwrap().removed, 0);

@@ -57,7 +57,7 @@ async fn live(store: &Store) -> MatchId {
 }
 
 async fn count(store: &Store, query: &'static str) -> u64 {
-    let rows = store.read("sweep", &Sql::both(query), args![]).await.unwrap();
+    let rows = store.read(&Sql::both(query), args![]).await.unwrap();
     rows[0].unsigned("n").unwrap()
 }
 
@@ -236,7 +236,7 @@ async fn a_node_goes_when_it_is_long_silent_and_no_live_match_names_it(place: &P
     for name in ["backup", "owner", "past", "renewing", "silent"] {
         lives.insert(name, node(name, register(&store, name).await - 100_000));
     }
-    let aged = store.write("sweep", async |transaction| transaction.change(&AGED, args![]).await);
+    let aged = store.write(async |transaction| transaction.change(&AGED, args![]).await);
     aged.await.unwrap();
     assert!(store.renew_node(&lives["renewing"]).await.unwrap());
     let stopped = node("stopped", register(&store, "stopped").await);

@@ -201,7 +201,7 @@ async fn the_last_commits_of_a_match_share_the_transaction_of_its_end(place: &Pl
 
     // A statement of the commit fails, after which the end must not be there either.
     let rename = async |sql| {
-        let renamed = store.write("sweep", async |transaction| transaction.script(&Sql::both(sql)).await);
+        let renamed = store.write(async |transaction| transaction.script(&Sql::both(sql)).await);
         renamed.await.unwrap();
     };
     rename("alter table ledger rename to away").await;

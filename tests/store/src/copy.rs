@@ -1,8 +1,8 @@
 //! Copying a database: everything arrives, in every direction, or nothing does.
 
 use super::*;
-use crate::copy::{CopyError, Progress, copy};
 use rookery_database::connect::{self, Schema};
+use rookery_store::copy::{CopyError, Progress, copy};
 
 suite! {
     everything_arrives_and_comes_back_the_same,
@@ -90,7 +90,7 @@ async fn a_database_of_an_earlier_build_is_copied_and_then_migrated(place: &Plac
     let copied = copy(&source.url, &place.url, |_| {}).await.unwrap();
     let store = place.open().await;
     let sql = Sql::both("select name, schema_version from players, meta");
-    let found = &store.inner.database.rows(&sql, args![]).await.unwrap()[0];
+    let found = &store.database().rows(&sql, args![]).await.unwrap()[0];
     assert_eq!(found.unsigned("schema_version").unwrap(), MIGRATIONS.len() as u64);
     let replaced: u64 = copied.tables.iter().map(|table| table.replaced).sum();
     let expected = if place.url.starts_with("sqlite") {
