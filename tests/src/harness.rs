@@ -9,6 +9,7 @@ mod client;
 mod cluster;
 mod modules;
 mod ops;
+pub mod placed;
 mod postgres;
 mod process;
 mod socket;

@@ -1,16 +1,12 @@
 //! What the server promises, checked on real processes: each module is one promise.
 
 mod cluster {
-    mod accounts;
     mod addresses;
-    mod backend;
     mod bad_input;
     mod basics;
     mod call;
     mod capacity;
-    mod chat;
     mod client;
-    mod content;
     mod copying;
     mod creating;
     mod databases;
@@ -24,22 +20,13 @@ mod cluster {
     mod hostile;
     mod insight;
     mod intruders;
-    mod issuer;
-    mod jobs;
-    mod leaderboards;
     mod leaving;
     mod lives;
-    mod matchmaking;
     mod metrics;
     mod open_files;
-    mod operator_tokens;
     mod operators;
     mod partition;
-    mod placed;
     mod placement;
-    mod players;
-    mod presence;
-    mod providers;
     mod proxies;
     mod publishing;
     mod recordings;
@@ -48,19 +35,16 @@ mod cluster {
     mod replicated;
     mod resuming;
     mod rolling_back;
-    mod rooms;
     mod rotation;
     mod saying;
     mod seats;
     mod seeing;
     mod shortcuts;
     mod slow;
-    mod social;
     mod sockets;
     mod sprint;
     mod starting;
     mod steps;
-    mod storage;
     mod store_faults;
     mod stored;
     mod synced;

@@ -142,7 +142,8 @@ fn async_bodies_are_compiled_once() {
 #[test]
 fn crates_stay_small() {
     // The package `tests` is a harness and some test binaries, each a crate that is compiled by itself.
-    let binaries = ["src", "tests/cluster", "tests/chaos", "tests/upgrade"].map(|part| format!("tests/{part}"));
+    let binaries =
+        ["src", "tests/cluster", "tests/services", "tests/chaos", "tests/upgrade"].map(|part| format!("tests/{part}"));
     for member in members().into_iter().filter(|member| member != "tests").chain(binaries) {
         let lines = |file| std::fs::read_to_string(file).unwrap().lines().count();
         let lines: usize = rust_files(&path(&member)).into_iter().map(lines).sum();

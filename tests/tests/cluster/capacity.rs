@@ -6,7 +6,7 @@ use rookery_tests::harness::{Encoding, NodeProcess, TestCluster, eventually, led
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use serde_json::{Value, json};
 
-use super::placed::{command, create_on, metric_becomes, output, pair, seated};
+use rookery_tests::harness::placed::{command, create_on, metric_becomes, output, pair, seated};
 
 fn status_bytes(node: &NodeProcess, field: &str) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", node.pid())).unwrap();

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use rookery_tests::harness::{Encoding, TestCluster, eventually, hostile, rookery_binary, until};
 use serde_json::{Value, json};
 
-use super::placed::{command, create_on, output, seated};
+use rookery_tests::harness::placed::{command, create_on, output, seated};
 
 const SCRIPT: &str = r#"function think(turns: number): number {
   let sum = 0;

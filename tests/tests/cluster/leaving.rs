@@ -10,7 +10,7 @@ use rookery_tests::harness::{
 };
 use serde_json::{Value, json};
 
-use super::placed::metric_becomes;
+use rookery_tests::harness::placed::metric_becomes;
 
 const ZONES: usize = 9;
 

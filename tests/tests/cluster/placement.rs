@@ -5,7 +5,7 @@ use std::time::Duration;
 use rookery_tests::harness::{Encoding, Outage, TestCluster, eventually, mirror};
 use serde_json::{Value, json};
 
-use super::placed::{command, create_on, move_to, output, pair, seated};
+use rookery_tests::harness::placed::{command, create_on, move_to, output, pair, seated};
 
 /// What each node has of `matches` or `sessions`.
 async fn counts(cluster: &TestCluster, of: &str) -> Vec<u64> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rookery_tests::harness::{Client, Encoding, TestCluster, eventually, ledger, mirror};
 use serde_json::{Value, json};
 
-use super::placed::{metric_becomes, pair};
+use rookery_tests::harness::placed::{metric_becomes, pair};
 
 /// A new match of three nodes, its owner and backup, and a player on the third node.
 async fn played(cluster: &TestCluster, module: &str) -> (String, [usize; 3], Client) {

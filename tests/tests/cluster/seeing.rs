@@ -9,7 +9,7 @@ use rookery_tests::harness::{TestCluster, eventually, rookery_binary};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::placed::{command, create_on};
+use rookery_tests::harness::placed::{command, create_on};
 
 const SCRIPT: &str = r#"import { t } from "rookery";
 const Car = t.struct({ name: t.text(), x: t.fixed(1 / 16).smooth(), speed: t.fixed(1 / 256), pin: t.int().owner() });

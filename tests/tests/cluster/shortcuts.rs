@@ -7,7 +7,7 @@ use rookery_tests::harness::{self, TestCluster};
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use super::placed::{command, create_on, move_to};
+use rookery_tests::harness::placed::{command, create_on, move_to};
 
 const OFFERED: &str = "rookery_shortcuts_offered_total";
 /// An offer comes two to three seconds after a join.

@@ -7,7 +7,7 @@ use rookery_tests::harness::{NodeSpec, TestCluster, eventually, ledger, mirror, 
 use serde_json::json;
 use sqlx::Connection;
 
-use super::placed::{create_on, metric_becomes, move_to, output, seated};
+use rookery_tests::harness::placed::{create_on, metric_becomes, move_to, output, seated};
 
 async fn run(cluster: &TestCluster, statements: &[&str]) {
     let mut connection = sqlx::PgConnection::connect(cluster.store_url()).await.unwrap();

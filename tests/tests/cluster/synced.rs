@@ -11,7 +11,7 @@ use rookery_tests::harness::{Account, Encoding, Frame, Socket, TestCluster, even
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 
-use super::placed::{command, create_on, move_to, seated};
+use rookery_tests::harness::placed::{command, create_on, move_to, seated};
 
 const SCRIPT: &str = r#"import { t } from "rookery";
 const Hand = t.struct({ moves: t.int(), x: t.fixed(1 / 16).smooth(), card: t.text().owner(), /* more */ });

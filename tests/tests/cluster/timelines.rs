@@ -3,7 +3,7 @@
 use rookery_tests::harness::{TestCluster, eventually, until};
 use serde_json::{Value, json};
 
-use super::placed::{command, create_on, output, seated};
+use rookery_tests::harness::placed::{command, create_on, output, seated};
 
 const SCRIPT: &str = r#"import { t } from "rookery";
 const State = t.struct({ hands: t.bySeat(t.struct({ card: t.int().owner() })) });

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use rookery_tests::harness::{Encoding, Network, Relays, TestCluster, eventually, ledger, mirror, until};
 use serde_json::{Value, json};
 
-use super::placed::{command, create_on, metric_becomes, output, pair, seated};
+use rookery_tests::harness::placed::{command, create_on, metric_becomes, output, pair, seated};
 
 /// Longer than it takes gossip to give a verdict, a node to trust it, and two renewals to be missed.
 const LONG_CUT: Duration = Duration::from_secs(12);

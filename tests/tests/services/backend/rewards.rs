@@ -3,8 +3,8 @@
 use rookery_tests::harness::{Account, Encoding, eventually, until};
 use sqlx::{Connection, PgConnection};
 
-use super::super::placed::{command, output};
 use super::*;
+use rookery_tests::harness::placed::{command, output};
 
 async fn pay(player: &Client, id: &str, data: Value) -> Value {
     player.send_unnumbered(id, data).await;

@@ -3,7 +3,7 @@
 use rookery_tests::harness::{Client, Encoding, TestCluster, eventually, mirror, until};
 use serde_json::{Value, json};
 
-use crate::cluster::placed::{command, pair};
+use rookery_tests::harness::placed::{command, pair};
 
 async fn queued(cluster: &TestCluster, node: usize, queue: &str, rtt: Value) -> Client {
     let client = cluster.node(node).guest(Encoding::MsgPack).await;

@@ -2,11 +2,11 @@
 
 use std::process::Command;
 
-use rookery_tests::harness::{Client, Encoding, TestCluster, eventually, rookery_binary, until};
+use super::{Client, Encoding, TestCluster, eventually, rookery_binary, until};
 use serde_json::{Value, json};
 
 /// The match's owner and backup, once it has both.
-pub(super) async fn pair(cluster: &TestCluster, asked: usize, id: &str) -> (usize, usize) {
+pub async fn pair(cluster: &TestCluster, asked: usize, id: &str) -> (usize, usize) {
     until("the match has a backup", async || {
         let view = cluster.ops(asked).match_view(id).await;
         Some((
@@ -17,7 +17,7 @@ pub(super) async fn pair(cluster: &TestCluster, asked: usize, id: &str) -> (usiz
     .await
 }
 
-pub(super) async fn move_to(cluster: &TestCluster, id: &str, node: usize) {
+pub async fn move_to(cluster: &TestCluster, id: &str, node: usize) {
     let (path, to) = (
         format!("/v1/matches/{id}/move"),
         json!({"to": cluster.node(node).name()}),
@@ -29,20 +29,20 @@ pub(super) async fn move_to(cluster: &TestCluster, id: &str, node: usize) {
 }
 
 /// A new match that this node owns.
-pub(super) async fn create_on(cluster: &TestCluster, module: &str, node: usize) -> String {
+pub async fn create_on(cluster: &TestCluster, module: &str, node: usize) -> String {
     let id = cluster.node(node).guest(Encoding::Json).await.create(module).await;
     move_to(cluster, &id, node).await;
     id
 }
 
-pub(super) async fn seated(cluster: &TestCluster, node: usize, id: &str) -> Client {
+pub async fn seated(cluster: &TestCluster, node: usize, id: &str) -> Client {
     let player = cluster.node(node).guest(Encoding::Json).await;
     player.join(id).await.unwrap();
     player
 }
 
 /// The next output of this match that fits. Fails if any match is reset or lost before.
-pub(super) async fn output(player: &Client, id: &str, fits: impl Fn(&Value) -> bool) -> Value {
+pub async fn output(player: &Client, id: &str, fits: impl Fn(&Value) -> bool) -> Value {
     let is_loss = |push: &Value| {
         ["match.reset", "match.lost", "match.failed"]
             .iter()
@@ -57,12 +57,12 @@ pub(super) async fn output(player: &Client, id: &str, fits: impl Fn(&Value) -> b
     push["data"].clone()
 }
 
-pub(super) async fn metric_becomes(cluster: &TestCluster, node: usize, sample: &str, value: f64) {
+pub async fn metric_becomes(cluster: &TestCluster, node: usize, sample: &str, value: f64) {
     eventually(sample, async || cluster.ops(node).metric(sample).await == Some(value)).await;
 }
 
 /// Runs an operator's command against a node, and returns what it printed.
-pub(super) async fn command(cluster: &TestCluster, node: usize, arguments: &str) -> String {
+pub async fn command(cluster: &TestCluster, node: usize, arguments: &str) -> String {
     let mut command = Command::new(rookery_binary());
     command
         .args(arguments.split(' '))

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use rookery_tests::harness::{Account, Encoding};
 
-use super::super::placed::command;
 use super::*;
+use rookery_tests::harness::placed::command;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_call_commits_with_its_answer_and_a_key_counts_once_on_any_node() {

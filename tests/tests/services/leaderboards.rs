@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use rookery_tests::harness::{Builder, Client, Encoding, TestCluster, eventually, rookery_binary};
 use serde_json::{Value, json};
 
-use super::placed::command;
+use rookery_tests::harness::placed::command;
 
 const DUEL: &str = r#"export default class {
   static manifest = { name: "duel" };

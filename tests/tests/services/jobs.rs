@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use rookery_tests::harness::{Client, Encoding, TestCluster, eventually, publish_script, until};
 use serde_json::{Value, json};
 
-use super::placed::command;
+use rookery_tests::harness::placed::command;
 
 const SECRET: &str = "whsec_c2VjcmV0LXNlY3JldC1zZWNyZXQtMTIzNDU=";
 

@@ -8,7 +8,7 @@ use rookery_tests::harness::{Account, Client, Encoding, TestCluster, Tokens, eve
 use serde_json::{Value, json};
 use sqlx::Connection;
 
-use super::placed::command;
+use rookery_tests::harness::placed::command;
 
 const SECRET: &str = "the secret of a cluster whose tokens the test signs";
 

@@ -4,7 +4,7 @@ use rookery_tests::harness::{Client, Encoding, TestCluster, eventually, publish_
 use serde_json::{Value, json};
 
 use super::{duels, queue};
-use crate::cluster::placed::output;
+use rookery_tests::harness::placed::output;
 
 const SCRIPT: &str = r#"export const leaderboards = { rating: { keep: "sum", initial: 1000 } };
 export const functions = { win(ctx, points) { ctx.commit.submit("rating", ctx.player.id, points); } };

@@ -6,7 +6,7 @@ use rookery_tests::harness::{Builder, Client, Encoding, TestCluster, eventually,
 use serde_json::{Value, json};
 
 use super::{hears, queue};
-use crate::cluster::placed::{command, metric_becomes, move_to, output, pair};
+use rookery_tests::harness::placed::{command, metric_becomes, move_to, output, pair};
 
 const SCRIPT: &str = r#"export default class {
   static manifest = { name: "table", maxPlayers: 6, durability: "replicated" };

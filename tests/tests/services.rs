@@ -1,0 +1,19 @@
+//! What the server promises around matches, checked on real processes: accounts, the backend, chat, queues and the like.
+
+mod services {
+    mod accounts;
+    mod backend;
+    mod chat;
+    mod content;
+    mod issuer;
+    mod jobs;
+    mod leaderboards;
+    mod matchmaking;
+    mod operator_tokens;
+    mod players;
+    mod presence;
+    mod providers;
+    mod rooms;
+    mod social;
+    mod storage;
+}
