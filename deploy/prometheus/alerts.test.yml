@@ -17,6 +17,32 @@ tests:
             exp_annotations:
               summary: "3 jobs or webhooks have failed"
               action: "`rookery job list --failed` says why. Mend the cause, then `rookery job retry --all`; they are deleted after jobs.keep_failed."
+  - name: a dead receiver and a broken function are reported within minutes, and a few retries among many webhooks are not
+    interval: 15s
+    input_series:
+      - series: 'rookery_webhook_attempts_total{job="rookery",instance="a",endpoint="shop",outcome="retried"}'
+        values: "0+1x60"
+      - series: 'rookery_webhook_attempts_total{job="rookery",instance="a",endpoint="studio",outcome="retried"}'
+        values: "0+1x60"
+      - series: 'rookery_webhook_attempts_total{job="rookery",instance="a",endpoint="studio",outcome="done"}'
+        values: "0+100x60"
+      - series: 'rookery_function_failures_total{job="rookery",instance="a",module="cards"}'
+        values: "0+1x60"
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: RookeryWebhooksRetried
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, endpoint: shop}
+            exp_annotations:
+              summary: "webhooks to shop are not accepted, and are being retried"
+              action: "`rookery job list --waiting` has its answers. Is the service up, and has it the same secret? Then `rookery job retry ID` sends one at once."
+      - eval_time: 4m
+        alertname: RookeryFunctionsFail
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, module: cards}
+            exp_annotations:
+              summary: "functions, jobs, hooks or gates of cards keep failing"
+              action: "The log has `a function failed`, with the function and its stack. If a new version is the cause, roll it back."
   - name: a healthy cluster is silent
     interval: 10s
     input_series:

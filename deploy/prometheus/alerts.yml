@@ -223,6 +223,34 @@ groups:
         annotations:
           summary: "{{ $value }} jobs or webhooks have failed"
           action: "`rookery job list --failed` says why. Mend the cause, then `rookery job retry --all`; they are deleted after jobs.keep_failed."
+      - alert: RookeryWebhooksRetried
+        # The waits double, so one webhook alone is tried five times within two minutes.
+        expr: |
+          sum by (job, endpoint) (increase(rookery_webhook_attempts_total{outcome="retried"}[15m])) > 4.5
+          and sum by (job, endpoint) (increase(rookery_webhook_attempts_total{outcome="retried"}[15m]))
+            > 0.2 * sum by (job, endpoint) (increase(rookery_webhook_attempts_total[15m]))
+        for: 1m
+        labels:
+          severity: warn
+        annotations:
+          summary: "webhooks to {{ $labels.endpoint }} are not accepted, and are being retried"
+          action: "`rookery job list --waiting` has its answers. Is the service up, and has it the same secret? Then `rookery job retry ID` sends one at once."
+      - alert: RookeryFunctionsFail
+        expr: sum by (job, module) (increase(rookery_function_failures_total[5m])) > 4.5
+        for: 1m
+        labels:
+          severity: warn
+        annotations:
+          summary: "functions, jobs, hooks or gates of {{ $labels.module }} keep failing"
+          action: "The log has `a function failed`, with the function and its stack. If a new version is the cause, roll it back."
+      - alert: RookeryJobsMultiply
+        expr: sum by (job) (rate(rookery_jobs_held_total[5m])) > 0
+        for: 5m
+        labels:
+          severity: warn
+        annotations:
+          summary: "jobs that make further jobs are put off, because too many wait"
+          action: "`rookery job list --waiting` names the function. Publish a version that makes fewer, or raise jobs.waiting_max."
       - alert: RookeryJobsLate
         expr: max by (job) (rookery_jobs_late_seconds) > 60
         for: 5m

@@ -177,6 +177,16 @@ impl Board {
         })
     }
 
+    /// Returns the period, counted from now, that a request means by `period`. For a job that was due at `due_ms` the earlier periods
+    /// count from then, so a closing job that runs late still reads the period that it is to close. 0 is always the current one.
+    pub fn period_for(&self, period: i64, due_ms: Option<u64>) -> i64 {
+        let (Some(length), Some(due_ms), ..0) = (self.definition.period, due_ms, period) else {
+            return period;
+        };
+        let late = (0..length.kept()).take_while(|back| length.start(self.now_ms, -back) > due_ms as i64);
+        period.saturating_sub(late.count() as i64)
+    }
+
     /// Returns the ranking of a bucket in the period that has this time.
     pub(crate) fn ranking_at<'a>(&'a self, bucket: &'a str, at_ms: i64) -> Ranking<'a> {
         Ranking {

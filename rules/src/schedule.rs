@@ -1,9 +1,9 @@
 //! A schedule as a module declares it, and its due times. The time zones are those of this build, not of the machine.
 
-use croner::Cron;
 use croner::parser::{CronParser, FixedTimeRule};
+use croner::{Cron, JobType};
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, ZonedDateTime};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use serde::{Deserialize, Serialize};
 
 use crate::jobs::JOB_DATA_BYTES_MAX;
@@ -86,7 +86,20 @@ impl Schedule {
 impl Calendar {
     /// The first due time after this time.
     pub fn after(&self, unix_ms: u64) -> Option<u64> {
-        in_ms(&self.cron.find_next_occurrence(&self.second_of(unix_ms)?, false).ok()?)
+        let from = self.second_of(unix_ms)?;
+        let found = self.cron.find_next_occurrence(&from, false).ok()?.timestamp();
+        let changes = self.zone.following(from.timestamp()).map(|change| change.timestamp());
+        let gap = changes.take_while(|at| *at < found).find(|at| self.skips_a_time(*at));
+        in_ms(gap.unwrap_or(found))
+    }
+
+    /// The last due time up to and including this time.
+    pub fn up_to(&self, unix_ms: u64) -> Option<u64> {
+        let found = self.cron.find_previous_occurrence(&self.second_of(unix_ms)?, true);
+        let (found, next_second) = (found.ok()?.timestamp(), self.second_of(unix_ms + 1_000)?.timestamp());
+        let changes = self.zone.preceding(next_second).map(|change| change.timestamp());
+        let gap = changes.take_while(|at| *at > found).find(|at| self.skips_a_time(*at));
+        in_ms(gap.unwrap_or(found))
     }
 
     fn second_of(&self, unix_ms: u64) -> Option<ZonedDateTime> {
@@ -94,17 +107,18 @@ impl Calendar {
         Some(second.to_zoned_datetime(self.zone.clone()))
     }
 
-    /// The last due time up to and including this time.
-    pub fn up_to(&self, unix_ms: u64) -> Option<u64> {
-        in_ms(
-            &self
-                .cron
-                .find_previous_occurrence(&self.second_of(unix_ms)?, true)
-                .ok()?,
-        )
+    /// Whether the clocks, which change at this instant, skip a fixed time of the schedule. Croner makes such a time due at the
+    /// change only if the day after the gap fits the schedule too, which it need not where 23:00 becomes 00:00.
+    fn skips_a_time(&self, change: Timestamp) -> bool {
+        let Ok(before) = change.checked_sub(SignedDuration::from_secs(1)) else {
+            return false;
+        };
+        let next = self.cron.find_next_occurrence(&self.zone.to_datetime(before), false);
+        self.cron.determine_job_type() == JobType::FixedTime
+            && next.is_ok_and(|next| next < self.zone.to_datetime(change))
     }
 }
 
-fn in_ms(time: &ZonedDateTime) -> Option<u64> {
-    time.timestamp().as_millisecond().try_into().ok()
+fn in_ms(time: Timestamp) -> Option<u64> {
+    time.as_millisecond().try_into().ok()
 }

@@ -27,7 +27,7 @@ pub struct Figures {
     pub matches: u64,
     /// Messages from and to clients.
     pub messages_per_s: f64,
-    /// Calls of match logic that were aborted.
+    /// Calls of match logic and of functions that were aborted.
     pub failures_per_s: f64,
     pub late_ticks_per_s: f64,
     /// Processor time, where 1 is one busy core.
@@ -45,10 +45,11 @@ struct Reading {
 
 impl Reading {
     fn take(context: &NodeContext) -> Self {
-        let [sessions, messages, failures, late_ticks] = context.metrics().totals([
+        let [sessions, messages, traps, failures, late_ticks] = context.metrics().totals([
             "rookery_sessions",
             "rookery_client_messages_total",
             "rookery_match_traps_total",
+            "rookery_function_failures_total",
             "rookery_match_tick_late_total",
         ]);
         let cpu = clock_gettime(ClockId::ProcessCPUTime);
@@ -57,7 +58,7 @@ impl Reading {
             sessions,
             counters: [
                 messages,
-                failures,
+                traps + failures,
                 late_ticks,
                 cpu.tv_sec as f64 + cpu.tv_nsec as f64 / 1e9,
             ],

@@ -17,7 +17,7 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
-use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
+use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use ring::hmac;
 use rookery_base::metrics::{EndpointOutcome, Metrics};
@@ -80,6 +80,14 @@ pub(crate) struct Webhook<'a> {
     pub(crate) data: &'a str,
     /// When it was committed, in Unix milliseconds.
     pub(crate) at_ms: u64,
+}
+
+/// An endpoint's answer to a webhook.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Reply {
+    pub(crate) status: StatusCode,
+    /// The wait that `Retry-After` asks for.
+    pub(crate) retry_after: Option<Duration>,
 }
 
 /// Why a request has no answer. The texts are for authors and operators, and follow the endpoint's name.
@@ -170,8 +178,8 @@ impl Endpoints {
         answered.map_err(|error| Rejection::new(error.class().0, format_args!("the endpoint {name} {error}")))
     }
 
-    /// Makes one attempt to deliver a webhook, and returns the status of the answer.
-    pub(crate) async fn send(&self, webhook: Webhook<'_>) -> Result<StatusCode, EndpointError> {
+    /// Makes one attempt to deliver a webhook.
+    pub(crate) async fn send(&self, webhook: Webhook<'_>) -> Result<Reply, EndpointError> {
         self.counted(self.deliver(webhook).await)
     }
 
@@ -209,7 +217,7 @@ impl Endpoints {
         answered.unwrap_or(Err(EndpointError::Timeout(timeout)))
     }
 
-    async fn deliver(&self, webhook: Webhook<'_>) -> Result<StatusCode, EndpointError> {
+    async fn deliver(&self, webhook: Webhook<'_>) -> Result<Reply, EndpointError> {
         let Webhook { id, event, data, .. } = webhook;
         let endpoint = self.find(webhook.endpoint, webhook.module)?;
         let at = humantime::format_rfc3339_millis(SystemTime::UNIX_EPOCH + Duration::from_millis(webhook.at_ms));
@@ -238,10 +246,13 @@ impl Endpoints {
         let deadline = Instant::now() + timeout;
         let answer = timeout_at(deadline, endpoint.exchange(request)).await;
         let answer = answer.unwrap_or(Err(EndpointError::Timeout(timeout)))?;
-        let status = answer.status();
+        let reply = Reply {
+            status: answer.status(),
+            retry_after: headers::retry_after(answer.headers(), SystemTime::now()),
+        };
         // The status decides. The body is read only so that the connection can be used again.
         let _ = timeout_at(deadline, endpoint.read(answer.into_body())).await;
-        Ok(status)
+        Ok(reply)
     }
 
     fn find(&self, name: &str, module: &str) -> Result<&Endpoint, EndpointError> {
@@ -274,6 +285,10 @@ impl Endpoint {
         let uri =
             connection::uri(&url).ok_or_else(|| forbidden("the path has a character that must be percent-encoded"))?;
         headers::complete(&mut headers, &self.headers, &self.base);
+        if body.is_empty() && [Method::POST, Method::PUT, Method::PATCH].contains(&method) {
+            // Hyper states no length for an empty body, and some servers answer that with 411.
+            headers.insert(CONTENT_LENGTH, 0.into());
+        }
         let mut request = Request::new(Full::from(body));
         (*request.method_mut(), *request.uri_mut(), *request.headers_mut()) = (method, uri, headers);
         Ok(request)

@@ -102,6 +102,10 @@ impl Backend {
                 Err(CallError::NotFound(_) | CallError::Invalid(_)) => CallOutcome::NotFound,
                 Err(CallError::Unavailable(_)) => CallOutcome::Unavailable,
             });
+            if let Err(CallError::Failed(_)) = &answer {
+                // Only a published module can fail, so callers cannot invent labels.
+                metrics.function_failures(call.module_name()).inc();
+            }
             call.write_log(&log, answer.as_ref().err());
             (answer, log)
         }

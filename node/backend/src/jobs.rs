@@ -6,6 +6,7 @@
 #![deny(clippy::disallowed_methods)]
 
 mod attempt;
+mod backlog;
 // The driver reads the clock and draws random numbers.
 #[allow(clippy::disallowed_methods)]
 mod task;
@@ -18,6 +19,7 @@ use rookery_base::metrics::JobOutcome;
 use rookery_rules::jobs::{DOUBTED_ATTEMPTS, retry_wait_ms};
 use rookery_store::{JobLane, JobReport, JobRow, JobTurn, JobVerdict};
 
+pub(crate) use self::backlog::Backlog;
 pub use self::task::{end_listeners, start};
 
 /// How often an idle node looks for jobs that other nodes have left. Its own commits wake it.
@@ -44,6 +46,8 @@ enum Outcome {
     Done,
     /// A later attempt may succeed.
     Again(String),
+    /// As `Again`, after at least so many milliseconds.
+    NotBefore(String, u64),
     /// An attempt on another node, or in a few seconds, may succeed.
     Doubted(String),
     /// No attempt will succeed until an operator has acted.
@@ -170,6 +174,11 @@ impl Runner {
                 return JobOutcome::Done;
             }
             Outcome::Again(error) => (error, self.rules.wait_ms(held.attempts)),
+            Outcome::NotBefore(error, asked_ms) => {
+                // The jitter below takes off a quarter at most.
+                let wait_ms = self.rules.wait_ms(held.attempts);
+                (error, wait_ms.map(|wait_ms| wait_ms.max(asked_ms.div_ceil(3) * 4)))
+            }
             Outcome::Doubted(error) if held.attempts < DOUBTED_ATTEMPTS => (error, self.rules.wait_ms(held.attempts)),
             Outcome::Doubted(error) | Outcome::Refused(error) => (error, None),
         };

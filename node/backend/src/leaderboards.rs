@@ -58,6 +58,16 @@ impl Leaderboards {
 
     /// Returns one page of a board.
     pub async fn page(&self, namespace: &str, query: &Query) -> Result<LeaderboardPage, Fault> {
+        self.page_for(namespace, query, None).await
+    }
+
+    /// Returns one page of a board. For a job, earlier periods count from `due_ms`.
+    pub(crate) async fn page_for(
+        &self,
+        namespace: &str,
+        query: &Query,
+        due_ms: Option<u64>,
+    ) -> Result<LeaderboardPage, Fault> {
         let view = match &query.view {
             View::Top { .. } => BoardView::Top,
             View::Around(_) => BoardView::Around,
@@ -66,7 +76,7 @@ impl Leaderboards {
         };
         let (limit, bucket) = query.check()?;
         let (store, board) = (self.context.store(), self.find(namespace, &query.board).await?);
-        let ranking = board.ranking(bucket, query.period)?;
+        let ranking = board.ranking(bucket, board.period_for(query.period, due_ms))?;
         self.context.metrics().leaderboard_read(view);
         Ok(match &query.view {
             View::Top { cursor: None } => store.top_scores(&ranking, limit).await?,
@@ -89,10 +99,11 @@ impl Leaderboards {
         &self,
         namespace: &str,
         asked: &ScoresQuery,
+        due_ms: Option<u64>,
         seen: &mut Vec<Seen>,
     ) -> Result<String, Fault> {
         let board = self.find(namespace, &asked.board).await?;
-        let ranking = asked.ranking(&board)?;
+        let ranking = asked.ranking(&board, due_ms)?;
         self.context.metrics().leaderboard_read(BoardView::Scores);
         let scores = self.context.store().scores_of(&ranking, &asked.owners).await?;
         Ok(asked.answer(&ranking, &scores, seen))

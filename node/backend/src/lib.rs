@@ -23,6 +23,7 @@ use rookery_protocol::error::Refusal;
 use self::endpoints::Endpoints;
 use self::functions::Calls;
 pub use self::functions::{Call, CallError, Caller, Player};
+use self::jobs::Backlog;
 use self::leaderboards::Leaderboards;
 use self::requests::Reads;
 
@@ -44,6 +45,7 @@ pub struct Backend {
     content: ReadContent,
     calls: Calls,
     reads: Reads,
+    backlog: Backlog,
     endpoints: Endpoints,
 }
 
@@ -53,6 +55,7 @@ impl Backend {
             leaderboards: Leaderboards::start(&parts.context, parts.matches.modules()),
             calls: Calls::new(parts.context.config()),
             reads: Reads::start(&parts.context),
+            backlog: Backlog::default(),
             endpoints: Endpoints::new(parts.context.config(), parts.context.shared_metrics()),
             context: parts.context,
             matches: parts.matches,

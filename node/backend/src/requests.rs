@@ -52,6 +52,17 @@ impl Backend {
     /// # Errors
     /// See [`Fault`].
     pub async fn read(&self, module: &str, json: &str, seen: &mut Vec<Seen>) -> Result<String, Fault> {
+        self.read_for(module, json, None, seen).await
+    }
+
+    /// Reads as [`Backend::read`] does. For a job, earlier periods of boards count from `due_ms`.
+    pub(crate) async fn read_for(
+        &self,
+        module: &str,
+        json: &str,
+        due_ms: Option<u64>,
+        seen: &mut Vec<Seen>,
+    ) -> Result<String, Fault> {
         let (namespace, store) = (self.context.config().namespace(module), self.context.store());
         let read = Read::parse(namespace, json, &mut op::player)?;
         Ok(match read {
@@ -84,8 +95,8 @@ impl Backend {
                 let (counters, more) = store.read_counters((namespace, &owner), "", COUNTERS_MAX).await?;
                 requests::counters(&counters, more.is_some(), &owner, seen)?
             }
-            Read::Leaderboard(query) => json_of(&self.leaderboards.page(namespace, &query).await?),
-            Read::Scores(asked) => self.leaderboards.scores(namespace, &asked, seen).await?,
+            Read::Leaderboard(query) => json_of(&self.leaderboards.page_for(namespace, &query, due_ms).await?),
+            Read::Scores(asked) => self.leaderboards.scores(namespace, &asked, due_ms, seen).await?,
             Read::Relations(player, kind, paging) => json_of(&store.relations_of(player, kind, paging).await?),
             Read::Members(group, shown, paging) => {
                 let page = store.members_of(group, shown, paging).await?;

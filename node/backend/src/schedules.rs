@@ -18,6 +18,9 @@ pub use self::task::{Declaration, declarations, start};
 /// With `missed: "none"`, a due time is skipped when it is older than this.
 const ON_TIME_MS: u64 = 60_000;
 
+/// Progress that lies further in the future was made while the clock was wrong, and is pulled back. A shorter step is waited out.
+const AHEAD_MAX_MS: u64 = 60_000;
+
 /// The most jobs of one step. A longer backlog takes several.
 const JOBS_A_STEP_MAX: usize = 100;
 
@@ -28,6 +31,10 @@ enum Due {
         due_ms: Vec<u64>,
         until_ms: u64,
     },
+    /// The progress goes back to this time. A due time that comes twice so has the same job, whose commit counts once.
+    Back {
+        until_ms: u64,
+    },
     Later {
         at_ms: u64,
     },
@@ -36,6 +43,9 @@ enum Due {
 
 /// The next step of a schedule that has got as far as `done_until_ms`.
 fn due(calendar: &Calendar, missed: Missed, done_until_ms: u64, now_ms: u64) -> Due {
+    if done_until_ms > now_ms + AHEAD_MAX_MS {
+        return Due::Back { until_ms: now_ms };
+    }
     let first_ms = match calendar.after(done_until_ms) {
         None => return Due::Never,
         Some(at_ms) if at_ms > now_ms => return Due::Later { at_ms },

@@ -481,6 +481,11 @@ metrics! {
         "outcome",
         CallOutcome::LABELS,
     );
+    function_failures: IntCounterVec = counters(
+        "rookery_function_failures_total",
+        "Calls of a module's functions, jobs, hooks and gates that threw or exceeded a budget.",
+        &["module"],
+    );
     pub function_seconds: Histogram = histogram(
         "rookery_function_seconds",
         "The time from a call of a function to its answer, with all waiting and all runs.",
@@ -497,6 +502,15 @@ metrics! {
         "Attempts of jobs, webhooks and signals on this node, by what came of them.",
         "outcome",
         JobOutcome::LABELS,
+    );
+    webhook_attempts: IntCounterVec = counters(
+        "rookery_webhook_attempts_total",
+        "Attempts of webhooks to a configured endpoint on this node, by what came of them.",
+        &["endpoint", "outcome"],
+    );
+    pub jobs_held: IntCounter = counter(
+        "rookery_jobs_held_total",
+        "Attempts of jobs that were put off because they would have made more than jobs.waiting_max jobs wait.",
     );
     pub jobs_running: IntGauge = gauge("rookery_jobs_running", "Jobs that this node is running.");
     pub jobs_failed: IntGauge = gauge("rookery_jobs_failed", "Failed jobs of the whole cluster that wait for an operator.");
@@ -740,6 +754,19 @@ impl Metrics {
     /// Counts an attempt of a job.
     pub fn job_attempt(&self, outcome: JobOutcome) {
         self.job_attempts.with_label_values(&[outcome.label()]).inc();
+    }
+
+    /// The attempts of webhooks to a configured endpoint that had this outcome. The first call creates the endpoint's series.
+    pub fn webhook_attempts(&self, endpoint: &str, outcome: JobOutcome) -> IntCounter {
+        for label in JobOutcome::LABELS {
+            self.webhook_attempts.with_label_values(&[endpoint, label]);
+        }
+        self.webhook_attempts.with_label_values(&[endpoint, outcome.label()])
+    }
+
+    /// The failed calls of a published module's functions. The first call creates its series.
+    pub fn function_failures(&self, module: &str) -> IntCounter {
+        self.function_failures.with_label_values(&[module])
     }
 
     /// Counts a request or webhook to an endpoint.

@@ -50,6 +50,9 @@ section! {
         retry_after: Duration = Duration::from_secs(5),
         /// A job fails when its waits would add up to more than this. Raise it if an endpoint may be away for longer.
         retry_for: Duration = Duration::from_secs(86_400),
+        /// A job that makes several jobs is put off while this many of those functions or endpoints wait, so that jobs cannot multiply
+        /// without end. Jobs of players, matches and hooks are never put off. Raise it if so many wait in normal play.
+        waiting_max: u32 = 100_000,
         /// How long a failed job is kept for `rookery job retry`.
         keep_failed: Duration = Duration::from_secs(30 * 86_400),
     }
@@ -236,6 +239,9 @@ fn read_headers(endpoint: &mut Endpoint) -> Result<(), String> {
 pub(super) fn check(config: &Config, faults: &mut Faults) {
     if config.jobs.retry_after < Duration::from_millis(10) {
         faults.rule("jobs.retry_after", "must be at least 10ms");
+    }
+    if config.jobs.waiting_max == 0 {
+        faults.rule("jobs.waiting_max", "must be at least 1");
     }
     if config.jobs.keep_failed > Duration::from_secs(3_650 * 86_400) {
         faults.rule("jobs.keep_failed", "must be at most 3650d");

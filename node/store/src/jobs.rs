@@ -129,6 +129,10 @@ const LANES: Sql = Sql::both(
      from lanes where lane is not null",
 );
 
+const COUNT_LANE: Sql = Sql::both(
+    "select count(*) as jobs from (select 1 from jobs where failed_at is null and lane = $1 order by run_at limit $2) as counted",
+);
+
 /// The table is usually empty and sometimes huge. A plan that PostgreSQL has kept from the first state reads all rows in the second.
 const PLAN_ANEW: Sql = Sql {
     sqlite: "select 1",
@@ -191,6 +195,12 @@ impl Store {
             })
         };
         rows.iter().map(lane).collect()
+    }
+
+    /// Counts the jobs of a lane that have not failed, up to `limit`.
+    pub async fn count_lane(&self, lane: &str, limit: u32) -> Result<u64, StoreError> {
+        let rows = self.read("read_jobs", &COUNT_LANE, args![lane, limit]).await?;
+        rows.first().map_or(Ok(0), |row| row.unsigned("jobs"))
     }
 
     /// Writes a turn's reports, and returns the jobs that it has claimed, the earliest first. Reports may be repeated. Jobs that

@@ -55,12 +55,18 @@ pub struct Queue {
     /// By module and name.
     schedules: BTreeMap<(String, String), Followed>,
     last_id: u64,
+    running_due_ms: Option<u64>,
 }
 
 impl Queue {
     /// The time in Unix milliseconds.
     pub fn now_ms(&self) -> u64 {
         self.now_ms
+    }
+
+    /// When the job was due that [`Queue::next_job`] has returned last, if it has returned one.
+    pub(super) fn running_due_ms(&self) -> Option<u64> {
+        self.running_due_ms
     }
 
     /// Moves the clock up to this time. What has become due meanwhile waits for [`Queue::next_job`].
@@ -125,11 +131,13 @@ impl Queue {
         }
         let Some(next) = self.waiting.first_entry().filter(|next| next.key().0 <= until_ms) else {
             self.keep_up(until_ms);
+            self.running_due_ms = None;
             return None;
         };
         let ((at_ms, _), mut job) = next.remove_entry();
         self.keep_up(at_ms);
         job.attempts += 1;
+        self.running_due_ms = Some(job.due_ms);
         Some(job)
     }
 

@@ -38,7 +38,7 @@ impl Memory {
             Read::Leaderboard(query) => json_of(&self.board_page(&query)?),
             Read::Scores(asked) => {
                 let board = self.board(&asked.board)?;
-                let ranking = asked.ranking(&board)?;
+                let ranking = asked.ranking(&board, self.queue.running_due_ms())?;
                 let score = |owner: &String| {
                     let held = self.subjects.scores.get(&ranking.seen(owner, None).key_in(NAMESPACE));
                     held.map(|held| held.score).or(board.definition.initial)
@@ -74,7 +74,8 @@ impl Memory {
 
     fn board_page(&self, query: &Query) -> Result<LeaderboardPage, Rejection> {
         let ((limit, bucket), board) = (query.check()?, self.board(&query.board)?);
-        let mut ranking = board.ranking(bucket, query.period).map_err(Rejection::invalid)?;
+        let period = board.period_for(query.period, self.queue.running_due_ms());
+        let mut ranking = board.ranking(bucket, period).map_err(Rejection::invalid)?;
         let mut from = Vec::new();
         if let View::Top { cursor: Some(cursor) } = &query.view {
             (ranking, from) = board.after_cursor(bucket, cursor).ok_or_else(requests::bad_cursor)?;

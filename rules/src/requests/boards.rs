@@ -119,9 +119,10 @@ impl ScoresQuery {
         Ok(asked)
     }
 
-    /// The ranking that it asks of its board.
-    pub fn ranking<'a>(&'a self, board: &'a Board) -> Result<Ranking<'a>, Rejection> {
-        let ranking = board.ranking(self.bucket.as_deref().unwrap_or_default(), self.period.unwrap_or(0));
+    /// The ranking that it asks of its board. For a job, earlier periods count from `due_ms`.
+    pub fn ranking<'a>(&'a self, board: &'a Board, due_ms: Option<u64>) -> Result<Ranking<'a>, Rejection> {
+        let period = board.period_for(self.period.unwrap_or(0), due_ms);
+        let ranking = board.ranking(self.bucket.as_deref().unwrap_or_default(), period);
         ranking.map_err(Rejection::invalid)
     }
 

@@ -71,6 +71,9 @@ impl Studio {
         self.0.lock().unwrap().push(heard);
         match uri.path() {
             "/game/flaky" if self.heard("/game/flaky").len() < 3 => StatusCode::BAD_GATEWAY.into_response(),
+            "/game/gone" => StatusCode::GONE.into_response(),
+            "/game/busy" => (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "3600")]).into_response(),
+            "/game/length" => format!("{:?}", headers.get("content-length")).into_response(),
             "/game/redirect" => Redirect::temporary("/admin").into_response(),
             "/game/silent" => std::future::pending().await,
             "/game/endless" => {
@@ -360,4 +363,118 @@ async fn an_erasure_is_told_by_one_webhook() {
         json!([told["type"], told["data"]["player"], told["data"]["cause"]]),
         json!(["player.erased", ana.player(), "operator"])
     );
+}
+
+const GREEDY: &str = r#"
+export const leaderboards = { wins: { keep: "sum", period: "day" } };
+export const schedules = { second: { cron: "* * * * * *", job: "tick" }, daily: { cron: "0 0 * * *", job: "close", missed: "all" } };
+Object.assign(functions, {
+  post: async (ctx) => (await ctx.http("studio", { method: "POST", path: "/length" })).body,
+  broken() { throw new Error("broken"); },
+});
+Object.assign(jobs, {
+  twice(ctx) { ctx.commit.job("twice").job("twice"); },
+  async close(ctx) {
+    const { until } = await ctx.leaderboard("wins").top({ period: -1 });
+    ctx.commit.add(null, until === ctx.due ? "closed" : "another day", 1);
+  },
+});
+"#;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_receiver_can_stop_or_delay_a_webhook_and_failures_are_counted_by_their_source() {
+    let (studio, url) = Studio::start().await;
+    let cluster = TestCluster::builder(1)
+        .set("jobs.retry_after", "20ms")
+        .set("endpoints.studio.url", &url)
+        .set("endpoints.studio.private", true)
+        .set("endpoints.studio.secret", SECRET);
+    let cluster = cluster.start().await;
+    publish(&cluster, &format!("{SCRIPT}{GREEDY}")).await;
+    let (ana, ops) = (cluster.node(0).guest(Encoding::Json).await, cluster.ops(0));
+    let webhooks = ["/gone", "/busy"].map(|path| json!(["webhook", "studio", "a", null, {"path": path}]));
+    call(&ana, "enqueue", json!(webhooks)).await;
+    let waiting = until("both were tried", async || {
+        let mut all = jobs(&cluster, "target=studio").await;
+        all.retain(|job| job["state"] != "running" && job["error"].is_string());
+        let waiting = all.iter().find(|job| job["state"] == "waiting").cloned();
+        waiting.filter(|_| all.len() == 2)
+    })
+    .await;
+    let wait_ms = waiting["next_at"].as_u64().unwrap() - waiting["created_at"].as_u64().unwrap();
+    assert!(wait_ms >= 3_600_000, "{waiting}");
+    assert_eq!(jobs(&cluster, "state=failed").await[0]["path"], "/gone");
+    assert_eq!(
+        ["/game/gone", "/game/busy"].map(|path| studio.heard(path).len()),
+        [1, 1]
+    );
+    assert_eq!(call(&ana, "post", Value::Null).await, r#"Some("0")"#);
+
+    let broken = json!({"module": "shop", "function": "broken"});
+    ana.ask("function.call", broken).await.unwrap_err();
+    for sample in [
+        "rookery_function_failures_total{module=\"shop\"}",
+        "rookery_webhook_attempts_total{endpoint=\"studio\",outcome=\"retried\"}",
+    ] {
+        assert_eq!(ops.metric(sample).await, Some(1.0), "{sample}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_job_that_enqueues_two_of_itself_stops_growing_and_players_still_enqueue() {
+    let cluster = TestCluster::builder(1)
+        .set("jobs.waiting_max", 30)
+        .set("jobs.retry_after", "20ms");
+    let cluster = cluster.start().await;
+    publish(&cluster, &format!("{SCRIPT}{GREEDY}")).await;
+    let ana = cluster.node(0).guest(Encoding::Json).await;
+    call(&ana, "enqueue", json!([["job", "twice"]])).await;
+    eventually("many attempts were put off", async || {
+        cluster.ops(0).metric("rookery_jobs_held_total").await > Some(150.0)
+    })
+    .await;
+    // Each of the eight that run at a time may have been admitted just before a count.
+    let waiting = jobs(&cluster, "target=twice&limit=100").await;
+    assert!(waiting.len() <= 30 + 2 + 8 * 2, "{}", waiting.len());
+    call(
+        &ana,
+        "enqueue",
+        json!([["job", "twice"], ["job", "twice"], ["job", "pay", "gold"]]),
+    )
+    .await;
+    eventually("another job is done", async || {
+        call(&ana, "counters", Value::Null).await["gold"] == 1
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_schedule_that_is_ahead_goes_on_and_late_closings_read_their_own_periods() {
+    let cluster = TestCluster::builder(1).postgres().start().await;
+    publish(&cluster, &format!("{SCRIPT}{GREEDY}")).await;
+    let ana = cluster.node(0).guest(Encoding::Json).await;
+    let counters = async || call(&ana, "counters", Value::Null).await;
+    eventually("the schedules run", async || counters().await != json!({})).await;
+
+    // As after a clock that was a day ahead, and as after an outage of three days.
+    let shift =
+        "update schedules set done_until = done_until + 86400000::bigint * case name when 'second' then 1 else -3 end";
+    let database = sqlx::PgPool::connect(cluster.store_url()).await.unwrap();
+    sqlx::query(shift).execute(&database).await.unwrap();
+    let shifted_ms = (now_s() + 1) * 1_000;
+    let counted = until(
+        "a later second has had its job, and three days are closed",
+        async || {
+            let counters = counters().await;
+            let names = counters.as_object().unwrap().keys();
+            let has_ticked = names
+                .filter_map(|name| name.parse::<u64>().ok())
+                .any(|due_ms| due_ms > shifted_ms);
+            (has_ticked && counters["closed"].as_u64() >= Some(3)).then_some(counters)
+        },
+    )
+    .await;
+    assert_eq!(counted["another day"], Value::Null);
+    assert!(cluster.node(0).log().contains("a schedule was ahead"));
 }

@@ -213,15 +213,22 @@ async fn delete_failed<O: Operations>(State(node): Node<O>, body: Body) -> Answe
 
 async fn schedules<O: Operations>(State(node): Node<O>) -> Answer<SchedulesView> {
     let heads = store(&*node)?.list_module_heads().await.map_err(away)?;
-    let now_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
-    let schedules = declarations(&heads).into_iter().map(|declared| ScheduleView {
-        module: declared.module,
-        name: declared.name,
-        time_zone: declared.schedule.zone_name().to_owned(),
-        job: declared.schedule.job,
-        cron: declared.schedule.cron,
-        missed: declared.schedule.missed.unwrap_or_default(),
-        next_at: declared.calendar.after(now_ms),
+    let rows = store(&*node)?.list_schedules().await.map_err(away)?;
+    let own_now_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+    let schedules = declarations(&heads).into_iter().map(|declared| {
+        let row = rows
+            .iter()
+            .find(|row| (&row.module, &row.name) == (&declared.module, &declared.name));
+        let from_ms = row.map_or(own_now_ms, |row| row.now_ms.max(row.done_until_ms));
+        ScheduleView {
+            module: declared.module,
+            name: declared.name,
+            time_zone: declared.schedule.zone_name().to_owned(),
+            job: declared.schedule.job,
+            cron: declared.schedule.cron,
+            missed: declared.schedule.missed.unwrap_or_default(),
+            next_at: declared.calendar.after(from_ms),
+        }
     });
     let schedules = schedules.collect();
     Ok(Json(SchedulesView { schedules }))

@@ -3,8 +3,9 @@
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime};
 
-use hyper::header::{HOST, HeaderMap, HeaderName, HeaderValue, USER_AGENT};
+use hyper::header::{HOST, HeaderMap, HeaderName, HeaderValue, RETRY_AFTER, USER_AGENT};
 use rookery_config::NODE_HEADERS;
 use url::{Position, Url};
 
@@ -88,4 +89,13 @@ pub(super) fn for_module(answer: &HeaderMap) -> BTreeMap<&str, String> {
         (name.as_str(), values.join(", "))
     });
     joined.collect()
+}
+
+/// The wait that an answer asks for, in seconds or until a date.
+pub(super) fn retry_after(answer: &HeaderMap, now: SystemTime) -> Option<Duration> {
+    let text = answer.get(RETRY_AFTER)?.to_str().ok()?.trim();
+    match text.parse() {
+        Ok(seconds) => Some(Duration::from_secs(seconds)),
+        Err(_) => httpdate::parse_http_date(text).ok()?.duration_since(now).ok(),
+    }
 }

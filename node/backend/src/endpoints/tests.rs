@@ -144,6 +144,24 @@ async fn a_request_has_the_operators_headers_and_its_answer_no_secret() {
     assert_eq!(one, other, "the connection is used again");
 }
 
+#[test]
+fn retry_after_is_seconds_or_a_date() {
+    let now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_800_000_000);
+    for (text, wait_s) in [
+        (" 120", Some(120)),
+        ("Fri, 15 Jan 2027 08:01:00 GMT", Some(60)),
+        ("Fri, 15 Jan 2027 07:00:00 GMT", None),
+        ("soon", None),
+    ] {
+        let answer = HeaderMap::from_iter([(hyper::header::RETRY_AFTER, HeaderValue::from_static(text))]);
+        assert_eq!(
+            headers::retry_after(&answer, now),
+            wait_s.map(Duration::from_secs),
+            "{text}"
+        );
+    }
+}
+
 #[tokio::test]
 async fn a_request_that_breaks_a_rule_is_not_sent() {
     let (port, heard) = mock(None).await;
@@ -200,7 +218,7 @@ async fn an_answer_that_redirects_never_comes_or_never_ends_is_cut_off() {
         patient.send(webhook("redirect")).await,
         Err(EndpointError::Redirect(307))
     );
-    assert_eq!(patient.send(webhook("endless")).await, Ok(StatusCode::OK));
+    assert_eq!(patient.send(webhook("endless")).await.unwrap().status, StatusCode::OK);
     assert!(matches!(
         hasty.send(webhook("silent")).await,
         Err(EndpointError::Timeout(_))
@@ -241,7 +259,7 @@ async fn a_webhook_goes_over_tls_only_to_a_trusted_host_and_another_library_veri
     roots.add(made.cert.der().clone()).unwrap();
     let studio = endpoints.by_name.get_mut("studio").unwrap();
     studio.client = connection::client(&studio.base, &studio.rules, Some(connection::trusting(roots))).unwrap();
-    assert_eq!(endpoints.send(webhook("")).await, Ok(StatusCode::CREATED));
+    assert_eq!(endpoints.send(webhook("")).await.unwrap().status, StatusCode::CREATED);
     let (_, request) = heard.lock().remove(0);
     let (head, body) = request.split_once("\r\n\r\n").unwrap();
     let headers = head.lines().filter_map(|line| line.split_once(": "));

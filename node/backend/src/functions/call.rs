@@ -137,6 +137,19 @@ impl Call {
         CommitKey::chosen(scope, key, keep_ms).map(Some).map_err(invalid)
     }
 
+    /// The module's name, without a digest.
+    pub(super) fn module_name(&self) -> &str {
+        self.module.split_once('@').map_or(&self.module, |(name, _)| name)
+    }
+
+    /// When the call was due, if it is a job's.
+    pub(super) fn due_ms(&self) -> Option<u64> {
+        match &self.caller {
+            Caller::Job { due_ms, .. } => Some(*due_ms),
+            Caller::Player(_) | Caller::Operator(_) | Caller::Hook { .. } | Caller::Gate(_) => None,
+        }
+    }
+
     /// The call as the guest gets it.
     pub(super) fn json(&self, declared: &Declared) -> Result<String, CallError> {
         #[derive(Serialize)]

@@ -118,9 +118,11 @@ impl<'a> Runs<'a> {
                 Progress::Over(json) => {
                     // The caller need not wait until the instance is reset.
                     self.backend.context.spawn(async move { run.retire() });
-                    return self
-                        .verdict(&json, at_ms, spent.seen)
-                        .map(|commit| Verdict::Commit(Box::new(commit)));
+                    let commit = Box::new(self.verdict(&json, at_ms, spent.seen)?);
+                    if self.call.due_ms().is_some() {
+                        self.backend.admit_jobs_of_job(&commit).await?;
+                    }
+                    return Ok(Verdict::Commit(commit));
                 }
             };
             let acts = asked.iter().any(|(_, json)| Way::of(json) == Way::Outside);
@@ -176,6 +178,7 @@ impl<'a> Runs<'a> {
         }
         let (backend, module) = (self.backend, self.loaded.name.as_str());
         let mut performing = Vec::new();
+        let due_ms = self.call.due_ms();
         for (request, json) in asked {
             let id = (Way::of(&json) == Way::Outside).then(|| spent.id_of(self.key, &json));
             let known = id.as_ref().and_then(|id| self.outside.get(id)).cloned();
@@ -184,7 +187,7 @@ impl<'a> Runs<'a> {
                 let answer = match (known, &id) {
                     (Some(known), _) => known,
                     (None, Some(id)) => answer_json(backend.act(module, id, &json).await),
-                    (None, None) => match backend.read(module, &json, &mut seen).await {
+                    (None, None) => match backend.read_for(module, &json, due_ms, &mut seen).await {
                         Ok(result) => answer_json(Ok(result)),
                         Err(Fault::Rejected(rejection)) => answer_json(Err(rejection)),
                         Err(Fault::Store(error)) => return Err(error),

@@ -5,13 +5,16 @@
 
 #![deny(clippy::disallowed_methods)]
 
+use std::collections::BTreeMap;
+
 use axum::http::HeaderMap;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
 use ring::digest::{SHA256, digest};
 use ring::hmac;
 use rookery_config::{Hook, HookCheck};
-use serde_json::Value;
+use serde_json::value::RawValue;
 
 use crate::signing;
 
@@ -105,14 +108,8 @@ impl Verifier {
     pub(super) fn message_id(&self, headers: &HeaderMap, body: &[u8]) -> Result<Option<String>, String> {
         let of = |id: &[u8]| STANDARD.encode(digest(&SHA256, id));
         if let Some(field) = &self.id_field {
-            let body: Value = serde_json::from_slice(body).unwrap_or_default();
-            return match body.pointer(&format!("/{}", field.replace('.', "/"))) {
-                Some(Value::String(id)) if !id.is_empty() => Ok(Some(of(id.as_bytes()))),
-                Some(Value::Number(id)) if !id.is_f64() => Ok(Some(of(id.to_string().as_bytes()))),
-                Some(_) | None => Err(format!(
-                    "the body is not JSON with a text or a whole number in `{field}`"
-                )),
-            };
+            let id = id_in(body, field).map(|id| Some(of(&id)));
+            return id.ok_or_else(|| format!("the body is not JSON with a text or a whole number in `{field}`"));
         }
         Ok(match self.check {
             HookCheck::Standard => text(headers, signing::ID).map(|id| of(id.as_bytes())),
@@ -120,6 +117,28 @@ impl Verifier {
             HookCheck::Token => text(headers, "idempotency-key").map(|id| of(id.as_bytes())),
         })
     }
+}
+
+/// The text or the digits at a path of a JSON body. Only the objects on the path are decoded, and their texts as bytes: half an emoji or
+/// a number out of range elsewhere does not matter.
+fn id_in(body: &[u8], path: &str) -> Option<Bytes> {
+    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
+    let mut value: &RawValue = serde_json::from_slice(body).ok()?;
+    for step in path.split(['.', '/']) {
+        value = match serde_json::from_str::<BTreeMap<Bytes, &RawValue>>(value.get()) {
+            Ok(fields) => *fields.get(step.replace("~1", "/").replace("~0", "~").as_bytes())?,
+            Err(_) => *serde_json::from_str::<Vec<&RawValue>>(value.get())
+                .ok()?
+                .get(step.parse::<usize>().ok()?)?,
+        };
+    }
+    let json = value.get();
+    let id: Bytes = match json.trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit()) {
+        true => json.to_owned().into(),
+        false if json.starts_with('"') => serde_json::from_str(json).ok()?,
+        false => return None,
+    };
+    (!id.is_empty()).then_some(id)
 }
 
 /// Tokens are compared by the tags of their keys, because ring compares tags in constant time.
@@ -248,5 +267,24 @@ mod tests {
             id(&field, "a", br#"{"try":2,"data":{"order":"7"}}"#)
         );
         assert!(id(&field, "a", b"{}").is_err());
+    }
+
+    #[test]
+    fn the_id_is_found_whatever_the_other_fields_hold() {
+        let deep = format!(r#"{{"id":"a","deep":{}{}}}"#, "[".repeat(500), "]".repeat(500));
+        for body in [
+            r#"{"id":"a","note":"Ana \ud83d"}"#,
+            r#"{"\udc00":1e999, "id" : "\u0061"}"#,
+            "\u{feff}{\"id\":\"a\"}\r\n",
+            &deep,
+        ] {
+            assert_eq!(id_in(body.as_bytes(), "id").unwrap(), "a", "{body}");
+        }
+        let long = "123456789012345678901234567890";
+        let body = format!(r#"{{"orders":[0,{{"no":{long}}}]}}"#);
+        assert_eq!(id_in(body.as_bytes(), "orders.1.no").unwrap(), long);
+        for id in ["1.5", "\"\"", "null", "[97]", "{}", "\"a\","] {
+            assert_eq!(id_in(format!(r#"{{"id":{id}}}"#).as_bytes(), "id"), None, "{id}");
+        }
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hyper::StatusCode;
 use rookery_cluster::peers::Peers;
 use rookery_protocol::client::JsonText;
 use rookery_protocol::error::ErrorCode;
@@ -11,10 +12,13 @@ use rookery_store::personal::PLAYER_ERASED;
 use rookery_store::{JobRow, JobTarget, MATCH_ENDED};
 
 use super::Outcome;
-use crate::endpoints::{EndpointError, Webhook};
+use crate::endpoints::{EndpointError, Reply, Webhook};
 use crate::{Backend, Call, CallError, Caller};
 
 const SIGNAL_WITHIN: Duration = Duration::from_secs(10);
+
+/// An endpoint that asks for a longer wait gets this one.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(6 * 3_600);
 
 pub(super) async fn attempt(backend: &Arc<Backend>, peers: &Peers, job: &JobRow) -> Outcome {
     match &job.target {
@@ -59,8 +63,16 @@ async fn call(backend: &Arc<Backend>, job: &JobRow, name: &str) -> Outcome {
 async fn send(backend: &Backend, webhook: Webhook<'_>) -> Outcome {
     let name = webhook.endpoint;
     let error = match backend.endpoints.send(webhook).await {
-        Ok(status) if status.is_success() => return Outcome::Done,
-        Ok(status) => return Outcome::Again(format!("the endpoint {name} answered with status {}", status.as_u16())),
+        Ok(Reply { status, .. }) if status.is_success() => return Outcome::Done,
+        Ok(Reply { status, retry_after }) => {
+            let cause = format!("the endpoint {name} answered with status {}", status.as_u16());
+            // Both as Standard Webhooks advises.
+            return match (status, retry_after) {
+                (StatusCode::GONE, _) => Outcome::Refused(cause),
+                (_, Some(wait)) => Outcome::NotBefore(cause, wait.min(RETRY_AFTER_MAX).as_millis() as u64),
+                (_, None) => Outcome::Again(cause),
+            };
+        }
         Err(error) => error,
     };
     let cause = format!("the endpoint {name} {error}");

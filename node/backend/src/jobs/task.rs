@@ -11,7 +11,7 @@ use rookery_cluster::context::NodeContext;
 use rookery_cluster::member::LocalMember;
 use rookery_cluster::peers::Peers;
 use rookery_config::{Config, EndpointEvent};
-use rookery_store::{EndListener, JobLane, JobRow, JobVerdict, StoreError, webhook_lane};
+use rookery_store::{EndListener, JobLane, JobRow, JobTarget, JobVerdict, StoreError, webhook_lane};
 use tokio::task::{JoinError, JoinSet};
 
 use super::attempt::attempt;
@@ -43,6 +43,9 @@ pub fn start(backend: &Arc<Backend>, member: &Arc<LocalMember>, peers: &Peers) {
         runner: Runner::new(rules(context.config())),
         attempts: JoinSet::new(),
     };
+    for endpoint in context.config().endpoints.by_name.keys() {
+        context.metrics().webhook_attempts(endpoint, JobOutcome::Done);
+    }
     context.spawn(driver.run());
     context.spawn(keep_up(Arc::clone(context)));
 }
@@ -150,12 +153,20 @@ impl Driver {
         let Ok((job, outcome)) = joined else { return };
         let cause = match &outcome {
             Outcome::Done => String::new(),
-            Outcome::Again(cause) | Outcome::Doubted(cause) | Outcome::Refused(cause) => cause.clone(),
+            Outcome::Again(cause)
+            | Outcome::NotBefore(cause, _)
+            | Outcome::Doubted(cause)
+            | Outcome::Refused(cause) => cause.clone(),
         };
         let outcome = self.runner.ended(&job.id, outcome, rand::random());
         let metrics = self.backend.context.metrics();
         metrics.jobs_running.dec();
         metrics.job_attempt(outcome);
+        if let JobTarget::Webhook { endpoint, .. } = &job.target
+            && self.backend.context.config().endpoints.by_name.contains_key(endpoint)
+        {
+            metrics.webhook_attempts(endpoint, outcome).inc();
+        }
         let (id, module, kind, to) = (&job.id, &job.module, job.target.kind(), job.target.name());
         match outcome {
             JobOutcome::Done => {}

@@ -108,6 +108,22 @@ async fn look(context: &NodeContext, published: &mut Option<Published>) -> Resul
         let next = match due(&declaration.calendar, missed, row.done_until_ms, row.now_ms) {
             Due::Never => continue,
             Due::Later { at_ms } => Duration::from_millis(at_ms - row.now_ms),
+            Due::Back { until_ms } => {
+                if store
+                    .step_schedule(&declaration.step(row, Vec::new(), until_ms))
+                    .await?
+                {
+                    let (module, schedule) = (&row.module, &row.name);
+                    let ahead_s = (row.done_until_ms - until_ms) / 1_000;
+                    tracing::warn!(
+                        module,
+                        schedule,
+                        ahead_s,
+                        "a schedule was ahead of the database's clock, and goes on from now"
+                    );
+                }
+                Duration::from_millis(200)
+            }
             Due::Step { due_ms, until_ms } => {
                 let step = declaration.step(row, due_ms, until_ms);
                 if store.step_schedule(&step).await? {

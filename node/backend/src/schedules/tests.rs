@@ -35,6 +35,21 @@ fn a_time_of_day_comes_once_a_day_also_when_the_clocks_change() {
     assert_eq!(of(AUTUMN), autumn.map(ms));
 }
 
+/// In Nuuk Saturday 23:00 becomes Sunday 00:00.
+#[test]
+fn a_skipped_time_is_due_when_the_gap_ends_also_on_the_next_day() {
+    let due = ["2027-03-28T01:00:00Z", "2027-04-04T00:30:00Z"].map(ms);
+    let calendar = schedule("30 23 * * sat", "America/Nuuk").check(|_| true).unwrap();
+    assert_eq!(times(&calendar, ms(SPRING), due[1]), due);
+    for at_ms in [due[0], due[0] + 999, due[1] - 1] {
+        assert_eq!(calendar.up_to(at_ms), Some(due[0]));
+    }
+    assert_eq!(calendar.up_to(due[0] - 1), Some(ms("2027-03-21T01:30:00Z")));
+
+    let repeating = schedule("*/30 23 * * sat", "America/Nuuk").check(|_| true).unwrap();
+    assert_eq!(repeating.after(ms(SPRING)), Some(ms("2027-04-04T00:00:00Z")));
+}
+
 #[test]
 fn a_wrong_declaration_is_refused_with_its_cause() {
     let check = |cron, zone| schedule(cron, zone).check(|job| job == "tidy").map(drop);
@@ -71,7 +86,7 @@ fn each_due_time_gets_one_job_or_is_skipped_as_missed_says() {
         let missed = [Missed::All, Missed::Latest, Missed::None][seed as usize % 3];
         let calendar = schedule(cron, "Europe/Berlin").check(|_| true).unwrap();
         let begin_ms = ms([SPRING, AUTUMN][seed as usize % 2]) + chance.random_range(0..20 * HOUR_MS);
-        let all = times(&calendar, begin_ms, begin_ms + 120 * HOUR_MS);
+        let all = times(&calendar, begin_ms - 24 * HOUR_MS, begin_ms + 120 * HOUR_MS);
         let (mut now_ms, mut seen_ms, mut done_until_ms) = (begin_ms, begin_ms, begin_ms);
         while now_ms < begin_ms + 48 * HOUR_MS {
             let next_ms = *all.iter().find(|at_ms| **at_ms > seen_ms).unwrap();
@@ -81,6 +96,10 @@ fn each_due_time_gets_one_job_or_is_skipped_as_missed_says() {
                 2..=9 => now_ms + chance.random_range(0..HOUR_MS),
                 _ => next_ms + chance.random_range(0..2 * ON_TIME_MS),
             };
+            if let Due::Back { until_ms } = due(&calendar, missed, done_until_ms, now_ms) {
+                (done_until_ms, seen_ms) = (until_ms, now_ms);
+            }
+            assert!(done_until_ms <= now_ms + AHEAD_MAX_MS, "seed {seed}");
             let mut jobs = Vec::new();
             while let Due::Step { due_ms, until_ms } = due(&calendar, missed, done_until_ms, now_ms) {
                 assert!(

@@ -1,0 +1,77 @@
+//! Keeps jobs from multiplying without end. Only jobs that jobs make are limited: all others have a cause outside, with its own limits.
+//!
+//! A job may always make one function's job, which takes its place. For more, the lanes that it adds to must have room; otherwise the
+//! attempt commits nothing and is repeated later. A lane is counted at most once a second, so the limit is passed by what other
+//! nodes add meanwhile.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_store::{Commit, JobTarget, Op};
+
+use crate::{Backend, CallError};
+
+const COUNT_FOR_MS: u64 = 1_000;
+const FORGET_AFTER_MS: u64 = 60_000;
+
+/// The jobs of the lanes that were counted lately, with those that this node has admitted since.
+#[derive(Debug, Default)]
+pub(crate) struct Backlog(Mutex<BTreeMap<String, Count>>);
+
+#[derive(Debug)]
+struct Count {
+    jobs: u64,
+    until_ms: u64,
+}
+
+/// How many jobs a job's commit adds to each lane that needs room for them.
+fn growth(commit: &Commit) -> BTreeMap<String, u64> {
+    let targets = commit.ops.iter().filter_map(|op| match op {
+        Op::Enqueue(job) => Some(&job.target),
+        Op::Value(_) | Op::Add(_) | Op::Submit(_) | Op::Relate(_) | Op::Notify(_) => None,
+    });
+    let (functions, others): (Vec<_>, Vec<_>) =
+        targets.partition(|target| matches!(target, JobTarget::Function { .. }));
+    let limited = match functions.len() {
+        // Webhooks and signals make no further jobs.
+        0 => Vec::new(),
+        1 => others,
+        _ => [functions, others].concat(),
+    };
+    let mut lanes = BTreeMap::new();
+    for target in limited {
+        *lanes.entry(target.lane(&commit.module)).or_default() += 1;
+    }
+    lanes
+}
+
+impl Backend {
+    /// Checks that the jobs of a job's commit have room.
+    pub(crate) async fn admit_jobs_of_job(&self, commit: &Commit) -> Result<(), CallError> {
+        let (growth, counts) = (growth(commit), &self.backlog.0);
+        let (waiting_max, now_ms) = (self.context.config().jobs.waiting_max, self.context.now_ms());
+        for lane in growth.keys() {
+            if counts.lock().get(lane).is_none_or(|count| count.until_ms <= now_ms) {
+                let jobs = self.context.store().count_lane(lane, waiting_max).await?;
+                let (mut counts, until_ms) = (counts.lock(), self.context.now_ms() + COUNT_FOR_MS);
+                // The lanes of another admission that is under way stay.
+                counts.retain(|_, count| count.until_ms + FORGET_AFTER_MS > now_ms);
+                if counts.get(lane).is_none_or(|count| count.until_ms <= now_ms) {
+                    counts.insert(lane.clone(), Count { jobs, until_ms });
+                }
+            }
+        }
+        let mut counts = counts.lock();
+        let waiting: u64 = growth.keys().filter_map(|lane| Some(counts.get(lane)?.jobs)).sum();
+        if waiting >= waiting_max.into() && !growth.is_empty() {
+            self.context.metrics().jobs_held.inc();
+            let message = format!("it makes several jobs, and {waiting_max} of them wait already (jobs.waiting_max)");
+            return Err(CallError::Unavailable(Refusal::new(ErrorCode::Unavailable, message)));
+        }
+        for (lane, added) in growth {
+            counts.entry(lane).and_modify(|count| count.jobs += added);
+        }
+        Ok(())
+    }
+}
