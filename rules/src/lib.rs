@@ -11,6 +11,7 @@ pub mod counters;
 pub mod draft;
 pub mod jobs;
 pub mod memory;
+pub mod names;
 pub mod notifications;
 pub mod op;
 pub mod relations;

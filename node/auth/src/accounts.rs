@@ -5,6 +5,7 @@
 
 mod admission;
 mod claim;
+mod device;
 mod gates;
 mod linking;
 mod sanctions;
@@ -29,6 +30,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 pub use self::admission::Admission;
+use self::device::device_key;
 pub use self::gates::{Gates, Passed};
 pub use self::sanctions::banned;
 use super::barred::Barred;
@@ -40,10 +42,9 @@ use super::name;
 use super::password::Passwords;
 use super::providers::Providers;
 use super::revoked::Revoked;
-use super::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, REVOKED_FOR, RefreshToken, ResumeToken, Tokens, hash};
+use super::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, REVOKED_FOR, RefreshToken, ResumeToken, Tokens};
 
 const PASSWORD_LEN: std::ops::RangeInclusive<usize> = 8..=128;
-const DEVICE_LEN_MAX: usize = 128;
 
 /// How often the revocations of other nodes are read.
 const READ_REVOCATIONS_EVERY: Duration = Duration::from_secs(2);
@@ -290,7 +291,7 @@ impl Accounts {
     /// Signs a guest in. The same device is the same player.
     pub async fn guest(&self, device: Option<&str>, name: Option<&str>) -> Result<IssuedTokens, AuthError> {
         let name = name.map(checked_name).transpose()?;
-        let device = device.map(device_key).transpose()?;
+        let device = device.map(device_key).transpose()?.flatten();
         match &self.policy {
             OpenPolicy::Open => {}
             OpenPolicy::External { .. } => return Err(EXTERNAL),
@@ -352,7 +353,22 @@ impl Accounts {
             credential: Some(credential),
             on_existing: OnExisting::Refuse,
         };
-        self.open_account(request).await
+        let tokens = self.open_account(request).await?;
+        self.spell_for_older_nodes(&tokens.player.name).await;
+        Ok(tokens)
+    }
+
+    /// Lets nodes of 0.2.0, which do not fold case, find the account of this name. Newer nodes do not need it, so it may fail.
+    async fn spell_for_older_nodes(&self, name: &str) {
+        let (key, spelling) = (name::key(name), name::lower_case_key(name));
+        if key != spelling
+            && let Err(error) = self.store.spell_password_key(&key, &spelling).await
+        {
+            tracing::debug!(
+                error = &error as &dyn std::error::Error,
+                "a name's second key not stored"
+            );
+        }
     }
 
     /// Signs a player in by name and password.
@@ -369,6 +385,7 @@ impl Accounts {
         for key in name::keys(name) {
             accounts.extend(self.store.find_credential(CredentialKind::Password, &key).await?);
         }
+        accounts.dedup_by_key(|account| account.player.id);
         if accounts.is_empty() {
             // Takes as long as for an existing account, so that the time does not reveal which names exist.
             self.verify_password(password, None).await?;
@@ -566,15 +583,6 @@ fn unix_s() -> u64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .map_or(0, |since| since.as_secs())
-}
-
-fn device_key(device: &str) -> Result<String, AuthError> {
-    if device.is_empty() || device.chars().count() > DEVICE_LEN_MAX {
-        return Err(AuthError::BadRequest(format!(
-            "device must have 1 to {DEVICE_LEN_MAX} characters"
-        )));
-    }
-    Ok(hash(b"device", device.as_bytes()))
 }
 
 fn checked_name(name: &str) -> Result<String, AuthError> {

@@ -58,6 +58,11 @@ struct Claims {
     sub: String,
     name: Option<String>,
     preferred_username: Option<String>,
+    // Of any type, so that an odd one refuses nobody.
+    #[serde(default)]
+    email: serde_json::Value,
+    #[serde(default)]
+    phone_number: serde_json::Value,
 }
 
 struct Key {
@@ -136,7 +141,10 @@ impl KeySet {
         Ok(Subject {
             issuer: self.issuer.clone(),
             subject: claims.sub,
-            name: claims.name.or(claims.preferred_username),
+            name: crate::name::claimed(
+                [claims.name.as_deref(), claims.preferred_username.as_deref()],
+                [claims.email.as_str(), claims.phone_number.as_str()],
+            ),
         })
     }
 

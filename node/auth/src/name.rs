@@ -6,6 +6,7 @@
 //! that need them.
 #![deny(clippy::disallowed_methods)]
 
+use rookery_rules::names::{TAG_END, fold, is_hidden, is_joiner, is_selector, is_tag, is_visible, spellings};
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::canonical_combining_class;
 use unicode_properties::{GeneralCategory, GeneralCategoryGroup, UnicodeEmoji, UnicodeGeneralCategory};
@@ -38,6 +39,11 @@ pub(super) fn display(name: &str) -> Result<String, String> {
 
 /// The key of an account. Names that count as the same have the same key.
 pub(super) fn key(name: &str) -> String {
+    fold(name)
+}
+
+/// The key by which nodes of 0.2.0 look for an account. An account has it too, where it differs.
+pub(super) fn lower_case_key(name: &str) -> String {
     let is_seen = |c: &char| !is_joiner(*c) && !is_selector(*c);
     let one_form: String = name.chars().filter(is_seen).nfkc().collect();
     let one_form: String = one_form.to_lowercase().nfkc().collect();
@@ -50,12 +56,38 @@ pub(super) fn keys(name: &str) -> Vec<String> {
     let as_typed = name.trim().to_lowercase();
     let (composed, decomposed) = (as_typed.nfc().collect(), as_typed.nfd().collect());
     let mut keys: Vec<String> = Vec::new();
-    for key in [as_typed, key(name), composed, decomposed] {
+    let likely = [as_typed, key(name), lower_case_key(name), composed, decomposed];
+    for key in likely.into_iter().chain(spellings(&key(name))) {
         if !keys.contains(&key) {
             keys.push(key);
         }
     }
     keys
+}
+
+/// The first of a provider's claims that is fit to be a public name. Many issuers put the e-mail address or the telephone number there.
+/// `private` are the claims that hold these.
+pub(super) fn claimed(claims: [Option<&str>; 2], private: [Option<&str>; 2]) -> Option<String> {
+    let is_private = |claim: &str| {
+        let claim = fold(claim);
+        let is_address = |word: &str| {
+            word.split_once('@')
+                .is_some_and(|(user, host)| !user.is_empty() && host.trim_end_matches('.').contains('.'))
+        };
+        let is_number = claim.chars().filter(char::is_ascii_digit).count() >= 7
+            && claim.starts_with('+')
+            && !claim.contains(char::is_alphabetic);
+        let mut known = private
+            .into_iter()
+            .flatten()
+            .map(fold)
+            .filter(|known| !known.is_empty());
+        claim.split(' ').any(is_address) || is_number || known.any(|known| claim.contains(&known))
+    };
+    let mut claims = claims.into_iter().flatten();
+    claims
+        .find(|claim| !is_private(claim) && display(claim).is_ok())
+        .map(str::to_owned)
 }
 
 /// The forms in which a password may have been typed when it was set. Keyboards differ in how they encode accents.
@@ -104,22 +136,6 @@ fn hidden(c: char) -> String {
     )
 }
 
-const TAG_END: char = '\u{e007f}';
-
-fn is_tag(c: char) -> bool {
-    matches!(c, '\u{e0020}'..=TAG_END)
-}
-
-/// Zero-width joiner and non-joiner.
-fn is_joiner(c: char) -> bool {
-    matches!(c, '\u{200c}' | '\u{200d}')
-}
-
-/// Selects the shape of the character before it: an emoji in colour, or a variant of a Han character.
-fn is_selector(c: char) -> bool {
-    matches!(c, '\u{fe00}'..='\u{fe0f}' | '\u{e0100}'..='\u{e01ef}' | '\u{180b}'..='\u{180d}' | '\u{180f}')
-}
-
 /// Whether a joiner after this character is visible: in scripts whose letters join, and between emoji.
 fn may_be_joined(before: char) -> bool {
     let joins = matches!(before, '\u{600}'..='\u{dff}' | '\u{1000}'..='\u{109f}' | '\u{1780}'..='\u{18af}'
@@ -130,21 +146,6 @@ fn may_be_joined(before: char) -> bool {
     );
     let is_emoji = !before.is_ascii() && (before.is_emoji_char() || is_selector(before) || before == TAG_END);
     (joins && is_written) || is_emoji || canonical_combining_class(before) == VIRAMA
-}
-
-/// Characters that are invisible, or look like a space and are none.
-fn is_hidden(c: char) -> bool {
-    matches!(c, '\u{ad}' | '\u{34f}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}' | '\u{180e}' | '\u{200b}'
-        | '\u{2060}'..='\u{206f}' | '\u{3164}' | '\u{feff}' | '\u{ffa0}' | '\u{fff0}'..='\u{fffb}' | '\u{e0000}'..='\u{e0fff}')
-}
-
-fn is_visible(c: char) -> bool {
-    let is_sign = !matches!(
-        c.general_category_group(),
-        GeneralCategoryGroup::Mark | GeneralCategoryGroup::Separator
-    );
-    // The last one is the Braille cell without a dot.
-    is_sign && !is_joiner(c) && !is_selector(c) && !is_tag(c) && !is_hidden(c) && c != '\u{2800}'
 }
 
 #[cfg(test)]
@@ -226,6 +227,8 @@ mod tests {
         check("Ana  Lee", "ana\u{a0}lee", true);
         check("❤\u{fe0f}", "❤", true);
         check("علی\u{200c}رضا", "علیرضا", true);
+        check("Straße", "STRASSE", true);
+        check("Ana\u{2800}", "ana", true);
         check("Zoë", "Zoe", false);
         check("🇫🇷", "🇩🇪", false);
         // The form that an earlier version stored comes first.

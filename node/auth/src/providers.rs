@@ -7,6 +7,7 @@ mod apple;
 mod discord;
 mod keys;
 mod openid;
+mod pauses;
 mod proof;
 mod revocation;
 mod steam;

@@ -96,7 +96,8 @@ impl Provider {
             .as_deref()
             .or(own)
             .ok_or("needed, such as `https://id.example.net`")?;
-        let Ok(KeySource::Url(url)) = text.parse() else {
+        // Microsoft Entra has the document of this issuer below `common`.
+        let Ok(KeySource::Url(url)) = text.replace("{tenantid}", "common").parse() else {
             return Err("must be a URL that begins with `https://`, or with `http://` on this machine");
         };
         if !url.username().is_empty() || url.password().is_some() || url.query().is_some() || url.fragment().is_some() {

@@ -76,6 +76,16 @@ const HELD: Sql =
 
 const DELETE: Sql = Sql::both("delete from credentials where kind = $1 and key = $2");
 
+const SPELL: Sql = Sql::both(
+    "insert into credentials (kind, key, player, secret, created_at)
+     select kind, $2, player, secret, created_at from credentials where kind = 'password' and key = $1 on conflict do nothing",
+);
+
+const MOVE: Sql = Sql::both(
+    "update credentials set key = $2 where kind = 'external' and key = $1
+         and not exists (select 1 from credentials where kind = 'external' and key = $2)",
+);
+
 const GIVE_UP_TOKENS: Sql = Sql::both(
     "update provider_tokens set player = '', revoke_at = (select now_ms from clock) where player = $1 and provider = $2",
 );
@@ -85,7 +95,26 @@ impl Store {
     /// Returns a player's credentials, the oldest first.
     pub async fn held_credentials(&self, player: PlayerId) -> Result<Vec<HeldCredential>, StoreError> {
         let rows = self.read("read_player", &HELD, args![player.to_string()]).await?;
-        rows.iter().map(held_row).collect()
+        let mut held = rows.iter().map(held_row).collect::<Result<Vec<_>, _>>()?;
+        // A name may have two keys.
+        held.dedup_by(|one, other| one.kind == CredentialKind::Password && other.kind == one.kind);
+        Ok(held)
+    }
+
+    /// Gives a password's credential a second key, unless another has that.
+    pub async fn spell_password_key(&self, key: &str, spelling: &str) -> Result<(), StoreError> {
+        self.write("link_credential", async |transaction| {
+            transaction.change(&SPELL, args![key, spelling]).await.map(drop)
+        })
+        .await
+    }
+
+    /// Changes the key of a provider's credential, unless the new key is in use. May be repeated.
+    pub async fn move_provider_key(&self, from: &str, to: &str) -> Result<(), StoreError> {
+        self.write("link_credential", async |transaction| {
+            transaction.change(&MOVE, args![from, to]).await.map(drop)
+        })
+        .await
     }
 
     /// Gives a player a device or a provider's subject. May be repeated.

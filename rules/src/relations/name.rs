@@ -5,6 +5,7 @@ use unicode_normalization::UnicodeNormalization;
 use unicode_properties::{GeneralCategory, UnicodeGeneralCategory};
 
 use super::change::GroupRow;
+use crate::names::{self, BLANK, fold, is_visible, spellings};
 
 /// The most characters of a name.
 const LEN_MAX: usize = 64;
@@ -30,9 +31,17 @@ impl GroupRow {
         let name = single_spaces(&name.nfc().collect::<String>());
         let is_hidden = |c: char| {
             let category = c.general_category();
-            matches!(category, GeneralCategory::Control | GeneralCategory::Format) && !is_modifier(c)
+            let is_unseen =
+                matches!(category, GeneralCategory::Control | GeneralCategory::Format) || names::is_hidden(c);
+            (is_unseen || c == BLANK) && !is_modifier(c) && !names::is_selector(c)
         };
-        let name_key = Self::key_of(&name);
+        if !name.contains(|c| is_visible(c) && !is_modifier(c)) {
+            return Err(BadGroup::Name);
+        }
+        // Nodes of 0.2.0 look for the key in lower case, so that is stored wherever all namesakes find it.
+        let lower_case = Self::key_of(&name);
+        let folded = fold(&lower_case);
+        let name_key = spellings(&folded).take(&lower_case).unwrap_or(folded);
         // A character can stand for 18 others in a key, and PostgreSQL indexes at most 2,704 bytes.
         if name.chars().count() > LEN_MAX || name.contains(is_hidden) || !(1..=1_024).contains(&name_key.len()) {
             return Err(BadGroup::Name);
@@ -50,7 +59,7 @@ impl GroupRow {
         })
     }
 
-    /// The key of a name: without case, and with one form of each letter.
+    /// A name in lower case, and with one form of each letter. Names count as the same if [`fold`] makes these equal.
     pub fn key_of(name: &str) -> String {
         let one_form: String = name.chars().filter(|c| !is_modifier(*c)).nfkc().collect();
         single_spaces(&one_form.to_lowercase().nfkc().collect::<String>())
@@ -92,6 +101,11 @@ mod tests {
             "a\0b",
             "a\u{202e}b",
             "\u{200d}",
+            "\u{3164}",
+            "Owls\u{3164}",
+            "Owls\u{2800}",
+            "Ow\u{34f}ls",
+            "\u{308}",
             &"ä".repeat(65),
             &"\u{fdfa}".repeat(64),
         ] {

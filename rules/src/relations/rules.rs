@@ -134,10 +134,11 @@ impl Rules<'_> {
     // Groups
 
     fn found(&mut self, player: PlayerId, group: &GroupRow) -> Verdict {
+        let folded = crate::names::fold(&group.name_key);
         if self
             .graph
             .groups()
-            .any(|other| other.name_key == group.name_key || other.id == group.id)
+            .any(|other| crate::names::fold(&other.name_key) == folded || other.id == group.id)
         {
             return Err(RelateRefusal::NameTaken);
         }

@@ -3,6 +3,7 @@
 use super::*;
 
 suite! {
+    a_key_is_spelled_or_moved_and_never_taken_from_another,
     of_links_that_race_one_wins,
     of_unlinks_that_race_one_leaves_the_last_credential,
     a_token_is_due_after_unlinking_and_one_node_gets_it,
@@ -142,4 +143,26 @@ async fn a_token_is_due_after_unlinking_and_one_node_gets_it(place: &Place) {
     // A sign-in that an unlinking has overtaken.
     a.keep_provider_token(ana, &key, &token("late")).await.unwrap();
     assert_eq!(claim(&a, 0).await, Some(("late".into(), 1)));
+}
+
+async fn a_key_is_spelled_or_moved_and_never_taken_from_another(place: &Place) {
+    let store = place.open().await;
+    let (password, external) = (CredentialKind::Password, CredentialKind::External);
+    let mut players = Vec::new();
+    for (kind, key) in [(password, "strasse"), (external, "old"), (external, "other")] {
+        let account = super::players::account(kind, key, "Ana");
+        players.push(account.player);
+        store.open_account(account).await.unwrap();
+    }
+    let holder = async |kind, key| Some(store.find_credential(kind, key).await.unwrap()?.player.id);
+    for _repeat in 0..2 {
+        store.spell_password_key("strasse", "straße").await.unwrap();
+        store.move_provider_key("old", "other").await.unwrap();
+        store.move_provider_key("old", "new").await.unwrap();
+    }
+    assert_eq!(holder(password, "straße").await, Some(players[0]));
+    assert_eq!(store.held_credentials(players[0]).await.unwrap().len(), 1);
+    assert_eq!(holder(external, "old").await, None);
+    assert_eq!(holder(external, "new").await, Some(players[1]));
+    assert_eq!(holder(external, "other").await, Some(players[2]));
 }

@@ -8,7 +8,7 @@ suite! {
     a_refresh_token_counts_once,
 }
 
-fn account(kind: CredentialKind, key: &str, name: &str) -> NewAccount {
+pub(super) fn account(kind: CredentialKind, key: &str, name: &str) -> NewAccount {
     NewAccount {
         player: player_id(),
         name: name.into(),

@@ -20,6 +20,7 @@ suite! {
     the_last_places_go_to_as_many_as_there_are,
     a_module_needs_no_invitation_and_keeps_to_limits_and_blocks,
     lists_come_in_pages_with_names,
+    names_of_groups_are_one_in_every_case_and_spelling,
     invitations_end_and_are_forgotten,
     a_block_keeps_a_player_out_of_a_party,
 }
@@ -364,6 +365,33 @@ async fn lists_come_in_pages_with_names(place: &Place) {
     );
     for query in ["%", "_ooks", "a\0"] {
         assert_eq!(store.list_groups(query, Paging::default()).await.unwrap().groups, []);
+    }
+}
+
+async fn names_of_groups_are_one_in_every_case_and_spelling(place: &Place) {
+    let store = place.open().await;
+    introduce(&store, [1, 2].map(player)).await;
+    for (name, namesake) in [
+        ("Fuß", "FUSS"),
+        ("Fussel", "Fußel"),
+        ("Οδός", "οδόσ"),
+        ("ΑΙ", "ᾳ"),
+        ("葛", "葛\u{e0100}"),
+    ] {
+        found(&store, player(1), name, 5).await.unwrap();
+        assert_eq!(
+            found(&store, player(2), namesake, 5).await,
+            Err(RelateRefusal::NameTaken),
+            "{name}"
+        );
+    }
+    for query in ["FUSS", "fuß", "fu"] {
+        let groups = store.list_groups(query, Paging::default()).await.unwrap().groups;
+        assert_eq!(
+            Vec::from_iter(groups.iter().map(|group| &group.name)),
+            ["Fussel", "Fuß"],
+            "{query}"
+        );
     }
 }
 

@@ -19,11 +19,12 @@ const STEAM_KEY: &str = "0123456789ABCDEF-publisher";
 async fn mock() -> (String, String, Arc<Mutex<Vec<String>>>) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let pair = rcgen::KeyPair::generate().unwrap();
-    let [x, y] = [1..33, 33..65].map(|part| BASE64_URL_SAFE_NO_PAD.encode(&pair.public_key_raw()[part]));
+    let der = include_bytes!("../../keys/rsa-1.der");
+    let public = ring::rsa::PublicKeyComponents::<Vec<u8>>::from(ring::rsa::KeyPair::from_der(der).unwrap().public());
+    let [n, e] = [public.n, public.e].map(|number| BASE64_URL_SAFE_NO_PAD.encode(number));
     let claims = json!({"iss": "https://appleid.apple.com", "sub": "001.ana", "aud": "net.example.game", "exp": 4_000_000_000u64});
-    let key = EncodingKey::from_ec_der(&pair.serialize_der());
-    let id_token = jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &key).unwrap();
+    let key = EncodingKey::from_rsa_der(der);
+    let id_token = jsonwebtoken::encode(&Header::new(Algorithm::RS256), &claims, &key).unwrap();
     let revoked: Arc<Mutex<Vec<String>>> = Arc::default();
     let revoke = {
         let revoked = Arc::clone(&revoked);
@@ -34,12 +35,10 @@ async fn mock() -> (String, String, Arc<Mutex<Vec<String>>>) {
         let answer = json!({"response": {"params": {"result": "OK", "steamid": "76561190000000001"}}});
         is_ours.then_some(Json(answer)).ok_or(StatusCode::FORBIDDEN)
     };
-    let discovery = json!({"issuer": "https://appleid.apple.com", "jwks_uri": format!("{url}/auth/keys")});
     let routes = Router::new()
-        .route("/.well-known/openid-configuration", get(Json(discovery)))
         .route(
             "/auth/keys",
-            get(Json(json!({"keys": [{"kty": "EC", "crv": "P-256", "x": x, "y": y}]}))),
+            get(Json(json!({"keys": [{"kty": "RSA", "alg": "RS256", "n": n, "e": e}]}))),
         )
         .route(
             "/auth/token",

@@ -112,7 +112,10 @@ impl Accounts {
     }
 
     pub(crate) async fn link_device(&self, player: PlayerId, device: &str) -> Result<(), AuthError> {
-        self.link(player, CredentialKind::Device, &device_key(device)?).await
+        let placeholder =
+            || AuthError::BadRequest("device is a placeholder that many devices share; send a random text".into());
+        let key = device_key(device)?.ok_or_else(placeholder)?;
+        self.link(player, CredentialKind::Device, &key).await
     }
 
     /// Removes a provider, also one that is no longer configured, or all devices.
@@ -161,7 +164,13 @@ impl Accounts {
     /// Returns the key of the proof's credential, and what the provider says.
     async fn verify_proof(&self, provider: &str, proof: Proof) -> Result<(String, Verified), AuthError> {
         let verified = self.providers()?.verify(provider, proof).await?;
-        Ok((provider_key(provider, &verified.subject), verified))
+        let key = provider_key(provider, &verified.subject);
+        if let Some(former) = &verified.former_subject {
+            self.store
+                .move_provider_key(&provider_key(provider, former), &key)
+                .await?;
+        }
+        Ok((key, verified))
     }
 
     /// Stores the provider's refresh token, and returns its access token.

@@ -378,3 +378,64 @@ async fn accounts_of_earlier_versions_sign_in_also_where_two_names_are_one_now()
     let taken = accounts.register("Björn", "another password").await.unwrap_err();
     assert_eq!(code(taken), "name.taken");
 }
+
+#[tokio::test]
+async fn a_placeholder_is_no_device() {
+    let cluster = Cluster::start(Policy::Open).await;
+    let accounts = &cluster.nodes[0];
+    let player = async |device| accounts.guest(Some(device), None).await.unwrap().player.id;
+    for device in [
+        "null",
+        " NULL\r\n",
+        "n/a",
+        "[object Object]",
+        "00000000-0000-0000-0000-000000000000",
+        "FF:FF:FF:FF:FF:FF",
+        "02:00:00:00:00:00",
+        "9774D56D682E549C",
+        "???",
+    ] {
+        let first = player(device).await;
+        assert_ne!(first, player(device).await, "{device}");
+        assert_eq!(
+            code(accounts.link_device(first, device).await.unwrap_err()),
+            "bad_message"
+        );
+    }
+    for device in ["nullable", "00000000-0000-0000-0000-000000000001", "ab"] {
+        assert_eq!(player(device).await, player(device).await, "{device}");
+    }
+}
+
+#[tokio::test]
+async fn a_name_is_one_in_every_case_also_if_an_earlier_version_has_stored_it() {
+    let cluster = Cluster::start(Policy::Open).await;
+    let (accounts, password) = (&cluster.nodes[0], "correct horse");
+    let new = accounts.register("Straße", password).await.unwrap().player;
+    let as_older_nodes_ask = accounts.store.find_credential(CredentialKind::Password, "straße");
+    assert_eq!(as_older_nodes_ask.await.unwrap().unwrap().player, new);
+    let opening = Opening {
+        player: new_player().unwrap(),
+        name: "Großfuß".into(),
+        rename: false,
+        credential: Some(NewCredential {
+            kind: CredentialKind::Password,
+            key: "großfuß".into(),
+            secret: Some(accounts.passwords.hash(password.to_owned()).await.unwrap()),
+        }),
+        on_existing: OnExisting::Refuse,
+    };
+    let old = accounts.open_account(opening).await.unwrap().player;
+    for (typed, player) in [
+        ("STRASSE", &new),
+        ("Straße", &new),
+        ("GROSSFUSS", &old),
+        ("Großfuß", &old),
+    ] {
+        assert_eq!(&accounts.login(typed, password).await.unwrap().player, player);
+        assert_eq!(
+            code(accounts.register(typed, password).await.unwrap_err()),
+            "name.taken"
+        );
+    }
+}

@@ -35,6 +35,23 @@ pub(crate) fn ed25519() -> Signer {
     }
 }
 
+/// One of two keys for RS256.
+pub(crate) fn rsa(number: u32) -> Signer {
+    let keys: [&[u8]; 2] = [
+        include_bytes!("../../../../tests/keys/rsa-1.der"),
+        include_bytes!("../../../../tests/keys/rsa-2.der"),
+    ];
+    let der = keys[number as usize % 2];
+    let public = ring::rsa::PublicKeyComponents::<Vec<u8>>::from(ring::rsa::KeyPair::from_der(der).unwrap().public());
+    let [n, e] = [public.n, public.e].map(|number| BASE64_URL_SAFE_NO_PAD.encode(number));
+    Signer {
+        algorithm: Algorithm::RS256,
+        sign: EncodingKey::from_rsa_der(der),
+        pem: String::new(),
+        jwk: json!({"kty": "RSA", "alg": "RS256", "use": "sig", "n": n, "e": e}),
+    }
+}
+
 fn p256() -> Signer {
     let random = SystemRandom::new();
     let document = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &random).unwrap();

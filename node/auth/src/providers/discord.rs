@@ -54,10 +54,7 @@ fn user_of(web: Web<'_>, client_id: &str, token: &str) -> Result<Verified, Failu
     }
     Ok(Verified {
         subject: answer.text("/user/id")?.to_owned(),
-        name: user["global_name"]
-            .as_str()
-            .or(user["username"].as_str())
-            .map(str::to_owned),
+        name: crate::name::claimed([user["global_name"].as_str(), user["username"].as_str()], [None; 2]),
         ..Verified::default()
     })
 }

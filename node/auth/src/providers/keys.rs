@@ -8,14 +8,17 @@ use std::time::Instant;
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
-use rookery_config::KeySource;
+use rookery_config::{KeySource, ProviderKind};
 use serde::de::DeserializeOwned;
 
 use super::super::error::TokenError;
 use super::super::external::{CheckError, KeySet};
 use super::super::issuer::RefreshIntervals;
 use super::proof::Failure;
-use super::web::{Web, quote};
+use super::web::{Answer, Web, quote};
+
+/// Stands for any tenant in the issuer that Microsoft Entra's documents for several tenants name.
+const TENANT: &str = "{tenantid}";
 
 pub(super) struct Keys {
     intervals: RefreshIntervals,
@@ -26,6 +29,8 @@ pub(super) struct Keys {
 
 struct Fetched {
     keys: KeySet,
+    /// The issuer with [`TENANT`] in it, if it has several tenants.
+    of_tenants: Option<String>,
     at: Instant,
 }
 
@@ -75,6 +80,14 @@ impl Keys {
         self.check(token).map_err(refused)
     }
 
+    /// Whether the issuer has several tenants, and this is the name of one's tokens.
+    pub(super) fn is_of_tenant(&self, issuer: &str, tenant: &str) -> bool {
+        let current = self.current.load();
+        let pattern = current.as_ref().and_then(|fetched| fetched.of_tenants.as_deref());
+        let is_id = !tenant.is_empty() && tenant.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+        is_id && pattern.is_some_and(|pattern| pattern.replace(TENANT, tenant) == issuer)
+    }
+
     fn check<C: DeserializeOwned>(&self, token: &str) -> Result<C, CheckError> {
         self.current
             .load()
@@ -118,8 +131,7 @@ impl Keys {
             Err(Failure::Unavailable(problem)) => Some((Instant::now(), problem.clone())),
             Ok(_) | Err(Failure::BadRequest(_) | Failure::Refused { .. } | Failure::Forbidden { .. }) => None,
         };
-        let (keys, at) = (discovered?, Instant::now());
-        self.current.store(Some(Arc::new(Fetched { keys, at })));
+        self.current.store(Some(Arc::new(discovered?)));
         Ok(())
     }
 }
@@ -131,20 +143,34 @@ pub(super) fn is_issuer(web: Web<'_>, issuer: &str) -> bool {
 }
 
 /// Reads the issuer's document and then its keys (OpenID Connect Discovery 1.0, section 4).
-fn discover(web: Web<'_>) -> Result<KeySet, Failure> {
+fn discover(web: Web<'_>) -> Result<Fetched, Failure> {
+    if web.service.kind == ProviderKind::Apple {
+        // Apple documents this URL, and has redirected its document. A mock behind `url` may have only the document.
+        let answer = web.get(&web.url("/auth/keys"), None)?;
+        if answer.status != 404 {
+            return read_keys(answer, None);
+        }
+    }
     let document = web
         .get(&web.url("/.well-known/openid-configuration"), None)?
         .success()?;
     let issuer = document.text("/issuer")?;
-    if !is_issuer(web, issuer) {
+    let names = ["common", "organizations", TENANT].map(|tenant| issuer.replace(TENANT, tenant));
+    if !names.iter().any(|name| is_issuer(web, name)) {
         let problem = format!("it calls itself `{}`, which is not its `issuer`", quote(issuer));
         return Err(Failure::Unavailable(problem));
     }
     let Ok(KeySource::Url(url)) = document.text("/jwks_uri")?.parse() else {
         return Err(Failure::Unavailable("its `jwks_uri` is not an https:// URL".into()));
     };
-    let published = web.get(&url, None)?.success()?.json.to_string();
-    KeySet::read_for_any_issuer(published.as_bytes()).map_err(Failure::Unavailable)
+    read_keys(web.get(&url, None)?, issuer.contains(TENANT).then(|| issuer.to_owned()))
+}
+
+fn read_keys(answer: Answer, of_tenants: Option<String>) -> Result<Fetched, Failure> {
+    let published = answer.success()?.json.to_string();
+    let keys = KeySet::read_for_any_issuer(published.as_bytes()).map_err(Failure::Unavailable)?;
+    let at = Instant::now();
+    Ok(Fetched { keys, of_tenants, at })
 }
 
 fn refused(error: CheckError) -> Failure {

@@ -1,11 +1,14 @@
 //! Checks the ID token of an OpenID issuer, Google's and Apple's among them (OpenID Connect Core 1.0, section 3.1.3.7).
 
 use ring::digest::{SHA256, digest};
+use rookery_config::ProviderKind;
 use serde_json::Value;
 
 use super::keys::{Keys, is_issuer};
-use super::proof::{Failure, Proof, Verified, given};
+use super::proof::{Failure, Proof, Verified};
 use super::web::{Web, quote};
+use crate::external::is_subject;
+use crate::name;
 
 /// A valid ID token.
 pub(super) struct IdToken {
@@ -21,7 +24,8 @@ pub(super) fn verify(web: Web<'_>, keys: &Keys, proof: &Proof) -> Result<IdToken
     let claims: Value = keys.claims(web, token)?;
     let text = |claim: &str| claims[claim].as_str();
     let issuer = text("iss").unwrap_or_default();
-    if !is_issuer(web, issuer) {
+    let tenant = text("tid").filter(|tenant| !is_issuer(web, issuer) && keys.is_of_tenant(issuer, tenant));
+    if !is_issuer(web, issuer) && tenant.is_none() {
         return Err(Failure::refused(
             "issuer",
             format!("the ID token is from another issuer, `{}`", quote(issuer)),
@@ -50,9 +54,20 @@ pub(super) fn verify(web: Web<'_>, keys: &Keys, proof: &Proof) -> Result<IdToken
             "the ID token was not requested with this nonce",
         ));
     }
+    let (subject, is_apple) = (text("sub").unwrap_or_default(), web.service.kind == ProviderKind::Apple);
     let verified = Verified {
-        subject: text("sub").unwrap_or_default().to_owned(),
-        name: given(text("name")).or(text("preferred_username")).map(str::to_owned),
+        subject: match tenant {
+            // A subject is unique only within its tenant.
+            Some(tenant) if !subject.is_empty() => format!("{tenant}/{subject}"),
+            Some(_) | None => subject.to_owned(),
+        },
+        former_subject: text("transfer_sub")
+            .filter(|former| is_apple && is_subject(former))
+            .map(str::to_owned),
+        name: name::claimed(
+            [text("name"), text("preferred_username")],
+            [text("email"), text("phone_number")],
+        ),
         ..Verified::default()
     };
     Ok(IdToken { verified, client_id })

@@ -35,6 +35,8 @@ pub(super) fn given(text: Option<&str>) -> Option<&str> {
 pub(crate) struct Verified {
     /// The player's id at the provider.
     pub(crate) subject: String,
+    /// The id under which the account may still be stored: Apple's `transfer_sub`, after an app has changed its team.
+    pub(crate) former_subject: Option<String>,
     pub(crate) name: Option<String>,
     /// Goes to the client, and is not stored.
     pub(crate) access_token: Option<String>,

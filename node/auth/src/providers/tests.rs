@@ -70,7 +70,8 @@ impl Node {
         for kind in ProviderKind::ALL.map(ProviderKind::as_str) {
             text += &format!("{kind}.kind = '{kind}'\n{kind}.url = '{url}/{kind}'\n");
         }
-        for kind in ["openid", "google", "apple"] {
+        text += &format!("entra.kind = 'openid'\nentra.issuer = '{url}/entra/common/v2.0'\n");
+        for kind in ["openid", "google", "apple", "entra"] {
             text += &format!("{kind}.client_id = ['web', 'ios']\n");
         }
         let config = Config::of_text(&text).unwrap().providers;

@@ -1,4 +1,5 @@
-//! Makes the requests to a provider. They block, end at a deadline, read a bounded answer and follow no redirect.
+//! Makes the requests to a provider. They block, end at a deadline, read a bounded answer and follow no redirect. None is made while
+//! the provider has asked for a pause.
 
 use std::sync::OnceLock;
 use std::time::Instant;
@@ -10,6 +11,7 @@ use ureq::{Agent, Body};
 use url::Url;
 
 use super::super::external::source;
+use super::pauses::Pauses;
 use super::proof::{Failure, Proof, given};
 
 /// The longest answers are key sets and discovery documents, of a few KiB.
@@ -26,6 +28,7 @@ pub(super) struct Service {
     base: Url,
     /// Made on first use, because it reads the system's certificates.
     agent: OnceLock<Agent>,
+    pauses: Pauses,
 }
 
 /// A provider that may be asked until a deadline.
@@ -53,6 +56,7 @@ impl Service {
             base: config.base().ok()?,
             config: config.clone(),
             agent: OnceLock::new(),
+            pauses: Pauses::default(),
         })
     }
 
@@ -102,7 +106,9 @@ impl Web<'_> {
             request = request.header(name, value);
         }
         let left = self.deadline.saturating_duration_since(Instant::now());
-        Answer::read(url, request.config().timeout_global(Some(left)).build().call())
+        let token = header.filter(|(name, _)| name.eq_ignore_ascii_case("authorization"));
+        let request = request.config().timeout_global(Some(left)).build();
+        self.send(url, token.map(|(_, token)| token), || request.call())
     }
 
     pub(super) fn post(self, path: &str, form: &[(&str, &str)]) -> Result<Answer, Failure> {
@@ -110,7 +116,32 @@ impl Web<'_> {
         let request = self.service.agent().post(url.as_str());
         let left = self.deadline.saturating_duration_since(Instant::now());
         let request = request.config().timeout_global(Some(left)).build();
-        Answer::read(&url, request.send_form(form.iter().copied()))
+        self.send(&url, None, || request.send_form(form.iter().copied()))
+    }
+
+    /// `token` is the player's, if the request is made with one.
+    fn send(
+        self,
+        url: &Url,
+        token: Option<&str>,
+        request: impl FnOnce() -> Result<Response<Body>, ureq::Error>,
+    ) -> Result<Answer, Failure> {
+        let pauses = &self.service.pauses;
+        if let Some(left) = pauses.left(token, Instant::now()) {
+            let problem = format!(
+                "it has answered 429, and is not asked for another {} s",
+                left.as_secs() + 1
+            );
+            return Err(Failure::Unavailable(problem));
+        }
+        let response = request();
+        let limited = response.as_ref().ok().filter(|response| response.status() == 429);
+        let headers = limited.map(|response| response.headers().clone());
+        let answer = Answer::read(url, response)?;
+        if let Some(headers) = headers {
+            pauses.begin(token, &headers, &answer.json, Instant::now());
+        }
+        Ok(answer)
     }
 
     /// Exchanges the proof's authorization code for tokens (RFC 6749, 4.1.3). `client` is our id and secret.

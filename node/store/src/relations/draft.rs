@@ -9,6 +9,7 @@ use rookery_boxed::boxed;
 use rookery_protocol::client::{GroupRole, RelationState};
 use rookery_protocol::peer::SocialNews;
 use rookery_protocol::{GroupId, PlayerId, SessionId};
+use rookery_rules::names::{fold, spellings};
 use rookery_rules::relations::{Relate, Social, Target, Told};
 
 use super::rows;
@@ -161,7 +162,7 @@ impl SocialDraft {
         let mut names = Vec::new();
         for change in changes {
             if let Relate::Found { group, .. } = change {
-                names.push(&group.name_key);
+                names.extend(spellings(&fold(&group.name_key)));
             }
         }
         let ids: BTreeSet<GroupId> = changes.iter().filter_map(|change| change.group()).collect();

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use rookery_boxed::boxed;
 use rookery_protocol::client::{Group, GroupPage, Relation, RelationKind, RelationPage};
 use rookery_protocol::{GroupId, PlayerId, SessionId};
+use rookery_rules::names::{fold, spellings};
 use rookery_rules::relations::GroupRow;
 use rookery_rules::requests::{Paging, Shown};
 
@@ -128,9 +129,20 @@ impl Store {
 
     /// A page of the groups whose names begin with `query`, in the order of their names. Case does not count.
     pub async fn list_groups(&self, query: &str, paging: Paging) -> Result<GroupPage, StoreError> {
-        let (prefix, (after, limit)) = (GroupRow::key_of(query), paging.bounds());
-        let args = args![prefix.as_str(), format!("{prefix}{}", char::MAX), after, limit + 1];
-        let mut rows = self.read("read_relations", &GROUPS, args).await?;
+        let ((after, limit), mut rows) = (paging.bounds(), Vec::new());
+        // The spellings are in order, and none begins with another.
+        for prefix in spellings(&fold(&GroupRow::key_of(query))) {
+            let wanted = limit + 1 - rows.len() as u32;
+            if wanted > 0 {
+                let args = args![
+                    prefix.as_str(),
+                    format!("{prefix}{}", char::MAX),
+                    after.as_str(),
+                    wanted
+                ];
+                rows.extend(self.read("read_relations", &GROUPS, args).await?);
+            }
+        }
         let cursor = cut(&mut rows, limit, "name_key")?;
         let groups = rows.iter().map(group).collect::<Result<_, _>>()?;
         Ok(GroupPage { groups, cursor })

@@ -12,7 +12,7 @@ use jsonwebtoken::{Algorithm, DecodingKey, Validation};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use crate::external::tests::{Signer, ed25519};
+use crate::external::tests::{Signer, rsa};
 
 /// Steam's publisher key and Discord's client secret.
 pub(super) const SECRET: &str = "hidden-secret";
@@ -20,6 +20,8 @@ pub(super) const SECRET: &str = "hidden-secret";
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Fault {
     Status(u16),
+    /// Status 429 for a minute, with this scope.
+    Limited(&'static str),
     Silent,
     Redirect,
     Endless,
@@ -52,7 +54,7 @@ impl Mock {
             fault: Mutex::default(),
             asked: Mutex::default(),
             revoked: Mutex::default(),
-            key: Mutex::new((1, ed25519())),
+            key: Mutex::new((1, rsa(1))),
         });
         let routes = Router::new().fallback(answer).with_state(Arc::clone(&mock));
         tokio::spawn(async move { axum::serve(listener, routes).await });
@@ -62,7 +64,7 @@ impl Mock {
     /// Publishes a new key in the place of the present one.
     pub(super) fn rotate(&self) {
         let mut key = self.key.lock();
-        *key = (key.0 + 1, ed25519());
+        *key = (key.0 + 1, rsa(key.0 + 1));
     }
 
     pub(super) fn count(&self, part: &str) -> usize {
@@ -136,6 +138,10 @@ async fn answer(State(mock): State<Arc<Mock>>, uri: Uri, headers: HeaderMap, bod
     match fault {
         None => {}
         Some(Fault::Status(status)) => return StatusCode::from_u16(status).unwrap().into_response(),
+        Some(Fault::Limited(scope)) => {
+            let headers = [("retry-after", "60"), ("x-ratelimit-scope", scope)];
+            return (StatusCode::TOO_MANY_REQUESTS, headers).into_response();
+        }
         Some(Fault::Silent) => tokio::time::sleep(Duration::from_secs(60)).await,
         Some(Fault::Redirect) => return Redirect::temporary("/moved").into_response(),
         Some(Fault::Endless) => return " ".repeat(1 << 20).into_response(),
@@ -146,11 +152,16 @@ async fn answer(State(mock): State<Arc<Mock>>, uri: Uri, headers: HeaderMap, bod
     let header = |name: &str| headers.get(name).map_or("", |value| value.to_str().unwrap());
     let (provider, path) = uri.path()[1..].split_once('/').unwrap_or_default();
     let (status, json) = match (provider, path) {
+        ("apple", ".well-known/openid-configuration") => return Redirect::temporary("/moved").into_response(),
+        ("entra", "common/v2.0/.well-known/openid-configuration") => (
+            200,
+            json!({"issuer": format!("{}/entra/{{tenantid}}/v2.0", mock.url), "jwks_uri": format!("{}/all/keys", mock.url)}),
+        ),
         (_, ".well-known/openid-configuration") => (
             200,
             json!({"issuer": mock.issuer(provider), "jwks_uri": format!("{}/all/keys", mock.url)}),
         ),
-        ("all", "keys") => {
+        ("all", "keys") | ("apple", "auth/keys") => {
             let key = mock.key.lock();
             let mut jwk = key.1.jwk.clone();
             jwk["kid"] = key.0.to_string().into();

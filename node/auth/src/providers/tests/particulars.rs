@@ -73,6 +73,76 @@ async fn equal_subjects_and_addresses_of_two_providers_are_two_players() {
 }
 
 #[tokio::test]
+async fn an_address_or_a_telephone_number_does_not_become_a_name() {
+    let node = Node::start(Setup::default()).await;
+    for (subject, (claims, expected)) in (0..).zip([
+        (json!({"preferred_username": "kd@corp.example"}), "player-"),
+        (json!({"name": "Kim <KD＠corp.example>"}), "player-"),
+        (json!({"name": "kd@corp", "email": "KD@corp"}), "player-"),
+        (json!({"preferred_username": "+1 (555) 010-0199"}), "player-"),
+        (json!({"name": "kd@corp.example", "preferred_username": "kd"}), "kd"),
+        (json!({"name": "D@ve", "email": ""}), "D@ve"),
+    ]) {
+        let answer = node
+            .sign_in(node.mock.id_token("openid", &format!("{subject}"), claims.clone()))
+            .await;
+        let name = answer["name"].as_str().unwrap();
+        assert!(name.starts_with(expected) && !name.contains("corp"), "{claims}: {name}");
+    }
+}
+
+#[tokio::test]
+async fn a_player_of_a_transferred_app_keeps_their_account() {
+    let node = Node::start(Setup::default()).await;
+    for (provider, is_kept) in [("apple", true), ("openid", false)] {
+        let before = node.sign_in(node.good(provider, "transfer")).await["player"].take();
+        let after = node.mock.id_token(provider, "new", json!({"transfer_sub": "transfer"}));
+        // Apple leaves the claim out after 60 days.
+        for proof in [after.clone(), after, node.good(provider, "new")] {
+            assert_eq!(node.sign_in(proof).await["player"] == before, is_kept, "{provider}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_issuer_with_tenants_signs_in_the_players_of_each() {
+    let node = Node::start(Setup::default()).await;
+    let sign_in = async |provider, named: &str, tenant: Value| {
+        let claims = json!({"iss": format!("{}/entra/{named}/v2.0", node.mock.url), "tid": tenant});
+        node.sign_in(node.mock.id_token(provider, "17", claims)).await
+    };
+    for (tenant, is_new) in [("0a-1", true), ("0b-2", true), ("0a-1", false)] {
+        assert_eq!(sign_in("entra", tenant, tenant.into()).await["created"], is_new);
+    }
+    for (provider, named, tenant) in [
+        ("entra", "0a-1", json!("0b-2")),
+        ("entra", "0a-1", Value::Null),
+        ("entra", "{tenantid}", json!("{tenantid}")),
+        ("openid", "0a-1", json!("0a-1")),
+    ] {
+        assert_eq!(
+            outcome(&sign_in(provider, named, tenant).await),
+            "401 unauthenticated issuer"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_provider_that_has_asked_for_a_pause_is_not_asked() {
+    let node = Node::start(Setup::default()).await;
+    let sign_in = async |subject| outcome(&node.sign_in(node.good("discord", subject)).await);
+    *node.mock.fault.lock() = Some(Fault::Limited("user"));
+    assert_eq!(sign_in("1").await, "503 unavailable");
+    *node.mock.fault.lock() = None;
+    assert_eq!([sign_in("1").await, sign_in("2").await], ["503 unavailable", "200"]);
+    *node.mock.fault.lock() = Some(Fault::Limited("global"));
+    for subject in ["3", "4", "5"] {
+        assert_eq!(sign_in(subject).await, "503 unavailable");
+    }
+    assert_eq!(node.mock.count("/discord"), 3);
+}
+
+#[tokio::test]
 async fn steam_refuses_whom_the_operator_names() {
     let node = Node::start(Setup::default()).await;
     let keys = "steam.refuse = ['vac_ban', 'not_owned']";
