@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{Read, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Context;
@@ -170,12 +170,31 @@ impl Put {
                 .context("cannot read stdin")?;
         } else {
             value = fs::read(&self.file).with_context(|| format!("cannot read {}", self.file.display()))?;
+            check_json(&self.file, &value)?;
         }
         let path = path(&self.collection, &self.key, self.version);
         let written: ContentWritten = self.ops.client()?.put_bytes(&path, &value)?;
         print_written(&self.ops, &written);
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Refuses a file that is named as JSON and is none. The node would store it as text, which no module reads.
+fn check_json(file: &Path, bytes: &[u8]) -> anyhow::Result<()> {
+    if file
+        .extension()
+        .is_some_and(|extension| extension.eq_ignore_ascii_case("json"))
+    {
+        let wrong = || {
+            format!(
+                "{} is not JSON (to store it as it is, pass it on stdin)",
+                file.display()
+            )
+        };
+        let text = rookery_config::text::decode(bytes.to_vec()).with_context(wrong)?;
+        serde_json::from_str::<serde::de::IgnoredAny>(&text).with_context(wrong)?;
+    }
+    Ok(())
 }
 
 /// Delete one value.
@@ -213,5 +232,22 @@ fn print_written(ops: &OpsOptions, written: &ContentWritten) {
             "{}/{} version {}",
             written.collection, written.key, written.version
         ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_is_named_as_json_must_be_json() {
+        let broken = br#"{"damage": 3,}"#;
+        let refused = format!("{:#}", check_json(Path::new("bow.JSON"), broken).unwrap_err());
+        assert!(
+            refused.contains("bow.JSON is not JSON") && refused.contains("line 1 column 14"),
+            "{refused}"
+        );
+        check_json(Path::new("bow.txt"), broken).unwrap();
+        check_json(Path::new("bow.json"), b"\xff\xfe[\0]\0\r\0\n\0").unwrap();
     }
 }

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use rookery_admin::ops::functions::{CallRequest, Called, FunctionsView};
 use rookery_protocol::client::JsonText;
 use rookery_tools::console::say;
-use rookery_tools::operator::{OpsOptions, pretty, segment};
+use rookery_tools::operator::{OpsOptions, inert, pretty, segment};
 use serde_json::value::RawValue;
 
 use super::logs::printable;
@@ -80,7 +80,7 @@ impl Function {
                     say(pretty(&called));
                 } else {
                     called.log.iter().for_each(|line| eprintln!("{}", printable(line)));
-                    say(called.data.as_ref().map_or("null", JsonText::as_str));
+                    say(inert(called.data.as_ref().map_or("null", JsonText::as_str)));
                 }
             }
         }

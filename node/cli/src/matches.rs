@@ -1,7 +1,7 @@
 //! `rookery match …`: works with any match through any node.
 
 pub(super) mod orders;
-pub(crate) mod state;
+mod state;
 mod upgrade;
 
 use std::path::PathBuf;
@@ -169,11 +169,7 @@ impl Show {
         if self.state || self.seat.is_some() {
             let query = self.seat.map(|seat| format!("?seat={seat}")).unwrap_or_default();
             let view = state::fetch(&client, &self.target, &query)?;
-            say(state::shown(&if self.ops.json {
-                json!(view)
-            } else {
-                json!(view.state)
-            }));
+            say(pretty(&if self.ops.json { json!(view) } else { json!(view.state) }));
             return Ok(ExitCode::SUCCESS);
         }
         let shown: MatchView = client.get(&format!("/v1/matches/{}", segment(&self.target)))?;

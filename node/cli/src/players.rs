@@ -261,7 +261,7 @@ fn plain(text: &str) -> String {
 /// Stored JSON is printed as it was written, with all digits of its numbers.
 fn print(ops: &OpsOptions, answer: &impl Serialize, text: String) -> anyhow::Result<ExitCode> {
     say(if ops.json {
-        serde_json::to_string_pretty(answer)?
+        rookery_tools::operator::inert(&serde_json::to_string_pretty(answer)?)
     } else {
         text
     });

@@ -69,7 +69,7 @@ impl Records {
 
 fn row(record: &RecordView) -> Vec<String> {
     let what = match (&record.outcome, &record.reason) {
-        (Some(outcome), _) => Some(outcome.to_string()),
+        (Some(outcome), _) => Some(printable(&outcome.to_string())),
         (None, Some(reason)) => Some(match &record.failure {
             Some(failure) => printable(&format!("{reason}: {}", failure.message)),
             None => reason.clone(),

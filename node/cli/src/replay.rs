@@ -17,7 +17,6 @@ use rookery_runtime::matches::recording::{Playback, Recording};
 use rookery_runtime::wasm::{Engine, EngineConfig};
 
 use super::logs::failure_lines;
-use super::matches::state;
 
 /// The exit code if the replay differs from the recording (EX_DATAERR): the data is at fault, not the command.
 const EXIT_DIVERGED: u8 = 65;
@@ -59,7 +58,11 @@ impl Replay {
             print_differences(&mut player, &mut out)?;
         }
         if self.state || self.seat.is_some() {
-            writeln!(out, "{}", state::shown(&self.synced_state(&mut player)?))?;
+            writeln!(
+                out,
+                "{}",
+                rookery_tools::operator::pretty(&self.synced_state(&mut player)?)
+            )?;
         }
         match played {
             Ok(hash) => {

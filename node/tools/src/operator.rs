@@ -1,6 +1,8 @@
 //! The client of the operators' HTTP interface that commands use: sends requests with the token, and explains missing
 //! responses. It is blocking, as a command does one thing at a time.
 
+mod json;
+
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -12,6 +14,8 @@ use rookery_protocol::error::Refusal;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+
+pub use self::json::{inert, pretty};
 
 /// Publishing returns when the module is compiled, which takes seconds for a large one on a busy machine.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
@@ -69,20 +73,22 @@ pub enum OpsError {
     #[error("no answer from {url}; is a node running, and is this its operators' listener? (--ops URL)")]
     Unreachable { url: String, source: Box<ureq::Error> },
     /// The node refused the request. Nothing was done.
-    #[error("{} ({}){}", .0.message, .0.code, details(.0))]
+    #[error("{}", explained(.0))]
     Refused(Refusal),
     /// The response does not come from an operators' listener of this version.
     #[error("{url} answered {status} with something that is not an operators' listener's answer; check --ops")]
     NotOurs { url: String, status: u16 },
 }
 
-/// The details of a refusal for people: the reason that a module gave, and when to retry.
-fn details(refusal: &Refusal) -> String {
+/// A refusal for people, with the reason that a module gave and when to retry. It may quote a player, so nothing in it controls a terminal.
+fn explained(refusal: &Refusal) -> String {
     let detail = |(key, value): (&String, &Value)| match value {
-        Value::String(text) => format!("\n  {key}: {text}"),
+        Value::String(text) => format!("\n  {key}: {}", text.replace('\n', "\n    ")),
         other => format!("\n  {key}: {other}"),
     };
-    refusal.details.iter().map(detail).collect()
+    let details: String = refusal.details.iter().map(detail).collect();
+    let text = format!("{} ({}){details}", refusal.message, refusal.code);
+    text.replace(|c: char| c.is_control() && !matches!(c, '\n' | '\t'), "\u{fffd}")
 }
 
 /// Sends requests to one node.
@@ -212,7 +218,7 @@ impl OpsClient {
             status: status.as_u16(),
         };
         if status.is_success() {
-            return serde_json::from_slice(&body).map_err(|_| not_ours());
+            return json::read(&body).map_err(|_| not_ours());
         }
         let refusal = serde_json::from_slice(&body).map_err(|_| not_ours())?;
         Err(OpsError::Refused(refusal))
@@ -233,8 +239,19 @@ pub fn segment(text: &str) -> String {
         .collect()
 }
 
-/// JSON for programs, as the node sent it.
-pub fn pretty(value: &impl Serialize) -> String {
-    let value: Value = serde_json::to_value(value).expect("views are plain data");
-    serde_json::to_string_pretty(&value).expect("a JSON value is JSON")
+#[cfg(test)]
+mod tests {
+    use rookery_protocol::ErrorCode;
+
+    use super::*;
+
+    #[test]
+    fn a_refusal_does_not_control_the_terminal() {
+        let refusal =
+            Refusal::new(ErrorCode::FunctionRefused, "no\u{9b}").with("reason", "\u{1b}[2J\rok\nrookery: done");
+        assert_eq!(
+            OpsError::Refused(refusal).to_string(),
+            "no\u{fffd} (function.refused)\n  reason: \u{fffd}[2J\u{fffd}ok\n    rookery: done"
+        );
+    }
 }

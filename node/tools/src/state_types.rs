@@ -1,10 +1,11 @@
 //! The types of a module's synced state as source code, for clients that cannot import the module's own. This file turns a schema's tables
 //! back into a tree of named types; each language has a file that writes them.
 //!
-//! Invariant: the code is valid whatever the schema's names are. Names of types are made of ASCII letters and digits, and all other text
-//! stands in escaped literals.
+//! Invariant: the code is valid whatever the schema's names are. Names of types and members are made of letters and digits (`names.rs`),
+//! and all other text stands in escaped literals.
 
 mod csharp;
+mod names;
 mod rust;
 mod typescript;
 
@@ -14,6 +15,7 @@ use rookery_state::Schema;
 use rookery_state::schema::{FieldKind, KeyKind};
 
 pub use csharp::{BadNamespace, Namespace};
+use names::{identifier, pascal_case, spelled, unique, words};
 
 /// A language in which types are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -114,10 +116,15 @@ impl Types {
         }
         let (name, place) = (unique(&mut self.taken, name), self.named.len());
         let mut fields = Vec::new();
+        let all: Vec<&String> = members.iter().filter_map(|member| member.path.first()).collect();
         while let Some(field) = members.first().and_then(|member| member.path.first()) {
             let within = members.extract_if(.., |member| member.path.first() == Some(field));
             let within = within.map(|Member { path, part }| Member { path: &path[1..], part });
-            let within = self.of_members(schema, within.collect(), &(name.clone() + &pascal_case(field)));
+            let within = self.of_members(
+                schema,
+                within.collect(),
+                &(name.clone() + &pascal_case(&spelled(field, all.iter().copied()))),
+            );
             fields.push((field.clone(), within));
         }
         self.named.insert(place, (name.clone(), Definition::Struct(fields)));
@@ -144,7 +151,8 @@ impl Types {
             Part::Table(index) => {
                 let table = &schema.tables()[index];
                 // The suffix also keeps these apart from the languages' own types.
-                let row_name = format!("{}Row", identifier(&pascal_case(&table.name), "Table"));
+                let spelled = spelled(&table.name, schema.tables().iter().map(|other| &other.name));
+                let row_name = format!("{}Row", identifier(&pascal_case(&spelled), "Table"));
                 match table.key {
                     KeyKind::None => Type::Child(self.row(schema, index, name).into()),
                     KeyKind::Index => Type::List(self.row(schema, index, &row_name).into()),
@@ -155,35 +163,6 @@ impl Types {
             }
         }
     }
-}
-
-/// The runs of ASCII letters and digits in a name.
-fn words(name: &str) -> impl Iterator<Item = &str> {
-    name.split(|c: char| !c.is_ascii_alphanumeric())
-        .filter(|word| !word.is_empty())
-}
-
-fn pascal_case(name: &str) -> String {
-    words(name)
-        .map(|word| word[..1].to_ascii_uppercase() + &word[1..])
-        .collect()
-}
-
-/// Puts a prefix before a name that does not begin with a letter.
-fn identifier(name: &str, prefix: &str) -> String {
-    match name.starts_with(|c: char| c.is_ascii_alphabetic()) {
-        true => name.to_owned(),
-        false => format!("{prefix}{name}"),
-    }
-}
-
-/// Takes a name, with a number after it if it is taken.
-fn unique(taken: &mut BTreeSet<String>, name: &str) -> String {
-    let numbered = (taken.len() + 1..).map(|number| format!("{name}{number}"));
-    let mut names = [name.to_owned(), format!("{name}2")].into_iter().chain(numbered);
-    names
-        .find(|name| taken.insert(name.clone()))
-        .expect("there is no end of numbers")
 }
 
 #[cfg(test)]

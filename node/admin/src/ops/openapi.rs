@@ -66,7 +66,7 @@ fn document(routes: &[Route]) -> Value {
         .chain(WITH_INPUT)
         .map(|status| refusal_with(*status))
         .collect();
-    json!({
+    let mut document = json!({
         "openapi": "3.1.0",
         "info": {
             "title": "Rookery operators' API",
@@ -81,7 +81,33 @@ fn document(routes: &[Route]) -> Value {
             "responses": refusals,
             "securitySchemes": {"token": {"type": "http", "scheme": "bearer", "description": "`ops.token`, or a named token."}},
         },
-    })
+    });
+    spell_out_any(&mut document);
+    document
+}
+
+/// Writes the schema `true` as `{}`, which means the same. Some generators of clients refuse the first.
+fn spell_out_any(value: &mut Value) {
+    let spell = |schema: &mut Value| {
+        if *schema == true {
+            *schema = json!({});
+        }
+    };
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(spell_out_any),
+        Value::Object(fields) => {
+            for (key, inner) in fields {
+                match (key.as_str(), &mut *inner) {
+                    ("schema" | "items" | "additionalProperties", schema) => spell(schema),
+                    ("properties" | "schemas", Value::Object(named)) => named.values_mut().for_each(spell),
+                    ("anyOf" | "oneOf" | "allOf" | "prefixItems", Value::Array(all)) => all.iter_mut().for_each(spell),
+                    _ => {}
+                }
+                spell_out_any(inner);
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
 }
 
 fn operation(route: &Route, requests: &mut SchemaGenerator, answers: &mut SchemaGenerator) -> Value {

@@ -1,8 +1,7 @@
 //! A match's synced state as `rookery match show` prints it.
 
 use rookery_admin::ops::state::StateView;
-use rookery_tools::operator::{OpsClient, OpsError, pretty, segment};
-use serde_json::Value;
+use rookery_tools::operator::{OpsClient, OpsError, segment};
 
 use crate::logs::printable;
 use crate::table::table;
@@ -19,13 +18,4 @@ pub(super) fn sizes(view: &StateView) -> String {
         std::iter::once(printable(name)).chain(figures).collect()
     });
     table(&["TABLE", "ROWS", "BYTES", "BYTES A STEP"], &rows.collect::<Vec<_>>())
-}
-
-/// The state as JSON in which no character controls a terminal.
-pub(crate) fn shown(state: &Value) -> String {
-    let escaped = |c: char| match c {
-        '\u{7f}'..='\u{9f}' => format!("\\u{:04x}", u32::from(c)),
-        _ => c.to_string(),
-    };
-    pretty(state).chars().map(escaped).collect()
 }

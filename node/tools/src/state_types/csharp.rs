@@ -1,14 +1,14 @@
 //! Types of synced state in C#, for `SyncAsync` of `Rookery.State`. Each is a struct around a row of the live state, so reading allocates
 //! nothing.
 //!
-//! Invariant: public names begin with a capital and private ones do not, so no name is a keyword and the two kinds never clash.
+//! Invariant: private names begin with a small letter of ASCII and public ones do not, so no name is a keyword and the two kinds never clash.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use rookery_state::schema::{FieldKind, KeyKind};
 
-use super::{Definition, Type, identifier, pascal_case, unique};
+use super::{Definition, Type, identifier, pascal_case, spelled, unique};
 
 const LIBRARY: &str = "global::Rookery.State";
 
@@ -70,7 +70,7 @@ fn of_enum(name: &str, values: &[String]) -> String {
     let member = |value: &String| {
         format!(
             "    {},\n",
-            unique(&mut taken, &identifier(&pascal_case(value), "Value"))
+            unique(&mut taken, &identifier(&pascal_case(&spelled(value, values)), "Value"))
         )
     };
     format!(
@@ -100,7 +100,8 @@ impl<'a> Writer<'a> {
         let mut members = String::new();
         for (field, of) in fields {
             let path = [&base[..], &[field.as_str()]].concat();
-            let member = unique(&mut taken, &identifier(&pascal_case(field), "Field"));
+            let spelled = spelled(field, fields.iter().map(|(other, _)| other));
+            let member = unique(&mut taken, &identifier(&pascal_case(&spelled), "Field"));
             let read = self.read(of, 0, &path);
             let body = match self.write(of, &literal(&path.join("."))) {
                 Some(write) => format!("{{ get => {read}; set {{ {write} }} }}"),

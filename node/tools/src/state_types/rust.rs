@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rookery_state::schema::{FieldKind, KeyKind};
 
-use super::{Definition, Type, identifier, pascal_case, unique, words};
+use super::{Definition, Type, identifier, pascal_case, spelled, unique, words};
 
 const DERIVED: &str = "Debug, Clone, Default, PartialEq, serde::Serialize, serde::Deserialize";
 
@@ -25,7 +25,8 @@ pub(super) fn source(named: &[(String, Definition)]) -> String {
         match definition {
             Definition::Struct(fields) => {
                 let fields = fields.iter().map(|(name, of)| {
-                    let (name, rename) = member(name, identifier(&snake_case(name), "field_"), "_");
+                    let spelled = spelled(name, fields.iter().map(|(other, _)| other));
+                    let (name, rename) = member(name, identifier(&snake_case(&spelled), "field_"), "_");
                     format!("{rename}    pub {name}: {},\n", written(of))
                 });
                 let fields: String = fields.collect();
@@ -33,7 +34,11 @@ pub(super) fn source(named: &[(String, Definition)]) -> String {
             }
             Definition::Enum(values) => {
                 let variants = values.iter().map(|value| {
-                    let (name, rename) = member(value, identifier(&pascal_case(value), "Value"), "Value");
+                    let (name, rename) = member(
+                        value,
+                        identifier(&pascal_case(&spelled(value, values)), "Value"),
+                        "Value",
+                    );
                     format!("{rename}    {name},\n")
                 });
                 let variants: String = variants.collect();
@@ -52,7 +57,7 @@ fn snake_case(name: &str) -> String {
             if is_after_lower && (index == 0 || c.is_ascii_uppercase()) {
                 snake.push('_');
             }
-            snake.push(c.to_ascii_lowercase());
+            snake.extend(c.to_lowercase());
             is_after_lower = !c.is_ascii_uppercase();
         }
     }

@@ -425,6 +425,15 @@ async fn the_document_has_every_route_with_its_class_and_no_loose_reference() {
             assert_eq!(operation["x-class"], json!(class));
         }
     }
+    let flags = ["required", "default", "const", "uniqueItems"];
+    let text_without_flags = flags
+        .iter()
+        .fold(text.clone(), |text, flag| text.replace(&format!("\"{flag}\":true"), ""));
+    assert!(
+        [":true", "[true", ",true"]
+            .iter()
+            .all(|schema| !text_without_flags.contains(schema))
+    );
     for reference in text.split(r##""$ref":"#"##).skip(1) {
         let pointer = reference.split('"').next().unwrap();
         assert!(document.pointer(pointer).is_some(), "{pointer}");
