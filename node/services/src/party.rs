@@ -5,7 +5,7 @@
 //! case that an announcement was lost. A session is sent each version of its party at most once, and none older than the last.
 //!
 //! Rules: a player is in one party. When the leader leaves, the member who joined next leads. A player without a session for five minutes
-//! has left. When a player leaves, the party's waiting tickets leave their queues. Two players between whom there is a block are not
+//! has left. When a player joins or leaves, the party's waiting tickets leave their queues. Two players between whom there is a block are not
 //! in one party: see `must_leave`.
 
 use std::collections::BTreeMap;
@@ -201,6 +201,8 @@ impl Parties {
                 if let Some(left) = left {
                     self.left(&left);
                 }
+                self.matchmaker
+                    .announce(&Vec::from_iter(party.members.iter().map(|member| member.player)));
                 Ok(party)
             }
             PartyOutcome::NotFound => Err(Refusal::new(ErrorCode::PartyNotFound, "no party has that code")),

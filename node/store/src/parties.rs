@@ -1,7 +1,7 @@
 //! Parties: players who queue together, and a code by which others join them.
 //!
 //! A player is in at most one party: joining another one leaves the current one. An empty party is deleted. Each change
-//! raises the party's version. When a player leaves, the party's waiting tickets leave their queues in the same
+//! raises the party's version. When a player joins or leaves, the party's waiting tickets leave their queues in the same
 //! transaction, because a party only plays as a whole.
 
 use rookery_boxed::boxed;
@@ -249,6 +249,7 @@ impl Store {
             if added.is_none() {
                 return Err(StoreError::Busy);
             }
+            leave_with_party(transaction, found.id).await?;
             transaction.rows(&CHANGED, args![id]).await?;
             let party = read(transaction, found.id).await?.ok_or(StoreError::Busy)?;
             let left = left.map(Box::new);

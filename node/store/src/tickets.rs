@@ -7,6 +7,7 @@
 
 mod backfill;
 mod claims;
+mod parties;
 mod sweep;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -430,6 +431,7 @@ pub(super) async fn insert(
     let players = new.iter().flat_map(|new| &new.players);
     let players = players.map(|ticket| ticket.player.to_string()).collect();
     let erased = Excluded::erased(transaction, players).await?;
+    let changed = parties::lock_changed(transaction, new).await?;
     let mut rows = Vec::new();
     let mut admitted = Vec::new();
     for new in new {
@@ -485,6 +487,9 @@ pub(super) async fn insert(
     }
     if !undone.is_empty() {
         transaction.rows(&DELETE, args![json!(undone).to_string()]).await?;
+    }
+    if !changed.is_empty() {
+        transaction.rows(&EXPIRE, args![json!(changed).to_string()]).await?;
     }
     let outcomes = new.iter().zip(admitted).map(|(new, admitted)| {
         if !admitted {

@@ -24,6 +24,8 @@ suite! {
     a_party_has_a_code_a_leader_and_so_many_places,
     the_next_in_the_order_of_joining_leads,
     who_is_away_for_long_leaves_the_party,
+    a_party_that_grows_waits_no_more,
+    a_party_in_two_queues_gets_one_match,
 }
 
 const SECOND: u64 = 1_000;
@@ -576,4 +578,55 @@ async fn who_is_away_for_long_leaves_the_party(place: &Place) {
     let left = store.sweep_parties(250).await.unwrap();
     assert_eq!(left.len(), 1);
     assert_eq!((left[0].party.id, left[0].party.leader), (party.id, ben));
+}
+
+fn together(queue: &str, party: &PartyRow, tickets: &[NewTicket]) -> NewTickets {
+    NewTickets {
+        party: Some(party.id),
+        players: tickets.to_vec(),
+        ..alone(queue, &tickets[0])
+    }
+}
+
+async fn a_party_that_grows_waits_no_more(place: &Place) {
+    let store = place.open().await;
+    let tickets = [ticket(), ticket()];
+    create_party(&store, tickets[0].player, "GROWS1").await;
+    let party = join_party(&store, "GROWS1", tickets[1].player).await;
+    store.join_queue(together("duel", &party, &tickets)).await.unwrap();
+    join_party(&store, "GROWS1", tickets[1].player).await;
+    assert_eq!(pool(&store, "duel").await.len(), 2, "a repeat changes nothing");
+    join_party(&store, "GROWS1", player_id()).await;
+    assert_eq!(standing(&store, &tickets[0]).await, Some(TicketStatus::Expired));
+
+    // The leader's node had read the party before the third came.
+    let late = tickets.map(|old| NewTicket { id: ticket().id, ..old });
+    store.join_queue(together("duel", &party, &late)).await.unwrap();
+    assert_eq!(standing(&store, &late[1]).await, Some(TicketStatus::Expired));
+    assert_eq!(pool(&store, "duel").await, []);
+}
+
+async fn a_party_in_two_queues_gets_one_match(place: &Place) {
+    let store = place.open().await;
+    for round in 0..10 {
+        let (duel, code) = ([ticket(), ticket()], format!("TWICE{round}"));
+        let race = duel.clone().map(|other| NewTicket {
+            id: ticket().id,
+            ..other
+        });
+        create_party(&store, duel[0].player, &code).await;
+        let party = join_party(&store, &code, duel[1].player).await;
+        store.join_queue(together("duel", &party, &duel)).await.unwrap();
+        store.join_queue(together("race", &party, &race)).await.unwrap();
+        let claims = ([claim(&duel.each_ref())], [claim(&race.each_ref())]);
+        let (one, other) = tokio::join!(
+            store.claim_tickets("duel", &claims.0),
+            store.claim_tickets("race", &claims.1)
+        );
+        let is_duel = one.unwrap()[0].is_some();
+        assert_ne!(is_duel, other.unwrap()[0].is_some());
+        for unused in if is_duel { &race } else { &duel } {
+            assert_eq!(standing(&store, unused).await, Some(TicketStatus::Expired));
+        }
+    }
 }

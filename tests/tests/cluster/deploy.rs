@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use rookery_tests::harness::{
     Account, Client, Encoding, NodeSpec, TestCluster, eventually, free_ports, rookery_binary,
@@ -338,6 +339,25 @@ async fn check_balancer(program: &str, path: &str, start: impl Fn(&Path, &Path) 
 #[ignore = "needs nginx"]
 async fn nginx_brings_players_to_nodes_that_take_them() {
     check_balancer("nginx", "load-balancers/nginx.conf", nginx).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs nginx"]
+async fn nginx_passes_over_a_node_that_hangs() {
+    let mut cluster = TestCluster::start(3).await;
+    let (_balancer, listen) = balance(&cluster, "nginx", "load-balancers/nginx.conf", nginx).await;
+    cluster.node_mut(1).stop();
+    let by_cookie = [("/v1/ws".to_owned(), "cookie: rookery_node=node-2\r\n")];
+    let by_player = (0..20).map(|player| (format!("/v1/ws?player={player}"), ""));
+    for (path, cookie) in by_cookie.into_iter().chain(by_player) {
+        // As a client does. Each attempt is over long before nginx's time-out for sockets.
+        eventually("another node takes the socket", async || {
+            let attempt = tokio::time::timeout(Duration::from_secs(6), upgrade_at(listen, &path, cookie));
+            attempt.await.is_ok_and(|head| head.starts_with("HTTP/1.1 101 "))
+        })
+        .await;
+    }
+    cluster.node_mut(1).cont();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::FormedPlayer;
 use super::claims::note_waits;
+use super::parties::Elsewhere;
 use crate::sql::{Sql, Transaction, args};
 use crate::{Store, StoreError};
 
@@ -69,6 +70,7 @@ async fn claim(
     claims: &[BackfillClaim],
 ) -> Result<Vec<Option<Vec<u64>>>, StoreError> {
     let wanted: Vec<TicketId> = claims.iter().flat_map(BackfillClaim::ids).collect();
+    let elsewhere = Elsewhere::lock(transaction, queue, &wanted).await?;
     let mut found: BTreeMap<TicketId, Option<MatchId>> = BTreeMap::new();
     for row in transaction.rows(&LOCK, args![json!(wanted).to_string()]).await? {
         found.insert(row.parse("id")?, row.parse_opt("match_id")?);
@@ -95,6 +97,7 @@ async fn claim(
     for row in transaction.rows(&SEND, args![json!(marks).to_string()]).await? {
         waits.insert(row.parse("id")?, row.get::<i64>("waited")?.max(0) as u64);
     }
+    elsewhere.expire(transaction, |id| waits.contains_key(&id)).await?;
     if !waits.is_empty() {
         let all: Vec<u64> = waits.values().copied().collect();
         note_waits(transaction, queue, &all).await?;

@@ -9,6 +9,7 @@ use rookery_protocol::{MatchId, PartyId, PlayerId, TicketId};
 use serde_json::json;
 
 use super::FormedPlayer;
+use super::parties::Elsewhere;
 use crate::matches::{self, NewMatch};
 use crate::sql::{Sql, Transaction, args};
 use crate::{CreateMatchError, Store, StoreError};
@@ -133,6 +134,7 @@ async fn claim(
         .iter()
         .flat_map(|claim| claim.tickets.iter().map(|(id, _)| *id))
         .collect();
+    let elsewhere = Elsewhere::lock(transaction, queue, &wanted).await?;
     let mut waiting: BTreeSet<TicketId> = BTreeSet::new();
     for row in transaction
         .rows(&STILL_WAITING, args![json!(wanted).to_string()])
@@ -179,6 +181,12 @@ async fn claim(
                 claimed.waited_ms.push(row.get::<i64>("waited")?.max(0) as u64);
             }
         }
+        let taken: BTreeSet<TicketId> = whole
+            .iter()
+            .flat_map(|claim| &claim.tickets)
+            .map(|(id, _)| *id)
+            .collect();
+        elsewhere.expire(transaction, |id| taken.contains(&id)).await?;
         let formed: Vec<_> = whole
             .iter()
             .map(|claim| {
