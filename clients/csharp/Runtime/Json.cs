@@ -17,7 +17,7 @@ namespace Rookery
         Null,
         /// <summary><c>true</c> or <c>false</c>.</summary>
         Bool,
-        /// <summary>A number. Whole ones are exact up to 2^53.</summary>
+        /// <summary>A number. Whole ones are exact as far as a <c>long</c> holds them.</summary>
         Number,
         /// <summary>A text.</summary>
         String,
@@ -98,6 +98,13 @@ namespace Rookery
         /// <summary>Makes a number; of <c>null</c> an absent value.</summary>
         public static implicit operator Json(double? number) => number is null ? Absent : new Json(JsonKind.Number, number.Value);
 
+        /// <summary>Makes a number with all its digits, such as an id of a store or a platform.</summary>
+        public static implicit operator Json(long number) =>
+            new Json(JsonKind.Number, number, Math.Abs((double)number) < 9.2e18 && (long)(double)number == number ? null : (object)number);
+
+        /// <summary>Makes a number with all its digits; of <c>null</c> an absent value.</summary>
+        public static implicit operator Json(long? number) => number is null ? Absent : (Json)number.Value;
+
         /// <summary>Makes <c>true</c> or <c>false</c>.</summary>
         public static implicit operator Json(bool truth) => new Json(JsonKind.Bool, truth ? 1 : 0);
 
@@ -124,7 +131,10 @@ namespace Rookery
         public double AsDouble(double fallback = 0) => Kind == JsonKind.Number ? number : fallback;
 
         /// <summary>Returns the number without its fraction, or the fallback for another kind or a number out of range.</summary>
-        public long AsLong(long fallback = 0) => Kind == JsonKind.Number && Math.Abs(number) < 9.2e18 ? (long)number : fallback;
+        public long AsLong(long fallback = 0) => Digits ?? (Kind == JsonKind.Number && Math.Abs(number) < 9.2e18 ? (long)number : fallback);
+
+        /// <summary>The whole number, if a double does not hold it.</summary>
+        internal long? Digits => contents as long?;
 
         /// <summary>Returns the number without its fraction, or the fallback for another kind or a number out of range.</summary>
         public int AsInt(int fallback = 0) =>

@@ -94,6 +94,8 @@ namespace Rookery
                 if (!Take('+')) Take('-');
                 Digits("a digit");
             }
+            var isLong = at - start > 15;
+            if (isLong && long.TryParse(text.AsSpan(start, at - start), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var whole)) return whole;
             // Only Mono fails here, at a number that is too large.
             var isRead = double.TryParse(text.AsSpan(start, at - start), NumberStyles.Float, CultureInfo.InvariantCulture, out var number);
             return isRead ? number : text[start] == '-' ? double.NegativeInfinity : double.PositiveInfinity;

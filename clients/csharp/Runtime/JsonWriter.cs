@@ -35,7 +35,7 @@ namespace Rookery
                     text.Append(value.AsBool() ? "true" : "false");
                     break;
                 case JsonKind.Number:
-                    text.Append(Number(value.AsDouble()));
+                    text.Append(value.Digits?.ToString(CultureInfo.InvariantCulture) ?? Number(value.AsDouble()));
                     break;
                 case JsonKind.String:
                     Quote(text, value.AsString());

@@ -22,6 +22,17 @@ namespace Rookery.Tests
         }
 
         [Test]
+        public static void WholeNumbersKeepAllTheirDigits()
+        {
+            foreach (var number in new[] { 9007199254740993, -76561190000000001, long.MaxValue, long.MinValue })
+            {
+                var text = number.ToString(System.Globalization.CultureInfo.InvariantCulture);
+                Check.Equal((number, text), (Json.Parse(text).AsLong(), ((Json)number).ToString()));
+            }
+            Check.That(!Json.Parse("9007199254740993").Equals(Json.Parse("9007199254740992")) && Json.Parse("1e18").Equals((Json)1000000000000000000));
+        }
+
+        [Test]
         public static void WhatIsNotJsonIsRefusedWithItsPlace()
         {
             foreach (var text in new[] { "", "01", "1.", "[1,]", "{a:1}", "\"a", "\"\\x\"", "\"\\u12\"", "nul", "1 2", new string('[', 100_000) })

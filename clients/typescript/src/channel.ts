@@ -73,7 +73,7 @@ export class Channel extends Events<ChannelEvents> {
       case "channel.joined": {
         this.#last = Math.min(this.#last, push.last);
         // After a lost connection this is how it is now: whoever came or left meanwhile is told like the others.
-        const left = [...this.members].filter((player) => !push.members.includes(player));
+        const left = Array.from(this.members).filter((player) => !push.members.includes(player));
         const joined = push.members.filter((player: string) => !this.members.has(player));
         if (joined.length || left.length) this.#changed(joined, left);
         if (push.truncated) this.emit("missed");
@@ -150,6 +150,6 @@ export class Channels {
   }
 
   #named(name: string): Channel[] {
-    return [...this.#open].filter((channel) => channel.name === name);
+    return Array.from(this.#open).filter((channel) => channel.name === name);
   }
 }

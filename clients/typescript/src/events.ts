@@ -33,7 +33,7 @@ export class Events<E extends { [name in keyof E]: Handlers[string] }> {
   }
 
   protected emit(name: keyof E, ...args: unknown[]): void {
-    for (const handler of [...(this.#handlers.get(name) ?? [])]) {
+    for (const handler of Array.from(this.#handlers.get(name) ?? [])) {
       try {
         handler(...args);
       } catch (error) {

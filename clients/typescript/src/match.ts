@@ -71,7 +71,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     this.#key = key;
     this.#sit(joined);
     // Nodes of earlier versions do not send `rejoined`.
-    this.rejoined = joined.rejoined ?? [...listeners].some((other) => (other as Match).seat === joined.seat);
+    this.rejoined = joined.rejoined ?? Array.from(listeners).some((other) => (other as Match).seat === joined.seat);
     this.#listeners = listeners.add(this);
     // The application gets to attach its handlers before it hears anything.
     this.hold()();
@@ -146,7 +146,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
       case "value":
         return this.state.set(event.key, event.value, event.isRemoved, event.at);
       case "players":
-        this.#seatAll([...this.players.values(), ...event.change.joined], event.change.left);
+        this.#seatAll(Array.from(this.players.values()).concat(event.change.joined), event.change.left);
         return this.emit("players", event.change);
       case "waiting":
         return this.emit("waiting", event.why);
@@ -200,7 +200,7 @@ export class MatchState<S extends object> extends Events<StateEvents<S>> {
 
   /** Every key with its value. */
   entries(): [string & keyof S, S[keyof S]][] {
-    return [...this.#values] as [string & keyof S, S[keyof S]][];
+    return Array.from(this.#values) as [string & keyof S, S[keyof S]][];
   }
 
   /** @internal */
@@ -212,6 +212,6 @@ export class MatchState<S extends object> extends Events<StateEvents<S>> {
 
   /** @internal */
   clear(): void {
-    for (const key of [...this.#values.keys()]) this.set(key, undefined, true);
+    for (const key of Array.from(this.#values.keys())) this.set(key, undefined, true);
   }
 }

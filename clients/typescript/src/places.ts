@@ -40,12 +40,12 @@ export class Places {
 
   /** Every node that is known, the current one first. */
   get all(): string[] {
-    return [...new Set([...this.#order.slice(this.#at), ...this.#order])];
+    return Array.from(new Set([...this.#order.slice(this.#at), ...this.#order]));
   }
 
   /** Every node that is known, in the order in which they are tried after the current one. */
   get upcoming(): string[] {
-    return [...new Set([...this.#order.slice(this.#at + 1), ...this.#order])];
+    return Array.from(new Set([...this.#order.slice(this.#at + 1), ...this.#order]));
   }
 
   /**
@@ -75,7 +75,7 @@ export class Places {
   /** The node `here` goes away, and `nodes` take its clients. Those that have failed come last, or a dead one would always be next. */
   leave(nodes: string[], here = this.current): void {
     this.#fail(here);
-    const others = [...new Set([...this.reachable(nodes), ...this.all])].filter((node) => node !== here);
+    const others = Array.from(new Set([...this.reachable(nodes), ...this.all])).filter((node) => node !== here);
     others.sort((a, b) => this.#failed.indexOf(a) - this.#failed.indexOf(b));
     this.#line([], others);
     this.#order.push(here);

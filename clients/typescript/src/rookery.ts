@@ -80,7 +80,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   readonly #places: Places;
   readonly #accounts: Accounts;
   readonly #signIns = new SignIns();
-  readonly #tickets = new Tickets(this, (matched) => this.emit("matched", matched));
+  readonly #tickets = new Tickets(this, (push) => this.emit(push.type === "queue.matched" ? "matched" : "push", push));
   readonly #channels = new Channels(this, (message, read) => this.#ask(message, read));
   /** The application's objects for each seat. */
   readonly #matches = new Map<number, Set<Match>>();

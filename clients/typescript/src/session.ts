@@ -131,8 +131,8 @@ export class Session implements SeatHost {
   }
 
   nextWake(): number {
-    const seats = [...this.#seats.values()].map((seat) => seat.nextWake);
-    const calls = [...this.#calls.values()].map((call) => call.dueAt);
+    const seats = Array.from(this.#seats.values()).map((seat) => seat.nextWake);
+    const calls = Array.from(this.#calls.values()).map((call) => call.dueAt);
     return Math.min(this.#link.nextWake(seats.length > 0), this.#openAgainAt, this.#shortcut?.dueAt ?? NEVER, ...seats, ...calls);
   }
 
@@ -252,7 +252,7 @@ export class Session implements SeatHost {
     }
     if (this.#link.phase !== "open") return;
     if (this.now >= this.#openAgainAt) return this.#lose();
-    for (const seat of [...this.#seats.values()]) seat.wake();
+    for (const seat of Array.from(this.#seats.values())) seat.wake();
     for (const waiting of this.#calls) {
       if (this.now < waiting.dueAt) continue;
       if (waiting.isPaused) waiting.dueAt = NEVER;
@@ -275,7 +275,7 @@ export class Session implements SeatHost {
   }
 
   #openMessage(via: string): Message {
-    const matches = Object.fromEntries([...this.#seats.values()].map((seat) => [seat.match, seat.seq]));
+    const matches = Object.fromEntries(Array.from(this.#seats.values()).map((seat) => [seat.match, seat.seq]));
     const resume = this.opened && { token: this.opened.resume_token, matches, channels: Object.fromEntries(this.#channels) };
     const fields = { ...this.#abilities, ...(this.#token ? { token: this.#token } : {}), ...(resume ? { resume } : {}) };
     return { type: "session.open", ...fields, ...(this.#link.places.learns ? { via } : {}) };
@@ -319,7 +319,7 @@ export class Session implements SeatHost {
     this.#link.opened(this.now, opened.heartbeat_ms, opened.nodes);
     this.#show("online");
     const found = new Map<string, { seat: number } | GoneMatch>([...opened.gone, ...opened.matches].map((match) => [match.match, match]));
-    for (const seat of [...this.#seats.values()]) seat.resume(found.get(seat.match) as GoneMatch | undefined);
+    for (const seat of Array.from(this.#seats.values())) seat.resume(found.get(seat.match) as GoneMatch | undefined);
     if (this.#status !== undefined) this.#say({ type: "presence.set", status: this.#status });
     if (this.#watched.size) this.#watchAgain();
     for (const ticket of this.#tickets) this.#lookFor(ticket);
@@ -402,7 +402,8 @@ export class Session implements SeatHost {
     const shortcut = this.#shortcut;
     if (!shortcut) return;
     if (this.now >= shortcut.dueAt) return this.#dropShortcut();
-    const isBusy = [...this.#calls].some(({ dueAt }) => dueAt !== NEVER) || [...this.#seats.values()].some((seat) => seat.isLeaving);
+    const isBusy =
+      Array.from(this.#calls).some(({ dueAt }) => dueAt !== NEVER) || Array.from(this.#seats.values()).some((seat) => seat.isLeaving);
     if (!shortcut.isOpen || shortcut.id || isBusy) return;
     shortcut.id = ++this.#lastId;
     shortcut.dueAt = this.now + OPEN_MS;
@@ -443,7 +444,7 @@ export class Session implements SeatHost {
     if (this.#refusesCalls(call)) return;
     // A join that was aborted and is asked for again takes over the request that is under way, so the match sees one join.
     const isSame = (other: Call) => !other.call && JOINS.has(message.type) && JSON.stringify(other.message) === JSON.stringify(message);
-    const aborted = [...this.#calls].find(isSame);
+    const aborted = Array.from(this.#calls).find(isSame);
     if (aborted) aborted.call = call;
     else this.#calls.add({ call, message, dueAt: NEVER, pauses: 0 });
   }
@@ -462,9 +463,9 @@ export class Session implements SeatHost {
    */
   #sendWaiting(): void {
     if (this.#link.phase !== "open") return;
-    const leaving = [...this.#seats.values()].filter((seat) => seat.isLeaving);
+    const leaving = Array.from(this.#seats.values()).filter((seat) => seat.isLeaving);
     for (const seat of leaving) {
-      if (![...this.#calls].some(({ message, dueAt }) => dueAt !== NEVER && mayJoin(message, seat))) seat.sendLeave();
+      if (!Array.from(this.#calls).some(({ message, dueAt }) => dueAt !== NEVER && mayJoin(message, seat))) seat.sendLeave();
     }
     for (const waiting of this.#calls) {
       if (waiting.dueAt === NEVER && !leaving.some((seat) => mayJoin(waiting.message, seat))) this.#sendCall(waiting);
@@ -511,7 +512,7 @@ export class Session implements SeatHost {
   }
 
   #joined({ call, message }: Call, joined: Message & Joined): void {
-    let seat = [...this.#seats.values()].find((seat) => seat.match === joined.match);
+    let seat = Array.from(this.#seats.values()).find((seat) => seat.match === joined.match);
     if (seat) {
       if (call) seat.hold();
       seat.joined(joined);
@@ -591,7 +592,7 @@ export class Session implements SeatHost {
         this.#tickets.delete(message.ticket);
     }
     if (message.type.startsWith("match.")) {
-      for (const seat of [...this.#seats.values()]) if (seat.match === message.match) seat.hear(message);
+      for (const seat of Array.from(this.#seats.values())) if (seat.match === message.match) seat.hear(message);
       return;
     }
     this.report(message);
@@ -604,7 +605,7 @@ export class Session implements SeatHost {
   }
 
   #watchAgain(): void {
-    this.ask({ type: "presence.watch", players: [...this.#watched.keys()] }, (answer) => {
+    this.ask({ type: "presence.watch", players: Array.from(this.#watched.keys()) }, (answer) => {
       for (const player of (answer.players ?? []) as PlayerPresence[]) {
         const before = this.#watched.get(player.player);
         if (before?.online === player.online && before.status === player.status) continue;
@@ -627,7 +628,7 @@ export class Session implements SeatHost {
    * say its limit. The largest request is refused, and so are later ones of its size.
    */
   #dropLargest(): void {
-    const sizes = [...this.#asked].map(([id, { message }]) => ({ id, size: payloadBytes(message) }));
+    const sizes = Array.from(this.#asked).map(([id, { message }]) => ({ id, size: payloadBytes(message) }));
     const [largest] = sizes.sort((a, b) => b.size - a.size);
     if (!largest || this.#link.phase !== "open") return;
     this.frameMax = Math.max(largest.size, FRAME_MIN);

@@ -36,10 +36,10 @@ export class Tickets {
   // The server may answer a queue's requests in any order, so one is under way at a time.
   readonly #turns = new Turns();
 
-  /** `unasked` is called for matches that no call waits for: the party's leader queued, or the page was reloaded. */
+  /** `unasked` is called for the pushes of tickets that no call waits for: the party's leader queued, or the page was reloaded. */
   constructor(
     private readonly server: Requester,
-    private readonly unasked: (matched: Matched) => void,
+    private readonly unasked: (push: Message) => void,
   ) {}
 
   /** Waits in the queue until a match is formed, and resolves to what `join` makes of it. Rejects with `queue.expired`. */
@@ -55,16 +55,15 @@ export class Tickets {
   }
 
   hear(push: Message, isLate = false): void {
-    if (push.type === "queue.state") return;
-    const entry = [...this.#entries].find(({ ticket }) => ticket === push.ticket);
+    const entry = Array.from(this.#entries).find(({ ticket }) => ticket === push.ticket);
     if (!entry) {
       // The answer with the ticket may have come in this turn of the event loop, and is then read before the next.
       if (!isLate) setTimeout(() => this.hear(push, true));
-      else if (push.type === "queue.matched") this.unasked(push as Message & Matched);
+      else this.unasked(push);
     } else if (push.type === "queue.expired") {
       entry.ticket = "";
-      this.#end(entry, errorOf(reason("queue.expired", "nobody fitted in time")));
-    } else if (push.match !== entry.match) {
+      this.#end(entry, errorOf(reason("queue.expired", "nobody fitted in time, or the party has changed or has another match")));
+    } else if (push.type === "queue.matched" && push.match !== entry.match) {
       entry.match = push.match;
       for (const caller of entry.callers) void this.#join(entry, caller, push.match);
     }
@@ -72,7 +71,7 @@ export class Tickets {
 
   /** The session is over: rejects the calls that wait for a match, and returns their tickets. */
   stop(error: RookeryError): string[] {
-    return [...this.#entries].flatMap((entry) => {
+    return Array.from(this.#entries).flatMap((entry) => {
       const { ticket, match } = entry;
       entry.ticket = "";
       if (ticket) this.#old.set(entry.queue, ticket);
@@ -83,7 +82,7 @@ export class Tickets {
 
   #entry(fields: Requests["queue.join"]): Entry {
     const [{ queue }, asked] = [fields, JSON.stringify(fields)];
-    const before = [...this.#entries].find((entry) => entry.queue === queue && !entry.match);
+    const before = Array.from(this.#entries).find((entry) => entry.queue === queue && !entry.match);
     if (before?.asked === asked) return before;
     if (before) this.#end(before, overtaken());
     const entry: Entry = { queue, asked, callers: new Set(), ticket: "", match: "" };

@@ -214,3 +214,15 @@ test("the client plays with the globals of iOS 15 and of React Native", async ()
   browser.cluster.expire();
   assert.deepEqual([await browser.outcome(match.send("é")), queue.is, game.node], ["done", "aborted", "other.test"]);
 });
+
+test("a member hears that the party waits, and that it waits no more", async () => {
+  const browser = new Browser();
+  const game = await browser.guest();
+  const heard: string[] = [];
+  game.on("push", ({ type }) => heard.push(type));
+  for (const push of [{ type: "queue.state", state: "waiting" }, { type: "queue.expired" }]) {
+    for (const connection of browser.cluster.connections) connection.send({ ...push, ticket: "of the party" });
+  }
+  await browser.clock.pass(1000);
+  assert.deepEqual(heard, ["queue.state", "queue.expired"]);
+});

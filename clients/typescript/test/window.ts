@@ -10,15 +10,15 @@ import { Clock, Cluster, socketsTo } from "./cluster.js";
 
 // pages.test.ts sees to it that this file is what the sources make.
 const BUNDLE = readFileSync(process.env.ROOKERY_CLIENT ?? "../../node/assets/client.js", "utf8");
-const SCRIPT = transformSync(BUNDLE, { format: "cjs" }).code;
+export const SCRIPT = transformSync(BUNDLE, { format: "cjs" }).code;
 const STATE_SCRIPT = transformSync(readFileSync("../../node/assets/state.js", "utf8"), { format: "cjs" }).code;
 const BACKEND_SCRIPT = transformSync(readFileSync("../../node/assets/backend.js", "utf8"), { format: "cjs" }).code;
 
 export const PLACE = "http://play.test";
 
 /** Runs the bundle with these globals in the place of the process's own. */
-export function load(globals: Record<string, unknown>): typeof Client {
-  return run(SCRIPT, globals) as typeof Client;
+export function load(globals: Record<string, unknown>, script = SCRIPT): typeof Client {
+  return run(script, globals) as typeof Client;
 }
 
 /** Runs the bundle of `/state`. It shares a window with a client that was given the same object. */
@@ -85,6 +85,9 @@ export class Browser {
   readonly warnings: string[] = [];
   locks: Pick<FakeLocks, "request"> | undefined = new FakeLocks();
 
+  /** The client that the windows run. */
+  script = SCRIPT;
+
   constructor(seed = 1) {
     this.clock = new Clock(seed);
     this.cluster = new Cluster(this.clock);
@@ -98,7 +101,7 @@ export class Browser {
       clock.setTimeout(() => late.abort(), ms);
       return late.signal;
     };
-    return load({
+    const all = {
       setTimeout: clock.setTimeout,
       clearTimeout: clock.clearTimeout,
       performance: { now: () => clock.now },
@@ -111,7 +114,8 @@ export class Browser {
       localStorage: this.localStorage,
       sessionStorage,
       ...globals,
-    });
+    };
+    return load(all, this.script);
   }
 
   /** Returns a client in a window of its own. */

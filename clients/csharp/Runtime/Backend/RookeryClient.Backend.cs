@@ -101,7 +101,11 @@ namespace Rookery
 
         partial void OnCreated()
         {
-            (channels, tickets) = (new Channels(this), new Tickets(this, push => Loop.Raise(Matched, new FormedMatch(push))));
+            (channels, tickets) = (new Channels(this), new Tickets(this, push =>
+            {
+                if (push["type"].AsString() == "queue.matched") Loop.Raise(Matched, new FormedMatch(push));
+                else Loop.Raise(Push, push);
+            }));
             (Party, Presence, Storage, Account) = (new Party(this), new Presence(this), new PlayerStorage(this), new PlayerAccount(this));
             (Friends, Blocks) = (new Relations(this, "friend"), new Relations(this, "block"));
             (Groups, Notifications) = (new Groups(this), new Notifications(this));

@@ -20,7 +20,7 @@ namespace Rookery
         // By queue, the last request. The server may answer a queue's requests in any order, so one is under way at a time.
         private readonly Dictionary<string, Task> turns = new Dictionary<string, Task>(StringComparer.Ordinal);
 
-        /// <summary><paramref name="unasked"/> is called for matches that no call waits for.</summary>
+        /// <summary><paramref name="unasked"/> is called for the pushes of tickets that no call waits for.</summary>
         public Tickets(RookeryClient client, Action<Json> unasked) => (this.client, this.unasked) = (client, unasked);
 
         public Task<Match> Wait(Json fields, Func<string, Task<Match>> join, CancellationToken cancellation)
@@ -42,12 +42,12 @@ namespace Rookery
             {
                 // The answer with the ticket may be right behind.
                 if (!isLate) client.Loop.Later(() => Hear(push, true));
-                else if (type == "queue.matched") unasked(push);
+                else unasked(push);
             }
             else if (type == "queue.expired")
             {
                 entry.Ticket = "";
-                End(entry, new RookeryException("queue.expired", "nobody fitted in time"));
+                End(entry, new RookeryException("queue.expired", "nobody fitted in time, or the party has changed or has another match"));
             }
             else if (match != entry.Match)
             {

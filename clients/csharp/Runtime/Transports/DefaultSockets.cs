@@ -31,7 +31,9 @@ namespace Rookery.Transports
 
         private async Task<WebSocket> OpenAsync(Uri uri, string protocol, CancellationToken stop)
         {
-            if (trust != null && uri.Scheme == "wss") return await TlsHandshake.OpenAsync(uri, protocol, trust, stop).ConfigureAwait(false);
+            // Mono and Unity's IL2CPP have the class library of version 4.
+            var isMono = Environment.Version.Major == 4;
+            if (isMono || (trust != null && uri.Scheme == "wss")) return await Handshake.OpenAsync(uri, protocol, trust, stop).ConfigureAwait(false);
             var socket = new ClientWebSocket();
             try
             {

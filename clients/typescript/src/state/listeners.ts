@@ -33,7 +33,7 @@ export class Listeners {
   add(name: string, handlers: TableHandlers<unknown>): () => void {
     const listener = { name, path: name ? name.split(".") : [], handlers };
     this.#all.add(listener);
-    const slots = [...this.tree.slots.values()];
+    const slots = Array.from(this.tree.slots.values());
     for (const slot of slots) if (isOf(slot.table, listener)) this.#call(listener, "add", slot);
     if (slots[0]) this.#callForField(listener, slots[0].table, undefined, "add");
     return () => void this.#all.delete(listener);
@@ -45,7 +45,7 @@ export class Listeners {
 
   /** Applies the changes, and returns a function that calls the handlers. */
   apply(changes: readonly Change[]): () => void {
-    const listeners = [...this.#all];
+    const listeners = Array.from(this.#all);
     const befores = listeners.length ? this.#befores(changes, listeners) : new Map<Slot, unknown>();
     const comings: [is: "add" | "remove", slot: Slot][] = [];
     for (const change of changes) {

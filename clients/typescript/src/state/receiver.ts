@@ -103,7 +103,7 @@ export class Receiver implements FrameReceiver {
     const isDue = copy.frames === 1 || copy.frames - confirmed.frames >= CONFIRM_FRAMES || channel.bytes - confirmed.bytes >= CONFIRM_BYTES;
     if (isDue) write(confirm(channel));
     hear({ type: "match.frame", match, n: copy.n });
-    for (const watcher of [...this.watchers]) watcher(match);
+    for (const watcher of Array.from(this.watchers)) watcher(match);
   }
 
   #open(number: number, body: Uint8Array): void {

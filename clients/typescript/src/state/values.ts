@@ -75,7 +75,11 @@ export function snapshot<T>(value: T, before?: unknown): T {
     const old = before instanceof Map ? before : undefined;
     const map = new Map();
     for (const [key, item] of value) map.set(key, snapshot(item, old?.get(key)));
-    return (old && areSame([...map.values()], [...old.values()]) && areSame([...map.keys()], [...old.keys()]) ? old : map) as T;
+    return (
+      old && areSame(Array.from(map.values()), Array.from(old.values())) && areSame(Array.from(map.keys()), Array.from(old.keys()))
+        ? old
+        : map
+    ) as T;
   }
   if (!isStruct(value)) return value;
   const old = isStruct(before) ? before : undefined;

@@ -229,7 +229,7 @@ export class World<V, Input = unknown> {
     if (!changes.length) return;
     this.version += 1;
     callHandlers();
-    for (const subscriber of [...this.#subscribers]) if (this.#subscribers.has(subscriber)) guarded(subscriber);
+    for (const subscriber of Array.from(this.#subscribers)) if (this.#subscribers.has(subscriber)) guarded(subscriber);
   }
 
   #send(data: unknown, settled: (isApplied: boolean) => void): SeatInput | undefined {

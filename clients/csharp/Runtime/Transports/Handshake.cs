@@ -1,5 +1,5 @@
-// Opens a `wss:` socket whose certificate the application judges. Mono's ClientWebSocket never asks the callback in its options, so it
-// would refuse a certificate that the game trusts, and accept one that the game does not.
+// Opens a socket where Mono's ClientWebSocket will not do. That leaves Nagle's algorithm on, which holds an input back until the one before
+// is acknowledged. And it never asks the callback for certificates, so it would refuse one that the game trusts.
 
 #nullable enable
 
@@ -16,21 +16,26 @@ using System.Threading.Tasks;
 
 namespace Rookery.Transports
 {
-    internal static class TlsHandshake
+    internal static class Handshake
     {
         private const int HeadMax = 16 * 1024;
         // RFC 6455, section 1.3.
         private const string KeySuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
-        public static async Task<WebSocket> OpenAsync(Uri uri, string protocol, RemoteCertificateValidationCallback trust, CancellationToken stop)
+        public static async Task<WebSocket> OpenAsync(Uri uri, string protocol, RemoteCertificateValidationCallback? trust, CancellationToken stop)
         {
             var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
             try
             {
                 using var abort = stop.Register(socket.Dispose);
                 await socket.ConnectAsync(uri.IdnHost, uri.Port).ConfigureAwait(false);
-                var stream = new SslStream(new NetworkStream(socket, ownsSocket: true), leaveInnerStreamOpen: false, trust);
-                await stream.AuthenticateAsClientAsync(uri.IdnHost).ConfigureAwait(false);
+                Stream stream = new NetworkStream(socket, ownsSocket: true);
+                if (uri.Scheme == "wss")
+                {
+                    var secured = new SslStream(stream, leaveInnerStreamOpen: false, trust);
+                    await secured.AuthenticateAsClientAsync(uri.IdnHost).ConfigureAwait(false);
+                    stream = secured;
+                }
                 var key = Convert.ToBase64String(Guid.NewGuid().ToByteArray());
                 var host = uri.HostNameType == UriHostNameType.Dns ? uri.Authority.Replace(uri.Host, uri.IdnHost, StringComparison.Ordinal) : uri.Authority;
                 var request = Encoding.ASCII.GetBytes(
