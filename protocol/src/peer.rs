@@ -11,6 +11,7 @@
 pub mod backfill;
 mod chat;
 pub mod insight;
+pub mod last_view;
 mod mail;
 pub mod players;
 pub mod replication;
@@ -422,6 +423,12 @@ pub enum PeerRequest {
     },
     /// Whether this player has a seat in a match that the receiver runs, or where they were transferred from there.
     Standing { target: MatchId, player: PlayerId },
+    /// What a player who has the outputs up to `since` has missed of a match that has lately ended on the receiver.
+    LastView {
+        target: MatchId,
+        player: PlayerId,
+        since: u64,
+    },
     /// Record a match that the receiver runs, or find the kept recording of one that failed, and keep it ready for [`PeerRequest::RecordPiece`].
     Record { target: MatchId },
     /// One piece of a recording that is ready, counted from 0. The recording is dropped after the last one.
@@ -576,6 +583,7 @@ pub enum PeerAnswer {
     /// The directory entry that this node has; it may be stale.
     Whereabouts(Whereabouts),
     Standing(Standing),
+    LastView(Box<last_view::LastView>),
     Compiled(Vec<Digest>),
     /// The recording is ready under this number.
     Recorded {

@@ -276,7 +276,7 @@ export class Session implements SeatHost {
 
   #openMessage(via: string): Message {
     const matches = Object.fromEntries(Array.from(this.#seats.values()).map((seat) => [seat.match, seat.seq]));
-    const resume = this.opened && { token: this.opened.resume_token, matches, channels: Object.fromEntries(this.#channels) };
+    const resume = this.opened && { token: this.opened.resume_token, matches, channels: Object.fromEntries(this.#channels), last: 1 };
     const fields = { ...this.#abilities, ...(this.#token ? { token: this.#token } : {}), ...(resume ? { resume } : {}) };
     return { type: "session.open", ...fields, ...(this.#link.places.learns ? { via } : {}) };
   }

@@ -13,7 +13,7 @@ describe("what became of a match while the connection was lost", () => {
     talk.cut();
     talk.heard = [];
     const asked = talk.open({ gone: [{ match: "m", ...gone }] });
-    assert.deepEqual(asked.resume, { token: "r", matches: { m: 10 }, channels: {} });
+    assert.deepEqual(asked.resume, { token: "r", matches: { m: 10 }, channels: {}, last: 1 });
     return talk;
   };
 

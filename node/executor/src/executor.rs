@@ -28,6 +28,7 @@ use rookery_protocol::client::ListedMatch;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::backfill::{Reservation, Vacancy};
 use rookery_protocol::peer::insight::HeldState;
+use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::peer::{MailMessage, MatchView, MoveCause, Receipt, Standing, Up};
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use tokio::sync::{mpsc, oneshot};
@@ -475,6 +476,13 @@ impl Executor {
     pub async fn standing(&self, match_id: MatchId, player: PlayerId) -> Option<Standing> {
         let standing = self.ask(match_id, |reply| ControlCommand::Standing { player, reply });
         standing.await.flatten()
+    }
+
+    /// What a player has missed of a match that has lately ended here, after the output `since`.
+    pub fn last_view(&self, match_id: MatchId, player: PlayerId, since: u64) -> Option<LastView> {
+        let now_ms = self.clock_start.elapsed().as_millis() as u64;
+        let ended = self.threads.last_views.lock().get(now_ms, match_id)?;
+        ended.view_of(player, since)
     }
 
     /// A match as the matchmaker sees it; none if it is not here, is paused, or asks for no players.

@@ -6,6 +6,7 @@ pub mod capacity;
 pub mod executor;
 pub mod fence;
 pub mod lanes;
+pub mod last_views;
 pub mod lease;
 pub mod log_limit;
 pub mod player_search;

@@ -50,13 +50,14 @@ pub use self::saving::SaveHealth;
 use self::saving::SaveMode;
 use self::tick_pace::TickPace;
 use self::watch::Upgraded;
+use super::last_views::EndedMatch;
 use super::log_limit::LogLimiter;
 use super::save_schedule::SaveSchedule;
 use super::stream::Stream;
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::{EndReason, Entry, Event, Topic, TrapKind};
 use rookery_runtime::matches::incident::Incidents;
-use rookery_runtime::matches::machine::{Applied, LogLevel, Match};
+use rookery_runtime::matches::machine::{Applied, IncludeRing, LogLevel, Match};
 use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::matches::recording::MatchCapture;
 use rookery_runtime::matches::scan::{self, SCAN_MAX};
@@ -249,6 +250,16 @@ impl Room {
     /// Whether the room has asked for its end to be written.
     pub fn is_end_reported(&self) -> bool {
         self.is_end_reported
+    }
+
+    /// The match as it has ended, if anybody has a seat to come back to.
+    pub(crate) fn for_returning_players(&mut self) -> Option<EndedMatch> {
+        let has_players = self.game.part().seats().any(|(_, seated)| seated.attachment.is_some());
+        has_players.then(|| EndedMatch {
+            head: MatchHead::clone(&self.head),
+            part: self.game.encode_part(IncludeRing::Yes),
+            grace_ms: self.grace_ms,
+        })
     }
 
     /// A recording of the match, to be replayed elsewhere.

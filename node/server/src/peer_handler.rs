@@ -342,6 +342,10 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             Some(standing) => PeerAnswer::Standing(standing),
             None => PeerAnswer::NotHere,
         },
+        PeerRequest::LastView { target, player, since } => {
+            let view = node.matches.executor().last_view(target, player, since);
+            view.map_or(PeerAnswer::NotHere, |view| PeerAnswer::LastView(Box::new(view)))
+        }
         PeerRequest::Vouch { life, renewal } => found(node.member.vouch(&life, renewal)),
         PeerRequest::Vacancies { module, after } => {
             PeerAnswer::Vacancies(node.services.matchmaker.vacancies_here(&module, after).await)

@@ -34,6 +34,17 @@ const GRACE: Duration = Duration::from_secs(15);
 /// by then, the client is told to join again.
 const FOUND_WITHIN: Duration = Duration::from_secs(1);
 
+/// How long the last state of a match that is over may take.
+const LAST_STATE_WITHIN: Duration = Duration::from_secs(2);
+
+/// For which matches that have ended meanwhile a client wants the last state. Of the others it is told under `gone`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LastState {
+    Never,
+    IfSynced,
+    Always,
+}
+
 /// How often the sessions are searched for players who have signed out.
 const SIGN_OUTS_EVERY: Duration = Duration::from_millis(500);
 
@@ -116,6 +127,7 @@ impl Host {
         session: &Arc<Session>,
         before: Option<SessionId>,
         named: Vec<(String, u64)>,
+        last: LastState,
     ) -> (Vec<ResumedMatch>, Vec<GoneMatch>) {
         let by = Instant::now() + FOUND_WITHIN;
         let mut finding = FuturesOrdered::new();
@@ -132,7 +144,21 @@ impl Host {
                         return Ok(resumed);
                     }
                 }
-                Err(self.gone(session.player(), name, known, by).await)
+                let found = match known {
+                    Some(match_id) => self.hub.where_player_is(match_id, session.player(), by).await,
+                    None => PlayerLocation::SameMatch,
+                };
+                let is_wanted = |is_synced| last == LastState::Always || is_synced;
+                if let (Some(match_id), PlayerLocation::NoMatch) = (known.filter(|_| last != LastState::Never), &found)
+                {
+                    let last = tokio::time::timeout(
+                        LAST_STATE_WITHIN,
+                        self.hub.resume_to_the_end(session, match_id, seq, is_wanted),
+                    );
+                    let (last, gone) = tokio::join!(last, self.gone(session.player(), name, known, found, by));
+                    return last.ok().flatten().ok_or(gone);
+                }
+                Err(self.gone(session.player(), name, known, found, by).await)
             });
         }
         let (mut resumed, mut gone) = (Vec::new(), Vec::new());
@@ -146,11 +172,14 @@ impl Host {
     }
 
     /// What became of a match in which the session has no seat.
-    async fn gone(&self, player: PlayerId, name: String, known: Option<MatchId>, by: Instant) -> GoneMatch {
-        let found = match known {
-            Some(match_id) => self.hub.where_player_is(match_id, player, by).await,
-            None => PlayerLocation::SameMatch,
-        };
+    async fn gone(
+        &self,
+        player: PlayerId,
+        name: String,
+        known: Option<MatchId>,
+        found: PlayerLocation,
+        by: Instant,
+    ) -> GoneMatch {
         let ending = match (found, known) {
             // The store is asked only if the player has no seat in that match.
             (PlayerLocation::NoMatch, Some(known)) => {
@@ -248,7 +277,12 @@ impl SessionHost for Host {
             session.sign_out();
         }
         let before = resumed.as_ref().map(|resumed| resumed.session);
-        let (matches, gone) = self.matches_of(&session, before, resume.matches).await;
+        let last = match (resume.last, open.state) {
+            (1.., _) => LastState::Always,
+            (0, 1..) => LastState::IfSynced,
+            (0, 0) => LastState::Never,
+        };
+        let (matches, gone) = self.matches_of(&session, before, resume.matches, last).await;
         if let Some(resumed) = resumed {
             self.resumed(resumed);
         }

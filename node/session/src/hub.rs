@@ -8,6 +8,7 @@
 //! owner has changed.
 
 mod join;
+mod last_view;
 mod links;
 mod lookup;
 mod player;

@@ -20,6 +20,7 @@ mod ending;
 mod frames;
 mod input_queue;
 mod inputs;
+pub(crate) mod last_view;
 mod owner;
 mod refusals;
 mod requests;

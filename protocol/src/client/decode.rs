@@ -319,6 +319,7 @@ fn resume(map: Value<'_>) -> Result<Resume, Fault> {
     let mut token = None;
     let mut matches = Vec::new();
     let mut channels = Vec::new();
+    let mut last = 0;
     map.entries("resume", |key, value| {
         if value.is_null() {
             return Ok(());
@@ -327,6 +328,7 @@ fn resume(map: Value<'_>) -> Result<Resume, Fault> {
             "token" => token = Some(value.text("resume.token")?.into_owned()),
             "matches" => matches = positions("resume.matches", value)?,
             "channels" => channels = positions("resume.channels", value)?,
+            "last" => last = value.unsigned("resume.last")?,
             _ => {}
         }
         Ok(())
@@ -336,6 +338,7 @@ fn resume(map: Value<'_>) -> Result<Resume, Fault> {
         token,
         matches,
         channels,
+        last,
     })
 }
 

@@ -28,6 +28,9 @@ pub struct Resume {
     /// joined as by `channel.join` with that number as `since`. The answers arrive as pushes without `id`, errors with
     /// `details.channel`. Default: none.
     pub channels: Vec<(String, u64)>,
+    /// 1 asks for the last state of a match that has ended meanwhile. It is then reported under `matches`, and what was missed
+    /// follows with its end. A session with `state` gets that for matches with synced state in any case. Default: 0.
+    pub last: u64,
 }
 
 /// A match in which a resumed session still has its seat.

@@ -370,17 +370,18 @@ async fn lists_come_in_pages_with_names(place: &Place) {
 
 async fn names_of_groups_are_one_in_every_case_and_spelling(place: &Place) {
     let store = place.open().await;
-    introduce(&store, [1, 2].map(player)).await;
-    for (name, namesake) in [
+    introduce(&store, (1..=6).map(player)).await;
+    let names = [
         ("Fuß", "FUSS"),
         ("Fussel", "Fußel"),
         ("Οδός", "οδόσ"),
         ("ΑΙ", "ᾳ"),
         ("葛", "葛\u{e0100}"),
-    ] {
-        found(&store, player(1), name, 5).await.unwrap();
+    ];
+    for (founder, (name, namesake)) in (2..).zip(names) {
+        found(&store, player(founder), name, 5).await.unwrap();
         assert_eq!(
-            found(&store, player(2), namesake, 5).await,
+            found(&store, player(1), namesake, 5).await,
             Err(RelateRefusal::NameTaken),
             "{name}"
         );

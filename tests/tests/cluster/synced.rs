@@ -7,7 +7,7 @@ use std::time::Duration;
 use rookery_protocol::client::Tree;
 use rookery_state::wire::{self, ClientFrame, Input, Kind};
 use rookery_state::{Mirror, Schema};
-use rookery_tests::harness::{Account, Encoding, Frame, Socket, TestCluster, eventually, until};
+use rookery_tests::harness::{Account, Client, Encoding, Frame, Socket, TestCluster, eventually, until};
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 
@@ -23,13 +23,14 @@ export default class {
   join(ctx, { seat }) { this.state.hands.set(seat, Hand.create({ card: `card of ${seat}` })); }
   leave(ctx, seat) { this.state.hands.delete(seat); }
   tick({ nowMs }) { if (this.isNoisy) for (const key of this.state.noise.keys()) this.state.noise.set(key, Math.imul(key + 7, nowMs * 7919)); }
-  message(ctx, seat, { to, set, rows, isNoisy }) {
+  message(ctx, seat, { to, set, rows, isNoisy, won }) {
     const hand = this.state.hands.get(seat);
     hand.moves += 1;
     if (to) ctx.mail.transfer(1, seat, to, null);
     if (set) Object.assign(hand, set, { x: 0 / 0 });
     for (let key = 0; key < rows; key++) this.state.noise.set(key, key);
     this.isNoisy = isNoisy;
+    if (won) { ctx.send("everyone", "game over"); ctx.publish("winner", seat); ctx.finish(won); }
   }
 }"#;
 
@@ -162,7 +163,7 @@ impl Player {
         match push["type"].as_str().unwrap() {
             "session.opened" => self.opened = push.clone(),
             "match.joined" | "match.moved" => (self.seat, self.sent) = (push["seat"].as_u64().unwrap(), 0),
-            "match.players" | "match.waiting" | "match.ack" => {}
+            "match.players" | "match.waiting" | "match.ack" | "match.ended" | "match.data" => {}
             _ => panic!("unexpected {push}"),
         }
         self.pushes.push(push);
@@ -298,4 +299,48 @@ async fn nonsense_ends_no_match_and_a_client_that_stops_reading_gets_a_catch_up(
         cluster.ops(0).metric("rookery_client_slow_closed_total").await,
         Some(0.0)
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_was_away_at_the_end_gets_the_last_state_on_any_node() {
+    let cluster = TestCluster::start(2).await;
+    publish(&cluster, SCRIPT).await;
+    let id = create_on(&cluster, "table", 0).await;
+    let mut ana = Player::join(&cluster, 0, Encoding::Json, &id).await;
+    let mut ben = Player::join(&cluster, 1, Encoding::MsgPack, &id).await;
+    let has_ended = |player: &Player| player.pushes.iter().any(|push| push["type"] == "match.ended");
+    // Ana's socket is never read again, and no node knows that.
+    ben.send(json!({"won": "ben"})).await;
+    ben.read_until(has_ended).await;
+    eventually("the end is written", async || {
+        cluster.ops(0).get("/v1/records").await.1["records"][0]["match"] == id
+    })
+    .await;
+
+    ana.resume(&cluster, 1).await;
+    ana.read_until(has_ended).await;
+    let hands = &ana.state()["hands"];
+    assert_eq!(
+        (&hands["2"]["moves"], &hands["1"]["card"]),
+        (&json!(1), &json!("card of 1"))
+    );
+    assert!(!ana.has_got("card of 2"));
+    let last: Vec<Value> = ana
+        .pushes
+        .iter()
+        .rev()
+        .take(3)
+        .map(|push| json!([push["data"], push["result"]]))
+        .collect();
+    assert_eq!(json!(last), json!([[null, "ben"], [2, null], ["game over", null]]));
+
+    // A client without synced state gets it if it asks, and a stranger gets nothing.
+    let address = cluster.node(0).client_address();
+    let stranger = cluster.node(0).guest(Encoding::Json).await;
+    for (opened, last, matches) in [(&ana.opened, 1, 1), (&ana.opened, 0, 0), (stranger.opened(), 1, 0)] {
+        let resume = json!({"token": opened["resume_token"], "matches": {&id: 0}, "last": last});
+        let client = Client::open_with(address, Encoding::Json, json!({"resume": resume})).await;
+        let counts = ["matches", "gone"].map(|list| client.opened()[list].as_array().unwrap().len());
+        assert_eq!(counts, [matches, 1 - matches], "{}", client.opened());
+    }
 }

@@ -72,7 +72,7 @@ namespace Rookery.Machine
             var (matches, lines) = (new Json(), new Json());
             foreach (var seat in seats) matches[seat.Match] = seat.Seq;
             foreach (var (channel, line) in channels) lines[channel] = line;
-            message["resume"] = new Json { ["token"] = Opened["resume_token"], ["matches"] = matches, ["channels"] = lines };
+            message["resume"] = new Json { ["token"] = Opened["resume_token"], ["matches"] = matches, ["channels"] = lines, ["last"] = 1 };
             return message;
         }
 

@@ -266,6 +266,7 @@ impl Session {
                 ("token".to_owned(), Tree::Text(opened.resume_token.clone())),
                 ("matches".to_owned(), Tree::Map(seen.collect())),
                 ("channels".to_owned(), self.follow.channels()),
+                ("last".to_owned(), int(1)),
             ];
             open = open.with("resume", Tree::Map(resume.into()));
         }

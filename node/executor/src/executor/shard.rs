@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 
 use super::command::Command;
 use super::slow_places::SlowPlaces;
+use crate::last_views::LastViews;
 use crate::room::SaveHealth;
 use crate::throttle::Throttle;
 
@@ -120,6 +121,8 @@ pub(super) struct Threads {
     /// The slow ones, for matches whose calls take long; see `worker/away.rs`.
     pub(super) slow: Vec<Arc<Shard>>,
     pub(super) slow_places: Mutex<SlowPlaces>,
+    /// Locked only when a match ends, and when a player comes back after that.
+    pub(super) last_views: Mutex<LastViews>,
     /// Locked only when a call took long, and when a match is created.
     throttle: Mutex<Throttle>,
 }
@@ -132,6 +135,7 @@ impl Threads {
             homes: (0..homes.max(1)).map(|_| Arc::default()).collect(),
             slow: (0..slow_places.threads()).map(|_| Arc::default()).collect(),
             slow_places: Mutex::new(slow_places),
+            last_views: Mutex::default(),
             throttle: Mutex::default(),
         }
     }

@@ -466,7 +466,13 @@ impl Worker {
                     let lane = self.place.lane(match_id, &self.threads);
                     self.callbacks.down(lane, &to, arrived);
                 }
-                RoomEffect::Over(match_end) => owned.writes.end(match_end),
+                RoomEffect::Over(match_end) => {
+                    if let Some(ended) = owned.room.for_returning_players() {
+                        let now_ms = self.clock.as_millis() as u64;
+                        self.threads.last_views.lock().keep(now_ms, match_id, ended);
+                    }
+                    owned.writes.end(match_end);
+                }
                 RoomEffect::Seated { player } => self.callbacks.player_seated(match_id, player),
                 // Another node may own a paused match by now. The matchmaker asks again.
                 RoomEffect::Reserved(_) if owned.is_paused(|| self.fence.holds()) => {}

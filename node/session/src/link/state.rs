@@ -11,8 +11,9 @@ mod published;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use rookery_protocol::client::PayloadCodec;
 use rookery_protocol::peer::UpBody;
-use rookery_protocol::{NodeLife, Seat};
+use rookery_protocol::{MatchId, NodeLife, Seat};
 use rookery_state::{Puts, Replica, Schema, Sight};
 
 pub(super) use self::feed::Feed;
@@ -42,6 +43,20 @@ enum Urgency {
     MayWait,
     /// No later frame would come.
     Last,
+}
+
+/// Sends a seat that has no link its view of a snapshot.
+pub(super) fn send_view(session: &impl Listener, match_id: MatchId, seat: Seat, codec: PayloadCodec, snapshot: &[u8]) {
+    let replica = Replica::from_snapshot(snapshot).ok();
+    if let Some(replica) = replica.filter(|replica| replica.input_of(seat).is_some()) {
+        let mut copy = StateCopy {
+            match_id,
+            codec,
+            replica,
+            sight: Sight::default(),
+        };
+        Feed::new(session, match_id).send(0, (session, seat), &mut copy, &mut Allowances::default());
+    }
 }
 
 impl<L: Listener> LocalSeat<L> {

@@ -50,7 +50,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
             with(None, Request::SessionOpen(SessionOpen { via: Some("http://a".into()), ..SessionOpen::default() })),
         ),
         (
-            r#"{"type":"session.open","id":1,"token":"t","resume":{"token":"r","matches":{"a":5,"b":1099511627776},"channels":{"room:x":3},"more":[]}}"#,
+            r#"{"type":"session.open","id":1,"token":"t","resume":{"token":"r","matches":{"a":5,"b":1099511627776},"channels":{"room:x":3},"last":1,"more":[]}}"#,
             with(
                 Some(1),
                 Request::SessionOpen(SessionOpen {
@@ -61,6 +61,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                         token: "r".into(),
                         matches: vec![("a".into(), 5), ("b".into(), 1 << 40)],
                         channels: vec![("room:x".into(), 3)],
+                        last: 1,
                     }),
                 }),
             ),

@@ -256,7 +256,7 @@ async fn devices_are_linked_and_unlinked_and_wrong_calls_say_why() {
     let unknown = node.sign_in(json!({"provider": "stem", "token": "00"})).await;
     assert_eq!(
         unknown["details"]["providers"],
-        json!(["apple", "discord", "google", "openid", "steam"])
+        json!(["apple", "discord", "entra", "google", "openid", "steam"])
     );
     node.call("link", &ana, node.good("steam", "17")).await;
     assert_eq!(
