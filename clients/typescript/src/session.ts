@@ -496,7 +496,9 @@ export class Session implements SeatHost {
   /** A call with a key got an error. Only the function's own errors say that an earlier attempt has not counted either. */
   #callFailed(waiting: Call, why: Reason, isRepeat?: boolean): void {
     const { code, message, details } = why;
-    if (code.startsWith("function.") || (!isRepeat && code !== "unavailable")) return this.#refuse(waiting, why);
+    // A key that the application has chosen may have been sent before.
+    const isOnly = !isRepeat && (waiting.message.fresh || !isTemporary(why));
+    if (code.startsWith("function.") || (isOnly && code !== "unavailable")) return this.#refuse(waiting, why);
     if (!isTemporary(why)) return this.#refuse(waiting, reason("connection_lost", message));
     if (!waiting.call || waiting.pauses >= PAUSES_MAX) return this.#refuse(waiting, reason("timeout", message));
     waiting.isPaused = true;
@@ -592,6 +594,8 @@ export class Session implements SeatHost {
         this.#tickets.delete(message.ticket);
     }
     if (message.type.startsWith("match.")) {
+      // An end whose commits are refused or unconfirmed.
+      if (message.commits) this.report(message);
       for (const seat of Array.from(this.#seats.values())) if (seat.match === message.match) seat.hear(message);
       return;
     }

@@ -87,6 +87,24 @@ test("only the function can say that a repeated call has not counted", () => {
   }
 });
 
+test("a key of the application may have been sent before, so a passing refusal is no answer", () => {
+  const talk = opened();
+  const own = (key: string) => talk.ask({ type: CALL, module: "shop", function: "buy", key, fresh: false });
+  const [limited, misspelt] = [own("a"), own("b")];
+  talk.refuse(CALL, "rate_limited", { retry_ms: 300 });
+  talk.refuse(CALL, "module.not_found");
+  assert.equal(waitForRepeat(talk), 300);
+  talk.answer(CALL, { type: "function.result", data: 1 });
+  assert.deepEqual([talk.results.get(limited), talk.results.get(misspelt)], ["done", "module.not_found"]);
+});
+
+test("an end whose commits are in doubt is also a push", () => {
+  const talk = opened();
+  const before = talk.heard.length;
+  for (const commits of [undefined, "unconfirmed"]) talk.push({ type: "match.ended", match: "m", result: 1, commits });
+  assert.deepEqual(talk.heard.slice(before), ["match.ended"]);
+});
+
 test("a call without a key, a new group and a cancelled call are not repeated", () => {
   const talk = opened();
   const cancelled = buy(talk, "k");

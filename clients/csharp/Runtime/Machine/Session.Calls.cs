@@ -135,7 +135,9 @@ namespace Rookery.Machine
         private void CallFailed(Call waiting, Reason why, bool isRepeat)
         {
             var isOfFunction = why.Code.StartsWith("function.", StringComparison.Ordinal);
-            if (isOfFunction || (!isRepeat && why.Code != "unavailable")) Refuse(waiting, why);
+            // A key that the application has chosen may have been sent before.
+            var isOnly = !isRepeat && (waiting.Message["fresh"].AsBool() || !why.IsTemporary);
+            if (isOfFunction || (isOnly && why.Code != "unavailable")) Refuse(waiting, why);
             else if (!why.IsTemporary) Refuse(waiting, new Reason("connection_lost", why.Message));
             else if (waiting.Number == 0 || waiting.Pauses >= PausesMax) Refuse(waiting, new Reason("timeout", why.Message));
             else

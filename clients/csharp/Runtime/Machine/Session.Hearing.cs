@@ -28,6 +28,8 @@ namespace Rookery.Machine
             if (message["id"].HasValue) Answered(message["id"].AsLong(), message);
             else if (type.StartsWith("match.", StringComparison.Ordinal))
             {
+                // An end whose commits are refused or unconfirmed.
+                if (message["commits"].HasValue) Report(message);
                 foreach (var seat in seats.ToArray())
                 {
                     if (seat.Match == message["match"].AsStringOrNull()) seat.Hear(message);

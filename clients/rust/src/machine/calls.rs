@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use rookery_protocol::ErrorCode;
+use rookery_protocol::client::Tree;
 
 use super::wire::{Asked, Wire};
 use super::{CallId, Message, Time};
@@ -53,6 +54,8 @@ struct Call {
     expected_until: Option<Time>,
     /// How often the request was sent, on all connections.
     sends: u32,
+    /// Its key was never sent before. One that the application has chosen may have been.
+    is_fresh: bool,
     pauses: u32,
 }
 
@@ -81,6 +84,7 @@ impl Calls {
         self.calls.insert(
             call,
             Call {
+                is_fresh: message.get("fresh") == Some(&Tree::Bool(true)),
                 message,
                 state,
                 expected_until: None,
@@ -151,8 +155,8 @@ impl Calls {
             return;
         };
         // Only the function's own errors say that an earlier attempt has not counted either.
-        let is_certain =
-            error.code.as_str().starts_with("function.") || (call.sends == 1 && !error.is(ErrorCode::Unavailable));
+        let is_only = call.sends == 1 && (call.is_fresh || !error.is_temporary());
+        let is_certain = error.code.as_str().starts_with("function.") || (is_only && !error.is(ErrorCode::Unavailable));
         let error = if call.key().is_none() || is_certain {
             error
         } else if !error.is_temporary() {

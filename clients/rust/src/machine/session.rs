@@ -424,6 +424,10 @@ impl Session {
             "session.replaced" => self.replaced(),
             "error" if ends_session(&message) => self.stop(Error::of_message(message)),
             kind if kind.starts_with("match.") => {
+                // An end whose commits are refused or unconfirmed.
+                if !message.text("commits").is_empty() {
+                    self.wire.push(Effect::Push(message.clone()));
+                }
                 let target = message.text("match");
                 if let Some(seat) = self.seats.values_mut().find(|seat| seat.target == target) {
                     seat.hear(message, &mut self.wire);
