@@ -534,8 +534,9 @@ where
             Ok(value)
         }
         Err(error) => {
-            // If the connection is lost no rollback can be sent; dropping the transaction has the same effect.
-            if error.is_unavailable() {
+            // If the connection is lost no rollback can be sent; dropping the transaction has the same effect. One that has only waited
+            // too long for a row is kept: a new one would prepare its statements while it holds that row, and make others wait longer.
+            if error.is_unavailable() && !error.is_about_request() {
                 drop(transaction);
             } else {
                 transaction.rollback().await;
