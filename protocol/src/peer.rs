@@ -26,7 +26,7 @@ pub use self::chat::ChatWord;
 #[allow(deprecated)]
 pub use self::mail::{Letter, LetterBody, Traveller};
 pub use self::mail::{MailBody, MailMessage, MailWord, Receipt, TransferredPlayer};
-use crate::client::{ChatLine, JoinRole, ListedMatch, Payload, PayloadCodec, PlayerInfo, Role};
+use crate::client::{ChatLine, JoinRole, LastCommits, ListedMatch, Payload, PayloadCodec, PlayerInfo, Role};
 use crate::error::Refusal;
 use crate::output::{Attachment, Output, PublishedValue};
 use crate::{Digest, GroupId, MatchId, NodeLife, NodeName, PlayerId, Seat, SessionId};
@@ -346,8 +346,15 @@ pub enum Item {
 /// How a match ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Over {
-    Ended { result: Bytes },
-    Failed { reason: String },
+    Ended {
+        result: Bytes,
+        /// Owners of earlier versions do not say it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        commits: Option<LastCommits>,
+    },
+    Failed {
+        reason: String,
+    },
     Lost,
 }
 

@@ -53,6 +53,21 @@ pub struct Commit {
     pub receipt: Option<Receipt>,
     /// The limits of its operations `relate` and `notify`. A node sets them from its configuration.
     pub social: SocialLimits,
+    /// Set if its keys count against the limit of its player. A node sets it for players' own calls.
+    pub receipt_limit: Option<ReceiptLimit>,
+}
+
+/// How much the receipts of one player's calls may take.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReceiptLimit {
+    pub bytes: u64,
+    /// How long the key of a player's call is kept.
+    pub keep_ms: u64,
+}
+
+impl ReceiptLimit {
+    /// The error of a commit that is refused for this limit.
+    pub const REACHED: &str = "receipts";
 }
 
 /// A key under which a commit counts once, in its namespace.
@@ -201,7 +216,13 @@ impl Commit {
             ops: Vec::new(),
             receipt: None,
             social: SocialLimits::default(),
+            receipt_limit: None,
         }
+    }
+
+    /// Whether the end of a function's run has anything to commit. Otherwise what it has read need not hold.
+    pub fn writes(&self) -> bool {
+        !self.ops.is_empty() || !self.keys.is_empty()
     }
 
     /// The owners of the values, counters and scores that it writes, and its player.

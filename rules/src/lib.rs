@@ -5,6 +5,7 @@
 
 #![deny(clippy::disallowed_methods)]
 
+pub mod answers;
 pub mod boards;
 pub mod commit;
 pub mod counters;

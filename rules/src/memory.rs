@@ -10,9 +10,11 @@ mod reads;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use rookery_protocol::{ErrorCode, SessionId};
 
 use self::players::Players;
 pub use self::queue::{Failure, Job, Queue};
+use crate::answers::{Asker, Ending, Failed, Origin};
 use crate::boards::{Board, Definition};
 use crate::commit::{BadEnd, Commit, CommitKey, Committed, Op, Receipt, Seen};
 use crate::counters::Line;
@@ -38,6 +40,19 @@ pub struct Memory {
     content: BTreeMap<(String, String), (Bytes, String)>,
     players: Players,
     serial: u64,
+}
+
+/// The key of a call, and who has chosen it.
+#[derive(Debug)]
+pub struct CallKey {
+    key: CommitKey,
+    asker: Asker,
+}
+
+impl CallKey {
+    fn name(&self) -> (String, String) {
+        (NAMESPACE.to_owned(), self.key.key.clone())
+    }
 }
 
 impl Memory {
@@ -71,15 +86,46 @@ impl Memory {
         self.apply(&commit).answer()
     }
 
-    /// Returns the key of a call, within the scope in which it counts.
-    pub fn call_key(scope: &str, key: Option<&str>) -> Result<Option<CommitKey>, Rejection> {
-        key.map(|key| CommitKey::chosen(scope, key, FOR_EVER)).transpose()
+    /// Returns the key of a call, within the scope in which it counts. `caller` is as the function gets it.
+    pub fn call_key(caller: &str, scope: &str, key: Option<&str>) -> Result<Option<CallKey>, Rejection> {
+        let asker = match caller {
+            // A mock's player has one connection.
+            "player" => Asker::Player(Some(Origin {
+                session: SessionId::from_u128(0),
+                opened_at_ms: 0,
+            })),
+            "operator" => Asker::Operator,
+            _ => Asker::Service,
+        };
+        let key = key.map(|key| CommitKey::chosen(format_args!("{caller}/{scope}"), key, FOR_EVER));
+        Ok(key.transpose()?.map(|key| CallKey { key, asker }))
     }
 
-    /// Returns the first answer under a call's key.
-    pub fn receipt(&self, key: Option<&CommitKey>) -> Option<Receipt> {
-        let name = (NAMESPACE.to_owned(), key?.key.clone());
-        self.subjects.receipts.get(&name).cloned()
+    /// Returns the first answer under a call's key, unless the call is to run again.
+    ///
+    /// # Errors
+    /// The first call has failed, and that is final.
+    pub fn receipt(&mut self, key: Option<&CallKey>) -> Result<Option<Receipt>, Rejection> {
+        let Some(key) = key else { return Ok(None) };
+        let (name, receipts) = (key.name(), &mut self.subjects.receipts);
+        if receipts.get(&name).is_some_and(|first| key.asker.tries_again(first)) {
+            receipts.remove(&name);
+        }
+        match receipts.get(&name) {
+            Some(first) if Failed::of(first).is_some() => Err(Rejection::new("failed", Failed::REPEATED)),
+            first => Ok(first.cloned()),
+        }
+    }
+
+    /// Notes that a call has failed.
+    pub fn fail_call(&mut self, key: Option<&CallKey>) {
+        let failed = Failed {
+            code: ErrorCode::FunctionFailed,
+            kind: None,
+            session: key.and_then(|key| key.asker.session()),
+            at_ms: 0,
+        };
+        self.keep(key, Ending::Failed(failed));
     }
 
     /// Reads the request `return` or `refuse` of a function's run, for [`Memory::end_call`].
@@ -90,17 +136,28 @@ impl Memory {
 
     /// Applies the commit of a function's run, and returns the call's answer, and whether this commit has given it.
     /// None if the function must run again.
-    pub fn end_call(&mut self, key: Option<&CommitKey>, mut commit: Commit) -> Result<Option<(Receipt, bool)>, BadEnd> {
-        if commit.ops.is_empty() && commit.keys.is_empty() {
-            commit.seen.clear();
+    pub fn end_call(&mut self, key: Option<&CallKey>, mut commit: Commit) -> Result<Option<(Receipt, bool)>, BadEnd> {
+        if let Some(first) = key.and_then(|key| self.subjects.receipts.get(&key.name())) {
+            return Ok(Some((first.clone(), false)));
         }
-        commit.keys.splice(..0, key.cloned());
+        let receipt = commit.receipt.clone().expect("the end of a run has the answer");
+        if !commit.writes() {
+            self.keep(key, Ending::Answered(receipt.clone()));
+            return Ok(Some((receipt, true)));
+        }
+        commit.keys.splice(..0, key.map(|key| key.key.clone()));
         match self.apply(&commit) {
-            Committed::Applied(_) => Ok(commit.receipt.map(|receipt| (receipt, true))),
-            Committed::Repeat(first) => Ok(Some((first, false))),
+            Committed::Applied(_) => Ok(Some((receipt, true))),
+            Committed::Repeat(first) => {
+                self.keep(key, Ending::Answered(first.clone()));
+                Ok(Some((first, false)))
+            }
             Committed::Stale(_) => Ok(None),
             Committed::Refused(why) if why.is_authors_fault() => Err(BadEnd::Malformed(why)),
-            Committed::Refused(why) => Ok(Some((Receipt::Refused(why.message), false))),
+            Committed::Refused(why) => {
+                self.keep(key, Ending::Rejected(why.message.clone()));
+                Ok(Some((Receipt::Refused(why.message), false)))
+            }
         }
     }
 
@@ -156,6 +213,15 @@ impl Memory {
         let player = self.players.id(player);
         let all = self.subjects.social.notifications.iter().map(|new| &new.notify);
         all.filter(move |notify| notify.player == player)
+    }
+
+    /// Makes the ending of a call final, unless its key has an answer.
+    fn keep(&mut self, key: Option<&CallKey>, ending: Ending) {
+        if let Some(key) = key
+            && let Some(receipt) = key.asker.receipt(ending, false)
+        {
+            self.subjects.receipts.entry(key.name()).or_insert(receipt);
+        }
     }
 
     fn new_commit(&self, module: &str) -> Commit {

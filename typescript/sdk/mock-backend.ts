@@ -199,19 +199,24 @@ export class MockBackend<S extends Script = Script> {
   #call(call: Call, { player, key, meanwhile }: CallOptions): unknown {
     const { store } = this;
     const json = JSON.stringify({ ...call, key, player: player === undefined ? undefined : { id: player, name: player } });
-    const scoped = [JSON.stringify([this.module, call.name, player]), key];
+    const scoped = [call.caller, JSON.stringify([this.module, call.name, player]), key];
     const made = new Map<string, string>();
     let receipt = this.#order<Receipt | null>({ receipt: scoped });
-    for (let interlude = meanwhile; !receipt; interlude = undefined) {
-      const run = next();
-      const last = this.#run(run, json, made);
-      interlude?.();
-      // In an array, an answer that is undefined stays apart from null.
-      const wrapped = last.op === "return" ? { ...last, data: "data" in last ? [last.data] : [] } : last;
-      const ended = this.#order<[Receipt, isApplied: boolean] | null>({ end: [run, JSON.stringify(wrapped), scoped] });
-      if (!ended) store.conflicts += 1;
-      else if (ended[1]) store.note(last.ops ?? []);
-      receipt = ended?.[0] ?? null;
+    try {
+      for (let interlude = meanwhile; !receipt; interlude = undefined) {
+        const run = next();
+        const last = this.#run(run, json, made);
+        interlude?.();
+        // In an array, an answer that is undefined stays apart from null.
+        const wrapped = last.op === "return" ? { ...last, data: "data" in last ? [last.data] : [] } : last;
+        const ended = this.#order<[Receipt, isApplied: boolean] | null>({ end: [run, JSON.stringify(wrapped), scoped] });
+        if (!ended) store.conflicts += 1;
+        else if (ended[1]) store.note(last.ops ?? []);
+        receipt = ended?.[0] ?? null;
+      }
+    } catch (error) {
+      this.#order({ fail: scoped });
+      throw error;
     }
     store.signal();
     if (receipt.refused !== undefined) throw new Refusal(receipt.refused);

@@ -426,10 +426,11 @@ fn a_function_runs_again_when_what_it_read_has_changed() {
 fn a_call_counts_once_for_its_player_and_key() {
     let cluster = Cluster::new(backend());
     let spend = |player, key| cluster.call_with_key(player, "spend", json!(10), key);
-    assert_eq!(spend("ana", "k1"), refused("gold would fall below 0"));
+    assert_eq!(spend("ana", "k0"), refused("gold would fall below 0"));
     cluster
         .commit(Commit::new().add("ana", "gold", 30).add("ben", "gold", 30))
         .unwrap();
+    assert_eq!(spend("ana", "k0"), refused("gold would fall below 0"));
     for (player, key) in [("ana", "k1"), ("ana", "k1"), ("ben", "k1"), ("ben", "k2")] {
         assert_eq!(spend(player, key), Ok(Value::Null));
     }

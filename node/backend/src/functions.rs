@@ -2,12 +2,15 @@
 //! the function has read is unchanged; otherwise it runs again. So functions behave as if they ran one at a time, on all nodes together.
 //!
 //! Waiting only saves runs, and nothing relies on it: the calls of one player take turns on a node, and so do calls that have met a
-//! conflict on the same value or counter.
+//! conflict on the same value or counter. A call that keeps meeting conflicts locks its rows (`locking.rs`).
 //!
-//! Invariant: a caller hears an answer only after its commit. Every commit has a key, so one whose outcome is unknown can be repeated.
+//! Invariant: a caller hears an answer only after its commit, and only through `answer.rs`, which makes it final. Every commit has a key,
+//! so one whose outcome is unknown can be repeated.
 
+mod answer;
 mod call;
 mod loaded;
+mod locking;
 mod run;
 mod turns;
 
@@ -21,14 +24,17 @@ use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_config::Config;
 use rookery_hosting::commits::count;
+use rookery_protocol::SessionId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::wasm::Limits;
-use rookery_store::{Commit, CommitKey, Committed, Receipt, Seen};
+use rookery_store::{Commit, CommitKey, Committed, Seen};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
+use self::answer::{CallKey, Outcome};
 pub use self::call::{Call, CallError, Caller, Log, Player};
 use self::loaded::{Loaded, LoadedModules};
+use self::locking::{Conflicts, Locker};
 use self::run::{Runs, Verdict};
 use self::turns::{Turn, Turns};
 use crate::Backend;
@@ -50,6 +56,7 @@ pub(crate) struct Calls {
     places: Semaphore,
     turns: Arc<Turns>,
     modules: LoadedModules,
+    locker: Locker,
     limits: Limits,
 }
 
@@ -59,6 +66,7 @@ impl Calls {
             places: Semaphore::new(CALLS_MAX),
             turns: Arc::default(),
             modules: LoadedModules::default(),
+            locker: Locker::default(),
             limits: rookery_hosting::start_record::limits(config),
         }
     }
@@ -80,6 +88,15 @@ impl Backend {
         self: &Arc<Self>,
         call: Call,
     ) -> impl Future<Output = (Result<Bytes, CallError>, Log)> + Send + use<> {
+        self.call_from(call, None)
+    }
+
+    /// Calls a function for the client of this session.
+    pub(crate) fn call_from(
+        self: &Arc<Self>,
+        call: Call,
+        session: Option<SessionId>,
+    ) -> impl Future<Output = (Result<Bytes, CallError>, Log)> + Send + use<> {
         let this = Arc::clone(self);
         let turn = call
             .caller
@@ -90,7 +107,7 @@ impl Backend {
             let answer = match this.calls.places.try_acquire() {
                 Ok(_place) => {
                     let _waiting = Waiting::new(&this);
-                    Box::pin(this.serve(&call, turn, &mut log)).await
+                    Box::pin(this.serve(&call, session, turn, &mut log)).await
                 }
                 Err(_) => Err(busy("too many calls of functions wait on this node")),
             };
@@ -111,69 +128,67 @@ impl Backend {
         }
     }
 
-    async fn serve(&self, call: &Call, mut turn: Option<Turn>, log: &mut Log) -> Result<Bytes, CallError> {
+    async fn serve(
+        &self,
+        call: &Call,
+        session: Option<SessionId>,
+        mut turn: Option<Turn>,
+        log: &mut Log,
+    ) -> Result<Bytes, CallError> {
         let deadline = Instant::now() + CALL_WITHIN;
         if let Some(turn) = &mut turn {
             timeout_at(deadline, turn.wait()).await.map_err(|_| late())?;
         }
-        let loaded = self.calls.modules.current(self.matches.modules(), &call.module).await?;
-        let config = self.context.config();
-        let key = call.key(&loaded.name, config)?;
-        let answer = self
-            .run_until_committed(call, &loaded, key.as_ref(), deadline, log)
-            .await;
-        // The first call may have succeeded under another version, or before something changed.
-        if matches!(answer, Err(CallError::Failed(_) | CallError::NotFound(_)))
-            && let Some(first) = self.first_answer(call, &loaded, key.as_ref()).await?
-        {
-            return answer_of(first);
-        }
-        answer
+        let loaded = self.calls.modules.current(self.matches.modules(), &call.module).await;
+        let module = loaded.as_ref().map_or(&call.module, |loaded| &loaded.name);
+        let key = CallKey::new(self, call, module, session)?;
+        let outcome = match &loaded {
+            Ok(loaded) => self.run_until_committed(call, loaded, &key, deadline, log).await,
+            Err(error) => Err(error.clone()),
+        };
+        key.answer(outcome).await
     }
 
     async fn run_until_committed(
         &self,
         call: &Call,
         loaded: &Loaded,
-        key: Option<&CommitKey>,
+        key: &CallKey<'_>,
         deadline: Instant,
         log: &mut Log,
-    ) -> Result<Bytes, CallError> {
-        let own_key = key.cloned().unwrap_or_else(|| self.draw_key());
-        let mut runs = Runs::new(self, call, loaded, &own_key, key.is_some())?;
-        let (mut contended, mut turn) = (BTreeSet::new(), None::<Turn>);
+    ) -> Result<Outcome, CallError> {
+        let mut runs = Runs::new(self, call, loaded, key)?;
+        let (mut contended, mut turn, mut conflicts) = (BTreeSet::new(), None::<Turn>, Conflicts::new(self));
         loop {
             let running = async {
                 if let Some(turn) = &mut turn {
                     turn.wait().await;
                 }
-                runs.run(log).await
+                conflicts.run(&mut runs, log).await
             };
             let mut commit = match timeout_at(deadline, running).await.map_err(|_| late())?? {
-                Verdict::Repeat(first) => return answer_of(first),
+                Verdict::Repeat(first) => return Ok(Outcome::Kept(first)),
                 Verdict::Commit(commit) => commit,
             };
             let receipt = commit.receipt.clone().expect("a run gives its commit the answer");
-            if matches!((&call.caller, &receipt), (Caller::Job { .. }, Receipt::Refused(_))) {
-                // The refusal is not kept under the key, so that an operator's retry runs the job again.
-                return answer_of(self.first_answer(call, loaded, key).await?.unwrap_or(receipt));
+            if !commit.writes() {
+                return Ok(Outcome::Unkept(receipt));
             }
-            if commit.ops.is_empty() && commit.keys.is_empty() {
-                if key.is_none() || call.is_fresh {
-                    return answer_of(receipt);
-                }
-                commit.seen.clear();
-            }
-            commit.keys.insert(0, own_key.clone());
-            match self.commit(&commit).await? {
-                Committed::Applied(_) => return answer_of(receipt),
-                Committed::Repeat(first) => return answer_of(first),
+            let has_once = !commit.keys.is_empty();
+            key.add_to(&mut commit);
+            let locked = conflicts.commit(&commit).await;
+            match key.commit(&commit, locked).await? {
+                Committed::Applied(_) => return Ok(Outcome::Kept(receipt)),
+                Committed::Repeat(first) if has_once => return Ok(Outcome::Unkept(first)),
+                Committed::Repeat(first) => return Ok(Outcome::Kept(first)),
                 Committed::Refused(rejection) => return Err(CallError::of_commit(&rejection)),
                 Committed::Stale(stale) => {
                     contended.extend(stale.iter().map(|index| name_of(&commit, &commit.seen[*index])));
                 }
             }
+            conflicts.note(commit);
             if turn.as_ref().is_none_or(|turn| turn.len() < contended.len()) {
+                conflicts.give_way();
                 drop(turn.take());
                 turn = Some(self.calls.turns.enter(contended.iter().cloned()));
             }
@@ -204,20 +219,6 @@ impl Backend {
         count(self.context.metrics(), &committed);
         Ok(committed)
     }
-
-    /// The answer that an earlier call with this key has got.
-    async fn first_answer(
-        &self,
-        call: &Call,
-        loaded: &Loaded,
-        key: Option<&CommitKey>,
-    ) -> Result<Option<Receipt>, CallError> {
-        let Some(key) = key.filter(|_| !call.is_fresh) else {
-            return Ok(None);
-        };
-        let namespace = self.context.config().namespace(&loaded.name);
-        Ok(self.context.store().read_receipt(namespace, &key.key).await?)
-    }
 }
 
 /// Counts a call while it has no answer, also if it is dropped.
@@ -233,15 +234,6 @@ impl<'a> Waiting<'a> {
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
         self.0.context.metrics().function_calls_waiting.dec();
-    }
-}
-
-fn answer_of(receipt: Receipt) -> Result<Bytes, CallError> {
-    match receipt {
-        Receipt::Data(json) => Ok(json.into()),
-        Receipt::Refused(reason) => Err(CallError::Refused(reason)),
-        // A match has used the key of `once` first.
-        Receipt::Results(_) => Ok(Bytes::from_static(b"null")),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Inbound HTTP: `POST /v1/hooks/NAME` on the client listener calls the function that the operator has configured.
 //!
 //! No function runs, and the store is not asked, before the sender is verified. The id of the message is the call's key, so a
-//! message that comes again gets its first answer.
+//! message that has counted gets its first answer when it comes again. One that was refused is judged anew.
 
 mod proof;
 

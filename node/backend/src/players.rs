@@ -43,17 +43,18 @@ impl Backend {
             fresh,
         } = request;
         let called = json_of(data).map(|data| {
-            self.call(Call {
+            let call = Call {
                 module,
                 function,
                 caller: Caller::Player(Player::of(session)),
                 data,
                 key,
                 is_fresh: fresh,
-            })
+            };
+            self.call_from(call, Some(session.id()))
         });
         async move {
-            let (codec, bytes) = (PayloadCodec::Json, called?.await.map_err(CallError::refusal)?);
+            let (codec, bytes) = (PayloadCodec::Json, called?.await.0.map_err(CallError::refusal)?);
             let data = PayloadOut { codec, bytes };
             Ok(Some(ServerMessage::Function(FunctionMessage::Result { data })))
         }

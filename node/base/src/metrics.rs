@@ -475,6 +475,18 @@ metrics! {
         "outcome",
         CommitOutcome::LABELS,
     );
+    pub last_commits_refused: IntCounter = counter(
+        "rookery_last_commits_refused_total",
+        "Matches that have ended without one of their last commits, because it was refused.",
+    );
+    pub function_runs_locked: IntCounter = counter(
+        "rookery_function_runs_locked_total",
+        "Runs of functions for which the rows were locked first, because earlier runs had met conflicts.",
+    );
+    pub receipts_refused: IntCounter = counter(
+        "rookery_receipts_refused_total",
+        "Calls that were refused because their player has used up `backend.receipts_per_player`.",
+    );
     function_calls: IntCounterVec = counters_from(
         "rookery_function_calls_total",
         "Calls of functions, jobs, hooks and gates.",

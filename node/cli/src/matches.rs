@@ -205,6 +205,8 @@ impl Show {
         entries.extend(shown.upgrade.map(|last| ("upgrade", upgrade::describe(&last))));
         entries.extend(shown.outcome.map(|outcome| ("outcome", outcome.to_string())));
         entries.extend(shown.reason.map(|reason| ("reason", reason)));
+        let refused = shown.record.as_ref().and_then(|record| record.commit_refused.as_ref());
+        entries.extend(refused.map(|error| ("warning", format!("a last commit was refused ({error}): see its log"))));
         let budgets = shown.usage.map(|usage| usage.budgets).unwrap_or_default();
         let budget = |name: &str| budgets.iter().find(|budget| budget.name == name);
         let ms = |us: u64| us as f64 / 1_000.0;

@@ -80,7 +80,10 @@ fn row(record: &RecordView) -> Vec<String> {
         record.id.to_string(),
         record.module.clone(),
         or_dash(record.name.as_deref()),
-        record.status.clone(),
+        match &record.commit_refused {
+            Some(error) => format!("{}, commit refused ({error})", record.status),
+            None => record.status.clone(),
+        },
         time(record.ended_at),
         record.players.len().to_string(),
         or_dash(what.map(|what| shortened(&what))),

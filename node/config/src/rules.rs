@@ -511,6 +511,12 @@ fn check_backend(config: &Config, faults: &mut Faults) {
             "must be at least 1h: a commit whose key is forgotten counts again",
         );
     }
+    if config.backend.receipts_per_player.bytes() < 1 << 20 {
+        faults.rule(
+            "backend.receipts_per_player",
+            "must be at least 1MiB, which holds one answer of the longest kind",
+        );
+    }
 }
 
 fn check_queue(at: &str, queue: &Queue, faults: &mut Faults) {

@@ -362,6 +362,10 @@ section! {
         /// How long the key of a commit, a job or a hook's message is remembered. After that it would count again. Raise it if receipts
         /// can come back later.
         keys_for: Duration = Duration::from_secs(90 * 86_400),
+        /// The most that the keys and answers of one player's calls take in the database. A quarter is for long answers, of which the oldest
+        /// are dropped. Keys are never dropped early: a player who uses up the rest is slowed down. Raise it if honest players make more than
+        /// 200,000 calls with writes in a week.
+        receipts_per_player: Size = Size::mib(64),
         /// How long a line of the ledger is kept. Counters stay.
         ledger_for: Duration = Duration::from_secs(400 * 86_400),
         /// The module whose gates judge sign-ins, names and lines of chat. While it is not published, all these are refused. The gate of

@@ -21,6 +21,9 @@ const COMPARED_MS: u64 = 10_000;
 /// Two clocks that nobody sets drift apart by less than a thousandth.
 const DRIFT: i64 = 1_000;
 
+/// What rounding and drift may add to the time since a recent reading.
+const UNSURE_MS: i64 = 10;
+
 /// The time between readings that are kept.
 const KEEP_EVERY_MS: u64 = 500;
 
@@ -88,6 +91,13 @@ impl ClockWatch {
     pub fn stepped_within(&self, now_ms: u64, within_ms: u64) -> bool {
         self.stepped_at_ms
             .is_some_and(|stepped_at_ms| now_ms < stepped_at_ms.saturating_add(within_ms))
+    }
+
+    /// The earliest and the latest time that the database's clock may show now. None without a reading.
+    pub fn database_ms(&self, now_ms: u64) -> Option<(i64, i64)> {
+        let last = self.last()?;
+        let since = |then_ms: u64| last.database_ms + now_ms as i64 - then_ms as i64;
+        Some((since(last.answered_ms) - UNSURE_MS, since(last.asked_ms) + UNSURE_MS))
     }
 
     /// How often the clock stepped.

@@ -24,6 +24,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use rookery_protocol::client::LastCommits;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::backfill::{Reservation, Vacancy};
@@ -400,7 +401,12 @@ impl Executor {
 
     /// The store has answered the end of a match under this epoch.
     pub fn end_written(&self, match_id: MatchId, epoch: u64) {
-        self.control(match_id, ControlCommand::EndWritten { epoch });
+        self.end_written_with(match_id, epoch, None);
+    }
+
+    /// As [`Executor::end_written`], with the reason why players cannot count on the match's last commits.
+    pub fn end_written_with(&self, match_id: MatchId, epoch: u64, commits: Option<LastCommits>) {
+        self.control(match_id, ControlCommand::EndWritten { epoch, commits });
     }
 
     /// The matches that are over here and their epochs, while their rows are still live: their backups have to confirm the end, or their

@@ -111,6 +111,8 @@ pub struct Room {
     is_end_reported: bool,
     /// Set while the players are not told of the end yet.
     end_held_until_ms: Option<u64>,
+    /// Why the players cannot count on the commits that go with the end.
+    last_commits: Option<rookery_protocol::client::LastCommits>,
     streams: Vec<Stream>,
     follow_ups: VecDeque<Event>,
     /// Events that came from outside before the match was released.
@@ -180,6 +182,7 @@ impl Room {
             match_end: None,
             is_end_reported: false,
             end_held_until_ms: None,
+            last_commits: None,
             streams: Vec::new(),
             follow_ups: VecDeque::new(),
             before_release: Vec::new(),

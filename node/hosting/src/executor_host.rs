@@ -18,13 +18,14 @@ use rookery_executor::log_limit::one_line;
 use rookery_executor::primary::PrimaryIo;
 use rookery_executor::room::MatchEnd;
 use rookery_executor::saver::Saver;
+use rookery_protocol::client::LastCommits;
 use rookery_protocol::peer::{Down, MailMessage, MailWord, MatchFailure, Receipt};
 use rookery_protocol::{MatchId, NodeLife, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::TrapKind;
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::recording::MatchCapture;
-use rookery_store::{Cas, Commit, Committed, FinalStatus, Finish, Save, StoreError};
+use rookery_store::{Cas, Commit, Committed, FinalStatus, Finish, Rejection, Save, StoreError};
 use tokio::sync::mpsc;
 
 use super::commits;
@@ -326,8 +327,8 @@ async fn write_ends(
                 writing.spawn(async move {
                     let (match_id, epoch) = (end.match_id, end.epoch);
                     logs.write_of(match_id).await;
-                    write_end(&context, &records, &logs, end).await;
-                    executor.end_written(match_id, epoch);
+                    let commits = write_end(&context, &records, &logs, end).await;
+                    executor.end_written_with(match_id, epoch, commits);
                 });
             }
             Some(_) = writing.join_next() => {}
@@ -336,7 +337,8 @@ async fn write_ends(
     }
 }
 
-async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: End) {
+/// Returns why players cannot count on the last commits, if so.
+async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: End) -> Option<LastCommits> {
     let End {
         match_id,
         epoch,
@@ -371,17 +373,37 @@ async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: E
         tracing::error!(target = %match_id, error, "who played a match cannot be written");
     }
     let note = |committed: &Committed| commits::note(context.metrics(), logs, match_id, committed);
+    let (has_commits, mut unread) = (!last.is_empty(), None);
     let read = |EffectOf { module, effect, .. }: &EffectOf| {
         let Effect::Backend { json, at_ms, .. } = effect else {
             return None;
         };
         let commit = commits::read(context.config(), (match_id, module), json, *at_ms);
-        commit.map_err(|why| note(&Committed::Refused(why))).ok()
+        let refuse = |why: Rejection| {
+            unread = Some(why.error.clone());
+            note(&Committed::Refused(why));
+        };
+        commit.map_err(refuse).ok()
     };
     let last: Vec<Commit> = last.iter().filter_map(read).collect();
-    let ending = || context.store().finish_match_with(finish.clone(), last.clone());
+    let ending = || {
+        context
+            .store()
+            .finish_match_marking(finish.clone(), last.clone(), unread.clone())
+    };
     match retry::until_answered(ending, waits).await {
-        Ok((Cas::Done, committed)) => committed.iter().for_each(note),
+        Ok((Cas::Done, committed)) => {
+            committed.iter().for_each(note);
+            let is_refused = if committed.len() == last.len() {
+                unread.is_some() || committed.iter().any(|one| matches!(one, Committed::Refused(_)))
+            } else {
+                // The answer of the transaction that has ended the match was lost.
+                let row = retry::until_answered(|| context.store().read_match(match_id), waits).await;
+                matches!(row, Ok(Some(row)) if row.commit_refused.is_some())
+            };
+            context.metrics().last_commits_refused.inc_by(is_refused.into());
+            return is_refused.then_some(LastCommits::Refused);
+        }
         Ok((Cas::Superseded(_), _)) => {
             // Another node owns the match, or has marked it as lost: the row is right, and this node is wrong.
             context.metrics().ownership_conflicts.inc();
@@ -392,4 +414,5 @@ async fn write_end(context: &NodeContext, records: &Records, logs: &Logs, end: E
             tracing::error!(target = %match_id, error, "the end of a match cannot be written");
         }
     }
+    has_commits.then_some(LastCommits::Unconfirmed)
 }

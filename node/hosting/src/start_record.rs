@@ -55,6 +55,7 @@ pub fn row_of(new: NewMatch, epoch: u64, created_at_ms: u64) -> MatchRow {
         incarnation: 0,
         outcome: None,
         reason: None,
+        commit_refused: None,
         quick_key: new.quick_key,
         created_at_ms,
         ended_at_ms: None,

@@ -31,6 +31,11 @@ impl Store {
         self.inner.clock.watch().steady_for_ms(boot_ms())
     }
 
+    /// The earliest and the latest time that the database's clock may show now, without asking it. None if it has never answered.
+    pub fn clock_between_ms(&self) -> Option<(i64, i64)> {
+        self.inner.clock.watch().database_ms(boot_ms())
+    }
+
     /// The length of a node's lease for comparisons with the database's clock. While the clock cannot be trusted it is
     /// endless, so that only superseded nodes lose their leases.
     pub(super) fn effective_lease_ms(&self, lease_ms: u64) -> u64 {

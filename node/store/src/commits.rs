@@ -3,8 +3,8 @@
 //!
 //! Any number of commits share one transaction with a fixed number of statements, and come out as if they were applied one after the
 //! other. It locks their rows, lets `rookery_rules` work the operations out in memory, and writes what the accepted commits have left.
-//! Locks are taken in one order, and sorted within each subject, so two transactions never deadlock: matches, keys, values, counters,
-//! scores, relations, channels, jobs.
+//! Locks are taken in one order, and sorted within each subject, so two transactions never deadlock: matches, keys, accounts of receipts,
+//! values, counters, scores, relations, channels, jobs.
 //!
 //! Invariants: a refused commit changes nothing and leaves its keys free. An attempt that was given up may still commit, but it holds its
 //! keys until then, so the repeat waits for it and gets its answer. Operations on an erased player succeed and leave nothing, so that
@@ -13,7 +13,9 @@
 pub(super) mod counters;
 pub(super) mod jobs;
 mod keys;
+mod locks;
 mod news;
+mod receipts;
 mod scores;
 
 /// Reads and checks the fields of operations and requests, in the format of docs/backend-requests.md.
@@ -25,18 +27,20 @@ use std::collections::BTreeSet;
 
 use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
+use rookery_rules::commit::ReceiptLimit;
 pub use rookery_rules::commit::{Commit, CommitKey, Committed, Op, Receipt, Seen};
 pub use rookery_rules::op::{Json, Rejection};
 use rookery_rules::subjects::Subjects;
 
 use self::jobs::Jobs;
 use self::keys::Keys;
+pub use self::locks::CommitLocks;
 pub use self::news::News;
 use super::effects::values;
 use super::grouped::{Key, Kind, Rank};
 use super::matches::{self, Cas, Finish};
 use super::relations::draft::SocialDraft;
-use super::sql::{Arg, Sql, Transaction};
+use super::sql::{Arg, Sql, Transaction, args};
 use super::tombstones::Excluded;
 use super::values::new_version;
 use super::{Store, StoreError};
@@ -46,6 +50,8 @@ use super::{Store, StoreError};
 pub(super) struct CommitWrite {
     pub(super) end: Option<Box<Finish>>,
     pub(super) commits: Vec<Commit>,
+    /// The error of a last commit that could not be read.
+    pub(super) unread: Option<String>,
 }
 
 /// The answer to a [`CommitWrite`]. It has no commits if the match's end was written before, or is not this owner's to write.
@@ -60,6 +66,9 @@ const LIVE: Sql = Sql {
                where m.epoch = (r.v ->> 1)::bigint and m.ended_at is null",
 };
 
+/// Marks a match whose last commit was refused with this error. It is rare, so each match has a statement of its own.
+const MARK_REFUSED: Sql = Sql::both("update matches set commit_refused = $2 where id = $1");
+
 const GROUPED: Kind<Box<CommitWrite>, CommitAnswer> = Kind {
     operation: "commit",
     rank: Rank::Commits,
@@ -72,23 +81,34 @@ impl Store {
     /// Applies a commit, in one transaction with others that wait. After an outage it may have happened: a repeat with one of its keys
     /// finds out.
     pub async fn commit(&self, commit: Commit) -> Result<Committed, StoreError> {
-        let (end, commits) = (None, vec![commit]);
-        let (_, mut committed) = self.submit_commits(CommitWrite { end, commits }).await?;
+        let (end, commits, unread) = (None, vec![commit], None);
+        let (_, mut committed) = self.submit_commits(CommitWrite { end, commits, unread }).await?;
         committed.pop().ok_or(StoreError::Damaged { column: "answer" })
     }
 
     /// Ends a match as [`Store::finish_match`] does, and applies its last commits in the same transaction. A refused commit does not keep
-    /// the match from ending. Only the call that ends the match applies the commits and returns their outcomes. May be repeated.
+    /// the match from ending, and marks its row. Only the call that ends the match applies the commits and returns their outcomes. May be
+    /// repeated.
     pub async fn finish_match_with(
         &self,
         finish: Finish,
         commits: Vec<Commit>,
     ) -> Result<(Cas, Vec<Committed>), StoreError> {
-        if commits.is_empty() {
+        self.finish_match_marking(finish, commits, None).await
+    }
+
+    /// Ends a match as [`Store::finish_match_with`] does. `unread` is the error of a further last commit, which was malformed.
+    pub async fn finish_match_marking(
+        &self,
+        finish: Finish,
+        commits: Vec<Commit>,
+        unread: Option<String>,
+    ) -> Result<(Cas, Vec<Committed>), StoreError> {
+        if commits.is_empty() && unread.is_none() {
             return Ok((self.finish_match(finish).await?, Vec::new()));
         }
         let end = Some(Box::new(finish));
-        let (ended, committed) = self.submit_commits(CommitWrite { end, commits }).await?;
+        let (ended, committed) = self.submit_commits(CommitWrite { end, commits, unread }).await?;
         Ok((ended.ok_or(StoreError::Damaged { column: "status" })?, committed))
     }
 
@@ -118,14 +138,26 @@ pub(super) async fn write(
         .flat_map(|write| &write.commits[..counted(write)])
         .collect();
     let mut committed = apply(transaction, &commits, news).await?.into_iter();
-    let mut ended = Vec::new().into_iter();
-    if !ends.is_empty() {
-        ended = matches::finish(transaction, &ends).await?.into_iter();
-    }
-    let mut answers = Vec::new();
+    let mut answers: Vec<CommitAnswer> = Vec::new();
     for write in writes {
-        let end = write.end.as_ref().and_then(|_| ended.next());
-        answers.push((end, committed.by_ref().take(counted(write)).collect()));
+        let own: Vec<Committed> = committed.by_ref().take(counted(write)).collect();
+        let refused = own.iter().find_map(|committed| match committed {
+            Committed::Refused(why) => Some(&why.error),
+            Committed::Applied(_) | Committed::Repeat(_) | Committed::Stale(_) => None,
+        });
+        if let Some(end) = write.end.as_ref().filter(|end| live.contains(&end.id))
+            && let Some(error) = refused.or(write.unread.as_ref())
+        {
+            let args = args![end.id.to_string(), error.as_str()];
+            transaction.change(&MARK_REFUSED, args).await?;
+        }
+        answers.push((None, own));
+    }
+    if !ends.is_empty() {
+        let mut ended = matches::finish(transaction, &ends).await?.into_iter();
+        for (write, (end, _)) in writes.iter().zip(&mut answers) {
+            *end = write.end.as_ref().and_then(|_| ended.next());
+        }
     }
     Ok(answers)
 }
@@ -133,6 +165,23 @@ pub(super) async fn write(
 /// Applies commits in their order, and returns the outcome of each.
 #[boxed]
 pub async fn apply(
+    transaction: &mut Transaction,
+    commits: &[&Commit],
+    news: &mut News,
+) -> Result<Vec<Committed>, StoreError> {
+    lock_for(Purpose::Apply, transaction, commits, news).await
+}
+
+/// Why the rows of commits are locked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Apply,
+    /// The rows stay as they are.
+    Hold,
+}
+
+async fn lock_for(
+    purpose: Purpose,
     transaction: &mut Transaction,
     commits: &[&Commit],
     news: &mut News,
@@ -146,6 +195,7 @@ pub async fn apply(
     new.retain(|commit| subjects.receipt(commit).is_none());
     let owners = new.iter().flat_map(|commit| commit.owners()).collect();
     let erased = Excluded::erased(transaction, owners).await?;
+    let full = receipts::charge(transaction, &new, &keys, &erased).await?;
 
     let (mut value_keys, mut changes, mut notified) = (Vec::new(), Vec::new(), Vec::new());
     for op in new.iter().flat_map(|commit| &commit.ops) {
@@ -168,9 +218,14 @@ pub async fn apply(
     subjects.social = std::mem::take(&mut relations.social);
 
     let mut outcomes = Vec::new();
-    for commit in commits {
+    for commit in commits.into_iter().filter(|_| purpose == Purpose::Apply) {
         if commit.player.is_some_and(|player| erased.has_player(player)) && subjects.receipt(commit).is_none() {
             outcomes.push(Committed::Refused(Rejection::new("erased", "the player is erased")));
+            continue;
+        }
+        if full.refuses(commit) && subjects.receipt(commit).is_none() {
+            let why = Rejection::new(ReceiptLimit::REACHED, "the player has too many receipts");
+            outcomes.push(Committed::Refused(why));
             continue;
         }
         let committed = subjects.commit(commit, new_version);

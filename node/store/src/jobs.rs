@@ -249,6 +249,13 @@ pub struct Entry<'a> {
     pub player: Option<rookery_protocol::PlayerId>,
 }
 
+/// The first 128 bits of the SHA-256 of a value's JSON, for ids. Receivers of webhooks remember these, so it must never change.
+pub(crate) fn digest(value: &impl serde::Serialize) -> u128 {
+    let json = serde_json::to_vec(value).expect("plain values");
+    let digest = ring::digest::digest(&ring::digest::SHA256, &json);
+    u128::from_be_bytes(*digest.as_ref().first_chunk().expect("SHA-256 has 32 bytes"))
+}
+
 /// Inserts jobs, but none whose id is in the queue already.
 #[boxed]
 pub async fn insert(transaction: &mut Transaction, entries: &[Entry<'_>]) -> Result<(), StoreError> {

@@ -68,7 +68,7 @@ pub use self::claims::AccountClaim;
 pub use self::commits::counters::{SeenCounter, check_counter};
 pub use self::commits::jobs::JOB_DATA_BYTES_MAX;
 pub use self::commits::op;
-pub use self::commits::{Commit, CommitKey, Committed, Json, News, Op, Receipt, Rejection, Seen};
+pub use self::commits::{Commit, CommitKey, CommitLocks, Committed, Json, News, Op, Receipt, Rejection, Seen};
 pub use self::content::{ContentHead, ContentOutcome, ContentPage, ContentRow, ContentWrite, cost as content_cost};
 pub use self::cursor::{BadCursor, Page};
 pub use self::effects::{Change, Changed, EffectId, EffectWrite, Fenced};

@@ -218,6 +218,8 @@ pub struct MatchRow {
     pub status: MatchStatus,
     pub outcome: Option<Bytes>,
     pub reason: Option<String>,
+    /// The error with which one of its last commits was refused.
+    pub commit_refused: Option<String>,
     pub quick_key: Option<String>,
     pub created_at_ms: u64,
     pub started_at_ms: Option<u64>,
@@ -247,7 +249,7 @@ macro_rules! columns {
     () => {
         "m.id, m.kind, m.name, m.module, m.digest, m.durability, m.params, m.seed, m.limits, m.invited, m.creator, m.private,
          m.owner, m.owner_generation, m.backup, m.backup_generation, m.epoch, m.incarnation, m.status, m.outcome, m.reason,
-         m.quick_key, m.created_at, m.started_at, m.ended_at"
+         m.quick_key, m.created_at, m.started_at, m.ended_at, m.commit_refused"
     };
 }
 
@@ -257,7 +259,7 @@ macro_rules! returning {
     () => {
         " returning id, kind, name, module, digest, durability, params, seed, limits, invited, creator, private, owner,
           owner_generation, backup, backup_generation, epoch, incarnation, status, outcome, reason, quick_key, created_at,
-          started_at, ended_at"
+          started_at, ended_at, commit_refused"
     };
 }
 pub(super) use returning;
@@ -336,16 +338,18 @@ const SET_RUNNING: Sql = Sql {
                    and matches.owner_generation = (r.v ->> 3)::bigint and matches.status = 'starting'",
 };
 
-/// Each row `[id, epoch, status, outcome in hex, reason]`.
+/// Each row `[id, epoch, status, outcome in hex, reason]`. Returns the matches that it has ended.
 const FINISH: Sql = Sql {
     sqlite: "update matches set status = r.value ->> 2, outcome = unhex(r.value ->> 3), reason = r.value ->> 4,
                  ended_at = (select now_ms from clock)
              from jsonb_each($1) as r
-             where matches.id = r.value ->> 0 and matches.epoch = r.value ->> 1 and matches.ended_at is null",
+             where matches.id = r.value ->> 0 and matches.epoch = r.value ->> 1 and matches.ended_at is null
+             returning id",
     postgres: "update matches set status = r.v ->> 2, outcome = decode(r.v ->> 3, 'hex'), reason = r.v ->> 4,
                    ended_at = (select now_ms from clock)
                from jsonb_array_elements($1::jsonb) as r (v)
-               where matches.id = r.v ->> 0 and matches.epoch = (r.v ->> 1)::bigint and matches.ended_at is null",
+               where matches.id = r.v ->> 0 and matches.epoch = (r.v ->> 1)::bigint and matches.ended_at is null
+               returning id",
 };
 
 const PIN: Sql = Sql::both(
@@ -698,17 +702,16 @@ pub(super) async fn finish(transaction: &mut Transaction, ends: &[Box<Finish>]) 
         let (outcome, reason) = (end.outcome.as_deref().map(hex), end.reason.clone().map(readable));
         (end.id, end.epoch, MatchStatus::from(end.status), outcome, reason)
     }));
-    let changed = transaction.change(&FINISH, vec![rows]).await?;
+    // A repeat is done too, but its webhook was enqueued the first time, and may be delivered and deleted by now.
+    let over = ids(&transaction.rows(&FINISH, vec![rows]).await?)?;
     let answers = answer_changes(
         transaction,
-        changed,
+        over.len() as u64,
         ends,
         |end| end.id,
         |end, row| row.status == end.status.into() && row.configuration.epoch == end.epoch,
     )
     .await?;
-    let done = ends.iter().zip(&answers).filter(|(_, answer)| **answer == Cas::Done);
-    let over: Vec<MatchId> = done.map(|(end, _)| end.id).collect();
     super::ends::follow_up(transaction, &over).await?;
     Ok(answers)
 }
@@ -773,6 +776,7 @@ pub(super) fn match_row(row: &Row) -> Result<MatchRow, StoreError> {
         status: row.parse("status")?,
         outcome: row.get::<Option<Vec<u8>>>("outcome")?.map(Bytes::from),
         reason: row.get("reason")?,
+        commit_refused: row.get("commit_refused")?,
         quick_key: row.get("quick_key")?,
         created_at_ms: row.unsigned("created_at")?,
         started_at_ms: row.get::<Option<i64>>("started_at")?.map(|at| at as u64),

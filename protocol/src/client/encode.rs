@@ -153,9 +153,16 @@ impl ServerMessage {
             Self::Relation(said) => backend::relation(said, encoding, kind, id),
             Self::Notification(said) => backend::notification(said, encoding, kind, id),
             Self::Region(said) => backend::region(said, encoding, kind, id),
-            Self::MatchEnded { target, result } => message(encoding, 96 + 2 * result.bytes.len(), kind, id, |map| {
+            Self::MatchEnded {
+                target,
+                result,
+                commits,
+            } => message(encoding, 128 + 2 * result.bytes.len(), kind, id, |map| {
                 map.display("match", target);
                 map.payload("result", result);
+                if let Some(commits) = commits {
+                    map.text("commits", commits.as_str());
+                }
             }),
             Self::MatchFailed { target, reason } => message(encoding, 128, kind, id, |map| {
                 map.display("match", target);

@@ -9,10 +9,10 @@ pub enum FunctionRequest {
     ///
     /// A call with a `key` counts once: a repeat, on any node, gets the first answer. So draw a random key for each call and send it with
     /// `fresh`. After a reconnect or `unavailable`, send the call again with the same key and without `fresh`. A refusal is an answer
-    /// too. A call that failed, or whose commit was refused, leaves its key free.
+    /// too, also that of the commit. After an error `function.*` no earlier attempt commits. Other errors speak only of their own attempt.
     ///
     /// Answered by `function.result`. Refused with `function.not_found`, `function.refused`, `function.failed`, `module.not_found`,
-    /// `module.unsigned`, `module.invalid`, `too_large`, `unavailable`.
+    /// `module.unsigned`, `module.invalid`, `too_large`, `rate_limited`, `unavailable`.
     Call {
         /// The module's name.
         module: String,
@@ -23,7 +23,7 @@ pub enum FunctionRequest {
         /// The key under which the call counts once, for this player and function, for 7 days. At most 256 bytes. Default: none, and
         /// every request is a call of its own.
         key: Option<String>,
-        /// Whether this key was never sent before. The node then keeps no receipt of a call that wrote nothing. Default: `false`.
+        /// Whether this key was never sent before. The node then keeps no receipt of a call that has nothing to write. Default: `false`.
         fresh: bool,
     },
 }

@@ -27,6 +27,24 @@ pub struct PlayerInfo {
     pub role: Role,
 }
 
+/// Why players cannot count on the commits that went with the end of a match.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum LastCommits {
+    Refused,
+    Unconfirmed,
+}
+
+impl LastCommits {
+    /// Returns the word that clients read.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Refused => "refused",
+            Self::Unconfirmed => "unconfirmed",
+        }
+    }
+}
+
 /// The role of a seat, as clients see it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -6,7 +6,7 @@
 use super::channel::ChannelMessage;
 use super::function::{CounterMessage, FunctionMessage};
 use super::leaderboard::LeaderboardPage;
-use super::matches::{Departure, ListedMatch, MatchJoined, PlayerInfo};
+use super::matches::{Departure, LastCommits, ListedMatch, MatchJoined, PlayerInfo};
 use super::notification::NotificationMessage;
 use super::payload::PayloadOut;
 use super::presence::PresenceMessage;
@@ -210,6 +210,9 @@ pub enum ServerMessage {
         target: MatchId,
         /// The outcome, as the match logic gave it.
         result: PayloadOut,
+        /// Absent if the match's [last commits](backend.md#commits) are written, or if it has none. `refused`: one of them was refused.
+        /// `unconfirmed`: the database has not taken them or the end yet.
+        commits: Option<LastCommits>,
     },
     /// The match was lost with its node.
     MatchLost {

@@ -259,6 +259,7 @@ fn matches() -> Vec<Line> {
             ServerMessage::MatchEnded {
                 target,
                 result: json(r#"{"winner":2}"#),
+                commits: None,
             },
         ),
     ]

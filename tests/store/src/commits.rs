@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use rookery_rules::commit::ReceiptLimit;
 use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 
@@ -15,6 +16,8 @@ suite! {
     the_last_commits_of_a_match_share_the_transaction_of_its_end,
     a_commit_of_a_match_is_fenced_and_a_repeat_gets_the_first_answer,
     keys_and_lines_go_when_their_time_is_over,
+    the_receipts_of_a_player_are_bounded_and_no_key_counts_twice,
+    nobody_changes_the_rows_that_are_locked_for_a_run,
 }
 
 const DAY_MS: u64 = 86_400_000;
@@ -220,6 +223,7 @@ async fn the_last_commits_of_a_match_share_the_transaction_of_its_end(place: &Pl
         (Cas::Done, Vec::new())
     );
     assert_eq!(amounts(&store, "a").await, [10]);
+    assert_eq!(row(&store, id).await.commit_refused.as_deref(), Some("floor"));
 }
 
 async fn a_commit_of_a_match_is_fenced_and_a_repeat_gets_the_first_answer(place: &Place) {
@@ -274,4 +278,67 @@ async fn keys_and_lines_go_when_their_time_is_over(place: &Place) {
         lines.iter().map(|line| (line.number, line.value)).collect::<Vec<_>>(),
         [(3, 3)]
     );
+}
+
+async fn the_receipts_of_a_player_are_bounded_and_no_key_counts_twice(place: &Place) {
+    let (store, ana) = (place.open().await, player_id());
+    let (bytes, keep_ms) = (32_000, DAY_MS);
+    let receipt = |no: usize| match no % 2 {
+        0 => Receipt::Data(json!("a".repeat(1_000)).to_string()),
+        _ => Receipt::Refused("b".repeat(1_000)),
+    };
+    let call = async |player, no: usize| {
+        let commit = Commit {
+            player: Some(player),
+            receipt: Some(receipt(no)),
+            receipt_limit: Some(ReceiptLimit { bytes, keep_ms }),
+            ..commit(&[&format!("{player}/{no:0>150}")], &[])
+        };
+        store.commit(commit).await.unwrap()
+    };
+    let mut made = 0;
+    while matches!(call(ana, made).await, Committed::Applied(_)) {
+        made += 1;
+        assert!(made < 40);
+    }
+    assert!(made > 20, "{made}");
+    assert!(matches!(call(ana, made).await, Committed::Refused(why) if why.error == ReceiptLimit::REACHED));
+    assert!(matches!(call(player_id(), 0).await, Committed::Applied(_)));
+    for no in 0..made {
+        let expected = match no % 2 {
+            // A quarter of the limit, and the answer that it ends in.
+            _ if no + 8 >= made => receipt(no),
+            0 => Receipt::Data("null".into()),
+            _ => Receipt::Refused("the reason is no longer kept".into()),
+        };
+        assert_eq!(call(ana, no).await, Committed::Repeat(expected), "{no} of {made}");
+    }
+
+    let hours_pass = Sql::both("update receipt_accounts set at = at - 7200000");
+    let passed = store.write(async |transaction| transaction.script(&hours_pass).await);
+    passed.await.unwrap();
+    assert!(matches!(call(ana, made).await, Committed::Applied(_)));
+}
+
+async fn nobody_changes_the_rows_that_are_locked_for_a_run(place: &Place) {
+    let (store, other) = (place.open().await, place.open().await);
+    // The first round locks a counter that has no row yet.
+    for round in 0..2 {
+        let (owner, name, value) = ("a".into(), "gold".into(), round);
+        let run = Commit {
+            seen: vec![Seen::Counter(SeenCounter { owner, name, value })],
+            ..commit(&[&format!("run {round}")], &[add("b", 1)])
+        };
+        store.lock_rows_of(&run).await.unwrap().release().await;
+        assert_eq!(gold(&store, "b").await, round, "locking commits nothing");
+
+        let locks = store.lock_rows_of(&run).await.unwrap();
+        let credit = commit(&[&format!("credit {round}")], &[add("a", 1)]);
+        let mut crediting = std::pin::pin!(other.commit(credit.clone()));
+        let early = tokio::time::timeout(Duration::from_millis(100), &mut crediting).await;
+        assert!(!matches!(early, Ok(Ok(_))), "{early:?}");
+        assert!(matches!(locks.commit(&run).await, Ok(Committed::Applied(_))));
+        other.commit(credit).await.unwrap();
+    }
+    assert_eq!([amounts(&store, "a").await, amounts(&store, "b").await], [[1, 1]; 2]);
 }

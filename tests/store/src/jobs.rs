@@ -9,6 +9,7 @@ suite! {
     only_an_accepted_commit_enqueues_its_jobs_and_only_once,
     failed_jobs_are_listed_retried_deleted_and_swept,
     every_end_of_a_match_enqueues_one_webhook_for_each_listener,
+    a_webhook_that_is_made_again_has_the_same_id_exactly_if_it_says_the_same,
     a_schedule_steps_once_and_only_by_the_current_version,
 }
 
@@ -242,7 +243,9 @@ async fn every_end_of_a_match_enqueues_one_webhook_for_each_listener(place: &Pla
     assert_eq!(ids(&store, &query(None)).await.len(), 3);
 
     let data = async |id: MatchId| {
-        let job = store.read_job(&format!("{id}-all")).await.unwrap().unwrap();
+        let all = ids(&store, &query(None)).await;
+        let own = all.iter().find(|job| job.starts_with(&format!("{id}-all")));
+        let job = store.read_job(own.unwrap()).await.unwrap().unwrap();
         serde_json::from_str::<serde_json::Value>(&job.data).unwrap()
     };
     let won = data(won).await;
@@ -254,6 +257,59 @@ async fn every_end_of_a_match_enqueues_one_webhook_for_each_listener(place: &Pla
         (&lost["status"], &lost["reason"]),
         (&"lost".into(), &"node_died".into())
     );
+}
+
+async fn a_webhook_that_is_made_again_has_the_same_id_exactly_if_it_says_the_same(place: &Place) {
+    let store = place.open().await;
+    let (endpoint, modules) = ("all".into(), Default::default());
+    store.announce_ends_to(vec![EndListener { endpoint, modules }]);
+    let running = NewMatch {
+        is_running: true,
+        ..new_match()
+    };
+    let id = store.create_match(running).await.unwrap().id;
+    let run = async |sql| {
+        let written = store.write(async |transaction| transaction.script(&Sql::both(sql)).await);
+        written.await.unwrap();
+    };
+    let restore = "delete from jobs; delete from commit_keys;
+                   update matches set status = 'running', ended_at = null, outcome = null, reason = null, commit_refused = null";
+    // Returns the ids of the prize and of `match.ended`.
+    let play = async |at_ms, winner: &'static str| {
+        let ops = serde_json::json!([{"op": "webhook", "endpoint": "studio", "type": "prize", "data": winner}]);
+        let request = format!(r#"{{"op":"commit","key":"reward","ops":{ops}}}"#);
+        let commit = Commit::new("game", "shop", String::new(), at_ms).of_match(id, &request, HOUR_MS);
+        let end = Finish {
+            outcome: Some(winner.into()),
+            ..end_of(id, 1)
+        };
+        assert_eq!(
+            store.finish_match_with(end, vec![commit.unwrap()]).await.unwrap().0,
+            Cas::Done
+        );
+        BTreeSet::from_iter(ids(&store, &query(None)).await)
+    };
+    let first = play(1, "ana").await;
+    assert_eq!(first.len(), 2);
+    run("delete from jobs").await;
+    assert_eq!(play(1, "ana").await, BTreeSet::new(), "an end whose answer was lost");
+    run(restore).await;
+    assert_eq!(play(2, "ana").await, first);
+    run(restore).await;
+    assert_eq!(play(3, "ben").await.difference(&first).count(), 2);
+    run(restore).await;
+    store.lose_matches_of(&name("a"), 1).await.unwrap();
+    let lost = ids(&store, &query(None)).await;
+    assert!(lost.len() == 1 && !first.contains(&lost[0]));
+
+    run(restore).await;
+    let unread = Some("invalid".to_owned());
+    store
+        .finish_match_marking(end_of(id, 1), Vec::new(), unread)
+        .await
+        .unwrap();
+    let job = store.read_job(&ids(&store, &query(None)).await[0]).await;
+    assert!(job.unwrap().unwrap().data.contains(r#""commit_refused":"invalid""#));
 }
 
 async fn a_schedule_steps_once_and_only_by_the_current_version(place: &Place) {

@@ -64,6 +64,7 @@ async fn a_match_reads_back_as_it_was_created(place: &Place) {
         status: MatchStatus::Starting,
         outcome: None,
         reason: None,
+        commit_refused: None,
         quick_key: new.quick_key,
         created_at_ms: created.created_at_ms,
         started_at_ms: None,

@@ -1,5 +1,6 @@
 //! Commits, functions and gates on real nodes.
 
+mod answers;
 mod cases;
 mod contention;
 mod functions;

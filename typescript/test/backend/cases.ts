@@ -1,12 +1,24 @@
 // A match that plays rules/cases.json on its backend, which is a node's or the mock. rules/README.md has the format.
 
-import type { Context, Leaderboards, Match, RequestError } from "rookery";
+import { type Context, type FunctionContext, type Leaderboards, type Match, Refusal, type RequestError } from "rookery";
 import suite from "../../../rules/cases.json";
 
 // biome-ignore lint/suspicious/noExplicitAny: the cases are data.
 type Json = any;
 
 export const leaderboards = suite.leaderboards as Leaderboards;
+
+/** The function of the cases of calls. */
+async function act(ctx: Pick<FunctionContext, "counter" | "commit">, { gold, once, ends }: Json): Promise<number> {
+  const purse = await ctx.counter(null, "purse");
+  ctx.commit.add(null, "purse", gold);
+  if (once !== undefined) ctx.commit.once(once);
+  if (ends !== undefined) throw ends === "refuse" ? new Refusal("no") : new Error("broken");
+  return purse + gold;
+}
+
+export const functions = { act };
+export const hooks = { hear: act };
 
 /** Sends the names of the cases that have passed, and what was wrong in the others. */
 export default class Cases implements Match {

@@ -223,19 +223,20 @@ impl Cluster {
 
     fn run(&self, call: Value) -> Result<Value, CallError> {
         let text = |field: &str| call[field].as_str().unwrap_or_default();
-        let scope = format!("{}/{}/{}", text("caller"), call["player"]["id"], text("name"));
+        let scope = format!("{}/{}", call["player"]["id"], text("name"));
         let failed = |why: BadEnd| CallError::Failed(why.to_string());
-        let key = Memory::call_key(&scope, call["key"].as_str()).map_err(|why| failed(BadEnd::Malformed(why)))?;
+        let key = Memory::call_key(text("caller"), &scope, call["key"].as_str());
+        let key = key.map_err(|why| failed(BadEnd::Malformed(why)))?;
         let (services, module) = (&self.0.services, self.module(text("kind"), text("name")));
         let mut runs = Runs::new(module.as_ref().ok_or(CallError::NotFound)?, services, &call);
         let mut run_until_committed = || loop {
-            if let Some(first) = services.memory().receipt(key.as_ref()) {
+            let first = services.memory().receipt(key.as_ref());
+            if let Some(first) = first.map_err(|why| CallError::Failed(why.message))? {
                 return Ok(first);
             }
             let (last, seen) = runs.run()?;
             let commit = services.memory().read_end(MODULE, &last, seen).map_err(failed)?;
-            let commits = !commit.ops.is_empty() || !commit.keys.is_empty();
-            let interruption = lock(&self.0.interruptions).pop_front_if(|_| commits);
+            let interruption = lock(&self.0.interruptions).pop_front_if(|_| commit.writes());
             interruption.into_iter().for_each(|meanwhile| meanwhile(self));
             if let Some((receipt, _)) = services.memory().end_call(key.as_ref(), commit).map_err(failed)? {
                 return Ok(receipt);
@@ -243,7 +244,7 @@ impl Cluster {
         };
         let ended: Result<Receipt, CallError> = run_until_committed();
         lock(&self.0.log).append(&mut runs.log);
-        match ended? {
+        match ended.inspect_err(|_| services.memory().fail_call(key.as_ref()))? {
             Receipt::Data(json) => Ok(parse(&json)),
             Receipt::Refused(reason) => Err(CallError::Refused(reason)),
             // A match has used the key of `once` first.

@@ -22,6 +22,7 @@ pub(super) fn record_view(record: RecordRow) -> RecordView {
         status: row.status.as_str().into(),
         outcome: row.outcome.map(|outcome| outcome_value(&outcome)),
         reason: row.reason,
+        commit_refused: row.commit_refused,
         failure: None,
         players,
         owner: row.configuration.owner.name.to_string(),

@@ -58,7 +58,7 @@ pub struct LedgerPage {
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CommitRequest {
-    /// It counts in the whole namespace, as `once` of a module does.
+    /// It counts in the whole namespace, as `once` of a module does. A refusal is final for the same key and operations.
     pub key: Option<String>,
     /// The operations, each an object with `op` and its fields.
     #[schemars(with = "Vec<serde_json::Map<String, Value>>")]
@@ -152,19 +152,22 @@ async fn commit<O: Operations>(
         Some(key) => CommitKey::once(key, keep_ms).map_err(refusal_of)?,
         None => backend.draw_key(),
     });
-    let (results, repeat) = match backend.commit(&commit).await.map_err(CallError::refusal)? {
+    let operations = commit.ops.len();
+    let committed = match &key {
+        Some(key) => {
+            let request = serde_json::to_string(&(key, &ops)).expect("plain values");
+            backend.commit_finally(commit, &request).await
+        }
+        None => backend.commit(&commit).await,
+    };
+    let (results, repeat) = match committed.map_err(CallError::refusal)? {
         Committed::Applied(results) => (results, false),
         Committed::Repeat(Receipt::Results(results)) => (results, key.is_some()),
         Committed::Repeat(Receipt::Data(_) | Receipt::Refused(_)) => (Vec::new(), true),
         Committed::Refused(rejection) => return Err(refusal_of(rejection).into()),
         Committed::Stale(_) => unreachable!("the commit depends on no reads"),
     };
-    tracing::info!(
-        namespace,
-        operations = commit.ops.len(),
-        repeat,
-        "an operator has made a commit"
-    );
+    tracing::info!(namespace, operations, repeat, "an operator has made a commit");
     Ok(Json(CommitView { results, repeat }))
 }
 

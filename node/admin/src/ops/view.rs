@@ -297,6 +297,9 @@ pub struct RecordView {
     pub outcome: Option<serde_json::Value>,
     /// Why the match failed or was lost.
     pub reason: Option<String>,
+    /// The error with which one of its last commits was refused, such as `floor`. Its log has the details.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit_refused: Option<String>,
     /// The call with which it failed for good.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<MatchFailure>,

@@ -16,7 +16,7 @@ use rookery_store::{CommitKey, Rejection, StoreError};
 use serde::Serialize;
 
 /// How long the key of a player's call is kept. Players choose how many there are.
-const PLAYERS_KEYS_FOR_MS: u64 = 7 * 86_400_000;
+pub(super) const PLAYERS_KEYS_FOR_MS: u64 = 7 * 86_400_000;
 
 /// The lines that a function has logged.
 pub type Log = Vec<(LogLevel, String)>;
@@ -75,7 +75,7 @@ pub enum CallError {
     /// The function has thrown, exceeded a budget, or made a commit that is malformed.
     #[error("{0}{frames}", frames = .0.frames())]
     Failed(Failure),
-    /// A repeat may succeed. The commit may have happened, so the repeat needs the call's key.
+    /// A repeat may succeed. The commit may have happened, so the repeat needs the call's key. The code must be a temporary one.
     #[error("{0}")]
     Unavailable(Refusal),
 }

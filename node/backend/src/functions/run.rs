@@ -16,7 +16,9 @@ use rookery_runtime::matches::event::TrapKind;
 use rookery_runtime::wasm::function::Run;
 use rookery_runtime::wasm::module::digest_of;
 use rookery_store::{Commit, CommitKey, Receipt, Seen, op};
+use tokio::sync::Notify;
 
+use super::answer::CallKey;
 use super::loaded::Loaded;
 use super::{Call, CallError, Log, busy};
 use crate::Backend;
@@ -48,13 +50,15 @@ pub(super) struct Runs<'a> {
     backend: &'a Backend,
     call: &'a Call,
     loaded: &'a Loaded,
-    key: &'a CommitKey,
-    /// The key is the caller's, and the store was not asked for it yet.
+    key: &'a CallKey<'a>,
+    /// The store was not asked for the key yet.
     may_be_repeat: bool,
     json: Arc<str>,
     seed: u64,
     /// The answers from outside, by the id of their request.
     outside: BTreeMap<String, String>,
+    /// Wakes those who wait when a run makes a request to the outside.
+    pub(super) goes_outside: Arc<Notify>,
 }
 
 /// The number and the JSON of a request.
@@ -78,18 +82,18 @@ impl<'a> Runs<'a> {
         backend: &'a Backend,
         call: &'a Call,
         loaded: &'a Loaded,
-        key: &'a CommitKey,
-        may_be_repeat: bool,
+        key: &'a CallKey<'a>,
     ) -> Result<Self, CallError> {
         Ok(Self {
             backend,
             call,
             loaded,
             key,
-            may_be_repeat,
+            may_be_repeat: true,
             json: call.json(&loaded.declared)?.into(),
             seed: rand::random(),
             outside: BTreeMap::new(),
+            goes_outside: Arc::default(),
         })
     }
 
@@ -128,10 +132,7 @@ impl<'a> Runs<'a> {
             let acts = asked.iter().any(|(_, json)| Way::of(json) == Way::Outside);
             if acts
                 && std::mem::take(&mut self.may_be_repeat)
-                && let Some(first) = self
-                    .backend
-                    .first_answer(self.call, self.loaded, Some(self.key))
-                    .await?
+                && let Some(first) = self.key.first_answer().await?
             {
                 return Ok(Verdict::Repeat(first));
             }
@@ -180,8 +181,11 @@ impl<'a> Runs<'a> {
         let mut performing = Vec::new();
         let due_ms = self.call.due_ms();
         for (request, json) in asked {
-            let id = (Way::of(&json) == Way::Outside).then(|| spent.id_of(self.key, &json));
+            let id = (Way::of(&json) == Way::Outside).then(|| spent.id_of(self.key.of_commit(), &json));
             let known = id.as_ref().and_then(|id| self.outside.get(id)).cloned();
+            if id.is_some() && known.is_none() {
+                self.goes_outside.notify_waiters();
+            }
             performing.push(async move {
                 let mut seen = Vec::new();
                 let answer = match (known, &id) {

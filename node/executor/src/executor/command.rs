@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rookery_protocol::client::LastCommits;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::backfill::{Reservation, Vacancy};
 use rookery_protocol::peer::insight::HeldState;
@@ -187,6 +188,7 @@ pub(super) enum ControlCommand {
     /// The store has answered the end of the match under this epoch.
     EndWritten {
         epoch: u64,
+        commits: Option<LastCommits>,
     },
     /// The match's row says `running`: the match may send.
     Release,

@@ -208,7 +208,7 @@ impl Room {
             ..Self::new(game, config)
         };
         match state.over.clone() {
-            Some(Over::Ended { result }) => room.finish(now_ms, MatchEnd::Ended { outcome: result }, out),
+            Some(Over::Ended { result, .. }) => room.finish(now_ms, MatchEnd::Ended { outcome: result }, out),
             Some(Over::Failed { reason }) => room.finish(now_ms, MatchEnd::Failed { reason }, out),
             Some(Over::Lost) | None => {}
         }

@@ -94,6 +94,7 @@ impl MatchEnd {
         match self {
             MatchEnd::Ended { outcome } => Over::Ended {
                 result: outcome.clone(),
+                commits: None,
             },
             MatchEnd::Failed { reason } => Over::Failed { reason: reason.clone() },
         }

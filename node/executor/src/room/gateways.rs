@@ -17,7 +17,7 @@ use rookery_protocol::peer::{Item, JoinRequest, Up, UpBody};
 use rookery_protocol::{NodeLife, NodeName, PlayerId, Seat, SessionId};
 
 use self::claims::{Claim, Holder};
-use super::{MatchEnd, Phase, Room, RoomEffect, mail, missed};
+use super::{Phase, Room, RoomEffect, mail, missed};
 use crate::stream::Stream;
 use rookery_runtime::matches::event::{Event, Occupant, Outcome, Topic};
 use rookery_runtime::matches::part::Admission;
@@ -114,7 +114,7 @@ impl Room {
 
     /// Sends the end of the match again to a gateway that missed it.
     fn up_after_the_end(&mut self, from: &NodeLife, up: &Up) {
-        let Some(over) = self.match_end.as_ref().map(MatchEnd::over) else {
+        let Some(over) = self.told_end() else {
             return;
         };
         if let UpBody::Confirm { last } = up.body {
@@ -613,10 +613,10 @@ impl Room {
     pub(super) fn catch_up(&mut self, now_ms: u64, index: usize, last: u64, out: &mut Vec<RoomEffect>) {
         let unserved = missed::give_up_unserved(&mut self.streams[index], self.game.part(), last);
         let complete = self.serve_from_ring(index, last);
-        if let Some(match_end) = &self.match_end {
+        if let Some(over) = self.told_end() {
             if self.end_held_until_ms.is_none() {
                 let end_seq = self.game.part().last_seq() + 1;
-                self.streams[index].finish(match_end.over(), end_seq);
+                self.streams[index].finish(over, end_seq);
             }
             return;
         }

@@ -8,6 +8,7 @@ use rookery_cluster::retry;
 use rookery_hosting::locate::{Located, Owner};
 use rookery_hosting::modules::Purpose;
 use rookery_hosting::searches::Searches;
+use rookery_protocol::client::LastCommits;
 use rookery_protocol::peer::{MatchHead, Over};
 use rookery_protocol::{Digest, MatchId, NodeLife};
 use rookery_store::{Configuration, MatchStatus, StoreError};
@@ -191,6 +192,7 @@ impl Hub {
                     self.describe(&link, row.digest).await;
                     return link.lock().end_without_owner(&Over::Ended {
                         result: row.outcome.unwrap_or_default(),
+                        commits: row.commit_refused.map(|_| LastCommits::Refused),
                     });
                 }
                 MatchStatus::Failed => {

@@ -32,12 +32,13 @@ impl<L: Listener> MatchLink<L> {
         }
         let match_id = self.match_id;
         let message = match (over, &self.head) {
-            (Over::Ended { result }, Some(head)) => ServerMessage::MatchEnded {
+            (Over::Ended { result, commits }, Some(head)) => ServerMessage::MatchEnded {
                 target: match_id,
                 result: PayloadOut {
                     codec: head.codec,
                     bytes: result.clone(),
                 },
+                commits: *commits,
             },
             (Over::Ended { .. }, None) | (Over::Lost, _) => ServerMessage::MatchLost { target: match_id },
             (Over::Failed { reason }, _) => ServerMessage::MatchFailed {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use rookery_protocol::PlayerId;
 use rookery_rules::commit::{Commit, Op};
-use rookery_rules::jobs::Enqueue;
 pub use rookery_rules::jobs::JOB_DATA_BYTES_MAX;
+use rookery_rules::jobs::{Enqueue, JobTarget};
 use ulid::Ulid;
 
 use crate::StoreError;
@@ -29,28 +29,25 @@ pub(super) struct Jobs {
 }
 
 impl Jobs {
-    /// Takes the operations of an accepted commit. Their ids rise, so that they begin in its order.
+    /// Takes the operations of an accepted commit.
     pub(super) fn add(&mut self, commit: &Commit) {
-        let mut first = None;
-        for (index, op) in commit.ops.iter().enumerate() {
-            let Op::Enqueue(Enqueue {
-                target, data, after_ms, ..
-            }) = op
-            else {
-                continue;
-            };
-            let first: u128 = *first.get_or_insert_with(|| rand::random::<u128>() >> 49);
+        let enqueued = commit.ops.iter().filter_map(|op| match op {
+            Op::Enqueue(job) => Some(job),
+            Op::Value(_) | Op::Add(_) | Op::Submit(_) | Op::Relate(_) | Op::Notify(_) => None,
+        });
+        let mut drawn = None;
+        for (index, job) in enqueued.enumerate() {
+            let id = derived_id(commit, index, job).unwrap_or_else(|| {
+                let first: u128 = *drawn.get_or_insert_with(|| rand::random::<u128>() >> 49);
+                Ulid::from_parts(commit.at_ms, first + index as u128)
+            });
             let job = NewJob {
                 module: commit.module.clone(),
-                target: target.clone(),
-                data: data.clone(),
-                after_ms: *after_ms,
+                target: job.target.clone(),
+                data: job.data.clone(),
+                after_ms: job.after_ms,
             };
-            self.jobs.push((
-                Ulid::from_parts(commit.at_ms, first + index as u128),
-                job,
-                commit.player,
-            ));
+            self.jobs.push((id, job, commit.player));
         }
     }
 
@@ -84,6 +81,32 @@ impl Jobs {
         }
         jobs::insert(transaction, &entries).await
     }
+}
+
+/// The id that a job gets again when its commit is made again, after a restore of the database. It has 80 bits of the commit's key,
+/// 10 of its place among the commit's jobs, so that they begin in their order, and 38 of its content.
+///
+/// The id of a function's job is also the key of its call, which is kept for longer than a player's keys. So theirs are drawn.
+fn derived_id(commit: &Commit, index: usize, job: &Enqueue) -> Option<Ulid> {
+    // The key of `once` comes last, and is the same whoever makes the commit.
+    let key = &commit.keys.last()?.key;
+    let (event, path) = match &job.target {
+        JobTarget::Webhook { event, path, .. } => (Some(event), path.as_ref()),
+        JobTarget::Function { .. } | JobTarget::Signal { .. } if commit.player.is_some() => return None,
+        JobTarget::Function { .. } | JobTarget::Signal { .. } => (None, None),
+    };
+    let content = (
+        &commit.module,
+        job.target.kind(),
+        job.target.name(),
+        event,
+        path,
+        &job.data,
+    );
+    let of_key = jobs::digest(&(&commit.namespace, key)) >> 48;
+    Some(Ulid(
+        of_key << 48 | (index as u128) << 38 | jobs::digest(&content) >> 90,
+    ))
 }
 
 /// The ids in a job's data; none if there are many.

@@ -48,6 +48,10 @@ const FREE: Sql = Sql {
                        select ctid from commit_keys where namespace = r.v ->> 0 and key = r.v ->> 1 limit 1) as k))",
 };
 
+const REOPEN: Sql = Sql::both("delete from commit_keys where namespace = $1 and key = $2 and answer = $3");
+
+const REPLACE: Sql = Sql::both("update commit_keys set answer = $4 where namespace = $1 and key = $2 and answer = $3");
+
 const SWEEP: Sql = Sql {
     sqlite: "delete from commit_keys where (namespace, key) in (
                  select namespace, key from commit_keys where expires_at < (select now_ms from clock) limit $1)",
@@ -56,7 +60,7 @@ const SWEEP: Sql = Sql {
 };
 
 /// A namespace and a key.
-type Name = (String, String);
+pub(super) type Name = (String, String);
 
 /// The keys whose rows a transaction has inserted, each with the answer in its row.
 pub(super) struct Keys(BTreeMap<Name, String>);
@@ -99,6 +103,11 @@ impl Keys {
         Ok((Self(inserted), receipts))
     }
 
+    /// The length of the answer under a key, if this transaction has inserted it.
+    pub(super) fn answer_len(&self, name: &Name) -> Option<usize> {
+        self.0.get(name).map(String::len)
+    }
+
     pub(super) async fn write(self, transaction: &mut Transaction, receipts: &Receipts) -> Result<(), StoreError> {
         let (mut answered, mut free) = (Vec::new(), Vec::new());
         for (name @ (namespace, key), inserted) in &self.0 {
@@ -126,6 +135,22 @@ impl Store {
             .read("read_receipt", &READ, vec![Arg::list([(namespace, key)])])
             .await?;
         rows.first().map(receipt_of).transpose()
+    }
+
+    /// Replaces the receipt of a call that has not counted, or frees its key. False if the key has another receipt by now.
+    pub async fn replace_receipt(
+        &self,
+        (namespace, key): (&str, &str),
+        old: &Receipt,
+        new: Option<&Receipt>,
+    ) -> Result<bool, StoreError> {
+        let mut args = args![namespace, key, encode(old)];
+        args.extend(new.map(|new| encode(new).into()));
+        let sql = if new.is_some() { &REPLACE } else { &REOPEN };
+        self.write("commit", async |transaction| {
+            Ok(transaction.change(sql, args).await? > 0)
+        })
+        .await
     }
 
     /// Deletes at most `limit` keys whose time is over, and returns how many.

@@ -1,6 +1,7 @@
 //! The webhook `match.ended`, which is enqueued by every transaction that ends a match or marks it as lost.
 //!
-//! Its id is made of the match and the endpoint, so a repeated end leads to the same message. Without listeners it costs no statement.
+//! Its id is made of the match, the endpoint and all that it says but the time. So a match that ends again after a restore of the database
+//! has the same id exactly if it ends in the same way. Without listeners it costs no statement.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -8,7 +9,7 @@ use rookery_protocol::MatchId;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use super::{Entry, JobTarget, NewJob, insert};
+use super::{Entry, JobTarget, NewJob, digest, insert};
 use crate::job_bell::EndListener;
 use crate::sql::{Arg, Row, Sql, Transaction};
 use crate::{Store, StoreError};
@@ -19,7 +20,7 @@ pub const MATCH_ENDED: &str = "match.ended";
 macro_rules! ended {
     ($ids:literal) => {
         concat!(
-            "select m.id, m.module, m.name, m.status, m.outcome, m.reason, m.created_at, m.ended_at,
+            "select m.id, m.module, m.name, m.status, m.outcome, m.reason, m.commit_refused, m.created_at, m.ended_at,
                  (select string_agg(p.player, ' ') from (
                      select player from match_players where match_id = m.id order by player limit 1000) as p) as players
              from ",
@@ -47,6 +48,8 @@ struct Ended {
     #[serde(skip_serializing_if = "Option::is_none")]
     result_base64: Option<String>,
     reason: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    commit_refused: Option<String>,
     players: Vec<String>,
     created_at: u64,
     ended_at: u64,
@@ -69,6 +72,8 @@ pub(crate) async fn enqueue_ended(transaction: &mut Transaction, over: &[MatchId
     for row in transaction.rows(&ENDED, vec![Arg::list(over)]).await? {
         let ended = ended(&row)?;
         let data = serde_json::to_string(&ended).expect("plain values");
+        let ended = Ended { ended_at: 0, ..ended };
+        let way = digest(&ended) >> 80;
         let hears = |listener: &&EndListener| listener.modules.is_empty() || listener.modules.contains(&ended.module);
         for EndListener { endpoint, .. } in listeners.iter().filter(hears) {
             let job = NewJob {
@@ -81,7 +86,7 @@ pub(crate) async fn enqueue_ended(transaction: &mut Transaction, over: &[MatchId
                 data: data.clone(),
                 after_ms: 0,
             };
-            jobs.push((format!("{}-{endpoint}", ended.id), job));
+            jobs.push((format!("{}-{endpoint}-{way:012x}", ended.id), job));
         }
     }
     let entries = jobs.iter().map(|(id, job)| Entry {
@@ -106,6 +111,7 @@ fn ended(row: &Row) -> Result<Ended, StoreError> {
         result_base64: outcome.filter(|_| result.is_none()).map(|bytes| STANDARD.encode(bytes)),
         result,
         reason: row.get("reason")?,
+        commit_refused: row.get("commit_refused")?,
         players: players.split_whitespace().map(str::to_owned).collect(),
         created_at: row.unsigned("created_at")?,
         ended_at: row.unsigned("ended_at")?,

@@ -136,6 +136,7 @@ pub const TABLES: &[Table] = &[
     table("board_scores", Some(&SCORES), &[
         rows!(Scores, "board_scores" by "rowid", "owner = $1", ["delete from board_scores"], " returning place"),
     ]),
+    table("receipt_accounts", None, &[rows!(delete "receipt_accounts" by "player" where "player = $1")]),
     table("commit_keys", Some(&ANSWERS), &[
         rows!(update "commit_keys" by "namespace, key" set "answer = '{\"data\":\"null\"}', player = null"
               where "player = $1 and substr(key, 1, 5) = 'once/'"),

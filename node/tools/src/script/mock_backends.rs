@@ -39,6 +39,7 @@ enum Order {
     /// A match and its request.
     Commit(String, String),
     Receipt(CallKey),
+    Fail(CallKey),
     /// A run and its last request.
     End(u32, String, CallKey),
     Value(Place),
@@ -50,8 +51,8 @@ enum Order {
     Ledger(Option<String>),
 }
 
-/// A scope, and the key of a call within it.
-type CallKey = (String, Option<String>);
+/// A caller, a scope, and the key of a call within it.
+type CallKey = (String, String, Option<String>);
 
 /// An owner, a collection, and a key or how keys begin.
 type Place = (Option<String>, String, String);
@@ -72,7 +73,7 @@ impl MockBackends {
     fn carry_out(&mut self, Envelope(backend, now_ms, module, order): Envelope) -> Result<String, Rejection> {
         let memory = self.memories.entry(backend).or_default();
         memory.queue.keep_up(now_ms);
-        let call_key = |(scope, key): CallKey| Memory::call_key(&scope, key.as_deref());
+        let call_key = |(caller, scope, key): CallKey| Memory::call_key(&caller, &scope, key.as_deref());
         let mut key_of = |(owner, collection, key): Place| memory.value_key(owner.as_deref(), collection, key);
         Ok(match order {
             Order::Board(name, rules) => {
@@ -96,7 +97,11 @@ impl MockBackends {
             Order::Read(json, Some(run)) => memory.read(&json, self.runs.entry(run).or_default())?,
             Order::Read(json, None) => memory.read(&json, &mut Vec::new())?,
             Order::Commit(match_id, json) => memory.commit(&module, &match_id, &json)?,
-            Order::Receipt(key) => json_of(&memory.receipt(call_key(key)?.as_ref())),
+            Order::Receipt(key) => json_of(&memory.receipt(call_key(key)?.as_ref())?),
+            Order::Fail(key) => {
+                memory.fail_call(call_key(key)?.as_ref());
+                "null".into()
+            }
             Order::End(run, json, key) => {
                 let (key, seen) = (call_key(key)?, self.runs.remove(&run).unwrap_or_default());
                 let commit = memory.read_end(&module, &json, seen);

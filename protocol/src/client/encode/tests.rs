@@ -337,6 +337,16 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
             ServerMessage::MatchEnded {
                 target,
                 result: json_data(r#"{"winner":1}"#),
+                commits: None,
+            },
+        ),
+        (
+            "match_ended_unconfirmed",
+            None,
+            ServerMessage::MatchEnded {
+                target,
+                result: json_data(r#"{"winner":1}"#),
+                commits: Some(crate::client::LastCommits::Unconfirmed),
             },
         ),
         (
@@ -345,6 +355,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
             ServerMessage::MatchEnded {
                 target,
                 result: json_data(""),
+                commits: None,
             },
         ),
         ("match_lost", None, ServerMessage::MatchLost { target }),

@@ -50,7 +50,7 @@ async fn a_match_pays_once_for_a_key_and_a_shop_of_its_namespace_spends_that() {
     );
     assert_eq!(call(&player, "buy", json!({"module": "shop"})).await.unwrap(), true);
 
-    // A last commit that is refused does not keep the match from ending, and its log says so.
+    // A last commit that is refused does not keep the match from ending. Its players, its record and its log say so.
     for (id, gold) in ids.iter().zip([7, -100]) {
         player
             .send_unnumbered(id, json!({"key": "end", "gold": gold, "finish": true}))
@@ -59,7 +59,27 @@ async fn a_match_pays_once_for_a_key_and_a_shop_of_its_namespace_spends_that() {
             cluster.ops(0).match_view(id).await["status"] == "ended"
         })
         .await;
+        let (told, marked) = if gold < 0 {
+            (json!("refused"), json!("floor"))
+        } else {
+            Default::default()
+        };
+        let commits = player.push_of("match.ended").await["commits"].take();
+        // On a busy machine the transaction may take longer than players wait for it.
+        assert!(commits == told || commits == "unconfirmed", "{commits}");
+        assert_eq!(cluster.ops(0).match_view(id).await["record"]["commit_refused"], marked);
     }
+    assert_eq!(
+        command(&cluster, 0, "records")
+            .await
+            .matches("commit refused (floor)")
+            .count(),
+        1
+    );
+    eventually("the match is counted", async || {
+        cluster.ops(0).metric("rookery_last_commits_refused_total").await == Some(1.0)
+    })
+    .await;
     eventually("it has paid", async || {
         ledger(&cluster, player.player()).await == [7, -10, 5, 10]
     })
@@ -135,7 +155,7 @@ async fn an_upgrade_waits_for_what_a_match_awaits_and_the_end_for_its_commit() {
     player
         .send_unnumbered(&id, json!({"key": "end", "gold": 5, "finish": true}))
         .await;
-    player.push_of("match.ended").await;
+    assert_eq!(player.push_of("match.ended").await["commits"], "unconfirmed");
     assert!(asked.elapsed().as_millis() >= 300, "{:?}", asked.elapsed());
     run("commit").await;
     eventually("it has paid", async || {

@@ -3,10 +3,15 @@
 use std::collections::BTreeMap;
 
 use super::*;
+use crate::backend::{Call, Error};
+
+fn suite() -> Value {
+    parse(&std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../rules/cases.json")).unwrap())
+}
 
 #[test]
 fn the_mock_answers_the_shared_cases() {
-    let suite = parse(&std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../rules/cases.json")).unwrap());
+    let suite = suite();
     let (cluster, mut bound, mut failed) = (Cluster::new(Backend::new()), BTreeMap::new(), Vec::new());
     for (name, rules) in suite["leaderboards"].as_object().unwrap() {
         let definition = Definition::declared(rules).unwrap();
@@ -28,6 +33,43 @@ fn the_mock_answers_the_shared_cases() {
         }
     }
     assert_eq!(failed, [""; 0]);
+}
+
+async fn act(ctx: &mut Call, data: Value) -> Result<i64, Error> {
+    let (purse, gold) = (ctx.counter(None, "purse").await?, data["gold"].as_i64().unwrap());
+    ctx.commit.add(None, "purse", gold);
+    if let Some(once) = data["once"].as_str() {
+        ctx.commit.once(once);
+    }
+    match data["ends"].as_str() {
+        None => Ok(purse + gold),
+        Some("refuse") => Err("no".into()),
+        Some(_) => Ok(ctx.counter(None, "").await?),
+    }
+}
+
+#[test]
+fn the_mock_answers_the_shared_cases_of_calls() {
+    type Step = (String, String, Value, Value);
+    let cluster = Cluster::new(Backend::new().function("act", act).hook("hear", act));
+    for (name, steps) in Vec::<(String, Vec<Step>)>::deserialize(&suite()["calls"]).unwrap() {
+        for (step, (caller, key, data, expected)) in steps.into_iter().enumerate() {
+            let (kind, function) = if caller == "hook" {
+                ("hook", "hear")
+            } else {
+                ("function", "act")
+            };
+            let mut call = call(kind, function, &caller, (caller == "player").then_some("ana"), data);
+            call["key"] = key.into();
+            let answer = match cluster.run(call) {
+                Ok(data) => json!({ "data": data }),
+                Err(CallError::Refused(reason)) => json!({ "refused": reason }),
+                Err(CallError::Failed(_)) => json!("failed"),
+                Err(CallError::NotFound) => json!("not found"),
+            };
+            assert_eq!(answer, expected, "{name}, step {step}");
+        }
+    }
 }
 
 fn repeated(op: &Value) -> Vec<Value> {

@@ -324,9 +324,9 @@ impl Worker {
                     self.fenced(slot, epoch);
                 }
             }
-            ControlCommand::EndWritten { epoch } => {
+            ControlCommand::EndWritten { epoch, commits } => {
                 if let Some(slot) = slot {
-                    self.end_written(slot, epoch);
+                    self.end_written(slot, epoch, commits);
                 }
             }
             ControlCommand::Freeze { reply } => {

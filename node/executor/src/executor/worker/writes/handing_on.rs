@@ -1,6 +1,7 @@
 //! The thread's part in the writes of its rooms: it hands them on, and takes the store's answers.
 
 use rookery_protocol::MatchId;
+use rookery_protocol::client::LastCommits;
 use rookery_runtime::matches::effect::EffectId;
 
 use crate::executor::worker::Worker;
@@ -55,14 +56,14 @@ impl Worker {
     }
 
     /// The store has answered the end of a match under this epoch.
-    pub(in crate::executor::worker) fn end_written(&mut self, slot: usize, epoch: u64) {
+    pub(in crate::executor::worker) fn end_written(&mut self, slot: usize, epoch: u64, commits: Option<LastCommits>) {
         if let Some(owned) = self.rooms[slot].as_mut().filter(|owned| owned.room.epoch() == epoch)
             && let Some(ending) = &mut owned.writes.ending
         {
             ending.is_written = true;
             let match_id = owned.room.id();
             self.threads.home_of(match_id).ending().remove(&match_id);
-            self.step_room(slot, |room, _, _| room.tell_end());
+            self.step_room(slot, |room, _, _| room.confirm_end(commits));
             self.touch(slot);
         }
     }

@@ -1,0 +1,256 @@
+//! Makes answers final. Every call that has had its turn ends in [`CallKey::answer`], which puts a receipt under its key before the caller
+//! hears anything definite. `rookery_rules::answers` says which receipt.
+//!
+//! Invariant: an error that does not pass here is temporary, or depends on the request alone. Clients take no temporary error as the
+//! answer to a call that may have an earlier attempt.
+
+use bytes::Bytes;
+use rookery_boxed::boxed;
+use rookery_protocol::SessionId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_rules::answers::{Asker, Ending, Failed, Origin};
+use rookery_rules::commit::ReceiptLimit;
+use rookery_runtime::matches::event::TrapKind;
+use rookery_runtime::wasm::module::digest_of;
+use rookery_store::{Commit, CommitKey, Committed, Receipt, op};
+
+use super::call::PLAYERS_KEYS_FOR_MS;
+use super::{Call, CallError, Caller, busy};
+use crate::Backend;
+
+/// No module or function has a longer name.
+const NAME_BYTES_MAX: usize = 256;
+
+/// How often one commit frees its key. More is needed only while other attempts of the call keep failing.
+const REOPENED_MAX: usize = 3;
+
+/// A player at the default limit of receipts gets room for another one in about three seconds.
+const RECEIPT_RETRY_MS: u64 = 4_000;
+
+/// The answer of a function.
+pub(super) enum Outcome {
+    /// It is under the call's key.
+    Kept(Receipt),
+    /// Nothing was committed.
+    Unkept(Receipt),
+}
+
+/// The key of a call.
+pub(super) struct CallKey<'a> {
+    backend: &'a Backend,
+    call: &'a Call,
+    module: &'a str,
+    asker: Asker,
+    key: CommitKey,
+    /// The caller has chosen it. Otherwise it is drawn, and the call has no other attempt.
+    is_chosen: bool,
+}
+
+impl<'a> CallKey<'a> {
+    pub(super) fn new(
+        backend: &'a Backend,
+        call: &'a Call,
+        module: &'a str,
+        session: Option<SessionId>,
+    ) -> Result<Self, CallError> {
+        let context = &backend.context;
+        let origin = |session: SessionId| {
+            // The id of a session begins with the time at which it was opened.
+            let age_ms = context.unix_ms() as i64 - (session.to_u128() >> 80) as i64;
+            let earliest = context.store().clock_between_ms();
+            let opened_at_ms = earliest.map_or(i64::MIN, |(now_ms, _)| now_ms - age_ms);
+            Origin { session, opened_at_ms }
+        };
+        let asker = match call.caller {
+            Caller::Player(_) => Asker::Player(session.map(origin)),
+            Caller::Operator(_) => Asker::Operator,
+            Caller::Job { .. } | Caller::Hook { .. } | Caller::Gate(_) => Asker::Service,
+        };
+        // No attempt can commit under a name that no function can have, and the store could not hold its key.
+        let is_name = |name: &str| op::check_text("a name", name, 0..=NAME_BYTES_MAX).is_ok();
+        let chosen = call.key(module, context.config())?;
+        let chosen = chosen.filter(|_| is_name(module) && is_name(&call.function));
+        Ok(Self {
+            backend,
+            call,
+            module,
+            asker,
+            is_chosen: chosen.is_some(),
+            key: chosen.unwrap_or_else(|| backend.draw_key()),
+        })
+    }
+
+    pub(super) fn of_commit(&self) -> &CommitKey {
+        &self.key
+    }
+
+    /// Makes a commit count once under this key, and against the receipts of a player who calls.
+    pub(super) fn add_to(&self, commit: &mut Commit) {
+        let config = &self.backend.context.config().backend;
+        commit.keys.insert(0, self.key.clone());
+        commit.receipt_limit = matches!(self.asker, Asker::Player(_)).then(|| ReceiptLimit {
+            bytes: config.receipts_per_player.bytes(),
+            keep_ms: PLAYERS_KEYS_FOR_MS.min(config.keys_for.as_millis() as u64),
+        });
+    }
+
+    /// Returns what the caller hears. If an earlier attempt has an answer, it is that one.
+    pub(super) async fn answer(&self, outcome: Result<Outcome, CallError>) -> Result<Bytes, CallError> {
+        let (ending, own) = match outcome {
+            Ok(Outcome::Kept(receipt)) => return self.repeat(receipt).await,
+            Ok(Outcome::Unkept(receipt)) => (Ending::Answered(receipt.clone()), answer_of(receipt)),
+            Err(error) => match self.ending_of(&error) {
+                Some(ending) => (ending, Err(error)),
+                None => return Err(error),
+            },
+        };
+        let first = match self.asker.receipt(ending, self.call.is_fresh) {
+            Some(receipt) if self.is_chosen => self.keep(receipt).await?,
+            Some(_) | None => self.first_answer().await?,
+        };
+        match first {
+            Some(first) => self.repeat(first).await,
+            None => own,
+        }
+    }
+
+    /// Returns the answer that is under the key.
+    async fn repeat(&self, first: Receipt) -> Result<Bytes, CallError> {
+        let store = self.backend.context.store();
+        if let Some(closed) = Failed::closed(&first)
+            && !store.replace_receipt(self.name(), &first, Some(&closed)).await?
+        {
+            return Err(overtaken());
+        }
+        answer_of(first)
+    }
+
+    /// The namespace and the key.
+    fn name(&self) -> (&str, &str) {
+        (self.backend.context.config().namespace(self.module), &self.key.key)
+    }
+
+    /// None for an error that says nothing about other attempts, or that all of them get.
+    fn ending_of(&self, error: &CallError) -> Option<Ending> {
+        let (code, kind) = match error {
+            CallError::Unavailable(_) | CallError::Invalid(_) => return None,
+            CallError::Refused(reason) => return Some(Ending::Rejected(reason.clone())),
+            CallError::NotFound(refusal) => (refusal.code, None),
+            CallError::Failed(failure) => (ErrorCode::FunctionFailed, Some(failure.kind.as_str().to_owned())),
+        };
+        let latest = self.backend.context.store().clock_between_ms();
+        Some(Ending::Failed(Failed {
+            code,
+            kind,
+            session: self.asker.session(),
+            at_ms: latest.map_or(i64::MAX, |(_, now_ms)| now_ms),
+        }))
+    }
+
+    /// Puts a receipt under the key. Returns the other one, if that was there first.
+    async fn keep(&self, receipt: Receipt) -> Result<Option<Receipt>, CallError> {
+        let mut commit = Commit::new(
+            self.name().0,
+            self.module,
+            String::new(),
+            self.backend.context.unix_ms(),
+        );
+        commit.player = self.call.caller.player().map(|player| player.id);
+        commit.receipt = Some(receipt);
+        self.add_to(&mut commit);
+        Ok(match self.commit(&commit, None).await? {
+            Committed::Repeat(first) => Some(first).filter(|first| commit.receipt.as_ref() != Some(first)),
+            // It is refused only for an erased player, of whom nothing commits any more.
+            Committed::Applied(_) | Committed::Stale(_) | Committed::Refused(_) => None,
+        })
+    }
+
+    /// Applies a commit that has this key, unless `tried` is its outcome already. A receipt that this attempt may overrule is removed.
+    pub(super) async fn commit(&self, commit: &Commit, mut tried: Option<Committed>) -> Result<Committed, CallError> {
+        let context = &self.backend.context;
+        for _ in 0..=REOPENED_MAX {
+            let committed = match tried.take() {
+                Some(committed) => committed,
+                None => self.backend.commit(commit).await?,
+            };
+            match committed {
+                Committed::Repeat(first) if self.asker.tries_again(&first) => {
+                    context.store().replace_receipt(self.name(), &first, None).await?;
+                }
+                Committed::Refused(why) if why.error == ReceiptLimit::REACHED => {
+                    context.metrics().receipts_refused.inc();
+                    let message = "this player has made too many calls in the last days (backend.receipts_per_player)";
+                    let refusal = Refusal::new(ErrorCode::RateLimited, message).with("retry_ms", RECEIPT_RETRY_MS);
+                    return Err(CallError::Unavailable(refusal));
+                }
+                committed => return Ok(committed),
+            }
+        }
+        Err(overtaken())
+    }
+
+    /// The answer that an earlier attempt has got, and that holds for this one.
+    pub(super) async fn first_answer(&self) -> Result<Option<Receipt>, CallError> {
+        if !self.is_chosen || self.call.is_fresh {
+            return Ok(None);
+        }
+        let (namespace, key) = self.name();
+        let first = self.backend.context.store().read_receipt(namespace, key).await?;
+        Ok(first.filter(|first| !self.asker.tries_again(first)))
+    }
+}
+
+#[boxed]
+impl Backend {
+    /// Applies an operator's commit, which has the key of a `once`. A refusal is final for this `request`, and leaves that key free for
+    /// modules and for a corrected request.
+    ///
+    /// # Errors
+    /// As [`Backend::commit`].
+    pub async fn commit_finally(&self, mut commit: Commit, request: &str) -> Result<Committed, CallError> {
+        let key = CommitKey {
+            key: format!("request/{}", digest_of(request.as_bytes())),
+            keep_ms: self.context.config().backend.keys_for.as_millis() as u64,
+        };
+        commit.keys.insert(0, key);
+        let mut committed = self.commit(&commit).await?;
+        if let Committed::Refused(why) = &committed {
+            commit.keys.truncate(1);
+            commit.ops.clear();
+            commit.receipt = Some(Receipt::Refused(serde_json::to_string(why).expect("plain values")));
+            match self.commit(&commit).await? {
+                first @ Committed::Repeat(_) => committed = first,
+                Committed::Applied(_) | Committed::Stale(_) | Committed::Refused(_) => return Ok(committed),
+            }
+        }
+        if let Committed::Repeat(Receipt::Refused(first)) = &committed
+            && let Ok(mut why) = serde_json::from_str::<op::Rejection>(first)
+        {
+            why.message += " (the first answer under this key, which is final)";
+            return Ok(Committed::Refused(why));
+        }
+        Ok(committed)
+    }
+}
+
+fn overtaken() -> CallError {
+    busy("another attempt of this call is under way: repeat it with its key")
+}
+
+fn answer_of(receipt: Receipt) -> Result<Bytes, CallError> {
+    if let Some(Failed { code, kind, .. }) = Failed::of(&receipt) {
+        let kind = TrapKind::ALL
+            .into_iter()
+            .find(|known| Some(known.as_str()) == kind.as_deref());
+        return Err(match kind {
+            Some(kind) => CallError::failed(kind, Failed::REPEATED),
+            None => CallError::NotFound(Refusal::new(code, Failed::REPEATED)),
+        });
+    }
+    match receipt {
+        Receipt::Data(json) => Ok(json.into()),
+        Receipt::Refused(reason) => Err(CallError::Refused(reason)),
+        // A match has used the key of `once` first.
+        Receipt::Results(_) => Ok(Bytes::from_static(b"null")),
+    }
+}

@@ -1,0 +1,59 @@
+//! Locks the rows of a commit before the function runs that makes it, so that nobody changes what it reads.
+//!
+//! The rows are those of the function's previous run, locked in the order of all commits. The next run may name others. It then waits for
+//! them only briefly, because it is out of that order.
+
+use rookery_boxed::boxed;
+
+use super::{Commit, Committed, News, Purpose, apply, lock_for};
+use crate::sql::{Sql, Transaction};
+use crate::{Store, StoreError};
+
+/// Far less than PostgreSQL takes to find a deadlock, so that this transaction gives way and no group of commits does.
+const WAIT_BRIEFLY: Sql = Sql {
+    sqlite: "select 1",
+    postgres: "set local lock_timeout = '100ms'",
+};
+
+/// An open transaction. Other commits wait for its rows, and on SQLite all writes do, so its holder must be brief.
+pub struct CommitLocks {
+    store: Store,
+    transaction: Transaction,
+}
+
+#[boxed]
+impl Store {
+    /// Locks all that a commit reads and writes, and changes none of it.
+    pub async fn lock_rows_of(&self, commit: &Commit) -> Result<CommitLocks, StoreError> {
+        let locking = Box::pin(async {
+            let mut transaction = self.inner.database.begin().await?;
+            lock_for(Purpose::Hold, &mut transaction, &[commit], &mut News::default()).await?;
+            Ok(transaction)
+        });
+        let transaction = self.timed("commit", self.deadline(), locking).await?;
+        let store = self.clone();
+        Ok(CommitLocks { store, transaction })
+    }
+}
+
+#[boxed]
+impl CommitLocks {
+    /// Applies a commit as [`Store::commit`] does, and releases the rows.
+    pub async fn commit(self, commit: &Commit) -> Result<Committed, StoreError> {
+        let Self { store, mut transaction } = self;
+        let applying = Box::pin(async {
+            let mut news = News::default();
+            transaction.script(&WAIT_BRIEFLY).await?;
+            let mut committed = apply(&mut transaction, &[commit], &mut news).await?;
+            transaction.commit().await?;
+            news.send(&store.inner.news);
+            committed.pop().ok_or(StoreError::Damaged { column: "answer" })
+        });
+        store.timed("commit", store.deadline(), applying).await
+    }
+
+    /// Releases the rows. Dropping does so too, but costs the connection.
+    pub async fn release(self) {
+        let _ = tokio::time::timeout(self.store.deadline(), self.transaction.rollback()).await;
+    }
+}
