@@ -53,21 +53,12 @@ const READ_OF_OPERATOR: Sql = read!(" and operator = $3");
 /// A player has few entries, so the operator is only a filter here.
 const READ_OF_PLAYER: Sql = read!(" and player = $3 and ($4 is null or operator = $4)");
 
-macro_rules! sweep {
-    ($lock:literal) => {
-        concat!(
-            "delete from audit where id in (
-                 select id from audit where id < $1 and at < (select now_ms from clock) - $2 order by id limit $3",
-            $lock,
-            ")"
-        )
-    };
-}
-
 /// An entry must be old by the node's clock and by the database's, so that one wrong clock deletes nothing.
 const SWEEP: Sql = Sql {
-    sqlite: sweep!(""),
-    postgres: sweep!(" for update skip locked"),
+    sqlite: "delete from audit where id in (select id from audit where id < $1 order by id limit $3)
+                 and at < (select now_ms from clock) - $2",
+    postgres: "delete from audit where id = any (array(select id from audit where id < $1 order by id limit $3 for update skip locked))
+                   and at < (select now_ms from clock) - $2",
 };
 
 /// One request of an operator.

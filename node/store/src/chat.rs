@@ -110,22 +110,26 @@ const LASTS: Sql = Sql {
 
 const NAMES: Sql = Sql::both("select name from channels where name > $1 order by name limit $2");
 
-/// The oldest lines of the named channels that are too old or too many. Old lines have low numbers, so it is enough to
-/// look at the first few, which is cheap if there is nothing to delete.
+/// The oldest lines of the named channels that are too old or too many. Old lines have low numbers, so a channel whose first line `f` stays
+/// costs no more than that line.
 const SWEEP: Sql = Sql {
     sqlite: "delete from channel_lines where (channel, number) in (
                  select l.channel, l.number from json_each($1) as r
-                 join channels c on c.name = r.value
-                 join channel_lines l on l.channel = c.name
-                      and l.number < (select min(number) from channel_lines where channel = c.name) + $4
-                 where l.at < (select now_ms from clock) - $2 or l.number <= c.last - $3)
+                 cross join channels c on c.name = r.value
+                 cross join channel_lines f on f.channel = c.name
+                      and f.number = (select min(number) from channel_lines where channel = c.name)
+                 cross join channel_lines l on l.channel = c.name and l.number < f.number + $4
+                 where (f.at < (select now_ms from clock) - $2 or f.number <= c.last - $3)
+                     and (l.at < (select now_ms from clock) - $2 or l.number <= c.last - $3))
              returning number",
-    postgres: "delete from channel_lines where (channel, number) in (
-                   select l.channel, l.number from jsonb_array_elements_text($1::jsonb) as r (v)
-                   join channels c on c.name = r.v
-                   join channel_lines l on l.channel = c.name
-                        and l.number < (select min(number) from channel_lines where channel = c.name) + $4
-                   where l.at < (select now_ms from clock) - $2 or l.number <= c.last - $3)
+    postgres: "delete from channel_lines where ctid = any (array(
+                   select l.ctid from jsonb_array_elements_text($1::jsonb) as r (v),
+                       lateral (select last from channels where name = r.v offset 0) as c,
+                       lateral (select number, at from channel_lines where channel = r.v order by number limit 1) as f,
+                       lateral (select ctid, number, at from channel_lines
+                                where (f.at < (select now_ms from clock) - $2 or f.number <= c.last - $3)
+                                    and channel = r.v and number < f.number + $4 offset 0) as l
+                   where l.at < (select now_ms from clock) - $2 or l.number <= c.last - $3))
                returning number",
 };
 

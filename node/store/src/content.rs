@@ -104,12 +104,14 @@ const READ_AFTER: Sql = Sql::both(
      order by c.version",
 );
 
-const SWEEP: Sql = Sql::both(
-    "delete from content where version in (
-         select version from content
-         where value is null and updated_at < (select now_ms from clock) - $1 order by version limit $2)
-     returning version",
-);
+const SWEEP: Sql = Sql {
+    sqlite: "delete from content where version in (
+                 select version from content where value is null and updated_at < (select now_ms from clock) - $1
+                 order by updated_at limit $2) returning version",
+    postgres: "delete from content where version = any (array(
+                   select version from content where value is null and updated_at < (select now_ms from clock) - $1
+                   order by updated_at limit $2)) returning version",
+};
 
 const SET_SWEPT: Sql = Sql::both("update content_state set swept = $1");
 

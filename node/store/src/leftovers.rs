@@ -6,12 +6,16 @@ use super::by_clock::DELETION_PAUSE;
 use super::sql::{Sql, args};
 use super::{Store, StoreError};
 
+/// One step through the index for each match, however many rows a live one has.
 const SWEEP_EFFECTS: Sql = Sql {
-    sqlite: "delete from applied_effects where (match_id, incarnation, event, idx) in (
+    sqlite: "with recursive known (id) as (
+                 select min(match_id) from applied_effects
+                 union all
+                 select (select min(match_id) from applied_effects where match_id > id) from known where id is not null)
+             delete from applied_effects where (match_id, incarnation, event, idx) in (
                  select e.match_id, e.incarnation, e.event, e.idx
-                 from applied_effects e cross join matches m on m.id = e.match_id
+                 from known k cross join matches m on m.id = k.id cross join applied_effects e on e.match_id = m.id
                  where m.ended_at <= (select now_ms from clock) - $1 limit $2)",
-    // One step through the index for each match, however many rows a live one has.
     postgres: "with recursive known (id) as (
                    select min(match_id) from applied_effects
                    union all

@@ -398,12 +398,12 @@ const COUNT_ALIVE: Sql = Sql::both("select count(*) as alive from matches where 
 
 const CLEAR_QUICK_KEY: Sql = Sql::both("update matches set quick_key = null where id = $1 returning id");
 
-const SWEEP: Sql = Sql::both(
-    "delete from matches where id in (
-         select id from matches where ended_at is not null and ended_at < (select now_ms from clock) - $1
-         order by ended_at limit $2)
-     returning id",
-);
+const SWEEP: Sql = Sql {
+    sqlite: "delete from matches where id in (
+                 select id from matches where ended_at < (select now_ms from clock) - $1 order by ended_at limit $2) returning id",
+    postgres: "delete from matches where id = any (array(
+                   select id from matches where ended_at < (select now_ms from clock) - $1 order by ended_at limit $2)) returning id",
+};
 
 const GROUPED_CREATE: Kind<Box<NewMatch>, Result<Created, CreateMatchError>> = Kind {
     operation: "create_match",

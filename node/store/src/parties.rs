@@ -103,16 +103,17 @@ const LOCK_OF_PLAYER: Sql = Sql {
     sqlite: "select p.id from parties p where p.id in (select party from party_members where player = $1) or p.code = upper($2)
              order by p.id",
     postgres: "select p.id from parties p
-               where p.id in (select party from party_members where player = $1) or p.code = upper($2)
+               where p.id = (select party from party_members where player = $1) or p.code = upper($2)
                order by p.id for update",
 };
 
 const PARTY_OF: Sql = Sql::both("select party from party_members where player = $1");
 
+/// With `exists`, PostgreSQL would read all blocks by and of the player.
 const BLOCK_IN_PARTY: Sql = Sql::both(
     "select m.player from party_members m where m.party = $2
-         and (exists (select 1 from relations where player = $1 and kind = 'block' and target = m.player)
-              or exists (select 1 from relations where player = m.player and kind = 'block' and target = $1))",
+         and (select count(*) from relations where player = $1 and kind = 'block' and target = m.player)
+             + (select count(*) from relations where player = m.player and kind = 'block' and target = $1) > 0",
 );
 
 const INSERT: Sql = Sql {
@@ -160,7 +161,7 @@ const SEEN: Sql = Sql {
 };
 
 const UNSEEN: Sql = Sql::both(
-    "select player from party_members where seen_at < (select now_ms from clock) - $1 order by player limit 256",
+    "select player from party_members where seen_at < (select now_ms from clock) - $1 order by seen_at limit 256",
 );
 
 const STILL_UNSEEN: Sql =

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
+use std::time::Duration;
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
@@ -216,9 +217,45 @@ const DELETE_FAMILY: Sql = Sql::both("delete from refresh_tokens where family = 
 const REVOKED_SINCE: Sql =
     Sql::both("select c.now_ms, r.family from clock c left join revocations r on r.revoked_at >= $1");
 
-const SWEEP_REVOCATIONS: Sql = Sql::both("delete from revocations where revoked_at < (select now_ms from clock) - $1");
+/// Deletes at most $2 rows of a table whose time lies more than $1 back.
+macro_rules! sweep {
+    ($table:literal, $time:literal) => {
+        Sql {
+            sqlite: sweep!($table, $time, "rowid", " in (", ")"),
+            postgres: sweep!($table, $time, "ctid", " = any (array(", " for update skip locked))"),
+        }
+    };
+    ($table:literal, $time:literal, $row:literal, $open:literal, $close:literal) => {
+        concat!(
+            "delete from ",
+            $table,
+            " where ",
+            $row,
+            $open,
+            "select ",
+            $row,
+            " from ",
+            $table,
+            " where ",
+            $time,
+            " < (select now_ms from clock) - $1 order by ",
+            $time,
+            " limit $2",
+            $close
+        )
+    };
+}
 
-const SWEEP_FAMILIES: Sql = Sql::both("delete from refresh_tokens where expires_at < (select now_ms from clock)");
+const SWEEP_REVOCATIONS: Sql = sweep!("revocations", "revoked_at");
+const SWEEP_FAMILIES: Sql = sweep!("refresh_tokens", "expires_at");
+
+/// The rows of each table that one transaction of a sweep deletes, and the most transactions of a sweep. A node sweeps every ten minutes,
+/// which makes seven million tokens a day.
+const SWEPT_AT_ONCE: u64 = 1_000;
+const SWEEP_STEPS_MAX: u32 = 50;
+
+/// The pause between two of them, in which other processes get their turn on a SQLite file.
+const SWEEP_PAUSE: Duration = Duration::from_millis(5);
 
 const GROUPED_OPEN: Kind<Box<NewAccount>, AccountOutcome> = Kind {
     operation: "open_account",
@@ -332,14 +369,21 @@ impl Store {
         Ok(revocations)
     }
 
-    /// Deletes expired families, and revocations whose access tokens have expired.
+    /// Deletes expired families, and revocations whose access tokens have expired. A backlog may take several calls.
     pub async fn sweep_tokens(&self, access_lifetime_ms: u64) -> Result<(), StoreError> {
-        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
-            transaction.rows(&SWEEP_REVOCATIONS, args![access_lifetime_ms]).await?;
-            transaction.rows(&SWEEP_FAMILIES, args![]).await?;
-            Ok(())
-        })
-        .await
+        for _ in 0..SWEEP_STEPS_MAX {
+            let step = self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+                let old = args![access_lifetime_ms, SWEPT_AT_ONCE];
+                let revocations = transaction.change(&SWEEP_REVOCATIONS, old).await?;
+                let families = transaction.change(&SWEEP_FAMILIES, args![0_u64, SWEPT_AT_ONCE]).await?;
+                Ok(revocations.max(families))
+            });
+            if step.await? < SWEPT_AT_ONCE {
+                break;
+            }
+            tokio::time::sleep(SWEEP_PAUSE).await;
+        }
+        Ok(())
     }
 }
 

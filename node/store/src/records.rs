@@ -47,33 +47,39 @@ const NOTE_PLAYERS: Sql = Sql {
                on conflict do nothing",
 };
 
-const LIST: Sql = Sql::both(concat!(
-    "select ",
-    columns!(),
-    " from matches m
-      where m.ended_at is not null and ($1 is null or m.module = $1)
-          and (m.ended_at < $2 or (m.ended_at = $2 and m.id < $3))
-      order by m.ended_at desc, m.id desc limit $4"
-));
+/// At most $3 records before the end time $1 and the id $2.
+macro_rules! list {
+    ($filter:literal) => {
+        Sql::both(concat!(
+            "select ",
+            columns!(),
+            " from matches m where m.ended_at <= $1 and (m.ended_at < $1 or m.id < $2)",
+            $filter,
+            " order by m.ended_at desc, m.id desc limit $3"
+        ))
+    };
+}
+
+const LIST: Sql = list!("");
+const LIST_OF_MODULE: Sql = list!(" and m.module = $4");
 
 const LIST_OF_PLAYER: Sql = Sql::both(concat!(
     "select ",
     columns!(),
     " from match_players p join matches m on m.id = p.match_id
-      where p.player = $5 and m.ended_at is not null and ($1 is null or m.module = $1)
-          and (m.ended_at < $2 or (m.ended_at = $2 and m.id < $3))
-      order by m.ended_at desc, m.id desc limit $4"
+      where p.player = $5 and m.ended_at is not null and ($4 is null or m.module = $4)
+          and (m.ended_at < $1 or (m.ended_at = $1 and m.id < $2))
+      order by m.ended_at desc, m.id desc limit $3"
 ));
 
+/// The first $2 players of each match. A zone may have had a hundred thousand.
 const PLAYERS: Sql = Sql {
-    sqlite: "select match_id, player from (
-                 select p.match_id, p.player, row_number() over (partition by p.match_id order by p.player) as no
-                 from json_each($1) as r join match_players p on p.match_id = r.value) as numbered
-             where no <= $2 order by match_id, player",
-    postgres: "select match_id, player from (
-                   select p.match_id, p.player, row_number() over (partition by p.match_id order by p.player) as no
-                   from jsonb_array_elements_text($1::jsonb) as r (id) join match_players p on p.match_id = r.id) as numbered
-               where no <= $2 order by match_id, player",
+    sqlite: "select p.match_id, p.player from json_each($1) as r cross join match_players p on p.match_id = r.value
+                 and p.player in (select player from match_players where match_id = r.value order by player limit $2)
+             order by p.match_id, p.player",
+    postgres: "select p.match_id, p.player from jsonb_array_elements_text($1::jsonb) as r (id), lateral (
+                   select match_id, player from match_players where match_id = r.id order by player limit $2) as p
+               order by p.match_id, p.player",
 };
 
 const HAS_PLAYED: Sql = Sql::both("select player from match_players where match_id = $1 and player = $2");
@@ -113,14 +119,12 @@ impl Store {
             Some((ended_at, id)) => (*ended_at, id.to_string()),
             None => (i64::MAX as u64, String::new()),
         };
-        let mut args = args![query.module.as_deref(), ended_at, id, query.limit];
-        let sql = match query.player {
-            None => &LIST,
-            Some(player) => {
-                args.extend(args![player.to_string()]);
-                &LIST_OF_PLAYER
-            }
+        let (sql, filters) = match (query.module.as_deref(), query.player) {
+            (None, None) => (&LIST, args![]),
+            (Some(module), None) => (&LIST_OF_MODULE, args![module]),
+            (module, Some(player)) => (&LIST_OF_PLAYER, args![module, player.to_string()]),
         };
+        let args = [args![ended_at, id, query.limit], filters].concat();
         let rows = self.read("list_records", sql, args).await?;
         let rows: Vec<MatchRow> = rows.iter().map(match_row).collect::<Result<_, _>>()?;
         let ids: Vec<MatchId> = rows.iter().map(|row| row.id).collect();

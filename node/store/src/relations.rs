@@ -9,6 +9,7 @@ pub(crate) mod draft;
 mod lists;
 mod lookups;
 pub mod rows;
+mod sizes;
 
 use rookery_boxed::boxed;
 use rookery_protocol::client::Relation;
@@ -40,7 +41,8 @@ const PLAYER: Sql = Sql::both(
 
 const EXPIRED: Sql = Sql::both(
     "select player, kind, target from relations
-     where state <> 'active' and state in ('invited', 'asked') and at <= (select now_ms from clock) - $1 limit $2",
+     where state <> 'active' and state in ('invited', 'asked') and at <= (select now_ms from clock) - $1
+     order by state, at limit $2",
 );
 
 const FORGET_ENDED: Sql = Sql {
@@ -49,7 +51,7 @@ const FORGET_ENDED: Sql = Sql {
                  where state <> 'active' and state = 'none' and at < (select now_ms from clock) - $1 limit $2)",
     postgres: "delete from relations where ctid = any (array(
                    select ctid from relations where state = 'none' and at < (select now_ms from clock) - $1
-                   limit $2 for update skip locked))",
+                   order by at limit $2 for update skip locked))",
 };
 
 /// Invitations that one sweep ends. Each may lock a group with all its admins.

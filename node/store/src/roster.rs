@@ -42,15 +42,31 @@ pub enum Roster<'a> {
 /// Adds the sanctions to a page of players, which has their order in `place`.
 macro_rules! page {
     ($order:literal, $($select:expr),+) => {
+        Sql {
+            sqlite: page!(sqlite $order, $($select),+),
+            postgres: page!(postgres $order, $($select),+),
+        }
+    };
+    (sqlite $order:literal, $($select:expr),+) => {
+        page!(["sanctions b on", "sanctions m on"] $order, $($select),+)
+    };
+    // With plain joins PostgreSQL may read all sanctions.
+    (postgres $order:literal, $($select:expr),+) => {
+        page!([
+            "lateral (select * from sanctions where player = p.id offset 0) as b on",
+            "lateral (select * from sanctions where player = p.id offset 0) as m on"
+        ] $order, $($select),+)
+    };
+    ([$ban:literal, $mute:literal] $order:literal, $($select:expr),+) => {
         concat!(
             "select p.id, p.name, p.created_at, p.seen_at, p.place,
                  b.reason as ban_reason, b.author as ban_author, b.until as ban_until, b.at as ban_at,
                  m.reason as mute_reason, m.author as mute_author, m.until as mute_until, m.at as mute_at
              from (select id, name, created_at, seen_at, ",
             $($select),+,
-            ") as p left join sanctions b on b.player = p.id and b.kind = 'ban' and ",
+            ") as p left join ", $ban, " b.player = p.id and b.kind = 'ban' and ",
             in_force!("b"),
-            " left join sanctions m on m.player = p.id and m.kind = 'mute' and ",
+            " left join ", $mute, " m.player = p.id and m.kind = 'mute' and ",
             in_force!("m"),
             " order by ",
             $order
@@ -60,9 +76,9 @@ macro_rules! page {
 
 /// The key is the expression of the index `players_name`.
 macro_rules! named {
-    ($key:literal) => {
+    ($dialect:ident $key:literal) => {
         page!(
-            "p.place, p.id",
+            $dialect "p.place, p.id",
             $key,
             " as place from players where ",
             $key,
@@ -78,24 +94,24 @@ macro_rules! named {
 }
 
 const NAMED: Sql = Sql {
-    sqlite: named!("(case when keyed_name = name then name_key else lower(name) end)"),
-    postgres: named!("((case when keyed_name = name then name_key else lower(name collate \"C\") end) collate \"C\")"),
+    sqlite: named!(sqlite "(case when keyed_name = name then name_key else lower(name) end)"),
+    postgres: named!(postgres "((case when keyed_name = name then name_key else lower(name collate \"C\") end) collate \"C\")"),
 };
 
-const ONE: Sql = Sql::both(page!("p.id", "id as place from players where id = $1"));
+const ONE: Sql = page!("p.id", "id as place from players where id = $1");
 
-const NEWEST: Sql = Sql::both(page!(
+const NEWEST: Sql = page!(
     "p.id desc",
     "id as place from players where id < $1 order by id desc limit $2"
-));
+);
 
-const UNDER: Sql = Sql::both(page!(
+const UNDER: Sql = page!(
     "p.place desc, p.id desc",
     "s.changed_at as place from sanctions s join players on id = s.player
      where s.kind = $4 and (s.changed_at, s.player) < ($1, $2) and ",
     in_force!("s"),
     " order by s.changed_at desc, s.player desc limit $3"
-));
+);
 
 /// The condition is that of the index `players_unkeyed`.
 const UNKEYED: Sql = Sql {

@@ -34,6 +34,7 @@ pub struct Swap {
     pub new_incarnation: bool,
 }
 
+/// `|| ''` keeps PostgreSQL from looking for the row among all of its owner.
 const SWAP: Sql = Sql {
     sqlite: "update matches set epoch = $7, owner = $8, owner_generation = $9, backup = $10, backup_generation = $11,
                  incarnation = incarnation + $12
@@ -42,7 +43,7 @@ const SWAP: Sql = Sql {
              returning id",
     postgres: "update matches set epoch = $7, owner = $8, owner_generation = $9, backup = $10, backup_generation = $11,
                    incarnation = incarnation + $12
-               where id = $1 and epoch = $2 and owner = $3 and owner_generation = $4
+               where id = $1 and epoch = $2 and owner || '' = $3 and owner_generation = $4
                    and backup is not distinct from $5 and backup_generation is not distinct from $6 and ended_at is null
                returning id",
 };
@@ -220,7 +221,7 @@ const TAKE_OVER: Sql = Sql {
 const RETAKE: Sql = Sql::both(concat!(
     "update matches set epoch = epoch + 1, status = 'starting', incarnation = incarnation + 1, backup = null,
          backup_generation = null
-     where id = $1 and epoch = $2 and owner = $3 and owner_generation = $4 and status = 'running' and ended_at is null",
+     where id = $1 and epoch = $2 and owner = $3 and owner_generation = $4 and status = 'running'",
     returning!()
 ));
 

@@ -190,14 +190,14 @@ const OF_ID: Sql = Sql::both(concat!(
     "where t.id = $1 and t.player = $2"
 ));
 
-/// The tickets that leave together with this one: those of its party that still wait.
+/// The tickets that leave together with this one: those of its party that still wait. `|| ''` keeps PostgreSQL from reading the queue.
 const LEAVING: Sql = Sql {
     sqlite: "select o.id, o.player, o.match_id from tickets t
              join tickets o on o.id = t.id or (o.party = t.party and o.queue = t.queue and o.state = 'waiting'
                                                and t.state = 'waiting')
              where t.id = $1 and t.player = $2 order by o.id",
     postgres: "select o.id, o.player, o.match_id from tickets t
-               join tickets o on o.id = t.id or (o.party = t.party and o.queue = t.queue and o.state = 'waiting'
+               join tickets o on o.id = t.id or (o.party = t.party and o.queue || '' = t.queue and o.state = 'waiting'
                                                  and t.state = 'waiting')
                where t.id = $1 and t.player = $2 order by o.id for update of o",
 };

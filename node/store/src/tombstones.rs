@@ -33,11 +33,12 @@ const SILENCED: Sql = Sql {
                    where player = r.v and (until is null or until > (select now_ms from clock))) > 0",
 };
 
-const WRITERS: Sql = Sql::both(
-    "select virtualtransaction as id from pg_locks
-     where locktype = 'relation' and relation = 'erased_players'::regclass and mode = 'RowShareLock'
-         and database = (select oid from pg_database where datname = current_database())",
-);
+const WRITERS: Sql = Sql {
+    sqlite: "select 1",
+    postgres: "select virtualtransaction as id from pg_locks
+               where locktype = 'relation' and relation = 'erased_players'::regclass and mode = 'RowShareLock'
+                   and database = (select oid from pg_database where datname = current_database())",
+};
 
 /// Some players for whom a transaction writes nothing.
 #[derive(Debug, Default)]

@@ -124,15 +124,19 @@ const READ_MANY: Sql = Sql {
                    limit 1) as s",
 };
 
-/// On SQLite a prefix search also has a lower bound, so that the primary key serves it.
+/// The keys from $4 and below $5, but for $6. Each side has one bound, because SQLite uses only one. The limit is hidden from
+/// PostgreSQL's planner, which would sort the whole collection if it took that for smaller than a page.
 const SCAN: Sql = Sql {
     sqlite: "select key, value, version from storage
-             where module = $1 and owner = $2 and collection = $3 and key > $4 and key >= $5 and substr(key, 1, length($5)) = $5
-             order by key limit $6",
-    postgres: "select key, value, version from storage
-               where module = $1 and owner = $2 and collection = $3 and key > $4 collate \"C\" and starts_with(key, $5)
-               order by key collate \"C\" limit $6",
+             where module = $1 and owner = $2 and collection = $3 and key >= $4 and key < $5 and key <> $6 order by key limit $7",
+    postgres: r#"select key, value, version from storage
+                 where module collate "C" = $1 and owner collate "C" = $2 and collection collate "C" = $3
+                     and key collate "C" >= $4 and key collate "C" < $5 and key <> $6
+                 order by key collate "C" limit (select $7)"#,
 };
+
+/// So many of the highest character are longer than any key, which has at most 512 bytes.
+const BEYOND_KEYS: usize = 129;
 
 #[boxed]
 impl Store {
@@ -164,12 +168,14 @@ impl Store {
 
     /// The values of a collection whose keys begin with `prefix` and come after `after`, ordered by key.
     pub async fn scan_values(&self, scan: &Scan<'_>) -> Result<Vec<ValueRow>, StoreError> {
+        let after = scan.after.unwrap_or_default();
         let args = args![
             scan.module.unwrap_or_default(),
             scan.owner.map(|owner| owner.to_string()).unwrap_or_default(),
             scan.collection,
-            scan.after.unwrap_or_default(),
-            scan.prefix,
+            after.max(scan.prefix),
+            scan.prefix.to_owned() + &char::MAX.to_string().repeat(BEYOND_KEYS),
+            after,
             scan.limit,
         ];
         let rows = self.read("read_values", &SCAN, args).await?;

@@ -206,6 +206,10 @@ async fn a_refresh_token_counts_once(place: &Place) {
     store.revoke_family("e").await.unwrap();
     store.revoke_family("e").await.unwrap();
     assert_eq!(store.revocations_since(0).await.unwrap().families.len(), 3);
+    // More than one transaction deletes.
+    let backlog = "with recursive n (i) as (select 1 union all select i + 1 from n where i < 2500)
+                   insert into revocations (family, revoked_at) select 'old' || i, i from n";
+    relations::execute(&store, backlog).await;
     tokio::time::sleep(Duration::from_millis(5)).await;
     store.sweep_tokens(0).await.unwrap();
     assert_eq!(store.revocations_since(0).await.unwrap().families.len(), 0);

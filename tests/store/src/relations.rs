@@ -21,6 +21,7 @@ suite! {
     a_module_needs_no_invitation_and_keeps_to_limits_and_blocks,
     lists_come_in_pages_with_names,
     names_of_groups_are_one_in_every_case_and_spelling,
+    a_group_without_a_size_is_counted_once_and_a_copy_keeps_it,
     invitations_end_and_are_forgotten,
     a_block_keeps_a_player_out_of_a_party,
 }
@@ -92,6 +93,16 @@ async fn stored(store: &Store) -> Graph {
     graph
 }
 
+async fn check_sizes(store: &Store, graph: &Graph) {
+    for group in graph.groups() {
+        let members = graph
+            .players_of(group.id)
+            .filter(|(_, link)| link.state == RelationState::Active);
+        let shown = store.read_group(group.id).await.unwrap().unwrap();
+        assert_eq!(shown.members as usize, members.count());
+    }
+}
+
 /// Makes some changes in one transaction, each kept or undone. A draft that has read too little decides otherwise than the whole graph.
 async fn the_database_follows_the_rules_in_transactions_of_any_size(place: &Place) {
     let (store, seed) = (place.open().await, rand::random());
@@ -126,6 +137,7 @@ async fn the_database_follows_the_rules_in_transactions_of_any_size(place: &Plac
             "{changes:?}"
         );
         assert!(stored.groups().eq(model.groups()));
+        check_sizes(&store, &stored).await;
         model = stored;
     }
 }
@@ -142,7 +154,9 @@ async fn no_race_breaks_a_rule_or_deadlocks(place: &Place) {
             async move { drop(relate(&store, change).await) }
         });
         all(race.collect::<Vec<_>>()).await;
-        check(&stored(&stores[0]).await, LIMITS);
+        let after = stored(&stores[0]).await;
+        check(&after, LIMITS);
+        check_sizes(&stores[0], &after).await;
     }
     // The changes that each player is sent have no gap, and add up to what they have.
     let players: Vec<PlayerId> = (0..PLAYERS).map(player).collect();
@@ -394,6 +408,34 @@ async fn names_of_groups_are_one_in_every_case_and_spelling(place: &Place) {
             "{query}"
         );
     }
+}
+
+async fn a_group_without_a_size_is_counted_once_and_a_copy_keeps_it(place: &Place) {
+    let store = place.open().await;
+    let [ana, ben, cid] = [1, 2, 3].map(player);
+    let group = found(&store, ana, "Rooks", 9).await.unwrap();
+    // An earlier version founds groups without one.
+    execute(&store, "delete from group_sizes").await;
+    relate(&store, Relate::Join { player: ben, group }).await.unwrap();
+    let listed = async |store: &Store| store.list_groups("", Paging::default()).await.unwrap().groups[0].members;
+    assert_eq!(listed(&store).await, 2);
+    // From then on it is kept, and not counted.
+    execute(&store, "update group_sizes set members = members + 100").await;
+    relate(&store, Relate::Join { player: cid, group }).await.unwrap();
+    assert_eq!(listed(&store).await, 103);
+
+    let there = Place::sqlite();
+    let back = match store.keeps_order() {
+        true => Place::sqlite(),
+        false => Place::postgres().await,
+    };
+    rookery_store::copy::copy(&place.url, &there.url, |_| {}).await.unwrap();
+    rookery_store::copy::copy(&there.url, &back.url, |_| {}).await.unwrap();
+    assert_eq!(listed(&back.open().await).await, 103);
+
+    relate(&store, Relate::Dissolve { group }).await.unwrap();
+    let sizes = store.read(&Sql::both("select id from group_sizes"), args![]).await;
+    assert!(sizes.unwrap().is_empty());
 }
 
 async fn invitations_end_and_are_forgotten(place: &Place) {

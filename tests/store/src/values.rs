@@ -128,6 +128,16 @@ async fn scans_go_by_prefix_in_key_order(place: &Place) {
     assert_eq!(scan("a%", None, 10).await, ["a%"]);
     assert_eq!(scan("", None, 100).await.len(), 9);
     assert_eq!(scan("c", None, 10).await, Vec::<String>::new());
+    // The prefix is a key too, and a cursor may lie outside of it.
+    assert_eq!(scan("a", None, 1).await, ["a"]);
+    assert_eq!(scan("a", Some("a"), 1).await, ["a%"]);
+    assert_eq!(scan("b", Some("a/2"), 9).await, ["b"]);
+    assert_eq!(scan("a/", Some("a_"), 9).await, Vec::<String>::new());
+    let highest = format!("b{}", char::MAX.to_string().repeat(127));
+    let mut last = put(&highest, b"v", Expect::Anything);
+    last.key.owner = Some(owner);
+    stored(&store, last).await;
+    assert_eq!(scan("b", Some("b"), 9).await, [highest]);
 }
 
 async fn a_text_that_no_database_keeps_finds_nothing(place: &Place) {

@@ -29,6 +29,12 @@ const REFERENCED: Sql = Sql {
                where contype = 'f' and conrelid = quote_ident($1)::regclass",
 };
 
+const TRIGGERED: Sql = Sql {
+    sqlite: "select tbl_name as name from sqlite_schema where type = 'trigger'",
+    postgres: "select relname::text as name from pg_trigger join pg_class on pg_class.oid = tgrelid
+               where not tgisinternal and relnamespace = (select oid from pg_namespace where nspname = current_schema())",
+};
+
 #[derive(Debug)]
 pub(super) struct Table {
     pub(super) name: String,
@@ -66,7 +72,8 @@ pub(super) fn names(rows: Vec<Row>) -> Result<Vec<String>, StoreError> {
     rows.iter().map(|row| row.get("name")).collect()
 }
 
-/// Returns all tables, each after those that it refers to. Tables that refer to each other come in any order.
+/// Returns all tables, each after those that it refers to. Tables that refer to each other come in any order. Tables with triggers come
+/// as early as they can, so that their triggers find no copied row to change.
 pub(super) async fn tables(transaction: &mut Transaction) -> Result<Vec<Table>, StoreError> {
     let mut waiting: Vec<Table> = Vec::new();
     for name in names(transaction.rows(&TABLES, args![]).await?)? {
@@ -77,6 +84,8 @@ pub(super) async fn tables(transaction: &mut Transaction) -> Result<Vec<Table>, 
             name,
         });
     }
+    let triggered = names(transaction.rows(&TRIGGERED, args![]).await?)?;
+    waiting.sort_by_key(|table| !triggered.contains(&table.name));
     let mut ordered = Vec::new();
     while !waiting.is_empty() {
         let waits = |table: &Table| {

@@ -35,7 +35,15 @@ macro_rules! retry {
     };
 }
 
-const LIST: Sql = Sql::both(concat!("select ", columns!("'' as data"), selected!()));
+macro_rules! list {
+    ($rest:expr) => {
+        Sql::both(concat!("select ", columns!("'' as data"), $rest))
+    };
+}
+
+const LIST: Sql = list!(" from jobs where id > $1 order by id limit $2");
+const LIST_FAILED: Sql = list!(" from jobs where failed_at is not null and id > $1 order by id limit $2");
+const LIST_SELECTED: Sql = list!(selected!());
 const READ: Sql = Sql::both(concat!("select ", columns!("data"), " from jobs where id = $1"));
 const RETRY_ONE: Sql = Sql::both(concat!(retry!(), "id = $1"));
 const RETRY: Sql = Sql::both(concat!(retry!(), "id in (select id", selected!(), ") returning id"));
@@ -46,10 +54,12 @@ const DELETE: Sql = Sql::both(concat!(
     ") returning id"
 ));
 const COUNT_FAILED: Sql = Sql::both("select count(*) as failed from jobs where failed_at is not null");
-const SWEEP: Sql = Sql::both(
-    "delete from jobs where failed_at is not null and id in (
-         select id from jobs where failed_at is not null and failed_at < (select now_ms from clock) - $1 limit $2)",
-);
+const SWEEP: Sql = Sql {
+    sqlite: "delete from jobs where failed_at is not null and id in (
+                 select id from jobs where failed_at < (select now_ms from clock) - $1 order by failed_at limit $2)",
+    postgres: "delete from jobs where failed_at is not null and id = any (array(
+                   select id from jobs where failed_at < (select now_ms from clock) - $1 order by failed_at limit $2))",
+};
 
 impl JobQuery {
     fn args(&self) -> Vec<Arg> {
@@ -72,7 +82,13 @@ impl JobQuery {
 #[boxed]
 impl Store {
     pub async fn list_jobs(&self, query: &JobQuery) -> Result<Vec<JobRow>, StoreError> {
-        let rows = self.read("read_jobs", &LIST, query.args()).await?;
+        let page = args![query.after.as_deref().unwrap_or_default(), query.limit];
+        let (sql, args) = match (query.failed, &query.module, &query.target) {
+            (None, None, None) => (&LIST, page),
+            (Some(true), None, None) => (&LIST_FAILED, page),
+            _ => (&LIST_SELECTED, query.args()),
+        };
+        let rows = self.read("read_jobs", sql, args).await?;
         rows.iter().map(job_row).collect()
     }
 

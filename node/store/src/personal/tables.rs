@@ -181,6 +181,7 @@ pub const TABLES: &[Table] = &[
     impersonal("content_state"),
     impersonal("erased_matches"),
     impersonal("erased_players"),
+    impersonal("group_sizes"),
     impersonal("leases"),
     impersonal("meta"),
     impersonal("module_heads"),

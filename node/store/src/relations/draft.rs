@@ -32,7 +32,7 @@ const NAMESAKES: Sql = Sql {
 };
 
 /// The ids are sorted.
-const LOCK_GROUPS: Sql = Sql {
+pub(super) const LOCK_GROUPS: Sql = Sql {
     sqlite: "select g.* from json_each($1) as i cross join player_groups g on g.id = i.value",
     postgres: "select g.* from jsonb_array_elements_text($1::jsonb) as i (v), lateral (
                    select * from player_groups where id = i.v for update) as g",
@@ -45,19 +45,25 @@ const PLAYERS_OF_GROUPS: Sql = Sql {
                    select * from relations where target = i.v and kind = 'member' and state <> 'none' offset 0) as r",
 };
 
-/// Each row `[player, id]`: the player's relations with that player or group, and that player's invitations.
+/// Each row `[player, id]`: the player's relations with that player or group, and that player's invitations. A row may come twice.
 const LINKS: Sql = Sql {
-    sqlite: "select r.* from json_each($1) as p cross join relations r on r.player = p.value ->> 0
-             where p.value ->> 1 in (+r.target, r.inviter)",
+    sqlite: "select r.* from json_each($1) as p cross join relations r
+                 on r.player = p.value ->> 0 and r.kind in ('friend', 'block', 'member') and r.target = p.value ->> 1
+             union all
+             select r.* from json_each($1) as p cross join relations r on r.player = p.value ->> 0 and r.inviter = p.value ->> 1",
     postgres: "select r.* from jsonb_array_elements($1::jsonb) as p (v), lateral (
-                   select * from relations where player = p.v ->> 0 and p.v ->> 1 in (target, inviter) offset 0) as r",
+                   select l.* from (values ('friend'), ('block'), ('member')) as k (kind), lateral (
+                       select * from relations where player = p.v ->> 0 and kind = k.kind and target = p.v ->> 1 offset 0) as l
+                   union all
+                   select * from relations where player = p.v ->> 0 and inviter = p.v ->> 1 offset 0) as r",
 };
 
+/// Each row `[player, kind]`.
 const COUNTS: Sql = Sql {
     sqlite: "select r.player, r.kind, r.state, count(*) as count
-             from json_each($1) as p cross join relations r on r.player = p.value group by 1, 2, 3",
-    postgres: "select p.v as player, r.* from jsonb_array_elements_text($1::jsonb) as p (v), lateral (
-                   select kind, state, count(*) as count from relations where player = p.v group by 1, 2) as r",
+             from json_each($1) as p cross join relations r on r.player = p.value ->> 0 and r.kind = p.value ->> 1 group by 1, 2, 3",
+    postgres: "select p.v ->> 0 as player, r.* from jsonb_array_elements($1::jsonb) as p (v), lateral (
+                   select kind, state, count(*) as count from relations where player = p.v ->> 0 and kind = p.v ->> 1 group by 1, 2) as r",
 };
 
 /// Each row `[player, kind, target, state, role, inviter, tries, at]`.
@@ -91,6 +97,12 @@ const INSERT_GROUPS: Sql = Sql {
     postgres: "insert into player_groups (id, name, name_key, open, max_members, created_at, founder)
                select v ->> 0, v ->> 1, v ->> 2, (v ->> 3)::bigint, (v ->> 4)::bigint, (v ->> 5)::bigint, v ->> 6
                from jsonb_array_elements($1::jsonb) as r (v)",
+};
+
+/// Triggers count the members from then on.
+const INSERT_SIZES: Sql = Sql {
+    sqlite: "insert into group_sizes (id, members) select value, 0 from json_each($1)",
+    postgres: "insert into group_sizes (id, members) select v, 0 from jsonb_array_elements_text($1::jsonb) as i (v)",
 };
 
 const DELETE_GROUPS: Sql = Sql {
@@ -147,13 +159,7 @@ impl SocialDraft {
         }
         if !named.is_empty() {
             draft.read_links(transaction, changes).await?;
-            for row in transaction.rows(&COUNTS, vec![Arg::list(&named)]).await? {
-                let (player, count) = (row.parse("player")?, row.unsigned("count")? as u32);
-                draft
-                    .social
-                    .graph
-                    .load_count(player, rows::kind(&row)?, rows::state(&row)?, count);
-            }
+            draft.read_counts(transaction, changes).await?;
         }
         Ok(draft)
     }
@@ -194,6 +200,26 @@ impl SocialDraft {
             }
         }
         self.load_links(transaction, &LINKS, Arg::list(&pairs)).await
+    }
+
+    /// Counts the relations that a limit may be checked against: those of the kind that a change adds, of the players who get it.
+    async fn read_counts(&mut self, transaction: &mut Transaction, changes: &[&Relate]) -> Result<(), StoreError> {
+        let mut limited = BTreeSet::new();
+        let adding = changes.iter().filter(|change| !change.only_ends());
+        for (player, target) in adding.filter_map(|change| change.subject()) {
+            limited.insert((player, target.kind()));
+            if let Target::Friend(other) = target {
+                limited.insert((other, target.kind()));
+            }
+        }
+        if limited.is_empty() {
+            return Ok(());
+        }
+        for row in transaction.rows(&COUNTS, vec![Arg::list(limited)]).await? {
+            let (player, count) = (row.parse("player")?, row.unsigned("count")? as u32);
+            (self.social.graph).load_count(player, rows::kind(&row)?, rows::state(&row)?, count);
+        }
+        Ok(())
     }
 
     async fn load_links(&mut self, transaction: &mut Transaction, sql: &Sql, list: Arg) -> Result<(), StoreError> {
@@ -285,9 +311,11 @@ impl SocialDraft {
                 None => dissolved.push(id),
             }
         }
+        let founded_ids = Arg::list(founded.iter().map(|(id, ..)| id));
         let statements = [
             (&DELETE_GROUPS, dissolved.len(), Arg::list(dissolved)),
-            (&INSERT_GROUPS, founded.len(), Arg::list(founded)),
+            (&INSERT_GROUPS, founded.len(), Arg::list(&founded)),
+            (&INSERT_SIZES, founded.len(), founded_ids),
             (&DELETE_LINKS, deleted.len(), Arg::list(deleted)),
             (&PUT_LINKS, put.len(), Arg::list(put)),
         ];

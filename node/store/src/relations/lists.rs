@@ -1,4 +1,4 @@
-//! Pages of relations and groups, as clients, modules and operators get them, and the changes that players are to be sent. Only reads.
+//! Pages of relations and groups, as clients, modules and operators get them, and the changes that players are to be sent.
 
 use std::collections::BTreeMap;
 
@@ -10,6 +10,7 @@ use rookery_rules::relations::GroupRow;
 use rookery_rules::requests::{Paging, Shown};
 
 use super::rows::{self, named};
+use super::sizes::sized;
 use crate::inboxes::Unsent;
 use crate::sql::{Arg, Row, Sql, args};
 use crate::{Store, StoreError};
@@ -42,22 +43,11 @@ const ONE_OF_GROUP: Sql = Sql::both(concat!(
     "from relations r where r.player = $1 and r.kind = 'member' and r.target = $2 and r.state <> 'none'"
 ));
 
-macro_rules! groups {
-    ($rest:literal) => {
-        concat!(
-            "select g.*, (select count(*) from relations r
-                          where r.target = g.id and r.kind <> 'friend' and r.kind = 'member' and r.state = 'active') as members
-             from player_groups g ",
-            $rest
-        )
-    };
-}
+const GROUP: Sql = Sql::both(sized!("where g.id = $1"));
 
-const GROUP: Sql = Sql::both(groups!("where g.id = $1"));
-
-/// The names that begin with $1: no character is above U+10FFFF, which is in $2.
-const GROUPS: Sql = Sql::both(groups!(
-    "where g.name_key >= $1 and g.name_key < $2 and g.name_key > $3 order by g.name_key limit $4"
+/// The names from $1 and below $2, but for $3. Each side has one bound, because SQLite uses only one.
+const GROUPS: Sql = Sql::both(sized!(
+    "where g.name_key >= $1 and g.name_key < $2 and g.name_key <> $3 order by g.name_key limit $4"
 ));
 
 /// Each row `[player, after, through]`.
@@ -124,7 +114,7 @@ impl Store {
 
     pub async fn read_group(&self, id: GroupId) -> Result<Option<Group>, StoreError> {
         let rows = self.read("read_relations", &GROUP, args![id.to_string()]).await?;
-        rows.first().map(group).transpose()
+        Ok(self.sized_groups(&rows).await?.pop())
     }
 
     /// A page of the groups whose names begin with `query`, in the order of their names. Case does not count.
@@ -134,17 +124,14 @@ impl Store {
         for prefix in spellings(&fold(&GroupRow::key_of(query))) {
             let wanted = limit + 1 - rows.len() as u32;
             if wanted > 0 {
-                let args = args![
-                    prefix.as_str(),
-                    format!("{prefix}{}", char::MAX),
-                    after.as_str(),
-                    wanted
-                ];
+                // No character is above U+10FFFF.
+                let (from, below) = (prefix.as_str().max(&after), format!("{prefix}{}", char::MAX));
+                let args = args![from, below, after.as_str(), wanted];
                 rows.extend(self.read("read_relations", &GROUPS, args).await?);
             }
         }
         let cursor = cut(&mut rows, limit, "name_key")?;
-        let groups = rows.iter().map(group).collect::<Result<_, _>>()?;
+        let groups = self.sized_groups(&rows).await?;
         Ok(GroupPage { groups, cursor })
     }
 
@@ -191,8 +178,4 @@ fn cut(rows: &mut Vec<Row>, limit: u32, column: &str) -> Result<Option<String>, 
     }
     rows.truncate(limit as usize);
     rows.last().map(|row| row.get(column)).transpose()
-}
-
-fn group(row: &Row) -> Result<Group, StoreError> {
-    Ok(rows::group(row)?.with_members(row.unsigned("members")? as u32))
 }
