@@ -85,6 +85,7 @@ impl Players {
                 let (reason, until_ms) = (sanction.reason.clone(), sanction.until_ms);
                 self.announce(player, changed_ms, Access::Banned { reason, until_ms })
                     .await;
+                self.settle_ban(player).await;
             }
             SanctionKind::Mute => self.context.metrics().mutes.inc(),
         }
@@ -99,8 +100,16 @@ impl Players {
             let (reason, until_ms) = (String::new(), Some(0));
             self.announce(player, changed_ms, Access::Banned { reason, until_ms })
                 .await;
+            self.settle_ban(player).await;
         }
         Ok(())
+    }
+
+    /// Takes a player's scores out of the rankings, or puts them back. If that fails, the upkeep of leaderboards does it.
+    async fn settle_ban(&self, player: PlayerId) {
+        if let Err(error) = self.store().settle_ban(player).await {
+            tracing::debug!(%player, error = &error as &dyn std::error::Error, "scores not settled after a ban");
+        }
     }
 
     /// Begins or continues an erasure, and works on it for so long. The upkeep does what is left.

@@ -3,6 +3,7 @@
 //! Nodes keep nothing of a board. Its definition, the time that decides the period, and the counts behind a rank are all read from the
 //! database, so every node gives the same answer.
 
+pub(crate) mod bans;
 mod counts;
 mod definitions;
 mod pages;
@@ -13,6 +14,7 @@ pub use rookery_rules::boards::{
     not_found,
 };
 
+pub use self::bans::BoardWork;
 pub(super) use self::counts::write_moves;
 pub use self::counts::{Folded, RANK_EXACT_MAX};
 pub use self::definitions::{BOARDS_MAX, BoardRefusal, Definitions};

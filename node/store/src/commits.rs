@@ -16,7 +16,7 @@ mod keys;
 mod locks;
 mod news;
 mod receipts;
-mod scores;
+pub(super) mod scores;
 
 /// Reads and checks the fields of operations and requests, in the format of docs/backend-requests.md.
 pub mod op {

@@ -1,6 +1,7 @@
 //! Bans and mutes. A player has at most one of each; a new one replaces the last.
 //!
-//! Nodes enforce a ban where tokens are issued and accepted, and a mute is enforced by the transaction that writes a line.
+//! Nodes enforce a ban where tokens are issued and accepted, and a mute is enforced by the transaction that writes a line. What a ban
+//! does to leaderboards is in `boards/bans.rs`.
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;

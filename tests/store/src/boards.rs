@@ -1,5 +1,6 @@
 //! Leaderboards: their rules against a naive model, ranks against a plain count, many writers, definitions, and removal.
 
+mod bans;
 mod model;
 mod ranks;
 

@@ -1,6 +1,8 @@
 //! Leaderboards on real nodes: scores that arrive through any node are read alike on all, by clients, modules and operators, across
 //! versions of their module.
 
+use std::time::UNIX_EPOCH;
+
 use futures_util::future::join_all;
 use rookery_tests::harness::{Builder, Client, Encoding, TestCluster, eventually, rookery_binary};
 use serde_json::{Value, json};
@@ -133,6 +135,44 @@ async fn every_node_gives_the_same_answer_to_clients_modules_and_operators() {
         join_all(folded).await.into_iter().flatten().sum::<f64>() >= 4.0
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_banned_player_holds_no_rank_until_the_ban_is_lifted_or_runs_out() {
+    let cluster = builder(1).start().await;
+    publish(&cluster, DUEL).await.unwrap();
+    let (node, ops) = (cluster.node(0), cluster.ops(0));
+    let (ana, cheat) = (node.guest(Encoding::Json).await, node.guest(Encoding::Json).await);
+    call(&ana, "score", json!(["wins", 1])).await;
+    call(&cheat, "score", json!(["wins", 9_000])).await;
+    call(&ana, "befriend", json!(cheat.player())).await;
+    let ranks = async || {
+        let around = read(&ana, "around", "wins", json!({"limit": 1})).await.unwrap();
+        let friends = read(&ana, "friends", "wins", json!({})).await.unwrap();
+        let top = call(&ana, "read", json!(["wins", "top"])).await;
+        [
+            column(&around, "rank"),
+            column(&friends, "score"),
+            column(&top, "score"),
+        ]
+    };
+    let with_cheat = [json!([2]), json!([9_100, 101]), json!([9_100, 101])];
+    assert_eq!(ranks().await, with_cheat);
+
+    let ban = format!("/v1/players/{}/ban", cheat.player());
+    assert_eq!(ops.put(&ban, json!({"reason": "cheating"}).to_string()).await.0, 200);
+    assert_eq!(ranks().await, [json!([1]), json!([101]), json!([101])]);
+    assert_eq!(ops.delete(&ban).await.0, 200);
+    assert_eq!(ranks().await, with_cheat);
+
+    // An end that has passed on the way is refused.
+    eventually("a short ban is imposed", async || {
+        let until = UNIX_EPOCH.elapsed().unwrap().as_millis() as u64 + 1_500;
+        let body = json!({"reason": "cheating", "until": until});
+        ops.put(&ban, body.to_string()).await.0 == 200
+    })
+    .await;
+    eventually("the ban has run out", async || ranks().await == with_cheat).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

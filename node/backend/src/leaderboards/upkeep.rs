@@ -1,5 +1,5 @@
-//! The two tasks that every node runs for leaderboards: one folds changes of scores into the counts behind ranks, and one deletes old
-//! periods. Nodes that run them at the same time only share the work, so no leader is needed.
+//! The two tasks that every node runs for leaderboards: one folds changes of scores into the counts behind ranks and follows the ends of
+//! bans, and one deletes old periods. Nodes that run them at the same time only share the work, so no leader is needed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use rookery_store::StoreError;
 /// The pause before each pass over the changes. Reads add up those that wait, so it is short.
 const FOLD_AFTER: Duration = Duration::from_millis(250);
 
-/// How often a node looks for changes that another one has left behind.
+/// How often a node looks for changes and bans that another one has left behind.
 const LOOK_EVERY: Duration = Duration::from_secs(30);
 
 /// When a node first looks for old periods, how often after that, and its pause between two batches.
@@ -25,29 +25,37 @@ pub(super) async fn fold(context: Arc<NodeContext>) {
         tokio::time::sleep(FOLD_AFTER).await;
         // The pass covers everything that has been written so far.
         news = news.resubscribe();
-        match fold_once(&context).await {
-            Ok(true) => continue,
-            Ok(false) => {}
-            Err(error) => tracing::debug!(
-                error = &error as &dyn std::error::Error,
-                "changes of scores were not folded"
-            ),
-        }
+        let pause = match fold_once(&context).await {
+            Ok(Duration::ZERO) => continue,
+            Ok(pause) => pause,
+            Err(error) => {
+                tracing::debug!(
+                    error = &error as &dyn std::error::Error,
+                    "changes of scores were not folded"
+                );
+                LOOK_EVERY
+            }
+        };
         let moved = async { while news.recv().await.is_ok_and(|news| !news.scores_moved) {} };
-        let _ = tokio::time::timeout(LOOK_EVERY, moved).await;
+        let _ = tokio::time::timeout(pause, moved).await;
     }
 }
 
-/// Makes one pass over the changes. Returns whether there were any.
-async fn fold_once(context: &NodeContext) -> Result<bool, StoreError> {
-    let any = context.store().has_moves().await?;
-    let mut next = any.then(Vec::new);
+/// Makes one pass over the changes, and settles bans that are due. Returns how long the next pass can wait: not at all after any work.
+async fn fold_once(context: &NodeContext) -> Result<Duration, StoreError> {
+    let work = context.store().board_work().await?;
+    let mut next = work.has_moves.then(Vec::new);
     while let Some(from) = next {
         let folded = context.store().fold_moves(&from).await?;
         context.metrics().leaderboard_changes.inc_by(folded.moves);
         next = folded.next;
     }
-    Ok(any)
+    let has_settled = work.bans_due_in == Some(Duration::ZERO) && context.store().settle_due_bans().await?;
+    if work.has_moves || has_settled {
+        return Ok(Duration::ZERO);
+    }
+    let next_ban = work.bans_due_in.filter(|due_in| !due_in.is_zero());
+    Ok(next_ban.map_or(LOOK_EVERY, |due_in| due_in.min(LOOK_EVERY)))
 }
 
 pub(super) async fn sweep(context: Arc<NodeContext>) {

@@ -14,9 +14,9 @@
 use std::collections::BTreeMap;
 
 use rookery_boxed::boxed;
-use rookery_rules::boards::place;
 
 use super::Board;
+use super::bans::ranked;
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::text::hex;
 use crate::{Store, StoreError};
@@ -89,8 +89,6 @@ const INSERT_MOVES: Sql = Sql {
                select decode(r.v ->> 0, 'hex'), $2, (r.v ->> 1)::bigint from jsonb_array_elements($1::jsonb) as r (v)",
 };
 
-const ANY_MOVE: Sql = Sql::both("select place from board_moves order by place limit 1");
-
 /// Returns no row while another node folds.
 const LOCK: Sql = Sql {
     sqlite: "select 1 from board_marks where place = $1",
@@ -145,7 +143,7 @@ pub struct Folded {
 impl Store {
     /// Whether any move waits to be folded.
     pub async fn has_moves(&self) -> Result<bool, StoreError> {
-        Ok(!self.read("fold_scores", &ANY_MOVE, args![]).await?.is_empty())
+        Ok(self.board_work().await?.has_moves)
     }
 
     /// Folds a bounded number of moves into the marks, from this place on. An empty place is the start.
@@ -154,9 +152,9 @@ impl Store {
             .await
     }
 
-    /// Counts the scores of a board, in all its periods and buckets.
+    /// Counts the scores of a board, in all its periods and buckets, but not those of banned players.
     pub async fn count_scores(&self, board: &Board) -> Result<u64, StoreError> {
-        let places = place::of_board(&board.namespace, &board.name);
+        let places = ranked(&board.namespace, &board.name);
         let rows = self.read("read_scores", &COUNT, args![places.start, places.end]);
         rows.await?.first().map_or(Ok(0), ahead)
     }

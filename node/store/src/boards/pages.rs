@@ -6,10 +6,15 @@ use rookery_boxed::boxed;
 use rookery_protocol::client::{JsonText, LeaderboardEntry, LeaderboardPage};
 use rookery_rules::boards::around;
 
+use super::bans::bans;
 use super::counts::{RANK_EXACT_MAX, ahead, counting};
 use super::{Board, Ranking};
+use crate::sanctions::in_force;
 use crate::sql::{Arg, Row, Sql, args};
 use crate::{Store, StoreError, is_storable};
+
+/// How often a page is read again because it had scores of banned players, each time without these.
+const READS_MAX: u32 = 100;
 
 /// The scores of some owners.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,7 +27,10 @@ pub struct BoardScores {
 /// The columns of an entry, from the scores `s`.
 macro_rules! entry {
     () => {
-        "select s.owner, s.score, s.at, s.data, (select name from players where id = s.owner) as name"
+        concat!(
+            "select s.owner, s.score, s.at, s.data, (select name from players where id = s.owner) as name, ",
+            bans!("s.owner")
+        )
     };
 }
 
@@ -38,7 +46,9 @@ const TOP: Sql = Sql::both(concat!(
 /// The entry of the owner $5, and fewer than $8 on each side of it.
 const AROUND: Sql = Sql::both(concat!(
     counting!(
-        "select place from board_scores where namespace = $3 and board = $4 and owner = $5 and period = $6 and bucket = $7"
+        "select place from (
+             select place from board_scores where namespace = $3 and board = $4 and owner = $5 and period = $6 and bucket = $7 limit 1) as s
+         where place < $2"
     ),
     entry!(),
     ", by_marks, by_scores from (
@@ -66,14 +76,18 @@ macro_rules! of_owners {
                 $select,
                 " from jsonb_array_elements_text($3::jsonb) as r (v), lateral (
                       select * from board_scores
-                      where namespace = $1 and board = $2 and owner = r.v and period = $4 and bucket = $5 limit 1) as s ",
+                      where namespace = $1 and board = $2 and owner = r.v and period = $4 and bucket = $5 limit 1) as s where true ",
                 $rest
             ),
         }
     };
 }
 
-const AMONG: Sql = of_owners!(entry!(), "order by s.place limit $6");
+/// The first $6 entries of these owners, below the place $7. Only they cost a look-up of a name.
+const AMONG: Sql = of_owners!(
+    concat!(entry!(), " from (select s.*"),
+    "and s.place < $7 order by s.place limit $6) as s order by s.place"
+);
 const SCORES: Sql = of_owners!("select s.owner, s.score", "");
 
 #[boxed]
@@ -105,7 +119,7 @@ impl Store {
     ) -> Result<LeaderboardPage, StoreError> {
         let places = ranking.places();
         let args = args![places.start, places.end, from, limit + 1];
-        let rows = self.read("read_scores", &TOP, args).await?;
+        let rows = self.entries(ranking, &TOP, args).await?;
         let (shown, more) = rows.split_at(rows.len().min(limit as usize));
         page(ranking, shown, rows.first().map_or(Ok(0), ahead)?, !more.is_empty())
     }
@@ -121,7 +135,7 @@ impl Store {
         let mut args = args![places.start, places.end];
         args.extend(key(ranking, owner.into()));
         args.push(limit.into());
-        let rows = self.read("read_scores", &AROUND, args).await?;
+        let rows = self.entries(ranking, &AROUND, args).await?;
         let is_own = |row: &Row| row.get::<String>("owner").is_ok_and(|found| found == owner);
         let Some(own) = rows.iter().position(is_own) else {
             return page(ranking, &[], 0, false);
@@ -139,11 +153,36 @@ impl Store {
         limit: u32,
     ) -> Result<LeaderboardPage, StoreError> {
         let mut args = key(ranking, list(owners));
-        args.push(limit.into());
-        page(ranking, &self.read("read_scores", &AMONG, args).await?, 0, false)
+        args.extend(args![limit, ranking.places().end]);
+        page(ranking, &self.entries(ranking, &AMONG, args).await?, 0, false)
     }
 
-    /// Returns for each owner the score, or else the board's `initial`.
+    /// Reads the rows of a page. A banned player's score is among them only if the ban is not settled yet, or an earlier version has
+    /// written the score since. It is then put aside first.
+    async fn entries(&self, ranking: &Ranking<'_>, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+        let (Board { namespace, name, .. }, bucket) = (ranking.board, ranking.bucket);
+        for _ in 0..READS_MAX {
+            let (rows, mut banned) = (self.read("read_scores", sql, args.clone()).await?, Vec::new());
+            for row in &rows {
+                if row.unsigned("bans")? > 0 {
+                    banned.push((
+                        namespace.clone(),
+                        name.clone(),
+                        row.get("owner")?,
+                        ranking.period,
+                        bucket.into(),
+                    ));
+                }
+            }
+            if banned.is_empty() {
+                return Ok(rows);
+            }
+            self.settle_scores(banned).await?;
+        }
+        Err(StoreError::Busy)
+    }
+
+    /// Returns for each owner the score, or else the board's `initial`. A banned player has no rank, but keeps the score.
     pub async fn scores_of(&self, ranking: &Ranking<'_>, owners: &[String]) -> Result<Vec<Option<i64>>, StoreError> {
         let mut found = BTreeMap::<String, i64>::new();
         for row in self.read("read_scores", &SCORES, key(ranking, list(owners))).await? {

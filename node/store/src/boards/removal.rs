@@ -8,6 +8,7 @@ use std::ops::Range;
 use rookery_boxed::boxed;
 use rookery_rules::boards::place;
 
+use super::bans::placed;
 use super::definitions::ANY_SCORE;
 use super::{Board, Ranking, write_moves};
 use crate::by_clock::DELETION_PAUSE;
@@ -84,16 +85,20 @@ impl Store {
 
     /// Removes scores of the periods that a board no longer keeps.
     pub async fn sweep_board(&self, board: &Board) -> Result<Removal, StoreError> {
-        let Some(which) = board.expired().map(bounds) else {
+        let Some(expired) = board.expired() else {
             return Ok(Removal::default());
         };
-        if self.read("sweep", &ANY_SCORE, which.clone()).await?.is_empty() {
-            return Ok(Removal::default());
+        let aside = |place| placed(&board.namespace, &board.name, place, true);
+        let of_banned = aside(&expired.start)..aside(&expired.end);
+        for which in [expired, of_banned].map(bounds) {
+            if !self.read("sweep", &ANY_SCORE, which.clone()).await?.is_empty() {
+                let removal = self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+                    remove(transaction, &REMOVE_RANGE, &ANY_SCORE, which).await
+                });
+                return self.noted(removal.await);
+            }
         }
-        let removal = self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
-            remove(transaction, &REMOVE_RANGE, &ANY_SCORE, which).await
-        });
-        self.noted(removal.await)
+        Ok(Removal::default())
     }
 
     fn noted(&self, removal: Result<Removal, StoreError>) -> Result<Removal, StoreError> {

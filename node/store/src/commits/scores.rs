@@ -1,14 +1,16 @@
 //! Locks and writes the scores of commits. A transaction locks only the scores that it names, and shares its lock on their boards'
 //! definitions, so commits to one board wait for each other only where they have an owner in common.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_rules::commit::Commit;
 use rookery_rules::scores::{Key, Score, Scores};
 
 use super::News;
 use crate::StoreError;
+use crate::boards::bans::{bans, placed};
 use crate::boards::{board_of, write_moves};
+use crate::sanctions::in_force;
 use crate::sql::{Arg, Sql, Transaction};
 use crate::text::hex;
 use crate::tombstones::Excluded;
@@ -25,15 +27,21 @@ const BOARDS: Sql = Sql {
 /// Locks scores in the order of the rows, each a [`Key`]. An absent one gets a row without a place, which the transaction changes or
 /// deletes.
 const LOCK: Sql = Sql {
-    sqlite: "insert into board_scores (namespace, board, owner, period, bucket, score, at)
-             select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, 0, 0 from json_each($1) as r where true
-             on conflict (namespace, board, owner, period, bucket) do update set at = board_scores.at
-             returning *",
-    postgres: "insert into board_scores (namespace, board, owner, period, bucket, score, at)
-               select r.v ->> 0, r.v ->> 1, r.v ->> 2, (r.v ->> 3)::bigint, r.v ->> 4, 0, 0
-               from jsonb_array_elements($1::jsonb) with ordinality as r (v, no) order by no
-               on conflict (namespace, board, owner, period, bucket) do update set at = board_scores.at
-               returning *",
+    sqlite: concat!(
+        "insert into board_scores (namespace, board, owner, period, bucket, score, at)
+         select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, 0, 0 from json_each($1) as r where true
+         on conflict (namespace, board, owner, period, bucket) do update set at = board_scores.at
+         returning *, ",
+        bans!("board_scores.owner")
+    ),
+    postgres: concat!(
+        "insert into board_scores (namespace, board, owner, period, bucket, score, at)
+         select r.v ->> 0, r.v ->> 1, r.v ->> 2, (r.v ->> 3)::bigint, r.v ->> 4, 0, 0
+         from jsonb_array_elements($1::jsonb) with ordinality as r (v, no) order by no
+         on conflict (namespace, board, owner, period, bucket) do update set at = board_scores.at
+         returning *, ",
+        bans!("board_scores.owner")
+    ),
 };
 
 /// Each row `[namespace, board, owner, period, bucket, score, at, data, place]`.
@@ -66,7 +74,22 @@ const DELETE: Sql = Sql {
 };
 
 /// Scores as they were when they were locked.
-type Stored = BTreeMap<Key, Option<Score>>;
+#[derive(Default)]
+pub(super) struct Stored {
+    scores: BTreeMap<Key, Option<Score>>,
+    /// Those of their owners who are banned.
+    banned: BTreeSet<String>,
+}
+
+impl Stored {
+    /// Returns a score with the place that its owner's ban, or the lack of one, asks for.
+    fn placed(&self, (namespace, board, owner, ..): &Key, score: &Score) -> Score {
+        Score {
+            place: placed(namespace, board, &score.place, self.banned.contains(owner)),
+            ..score.clone()
+        }
+    }
+}
 
 pub(super) async fn lock(transaction: &mut Transaction, commits: &[&Commit]) -> Result<(Scores, Stored), StoreError> {
     let (names, mut scores) = (Scores::boards_of(commits), Scores::default());
@@ -78,9 +101,25 @@ pub(super) async fn lock(transaction: &mut Transaction, commits: &[&Commit]) -> 
                 .insert((board.namespace.clone(), board.name.clone()), board);
         }
     }
-    let mut stored = scores.named_by(commits);
-    if !stored.is_empty() {
-        for row in transaction.rows(&LOCK, vec![Arg::list(stored.keys())]).await? {
+    let stored = lock_scores(transaction, scores.named_by(commits)).await?;
+    scores.draft = stored.scores.clone().into();
+    Ok((scores, stored))
+}
+
+/// Locks and reads scores, each given as absent.
+async fn lock_scores(
+    transaction: &mut Transaction,
+    scores: BTreeMap<Key, Option<Score>>,
+) -> Result<Stored, StoreError> {
+    let mut stored = Stored {
+        scores,
+        ..Stored::default()
+    };
+    if !stored.scores.is_empty() {
+        for row in transaction.rows(&LOCK, vec![Arg::list(stored.scores.keys())]).await? {
+            if row.unsigned("bans")? > 0 {
+                stored.banned.insert(row.get("owner")?);
+            }
             let Some(place) = row.get("place")? else { continue };
             let (namespace, board) = (row.get("namespace")?, row.get("board")?);
             let key = (
@@ -96,11 +135,26 @@ pub(super) async fn lock(transaction: &mut Transaction, commits: &[&Commit]) -> 
                 data: row.get("data")?,
                 place,
             };
-            stored.insert(key, Some(score));
+            stored.scores.insert(key, Some(score));
         }
     }
-    scores.draft = stored.clone().into();
-    Ok((scores, stored))
+    Ok(stored)
+}
+
+/// Moves scores aside or back, as a commit would that changes them.
+pub(crate) async fn settle(transaction: &mut Transaction, keys: Vec<Key>, news: &mut News) -> Result<(), StoreError> {
+    let owners = keys.iter().map(|(_, _, owner, ..)| owner.clone()).collect();
+    let erased = Excluded::erased(transaction, owners).await?;
+    let stored = lock_scores(transaction, keys.into_iter().map(|key| (key, None)).collect()).await?;
+    let mut settled = stored.scores.clone();
+    for (key, score) in &mut settled {
+        *score = score.as_ref().map(|score| stored.placed(key, score));
+    }
+    let scores = Scores {
+        draft: settled.into(),
+        ..Scores::default()
+    };
+    write(transaction, (scores, stored), &erased, news).await
 }
 
 pub(super) async fn write(
@@ -111,27 +165,21 @@ pub(super) async fn write(
 ) -> Result<(), StoreError> {
     let (mut changed, mut absent, mut moves) = (Vec::new(), Vec::new(), Vec::new());
     for (key @ (namespace, board, owner, period, bucket), score) in scores.draft.rows() {
-        let was = stored[key].as_ref();
-        let score = if erased.has(owner) { was } else { score.as_ref() };
-        let Some(
-            now @ Score {
-                score,
-                at_ms,
-                data,
-                place,
-            },
-        ) = score
-        else {
-            absent.push(key);
-            continue;
+        let was = stored.scores[key].as_ref();
+        let now = match if erased.has(owner) { was } else { score.as_ref() } {
+            None => {
+                absent.push(key);
+                continue;
+            }
+            Some(score) if was == Some(score) => continue,
+            Some(score) => stored.placed(key, score),
         };
-        if was != Some(now) {
-            changed.push((namespace, board, owner, period, bucket, score, at_ms, data, hex(place)));
-        }
-        if was.map(|was| &was.place) != Some(place) {
+        if was.map(|was| &was.place) != Some(&now.place) {
             moves.extend(was.map(|was| (was.place.clone(), -1)));
-            moves.push((place.clone(), 1));
+            moves.push((now.place.clone(), 1));
         }
+        let (score, at_ms, data, place) = (now.score, now.at_ms, now.data, hex(&now.place));
+        changed.push((namespace, board, owner, period, bucket, score, at_ms, data, place));
     }
     if !changed.is_empty() {
         transaction.change(&WRITE, vec![Arg::list(changed)]).await?;

@@ -1,0 +1,177 @@
+//! Keeps banned players out of all rankings, without a cost to pages or counts: their scores get places aside, behind all periods of their
+//! board. Earlier versions take these for places like any other, so they too leave them out of pages, and keep the counts right.
+//!
+//! A commit gives each score that it changes the place that its owner's ban asks for. When a ban begins or ends, all scores of its player
+//! are settled in the same way. That keeps no state but its due time, so it may be cut off, and run on several nodes at once.
+//!
+//! Invariant: a transaction asks for tombstones before it looks for a ban. So after `outwait_writers` nobody acts on an older state of it.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use rookery_boxed::boxed;
+use rookery_protocol::PlayerId;
+use rookery_rules::boards::place;
+use rookery_rules::scores::Key;
+
+use crate::by_clock::DELETION_PAUSE;
+use crate::commits::scores;
+use crate::sanctions::in_force;
+use crate::sql::{Row, Sql, args};
+use crate::{News, Store, StoreError};
+
+/// The byte that follows the board's name in a place aside. No period begins with it.
+const ASIDE: u8 = 0xff;
+
+/// The scores that one transaction settles.
+const SETTLED_AT_ONCE: u32 = 200;
+
+/// The column `bans`, which is 1 if this owner is banned.
+macro_rules! bans {
+    ($owner:literal) => {
+        concat!(
+            "(select count(*) from sanctions b where b.player = ",
+            $owner,
+            " and b.kind = 'ban' and ",
+            in_force!("b"),
+            ") as bans"
+        )
+    };
+}
+pub(crate) use bans;
+
+/// When the scores of a ban's player must be settled; null if never again. It is the expression of the index `sanctions_scores_due`.
+macro_rules! due_at {
+    () => {
+        "(case when scores_for = changed_at then scores_due_at else 0 end)"
+    };
+}
+
+/// Bans, each with its end if that is still to come.
+macro_rules! unsettled {
+    ($($which:expr),+) => {
+        Sql::both(concat!(
+            "select player, changed_at, case when ",
+            in_force!("s"),
+            " then until end as until from sanctions s where kind = 'ban' and ",
+            $($which),+
+        ))
+    };
+}
+
+const OF_PLAYER: Sql = unsettled!("player = $1");
+
+/// Bans that have run out count only if $1 is 1.
+const DUE: Sql = unsettled!(
+    due_at!(),
+    " <= (select now_ms * $1 from clock) order by ",
+    due_at!(),
+    " limit 100"
+);
+
+const SCORES_AFTER: Sql = Sql::both(
+    "select namespace, board, period, bucket from board_scores
+     where owner = $1 and (namespace, board, period, bucket) > ($3, $4, $5, $6) order by namespace, board, period, bucket limit $2",
+);
+
+const SETTLED: Sql = Sql::both(
+    "update sanctions set scores_for = $2, scores_due_at = $3 where player = $1 and kind = 'ban' and changed_at = $2",
+);
+
+const WORK: Sql = Sql::both(concat!(
+    "select (select place from board_moves order by place limit 1) as place, (select ",
+    due_at!(),
+    " from sanctions where kind = 'ban' and ",
+    due_at!(),
+    " >= 0 order by ",
+    due_at!(),
+    " limit 1) - (select now_ms from clock) as due_in"
+));
+
+/// What the upkeep of all boards has to do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BoardWork {
+    /// Whether any move waits to be folded.
+    pub has_moves: bool,
+    /// When [`Store::settle_due_bans`] has something to do next; zero if it has now.
+    pub bans_due_in: Option<Duration>,
+}
+
+#[boxed]
+impl Store {
+    pub async fn board_work(&self) -> Result<BoardWork, StoreError> {
+        let rows = self.read("fold_scores", &WORK, args![]).await?;
+        let row = rows.first().ok_or(StoreError::Damaged { column: "due_in" })?;
+        let due_in_ms: Option<i64> = row.get("due_in")?;
+        Ok(BoardWork {
+            has_moves: row.get::<Option<Vec<u8>>>("place")?.is_some(),
+            bans_due_in: due_in_ms.map(|due_in_ms| Duration::from_millis(due_in_ms.max(0) as u64)),
+        })
+    }
+
+    /// Takes a player's scores out of the rankings, or puts them back, as their ban now stands.
+    pub async fn settle_ban(&self, player: PlayerId) -> Result<(), StoreError> {
+        let bans = self.read("read_sanctions", &OF_PLAYER, args![player.to_string()]);
+        self.settle(&bans.await?).await
+    }
+
+    /// Does what [`Store::settle_ban`] does for some players whose bans have changed or run out. Returns whether there were any.
+    pub async fn settle_due_bans(&self) -> Result<bool, StoreError> {
+        // A ban that has run out is not looked at again, so it must not have done so by a wrong clock.
+        let is_trusted = !self.clock_stepped_within(DELETION_PAUSE);
+        let bans = self.read("read_sanctions", &DUE, args![i64::from(is_trusted)]).await?;
+        self.settle(&bans).await?;
+        Ok(!bans.is_empty())
+    }
+
+    async fn settle(&self, bans: &[Row]) -> Result<(), StoreError> {
+        if !bans.is_empty() {
+            self.outwait_writers().await?;
+        }
+        for ban in bans {
+            let owner: String = ban.get("player")?;
+            let mut after = args!["", "", i64::MIN, ""];
+            loop {
+                let args = [args![owner.as_str(), SETTLED_AT_ONCE], after].concat();
+                let mut keys: Vec<Key> = Vec::new();
+                for row in self.read("read_scores", &SCORES_AFTER, args).await? {
+                    let (namespace, board) = (row.get("namespace")?, row.get("board")?);
+                    keys.push((namespace, board, owner.clone(), row.get("period")?, row.get("bucket")?));
+                }
+                let Some((namespace, board, _, period, bucket)) = keys.last().cloned() else {
+                    break;
+                };
+                after = args![namespace, board, period, bucket];
+                self.settle_scores(keys).await?;
+            }
+            let args = args![owner, ban.unsigned("changed_at")?, ban.unsigned_opt("until")?];
+            let settled = self.write("sanction", async |transaction| transaction.change(&SETTLED, args).await);
+            settled.await?;
+        }
+        Ok(())
+    }
+
+    /// Gives these scores the places that their owners' bans ask for.
+    pub(super) async fn settle_scores(&self, keys: Vec<Key>) -> Result<(), StoreError> {
+        let mut news = News::default();
+        let settled = self.write("sanction", async |transaction| {
+            scores::settle(transaction, keys, &mut news).await
+        });
+        settled.await?;
+        news.send(&self.inner.news);
+        Ok(())
+    }
+}
+
+/// Returns a place of this board as it is for an owner who is banned, or who is not.
+pub(crate) fn placed(namespace: &str, board: &str, place: &[u8], is_banned: bool) -> Vec<u8> {
+    let (start, rest) = place.split_at(place::of_board(namespace, board).start.len().min(place.len()));
+    let aside: &[u8] = if is_banned { &[ASIDE] } else { &[] };
+    [start, aside, rest.strip_prefix(&[ASIDE]).unwrap_or(rest)].concat()
+}
+
+/// Returns the range of a board's places that are not aside.
+pub(super) fn ranked(namespace: &str, board: &str) -> Range<Vec<u8>> {
+    let start = place::of_board(namespace, board).start;
+    start.clone()..placed(namespace, board, &start, true)
+}
