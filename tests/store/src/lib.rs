@@ -104,6 +104,7 @@ mod chat;
 mod commits;
 mod content;
 mod copy;
+mod cost;
 mod effects;
 mod inboxes;
 mod jobs;
