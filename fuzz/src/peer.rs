@@ -248,7 +248,7 @@ pub(super) fn news_seeds() -> Vec<Vec<u8>> {
         json!({"players": [PLAYER], "blocked": [[PLAYER, PLAYER]], "removed": [[PLAYER, MATCH]]}),
     ]));
     seeds.extend(written::<PresenceFact>(vec![
-        json!({"s": "away", "t": 1, "m": MATCH, "j": 2}),
+        json!({"s": "away", "t": 1, "m": MATCH, "j": 2, "p": true}),
         json!({}),
     ]));
     seeds.extend(written::<Whereabouts>(vec![whereabouts()]));

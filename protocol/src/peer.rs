@@ -274,6 +274,9 @@ pub struct MatchHead {
     /// Whether the module has synced state.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub synced: bool,
+    /// Whether strangers may be shown the match's id. Owners up to 0.2.0 do not say, and their matches count as private.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub public: bool,
 }
 
 /// An output, or the answer to something that the gateway sent.
@@ -636,11 +639,14 @@ pub struct PresenceFact {
     /// When the status was set or cleared, in Unix milliseconds; 0 for never.
     #[serde(rename = "t", default)]
     pub status_at: u64,
-    /// The match that the player joined last and is still in, and since when in Unix milliseconds.
+    /// The public match that the player joined last and is still in, and since when in Unix milliseconds.
     #[serde(rename = "m", default, skip_serializing_if = "Option::is_none")]
     pub target: Option<MatchId>,
     #[serde(rename = "j", default)]
     pub target_at: u64,
+    /// Whether `target` is known to be public. Nodes up to 0.2.0 also name private matches.
+    #[serde(rename = "p", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_target_public: bool,
 }
 
 /// What a node reports of itself.

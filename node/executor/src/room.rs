@@ -171,7 +171,7 @@ impl Room {
             game.keep_history();
         }
         let start = game.part().start();
-        let (head, grace_ms, tick_ms) = (head_of(&game), u64::from(start.grace_ms), tick_ms_of(start));
+        let (head, grace_ms, tick_ms) = (head_of(&game, &config), u64::from(start.grace_ms), tick_ms_of(start));
         let now_ms = game.part().now_ms();
         let saving = config.save_every_ms.map(|every_ms| SaveSchedule::new(every_ms, 0));
         Self {
@@ -564,13 +564,14 @@ impl Room {
 }
 
 /// The facts about the match that every gateway gets.
-fn head_of(game: &Match) -> Arc<MatchHead> {
+fn head_of(game: &Match, config: &RoomConfig) -> Arc<MatchHead> {
     let start = game.part().start();
     Arc::new(MatchHead {
         module: start.module.clone(),
         codec: start.codec,
         tick_hz: start.tick_hz,
         synced: game.module().schema().is_some(),
+        public: !config.private,
     })
 }
 

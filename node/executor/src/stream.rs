@@ -520,6 +520,7 @@ mod tests {
             module: "m".into(),
             codec: rookery_protocol::client::PayloadCodec::Json,
             tick_hz: 0,
+            public: true,
             synced: false,
         });
         stream.take_frame(MatchId::from_u128(1), 1, &head)

@@ -99,6 +99,9 @@ impl SessionServices for Services {
 
     fn seated(&self, session: &Session, match_id: MatchId) {
         self.matchmaker.seated(session.player(), match_id);
+    }
+
+    fn seated_in_public(&self, session: &Session, match_id: MatchId) {
         self.presence.seated(session, match_id);
     }
 

@@ -10,6 +10,9 @@
 //!
 //! Two players between whom there is a block see each other as offline.
 //!
+//! A match's id admits its holder, so only seats in public matches are tracked. Older nodes show every match that an entry names, and
+//! name private ones in their own entries: a match is shown only if its entry says that it is public.
+//!
 //! The invariant of a watch: the answer to it and the pushes that follow have every change, without a gap.
 
 #![deny(clippy::disallowed_methods)]
@@ -43,13 +46,13 @@ pub struct PlayerStatus {
 }
 
 impl PlayerStatus {
-    /// Combines the entries that nodes have for a player: online if there is any, with the last status and the last match.
+    /// Combines the entries that nodes have for a player: online if there is any, with the last status and the last public match.
     pub fn of(sightings: &[Sighting]) -> Self {
         let facts = || sightings.iter().map(|sighting| &sighting.fact);
         // The text breaks a tie, so that all nodes come to the same result.
         let status = facts().max_by_key(|fact| (fact.status_at, &fact.status));
         let match_id = facts()
-            .filter(|fact| fact.target.is_some())
+            .filter(|fact| fact.target.is_some() && fact.is_target_public)
             .max_by_key(|fact| (fact.target_at, fact.target));
         Self {
             online: !sightings.is_empty(),
@@ -159,6 +162,7 @@ impl LocalPlayer {
                 status_at: self.status_at_ms,
                 target: last.map(|held| held.match_id),
                 target_at: last.map_or(0, |held| held.since_ms),
+                is_target_public: last.is_some(),
             },
         }
     }
@@ -200,7 +204,7 @@ impl PresenceTracker {
         }
     }
 
-    /// The session got a seat in a match.
+    /// The session got a seat in a public match.
     pub fn seated(
         &mut self,
         unix_ms: u64,

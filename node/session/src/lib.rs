@@ -420,6 +420,10 @@ impl Listener for Session {
         self.hub.services().seated(self, match_id);
     }
 
+    fn seated_in_public(&self, match_id: MatchId) {
+        self.hub.services().seated_in_public(self, match_id);
+    }
+
     fn lose_seat(&self, match_id: MatchId) {
         if let Some(joined) = self.matches().get_mut(&match_id) {
             joined.seat = None;

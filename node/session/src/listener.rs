@@ -58,6 +58,8 @@ pub trait Listener: Send + Sync + 'static {
 
     /// Notes that the session has this seat in a match.
     fn seated(&self, match_id: MatchId, seat: Seat);
+    /// Notes that strangers may be shown a match in which the session has a seat. A match counts as private until then.
+    fn seated_in_public(&self, _match_id: MatchId) {}
     /// Notes that the session has lost its seat in a match and has asked for it again.
     fn lose_seat(&self, match_id: MatchId);
     /// Notes that the session is not in that match any more.

@@ -19,6 +19,8 @@ pub trait SessionServices: Send + Sync + 'static {
     fn closed(&self, session: &Session);
     /// A session got a seat in a match.
     fn seated(&self, session: &Session, match_id: MatchId);
+    /// A match in which a session has a seat is known not to be private. Follows [`Self::seated`].
+    fn seated_in_public(&self, _session: &Session, _match_id: MatchId) {}
     /// A session has no seat in a match any more.
     fn match_left(&self, session: &Session, match_id: MatchId);
     /// Handles a request of one of the services.

@@ -108,7 +108,7 @@ pub struct ChatLine {
     /// The message's number in the channel, from 1 without gaps.
     #[serde(rename = "n")]
     pub message: u64,
-    /// The sender: a player's id, or `match:<id>` for a match.
+    /// The sender: a player's id, or `match:<id>` for a match. Outside of its own channel a private match is `match:private`.
     #[serde(rename = "f")]
     pub from: Arc<str>,
     /// The text.

@@ -59,6 +59,6 @@ pub struct PlayerPresence {
     pub online: bool,
     /// What the player set by `presence.set`.
     pub status: Option<String>,
-    /// The match that the player joined last and is still in. Its changes are not pushed.
+    /// The match that the player joined last and is still in, leaving out private ones. Its changes are not pushed.
     pub target: Option<MatchId>,
 }

@@ -52,7 +52,8 @@ pub enum Request {
         module: String,
         /// Parameters that are passed to the match logic's `start`. Default: nothing.
         params: Payload,
-        /// Whether the match is left out of `match.list` and is not found by `match.quick`. Default: `false`.
+        /// Whether the match is left out of `match.list`, `match.quick` and presence. Anybody who is given its id or name can join it.
+        /// Default: `false`.
         private: bool,
         /// A name by which the match can be joined while it lives, 1 to 64 of a-z, 0-9, `-` and `_`. No other live match may have it.
         /// Default: none.

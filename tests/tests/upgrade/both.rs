@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use rookery_tests::harness::placed::move_to;
 use rookery_tests::harness::{
     Account, Builder, Client, Encoding, Refused, TestCluster, Trouble, eventually, rookery_binary, until,
 };
@@ -54,6 +55,51 @@ enum Backups {
     Ours,
     /// Not the released one, but a third node, which is of this version.
     OursAndAThird,
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
+async fn presence_shows_no_private_match_if_the_player_or_the_watcher_is_on_this_version() {
+    let cluster = both(&Released::find(), TestCluster::builder(2)).await;
+    // Returns the match that the watcher is shown after the player has joined one on this node.
+    let shown = async |player: &Client, watcher: &Client, private: bool, owner: usize| {
+        let made = player
+            .create_with(json!({"module": "ledger", "private": private}))
+            .await;
+        let made = made.unwrap();
+        move_to(&cluster, &made, owner).await;
+        player.join(&made).await.unwrap();
+        // The status is in one entry with the seat before it.
+        player.ask("presence.set", json!({"status": made})).await.unwrap();
+        let seen = until("the status is seen", async || {
+            let mut state = watcher
+                .ask("presence.watch", json!({"players": [player.player()]}))
+                .await
+                .unwrap();
+            Some(state["players"][0].take()).filter(|seen| seen["status"] == made)
+        });
+        let shown = seen.await["match"].take();
+        (made, shown)
+    };
+    let guest = async |node: usize| cluster.node(node).guest(Encoding::Json).await;
+    for (here, there) in [(THEN, NOW), (NOW, THEN)] {
+        let (ana, ben) = (guest(here).await, guest(there).await);
+        for owner in [THEN, NOW] {
+            let (made, shown) = shown(&ana, &ben, true, owner).await;
+            assert_eq!(shown, Value::Null, "player on {here}, match on {owner}");
+            ben.join(&made).await.unwrap();
+        }
+    }
+
+    // A public match is shown as soon as an owner says that it is public.
+    let (ana, ben) = (guest(NOW).await, guest(THEN).await);
+    let (made, _) = shown(&ana, &ben, false, THEN).await;
+    move_to(&cluster, &made, NOW).await;
+    eventually("the match is seen", async || {
+        let state = ben.ask("presence.watch", json!({"players": [ana.player()]})).await;
+        state.unwrap()["players"][0]["match"] == made
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -29,7 +29,7 @@ namespace Rookery
         /// <summary>The status that the player set.</summary>
         public string? Status { get; }
 
-        /// <summary>The match that the player joined last and is still in. Only <see cref="Presence.WatchAsync"/> reports it.</summary>
+        /// <summary>The match that the player joined last and is still in, leaving out private ones. Only <see cref="Presence.WatchAsync"/> reports it.</summary>
         public string? Match { get; }
     }
 

@@ -1,7 +1,8 @@
-//! The view of the cluster for the demo page: its nodes, and the owner of each match. It is served on the client
+//! The view of the cluster for the demo page: its nodes, and the owner of each public match. It is served on the client
 //! listener only if `node.demo_page` is set, because it reveals more than strangers need to know.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::routing::get;
 use axum::{Json, Router};
@@ -14,6 +15,9 @@ use crate::ops::view::PageRequest;
 
 /// The maximum number of matches in the view.
 const MATCHES_MAX: u32 = 50;
+
+/// The page waits 3 s for the view, and shows the nodes also while the store is away.
+const ROWS_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Serialize)]
 struct ClusterPicture {
@@ -64,11 +68,16 @@ async fn picture(context: &NodeContext, operator: &Operator) -> ClusterPicture {
         limit: Some(MATCHES_MAX),
         ..PageRequest::default()
     };
-    let matches = operator
+    let mut matches = operator
         .matches(page)
         .await
         .map(|page| page.matches)
         .unwrap_or_default();
+    // The id and the name of a private match admit their holder. Without the store no match is known to be public.
+    let ids: Vec<_> = matches.iter().map(|view| view.id).collect();
+    let read = tokio::time::timeout(ROWS_WITHIN, context.store().read_matches(&ids)).await;
+    let rows = read.ok().and_then(Result::ok).unwrap_or_default();
+    matches.retain(|view| rows.get(&view.id).is_some_and(|row| !row.private));
     ClusterPicture {
         cluster: context.config().cluster.name.clone(),
         node: context.local().name.to_string(),

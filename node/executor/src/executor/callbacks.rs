@@ -84,6 +84,7 @@ pub struct EffectOf {
     pub match_id: MatchId,
     pub epoch: u64,
     pub module: Arc<str>,
+    pub is_private: bool,
     pub id: EffectId,
     pub effect: Effect,
 }

@@ -117,7 +117,8 @@ impl Room {
         self.config.version = module.manifest().version.as_str().into();
         self.is_changed = true;
         let (start, was_synced) = (self.game.part().start(), self.head.synced);
-        (self.head, self.grace_ms, self.tick_ms) = (head_of(&self.game), u64::from(start.grace_ms), tick_ms_of(start));
+        self.head = head_of(&self.game, &self.config);
+        (self.grace_ms, self.tick_ms) = (u64::from(start.grace_ms), tick_ms_of(start));
         if self.head.synced != was_synced {
             self.streams.iter_mut().for_each(Stream::renew_head);
         }

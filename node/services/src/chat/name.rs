@@ -86,6 +86,14 @@ impl ChannelName {
         }
     }
 
+    /// The sender of a line that a match says here. A private match's id admits its holder, so only its own channel shows it.
+    pub(crate) fn sender_for(&self, match_id: MatchId, is_private: bool) -> String {
+        match is_private && *self != Self::Match(match_id) {
+            true => "match:private".into(),
+            false => format!("match:{match_id}"),
+        }
+    }
+
     /// The group of a `group:`.
     pub(crate) fn group(&self) -> Option<GroupId> {
         match self {

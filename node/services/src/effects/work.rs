@@ -50,7 +50,7 @@ impl Effects {
     /// Checks an effect, and says how it is performed.
     pub(super) fn item(&self, wanted: EffectOf) -> Item<Work> {
         let (request, bytes) = (wanted.effect.request(), wanted.effect.bytes());
-        let job = self.job(wanted.match_id, &wanted.module, wanted.effect);
+        let job = self.job((wanted.match_id, wanted.is_private), &wanted.module, wanted.effect);
         let job = job.unwrap_or_else(Job::Refuse);
         let way = match job {
             Job::Write(Change::Commit(_)) => Way::Commit,
@@ -67,7 +67,7 @@ impl Effects {
         }
     }
 
-    fn job(&self, match_id: MatchId, module: &str, effect: Effect) -> Result<Job, &'static str> {
+    fn job(&self, (match_id, is_private): (MatchId, bool), module: &str, effect: Effect) -> Result<Job, &'static str> {
         let served = |service| self.context.check_service(service).map_err(|_| "unavailable");
         let namespace = self.context.config().namespace(module);
         Ok(match effect {
@@ -107,7 +107,7 @@ impl Effects {
                 })?;
                 Job::Write(Change::Line(Line {
                     channel: name.to_string(),
-                    sender: format!("match:{match_id}"),
+                    sender: name.sender_for(match_id, is_private),
                     text,
                 }))
             }

@@ -102,7 +102,7 @@ impl Presence {
         self.leaving.notify_one();
     }
 
-    /// A session got a seat in a match.
+    /// A session got a seat in a public match.
     pub fn seated(&self, session: &Session, match_id: MatchId) {
         let unix_ms = self.context.unix_ms();
         self.step(|tracker, out| tracker.seated(unix_ms, session.player(), session.id(), match_id, out));

@@ -273,6 +273,7 @@ impl Hub {
                 codec: manifest.codec,
                 tick_hz: manifest.tick_hz,
                 synced: module.schema().is_some(),
+                public: false,
             };
             link.lock().describe(head);
         }

@@ -223,6 +223,9 @@ impl<L: Listener> MatchLink<L> {
         self.players_at_join = joined.players.len();
         session.take_number(joined.attachment.number);
         session.seated(self.match_id, joined.seat);
+        if head.public {
+            session.seated_in_public(self.match_id);
+        }
         // The missed outputs have lower numbers than this one, and are sent next.
         let first_missed = joined.missed.first().map_or(output.seq, |missed| missed.seq - 1);
         let seq = joined.since.unwrap_or(first_missed);

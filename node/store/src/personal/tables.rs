@@ -306,15 +306,19 @@ pub const STORAGE: Listing = large(listing(
 ));
 
 /// The ledger has no index by owner. A page goes on in one namespace, and then in the next in which the player has a counter with lines.
+/// A private match may pay a stranger, who must not learn its id while that admits them.
 const LEDGER: Listing = listing(
     "ledger",
-    "select * from (
+    "select namespace, name, number, amount, value, reason, at,
+         case when (select private and ended_at is null from matches where id = substr(l.source, 7)) then 'match:private'
+             else source end as source
+     from (select * from (
          select * from ledger where namespace = $3 and owner = $1 and (name, number) > ($4, $5) order by name, number limit $2) as a
      union all select * from (
          select * from ledger where owner = $1 and namespace = (
              select min(c.namespace) from counters c where c.owner = $1 and c.namespace > $3
                  and exists (select 1 from ledger l where l.namespace = c.namespace and l.owner = $1))
-         order by name, number limit $2) as b
+         order by name, number limit $2) as b) as l
      order by namespace, name, number limit $2",
     &[Text("namespace"), Text("name"), Number("number")],
     &[

@@ -92,6 +92,7 @@ impl Writes {
                 match_id: room.id(),
                 epoch: room.epoch(),
                 module: room.module().into(),
+                is_private: room.is_private(),
                 id,
                 effect,
             };
