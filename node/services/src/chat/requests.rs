@@ -270,6 +270,10 @@ impl Chat {
 
     async fn send(self: &Arc<Self>, session: &Arc<Session>, name: Checked, channel: &str, text: String) -> Answer {
         let name = name?;
+        // A gate may reward a line or pass it on, so it gets none that the store would refuse.
+        if self.backend.has_gates() {
+            self.unless_silenced(session).await?;
+        }
         let text = self.backend.gate_chat(session, channel, text).await?;
         check_text(&text, self.context.config().chat.text_max.as_usize())?;
         let line = NewLine {
@@ -280,7 +284,9 @@ impl Chat {
         };
         let line = self.write(&name, line).await.map_err(|error| unavailable(&error))?;
         let Ok(line) = line else {
-            return Err(self.why_silenced(session).await);
+            self.unless_silenced(session).await?;
+            // The mute has ended this moment, or the player is erased.
+            return Err(Refusal::new(ErrorCode::Unavailable, "the line was not written"));
         };
         Ok(Some(ServerMessage::Channel(ChannelMessage::Sent {
             channel: channel.to_owned(),
@@ -289,19 +295,16 @@ impl Chat {
         })))
     }
 
-    /// The refusal of a line that the store has not taken from this player.
-    async fn why_silenced(&self, session: &Session) -> Refusal {
-        let (ban, mute) = match self.context.store().player_row(session.player()).await {
-            Ok(row) => row.map(|row| (row.ban, row.mute)).unwrap_or_default(),
-            Err(error) => return unavailable(&error),
-        };
-        match mute.or(ban) {
-            Some((sanction, _)) => Refusal::new(ErrorCode::Forbidden, "the player is muted")
+    /// Refuses a line of a player who is muted or banned.
+    async fn unless_silenced(&self, session: &Session) -> Result<(), Refusal> {
+        let row = self.context.store().player_row(session.player()).await;
+        let row = row.map_err(|error| unavailable(&error))?;
+        match row.and_then(|row| row.mute.or(row.ban)) {
+            Some((sanction, _)) => Err(Refusal::new(ErrorCode::Forbidden, "the player is muted")
                 .with("muted", true)
                 .with("reason", sanction.reason)
-                .with("until", sanction.until_ms),
-            // The mute has ended this moment, or the player is erased.
-            None => Refusal::new(ErrorCode::Unavailable, "the line was not written"),
+                .with("until", sanction.until_ms)),
+            None => Ok(()),
         }
     }
 
