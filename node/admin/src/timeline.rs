@@ -2,6 +2,7 @@
 //!
 //! A live match renews its recording all the time. So a recording that was fetched is kept for some minutes under an id, and a request
 //! with that id sees the same events. Each request replays from the recording's base, which is as quick as undoing a call.
+//! A kept recording goes with its match's record when a player is erased.
 
 mod fields;
 pub mod shown;
@@ -142,7 +143,7 @@ impl Timelines {
         let found = self.kept.lock().iter().find(is_wanted).map(|kept| kept.file.clone());
         let is_new = found.is_none();
         let file = match found {
-            Some(file) => file,
+            Some(file) => recordings::unless_erased(&self.store, &row).await.map(|()| file)?,
             None => recordings::fetch(&self.matches, &row).await?,
         };
         // A recording ends with its checksum.
@@ -160,22 +161,25 @@ impl Timelines {
         }
         kept.push_back(recording.clone());
         if is_new {
-            tokio::spawn(forget(Arc::downgrade(&self.kept), recording.id.clone()));
+            let (kept, store) = (Arc::downgrade(&self.kept), self.store.clone());
+            tokio::spawn(forget(kept, store, row.id, recording.id.clone()));
         }
         Ok(recording)
     }
 }
 
-/// Drops a recording when it is no longer used.
-async fn forget(kept: std::sync::Weak<Mutex<VecDeque<Kept>>>, id: String) {
-    let is_kept = || {
+/// Drops a recording when it is no longer used, or when its match's record is erased.
+async fn forget(kept: std::sync::Weak<Mutex<VecDeque<Kept>>>, store: Store, match_id: MatchId, id: String) {
+    let is_kept = |is_erased: bool| {
         let kept = kept.upgrade()?;
         let mut kept = kept.lock();
-        kept.retain(|recording| recording.used.elapsed() < KEPT_FOR);
+        kept.retain(|recording| recording.used.elapsed() < KEPT_FOR && !(is_erased && recording.id == id));
         kept.iter().any(|recording| recording.id == id).then_some(())
     };
-    while is_kept().is_some() {
+    let mut is_erased = false;
+    while is_kept(is_erased).is_some() {
         tokio::time::sleep(KEPT_FOR / 60).await;
+        is_erased = store.is_record_erased(match_id).await.unwrap_or(false);
     }
 }
 

@@ -197,6 +197,7 @@ async fn recording_here(
 /// `match.not_found` if there is no recording, `match.closed` if the match cannot be recorded, `unavailable`.
 #[boxed]
 pub async fn fetch(matches: &Matches, row: &MatchRow) -> Result<Bytes, Refusal> {
+    unless_erased(matches.context.store(), row).await?;
     let kept = match row.status.is_live() {
         true => None,
         false => matches
@@ -223,6 +224,23 @@ pub async fn fetch(matches: &Matches, row: &MatchRow) -> Result<Bytes, Refusal> 
     recording.component = stored.component;
     let whole = tokio::task::spawn_blocking(move || recording.encode()).await;
     whole.map_err(|_| lost())
+}
+
+/// Refuses the recording of a match whose record an erasure has emptied. Nodes may still have a copy, in memory or on disk.
+///
+/// # Errors
+/// `match.not_found`, `unavailable`.
+#[boxed]
+pub async fn unless_erased(store: &Store, row: &MatchRow) -> Result<(), Refusal> {
+    if row.status.is_live() {
+        return Ok(());
+    }
+    let is_erased = store.is_record_erased(row.id).await;
+    if is_erased.map_err(|error| unavailable(&error))? {
+        let message = "the recording is erased with one of the match's players";
+        return Err(Refusal::new(ErrorCode::MatchNotFound, message));
+    }
+    Ok(())
 }
 
 async fn fetch_from(matches: &Matches, owner: &NodeName, match_id: MatchId) -> Result<Bytes, Refusal> {

@@ -47,6 +47,8 @@ pub struct JobRow {
     /// Why the last attempt failed.
     pub error: Option<String>,
     pub failed_at_ms: Option<u64>,
+    /// The player with whom the job is erased.
+    pub player: Option<rookery_protocol::PlayerId>,
 }
 
 /// A lane that has jobs.
@@ -94,7 +96,7 @@ pub struct JobTurn {
 macro_rules! columns {
     ($data:literal) => {
         concat!(
-            "id, kind, module, target, event, path, created_at, due_at, run_at, attempts, claim, error, failed_at, ",
+            "id, kind, module, target, event, path, created_at, due_at, run_at, attempts, claim, error, failed_at, player, ",
             $data
         )
     };
@@ -317,5 +319,6 @@ fn job_row(row: &Row) -> Result<JobRow, StoreError> {
         is_claimed: row.get::<Option<i64>>("claim")?.is_some(),
         error: row.get("error")?,
         failed_at_ms: row.get::<Option<i64>>("failed_at")?.map(|at| at as u64),
+        player: row.parse_opt("player")?,
     })
 }

@@ -19,6 +19,8 @@ use serde_json::json;
 use super::by_clock::DELETION_PAUSE;
 use super::grouped::{Key, Kind, Rank};
 use super::nodes::NodeLife;
+use super::personal::marks::in_list;
+use super::personal::webhooks;
 use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::text::{hex, readable};
 use super::tombstones::Excluded;
@@ -398,12 +400,11 @@ const COUNT_ALIVE: Sql = Sql::both("select count(*) as alive from matches where 
 
 const CLEAR_QUICK_KEY: Sql = Sql::both("update matches set quick_key = null where id = $1 returning id");
 
-const SWEEP: Sql = Sql {
-    sqlite: "delete from matches where id in (
-                 select id from matches where ended_at < (select now_ms from clock) - $1 order by ended_at limit $2) returning id",
-    postgres: "delete from matches where id = any (array(
-                   select id from matches where ended_at < (select now_ms from clock) - $1 order by ended_at limit $2)) returning id",
-};
+const LONG_OVER: Sql = Sql::both(
+    "select id from matches where ended_at is not null and ended_at < (select now_ms from clock) - $1
+     order by ended_at limit $2",
+);
+const SWEEP: Sql = in_list!("delete from matches where id");
 
 const GROUPED_CREATE: Kind<Box<NewMatch>, Result<Created, CreateMatchError>> = Kind {
     operation: "create_match",
@@ -521,7 +522,12 @@ impl Store {
     /// Deletes at most `limit` matches that ended longer ago than this, and returns how many it deleted.
     pub async fn sweep_matches(&self, over_for_ms: u64, limit: u32) -> Result<usize, StoreError> {
         self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
-            Ok(transaction.rows(&SWEEP, args![over_for_ms, limit]).await?.len())
+            let over = ids(&transaction.rows(&LONG_OVER, args![over_for_ms, limit]).await?)?;
+            if over.is_empty() {
+                return Ok(0);
+            }
+            webhooks::outlive_records(transaction, &over).await?;
+            Ok(transaction.change(&SWEEP, vec![Arg::list(&over)]).await? as usize)
         })
         .await
     }

@@ -6,6 +6,7 @@ mod expiry;
 mod listing;
 pub(crate) mod marks;
 pub(crate) mod tables;
+pub(crate) mod webhooks;
 
 pub use self::erasure::{ErasureCause, ErasureProgress, PLAYER_ERASED};
 pub use self::listing::Listing;

@@ -16,6 +16,8 @@ use rookery_store::personal::{ErasureCause, listings};
 suite! {
     every_table_is_on_the_list,
     nothing_of_an_erased_player_is_left_and_late_writes_bring_nothing_back,
+    the_webhook_of_a_match_is_emptied_whenever_its_player_is_erased,
+    a_job_that_a_players_job_enqueues_is_theirs_unless_it_names_one_other_player,
     an_erasure_waits_for_a_commit_that_is_under_way,
     a_name_is_found_by_its_beginning_whoever_has_stored_it,
     a_ban_keeps_refresh_tokens_alive_and_a_mute_stops_lines,
@@ -373,6 +375,114 @@ async fn nothing_of_an_erased_player_is_left_and_late_writes_bring_nothing_back(
     assert_eq!(store.revocations_since(0).await.unwrap().families, [ana.to_string()]);
 }
 
+async fn erase(store: &Store, player: PlayerId) {
+    store.begin_erasure(player, ErasureCause::Operator).await.unwrap();
+    let until = Instant::now() + Duration::from_secs(60);
+    assert!(store.continue_erasure(player, &[], until).await.unwrap().is_done);
+}
+
+/// The ids and the data of all jobs.
+async fn jobs(store: &Store) -> BTreeMap<String, Value> {
+    let rows = store.read(&Sql::both("select id, data from jobs"), args![]).await;
+    let job = |row: &sql::Row| {
+        let data = serde_json::from_str(&row.get::<String>("data").unwrap());
+        (row.get("id").unwrap(), data.unwrap())
+    };
+    rows.unwrap().iter().map(job).collect()
+}
+
+async fn the_webhook_of_a_match_is_emptied_whenever_its_player_is_erased(place: &Place) {
+    let store = place.open().await;
+    let listener = |endpoint: &str| EndListener {
+        endpoint: endpoint.into(),
+        modules: Vec::new(),
+    };
+    store.announce_ends_to(vec![listener("studio"), listener("zoo_2")]);
+    let ana = open(&store, "ana", CredentialKind::Device).await;
+    let ben = open(&store, "ben", CredentialKind::Device).await;
+    let start = async |creator, players: &[PlayerId]| {
+        let id = store
+            .create_match(NewMatch { creator, ..new_match() })
+            .await
+            .unwrap()
+            .id;
+        let seated = Vec::from_iter(players.iter().map(|player| (id, *player)));
+        store.note_players(&seated).await.unwrap();
+        id
+    };
+    let finish = async |id, outcome: String| {
+        let outcome = Some(outcome.into());
+        store
+            .finish_match(Finish {
+                outcome,
+                ..end_of(id, 1)
+            })
+            .await
+            .unwrap();
+    };
+    let result = || json!({"winner": MARK}).to_string();
+
+    // The records of these two are deleted before the erasure. One result is not JSON.
+    finish(start(None, &[ana, ben]).await, result()).await;
+    finish(start(Some(ana), &[ben]).await, MARK.into()).await;
+    run(&store, "update matches set ended_at = 1".into()).await;
+    assert_eq!(store.sweep_matches(DAY_MS, 9).await.unwrap(), 2);
+    let (over, running, others) = (
+        start(None, &[ana, ben]).await,
+        start(None, &[ana, ben]).await,
+        start(None, &[ben]).await,
+    );
+    finish(over, result()).await;
+    finish(others, "7".into()).await;
+    let before = jobs(&store).await;
+    assert_eq!(before.len(), 8);
+
+    erase(&store, ana).await;
+    assert!(store.is_record_erased(over).await.unwrap());
+    assert!(!store.is_record_erased(running).await.unwrap() && !store.is_record_erased(others).await.unwrap());
+    finish(running, result()).await;
+    let after = jobs(&store).await;
+    assert!(after.len() == 10 && before.keys().all(|id| after.contains_key(id)));
+    for (id, data) in &after {
+        if data["match"] == json!(others) {
+            assert_eq!(*data, before[id]);
+            continue;
+        }
+        let known = before.get(id).unwrap_or(data);
+        let emptied = json!({
+            "match": known["match"], "module": known["module"], "name": null, "status": "ended", "result": null, "reason": null,
+            "players": [ben], "created_at": known["created_at"], "ended_at": known["ended_at"], "erased": true,
+        });
+        assert_eq!(*data, emptied);
+    }
+
+    // The mark stays after the record was emptied for the second time, and is not due again.
+    run(&store, "update erased_matches set due_at = 1".into()).await;
+    while store.empty_records().await.unwrap() {}
+    assert!(store.is_record_erased(over).await.unwrap());
+    for id in after.keys() {
+        assert!(store.delete_job(id).await.unwrap());
+    }
+    let left = store.read(&Sql::both("select 1 from webhook_players"), args![]).await;
+    assert!(left.unwrap().is_empty());
+}
+
+async fn a_job_that_a_players_job_enqueues_is_theirs_unless_it_names_one_other_player(place: &Place) {
+    let store = place.open().await;
+    let ana = open(&store, "ana", CredentialKind::Device).await;
+    let ben = open(&store, "ben", CredentialKind::Device).await;
+    let ops = [json!("nobody"), json!(match_id()), json!(ben)]
+        .map(|data| json!({"op": "job", "function": "next", "data": data}));
+    let mut of_job = commit(Some(ana), json!(ops));
+    of_job.keys = vec![CommitKey::chosen("job/game/first", "1", DAY_MS).unwrap()];
+    store.commit(of_job).await.unwrap();
+    assert_eq!(jobs(&store).await.len(), 3);
+    erase(&store, ana).await;
+    assert!(jobs(&store).await.values().eq([&json!(ben)]));
+    erase(&store, ben).await;
+    assert!(jobs(&store).await.is_empty());
+}
+
 async fn an_erasure_waits_for_a_commit_that_is_under_way(place: &Place) {
     let (store, other) = (with_board(place).await, place.open().await);
     let ana = open(&store, "ana", CredentialKind::Device).await;
@@ -381,11 +491,7 @@ async fn an_erasure_waits_for_a_commit_that_is_under_way(place: &Place) {
     internals::apply_commits(&mut transaction, &[&commit], &mut News::default())
         .await
         .unwrap();
-    let erasing = async {
-        store.begin_erasure(ana, ErasureCause::Operator).await.unwrap();
-        let until = Instant::now() + Duration::from_secs(60);
-        assert!(store.continue_erasure(ana, &[], until).await.unwrap().is_done);
-    };
+    let erasing = erase(&store, ana);
     let committing = async {
         tokio::time::sleep(Duration::from_millis(400)).await;
         transaction.commit().await.unwrap();

@@ -44,6 +44,8 @@ pub enum Caller {
     Job {
         attempt: u32,
         due_ms: u64,
+        /// The player with whom the job is erased. The function is not told.
+        player: Option<PlayerId>,
     },
     /// `name` is the hook's in the configuration.
     Hook {
@@ -86,6 +88,16 @@ impl Caller {
             Self::Player(player) => Some(player),
             Self::Operator(player) | Self::Gate(player) => player.as_ref(),
             Self::Job { .. } | Self::Hook { .. } => None,
+        }
+    }
+
+    /// The player whose erasure removes the call's answer, its jobs, and the texts that it leaves for others.
+    pub(super) fn erased_with(&self) -> Option<PlayerId> {
+        match self {
+            Self::Job { player, .. } => *player,
+            Self::Player(_) | Self::Operator(_) | Self::Hook { .. } | Self::Gate(_) => {
+                self.player().map(|player| player.id)
+            }
         }
     }
 
@@ -176,7 +188,7 @@ impl Call {
             return Err(CallError::NotFound(Refusal::new(ErrorCode::FunctionNotFound, message)));
         };
         let (attempt, due, headers) = match &self.caller {
-            Caller::Job { attempt, due_ms } => (Some(*attempt), Some(*due_ms), None),
+            Caller::Job { attempt, due_ms, .. } => (Some(*attempt), Some(*due_ms), None),
             Caller::Hook { headers, .. } => (None, None, Some(headers)),
             Caller::Player(_) | Caller::Operator(_) | Caller::Gate(_) => (None, None, None),
         };

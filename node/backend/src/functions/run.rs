@@ -20,7 +20,7 @@ use tokio::sync::Notify;
 
 use super::answer::CallKey;
 use super::loaded::Loaded;
-use super::{Call, CallError, Log, busy};
+use super::{Call, CallError, Caller, Log, busy};
 use crate::Backend;
 use crate::requests::{Fault, Way, answer_json};
 
@@ -220,10 +220,17 @@ impl<'a> Runs<'a> {
         let (config, module) = (self.backend.context.config(), &self.loaded.name);
         let source = format!("function:{module}.{}", self.call.function);
         let mut commit = Commit::new(config.namespace(module), module, source, at_ms);
-        commit.player = self.call.caller.player().map(|player| player.id);
+        commit.player = self.call.caller.erased_with();
         commit.social = rookery_hosting::commits::social_limits(config);
         let keep_ms = config.backend.keys_for.as_millis() as u64;
-        let commit = commit.of_function(json, seen, keep_ms, &mut op::player);
+        let mut commit = commit.of_function(json, seen, keep_ms, &mut op::player);
+        // A job's answer may name any player, and only a later call with its key of `once` would read it.
+        if let (Caller::Job { .. }, Ok(commit)) = (&self.call.caller, &mut commit)
+            && commit.keys.is_empty()
+            && let Some(Receipt::Data(answer)) = &mut commit.receipt
+        {
+            *answer = "null".into();
+        }
         commit.map_err(|why| match why {
             BadEnd::Malformed(_) => CallError::bad_output(why),
             BadEnd::LongAnswer(_) => CallError::failed(TrapKind::Bytes, why),

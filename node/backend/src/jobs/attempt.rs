@@ -46,6 +46,7 @@ async fn call(backend: &Arc<Backend>, job: &JobRow, name: &str) -> Outcome {
         caller: Caller::Job {
             attempt: job.attempts,
             due_ms: job.due_at_ms,
+            player: job.player,
         },
         data: JsonText::new(&job.data),
         key: Some(job.id.clone()),

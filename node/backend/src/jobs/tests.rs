@@ -38,6 +38,7 @@ fn job(id: String, endpoint: &str, at_ms: u64) -> JobRow {
         is_claimed: false,
         error: None,
         failed_at_ms: None,
+        player: None,
     }
 }
 

@@ -25,7 +25,26 @@ const ACCOUNTS: Sql = Sql {
 /// The jobs of a transaction's accepted commits, with their ids and the players whose calls have made them.
 #[derive(Default)]
 pub(super) struct Jobs {
-    jobs: Vec<(Ulid, NewJob, Option<PlayerId>)>,
+    jobs: Vec<(Ulid, NewJob, Origin)>,
+}
+
+/// The player of the commit that has enqueued a job.
+#[derive(Clone, Copy)]
+struct Origin {
+    /// The player whose call it was.
+    caller: Option<PlayerId>,
+    /// The player of the job whose commit it was. A job that it enqueues for one other player is that player's.
+    inherited: Option<PlayerId>,
+}
+
+impl Origin {
+    fn of(commit: &Commit) -> Self {
+        let is_job = commit.keys.iter().any(|key| key.key.starts_with("job/"));
+        Self {
+            caller: commit.player.filter(|_| !is_job),
+            inherited: commit.player.filter(|_| is_job),
+        }
+    }
 }
 
 impl Jobs {
@@ -47,14 +66,14 @@ impl Jobs {
                 data: job.data.clone(),
                 after_ms: job.after_ms,
             };
-            self.jobs.push((id, job, commit.player));
+            self.jobs.push((id, job, Origin::of(commit)));
         }
     }
 
     /// Inserts the jobs. One that no player's call has made belongs to a player if its data names that player and no other.
     pub(super) async fn write(self, transaction: &mut Transaction) -> Result<(), StoreError> {
         let mut named = Vec::new();
-        for (_, job, caller) in &self.jobs {
+        for (_, job, Origin { caller, .. }) in &self.jobs {
             named.push(caller.map_or_else(|| ids_in(&job.data), |_| BTreeSet::new()));
         }
         let all: Vec<String> = named.iter().flatten().map(PlayerId::to_string).collect();
@@ -66,9 +85,10 @@ impl Jobs {
         }
         let erased = Excluded::erased(transaction, all).await?;
         let mut entries = Vec::new();
-        for ((id, job, caller), mut named) in self.jobs.iter().zip(named) {
+        for ((id, job, Origin { caller, inherited }), mut named) in self.jobs.iter().zip(named) {
             named.retain(|id| accounts.contains(id) || erased.has_player(*id));
             let player = caller.or(named.first().copied().filter(|_| named.len() == 1));
+            let player = player.or(*inherited);
             if !player.is_some_and(|player| erased.has_player(player)) {
                 let (id, due_at_ms) = (id.to_string().to_ascii_lowercase(), None);
                 entries.push(Entry {

@@ -96,7 +96,8 @@ pub(crate) async fn enqueue_ended(transaction: &mut Transaction, over: &[MatchId
         player: None,
     });
     let entries: Vec<_> = entries.collect();
-    insert(transaction, &entries).await
+    insert(transaction, &entries).await?;
+    crate::personal::webhooks::empty_marked(transaction, Arg::list(over)).await
 }
 
 fn ended(row: &Row) -> Result<Ended, StoreError> {

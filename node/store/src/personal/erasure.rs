@@ -6,11 +6,12 @@
 use std::time::{Duration, Instant};
 
 use rookery_boxed::boxed;
-use rookery_protocol::PlayerId;
+use rookery_protocol::{MatchId, PlayerId};
 use serde_json::json;
 
 use super::marks::{in_list, mark};
 use super::tables::{Step, TABLES};
+use super::webhooks;
 use crate::boards::write_moves;
 use crate::claims::LOCK_PLAYER;
 use crate::jobs::{self, Entry, JobTarget, NewJob};
@@ -76,9 +77,16 @@ const RECORDS_DUE: Sql = Sql::both(
     "select match_id as id from erased_matches e
      where due_at <= (select now_ms from clock) and (select ended_at from matches where id = e.match_id) is not null limit 20",
 );
-const UNMARK: Sql = in_list!("delete from erased_matches where match_id", "and due_at > 0");
-const MARK_AGAIN: Sql =
-    in_list!("update erased_matches set due_at = (select now_ms from clock) + 60000 where match_id");
+
+/// After the second time the mark is never due again. It stays, so that nodes know that their copies of the record are void.
+const POSTPONE: Sql = in_list!(
+    "update erased_matches set due_at = case when due_at = 0 then (select now_ms from clock) + 60000 else 253370764800000 end
+     where match_id"
+);
+
+const IS_RECORD_ERASED: Sql = Sql::both(
+    "select 1 from erased_matches where match_id = $1 and (select ended_at from matches where id = $1) is not null",
+);
 
 #[boxed]
 impl Store {
@@ -152,11 +160,17 @@ impl Store {
                     transaction.change(sql, vec![Arg::list(&matches)]).await?;
                 }
             }
-            transaction.change(&UNMARK, vec![Arg::list(&matches)]).await?;
-            transaction.change(&MARK_AGAIN, vec![Arg::list(&matches)]).await?;
+            webhooks::empty_marked(transaction, Arg::list(&matches)).await?;
+            transaction.change(&POSTPONE, vec![Arg::list(&matches)]).await?;
             Ok(true)
         })
         .await
+    }
+
+    /// Whether a match has ended and an erasure has emptied its record, or is about to.
+    pub async fn is_record_erased(&self, id: MatchId) -> Result<bool, StoreError> {
+        let rows = self.read("read_match", &IS_RECORD_ERASED, args![id.to_string()]);
+        Ok(!rows.await?.is_empty())
     }
 
     /// Runs one transaction of a step, and returns how many rows it has changed. None if nothing is left to do.
@@ -166,6 +180,7 @@ impl Store {
             Step::Rows { find, .. }
             | Step::Scores { find, .. }
             | Step::Party { find }
+            | Step::Webhooks { find }
             | Step::Relations { find, .. }
             | Step::Matches { find, .. }
             | Step::Lineup { find, .. } => find,
@@ -256,6 +271,13 @@ async fn change(
             let matches = ids(&transaction.rows(find, of_player).await?)?;
             mark(transaction, &matches).await?;
             transaction.change(release, vec![Arg::list(&matches), id.into()]).await
+        }
+        Step::Webhooks { find } => {
+            let found = transaction.rows(find, of_player).await?;
+            for webhook in &found {
+                webhooks::empty_outlived(transaction, player, webhook).await?;
+            }
+            Ok(found.len() as u64)
         }
         Step::Lineup { find, write } => {
             let found = transaction.rows(find, of_player).await?;

@@ -20,7 +20,7 @@ macro_rules! in_list {
         }
     };
 }
-pub(super) use in_list;
+pub(crate) use in_list;
 
 const MARK: Sql = in_list!(
     "insert into erased_matches (match_id, due_at) select id, 0 from matches where id",

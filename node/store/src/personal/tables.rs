@@ -31,7 +31,9 @@ pub(super) enum Step {
     Matches { find: Sql, release: Sql },
     /// Takes the player out of the JSON list `players`, and marks the match if `id` is one. `write` takes the id and the list.
     Lineup { find: Sql, write: Sql },
-    /// Runs with a list of marked matches that have ended.
+    /// Empties the webhooks `id` with their `data`.
+    Webhooks { find: Sql },
+    /// Runs with a list of marked matches that have ended. Their webhooks in `jobs` are emptied with them.
     Record(Sql),
 }
 
@@ -173,6 +175,10 @@ pub const TABLES: &[Table] = &[
     table("recordings", None, &[Step::Record(in_list!("delete from recordings where match_id"))]),
     table("match_logs", None, &[Step::Record(in_list!("delete from match_logs where match_id"))]),
     table("applied_effects", None, &[Step::Record(in_list!("delete from applied_effects where match_id"))]),
+    // After the matches, whose players move here when a record is deleted.
+    table("webhook_players", None, &[Step::Webhooks {
+        find: Sql::both("select job as id, (select data from jobs where id = job) as data from webhook_players where player = $1 limit 20"),
+    }]),
 
     impersonal("board_marks"),
     impersonal("board_moves"),

@@ -1,0 +1,9 @@
+-- The players and the creator of a match whose record is deleted while its webhook `match.ended` still waits or has failed. An erasure
+-- finds the webhook by these rows.
+create table webhook_players (
+    player text not null,
+    job    text collate "C" not null references jobs (id) on delete cascade,
+    primary key (player, job)
+);
+
+create index webhook_players_job on webhook_players (job);
