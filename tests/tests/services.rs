@@ -5,6 +5,7 @@ mod services {
     mod backend;
     mod chat;
     mod content;
+    mod cross_cutting;
     mod issuer;
     mod jobs;
     mod leaderboards;
