@@ -25,9 +25,6 @@ const UNTRIED: &[(Rule, &str)] = &[
     (Rule::Erasure, "queue.expired"),
     // They would remove the scores of the other scenes.
     (Rule::Namespace, "DELETE /v1/leaderboards/"),
-    // The tests of leaderboards show that a banned player holds no rank.
-    (Rule::Ban, "leaderboard."),
-    (Rule::Ban, "GET /v1/leaderboards/"),
 ];
 
 #[tokio::test(flavor = "multi_thread")]

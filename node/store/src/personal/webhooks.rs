@@ -72,6 +72,8 @@ struct Emptied {
     result: (),
     #[serde(skip_deserializing)]
     reason: (),
+    #[serde(skip_serializing_if = "Option::is_none")]
+    commit_refused: Option<String>,
     players: Vec<String>,
     created_at: u64,
     ended_at: u64,
