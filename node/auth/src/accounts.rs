@@ -31,7 +31,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::admission::Admission;
 use self::device::device_key;
-pub use self::gates::{Gates, Passed};
+pub use self::gates::{Admitted, Applicant, Decided, Gates, Passed};
 pub use self::sanctions::banned;
 use super::barred::Barred;
 use super::error::{AuthError, KeyError, TokenError};
@@ -222,6 +222,7 @@ impl Accounts {
                 let subject = issuer.check(token).await?;
                 let player = self.player_of(subject, known).await?;
                 self.unless_barred(player.id)?;
+                rookery_base::share::identify(player.id)?;
                 Ok(Identity {
                     player: player.id,
                     name: player.name,
@@ -460,16 +461,17 @@ impl Accounts {
     }
 
     async fn open_account(&self, opening: Opening) -> Result<IssuedTokens, AuthError> {
+        self.open_account_named(opening, Vec::new()).await
+    }
+
+    /// Opens an account under the first of the `offered` names that the game allows, or else under that of `opening`.
+    async fn open_account_named(&self, opening: Opening, offered: Vec<String>) -> Result<IssuedTokens, AuthError> {
         if opening.on_existing == OnExisting::Adopt {
             self.unless_holder_banned(opening.credential.as_ref()).await?;
         }
-        self.gate_opening(&opening).await?;
         let token = RefreshToken::first().map_err(|_| AuthError::Hashing)?;
-        let outcome = self
-            .store
-            .open_account(opening.into_account(Some(new_family(&token))))
-            .await?;
-        match outcome {
+        let account = opening.into_account(Some(new_family(&token)));
+        match self.open_gated(account, offered).await? {
             AccountOutcome::Opened(account) => Ok(self.issue_tokens(account.player, &token)),
             AccountOutcome::Taken => Err(AuthError::NameTaken),
         }

@@ -195,10 +195,10 @@ fn uncached(body: serde_json::Value) -> Response {
 
 impl IntoResponse for AuthError {
     fn into_response(self) -> Response {
-        if matches!(self, Self::Store(_) | Self::Hashing) {
+        let refusal = rookery_base::share::explain(self.refusal());
+        if matches!(self, Self::Store(_) | Self::Hashing) && rookery_base::share::refusal().is_none() {
             tracing::warn!(error = &self as &dyn std::error::Error, "account call failed");
         }
-        let refusal = self.refusal();
         (status(refusal.code), Json(refusal.for_clients())).into_response()
     }
 }

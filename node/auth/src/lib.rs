@@ -22,6 +22,7 @@ mod revoked;
 mod token;
 
 pub use self::accounts::{Accounts, Admission, AuthOptions, Gates, IssuedTokens, OpenError, Passed, Policy, banned};
+pub use self::accounts::{Admitted, Applicant, Decided};
 pub use self::error::{AuthError, KeyError, TokenError};
 pub use self::external::ExternalOptions;
 pub use self::http::routes;

@@ -21,6 +21,7 @@ use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use ring::hmac;
 use rookery_base::metrics::{EndpointOutcome, Metrics};
+use rookery_base::share::{Places, Sizes};
 use rookery_config::Config;
 use rookery_store::Rejection;
 use rookery_store::op;
@@ -64,7 +65,7 @@ struct Endpoint {
     client: Client,
     open: Semaphore,
     /// For requests of modules. The queue of jobs limits the webhooks.
-    turns: Semaphore,
+    turns: Places,
 }
 
 /// A webhook to be sent.
@@ -141,6 +142,11 @@ struct Asked {
     json: Option<Box<RawValue>>,
 }
 
+/// One player's calls may have half of an endpoint's turns.
+fn turns_of(at_once: usize) -> Sizes {
+    Sizes::shared(at_once, at_once / 2)
+}
+
 impl Endpoints {
     /// Prepares the endpoints of a checked configuration. It connects to none.
     pub(crate) fn new(config: &Config, metrics: Arc<Metrics>) -> Self {
@@ -153,7 +159,7 @@ impl Endpoints {
                 headers: headers::of_operator(rules),
                 key: rules.secret.as_ref().and_then(signing::key),
                 open: Semaphore::new(OPEN_MAX),
-                turns: Semaphore::new(rules.at_once as usize),
+                turns: Places::new(turns_of(rules.at_once as usize)),
                 rules: rules.clone(),
                 base,
             };
@@ -206,7 +212,7 @@ impl Endpoints {
             Open::new(&self.metrics),
         );
         let exchange = async {
-            let _turn = endpoint.turns.acquire().await;
+            let _turn = endpoint.turns.take().await;
             let (head, body) = endpoint.exchange(request).await?.into_parts();
             let body = endpoint.read(body).await?;
             let (status, headers) = (head.status.as_u16(), headers::for_module(&head.headers));

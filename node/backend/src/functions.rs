@@ -11,6 +11,7 @@ mod answer;
 mod call;
 mod loaded;
 mod locking;
+pub(crate) mod opening;
 mod run;
 mod turns;
 
@@ -20,6 +21,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_base::metrics::CallOutcome;
+use rookery_base::share::{Backlog, Lane, Queued, in_lane};
 use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_config::Config;
@@ -28,7 +30,7 @@ use rookery_protocol::SessionId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::wasm::Limits;
 use rookery_store::{Commit, CommitKey, Committed, Seen};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout_at};
 
 use self::answer::{CallKey, Outcome};
@@ -42,6 +44,9 @@ use crate::Backend;
 /// The calls that may wait or run on a node; further ones are answered `unavailable`.
 const CALLS_MAX: usize = 16_384;
 
+/// The calls of gates that may wait or run on a node, beside those.
+const GATE_CALLS_MAX: usize = 16_384;
+
 /// How long a call may take, with all its waiting and all its runs.
 const CALL_WITHIN: Duration = Duration::from_secs(30);
 
@@ -54,6 +59,7 @@ const DRAWN_KEY_FOR_MS: u64 = 10 * 60_000;
 /// The calls of a node.
 pub(crate) struct Calls {
     places: Semaphore,
+    gate_places: Semaphore,
     turns: Arc<Turns>,
     modules: LoadedModules,
     locker: Locker,
@@ -64,6 +70,7 @@ impl Calls {
     pub(crate) fn new(config: &Config) -> Self {
         Self {
             places: Semaphore::new(CALLS_MAX),
+            gate_places: Semaphore::new(GATE_CALLS_MAX),
             turns: Arc::default(),
             modules: LoadedModules::default(),
             locker: Locker::default(),
@@ -103,29 +110,50 @@ impl Backend {
             .takes_turns()
             .map(|player| this.calls.turns.enter([format!("player/{player}")]));
         async move {
-            let (metrics, began, mut log) = (this.context.metrics(), Instant::now(), Log::new());
-            let answer = match this.calls.places.try_acquire() {
-                Ok(_place) => {
-                    let _waiting = Waiting::new(&this);
-                    Box::pin(this.serve(&call, session, turn, &mut log)).await
-                }
-                Err(_) => Err(busy("too many calls of functions wait on this node")),
+            let (began, mut log) = (Instant::now(), Log::new());
+            let lane = call.gate().map_or(Lane::Ordinary, |_| Lane::Gate);
+            let answer = match this.admit(&call) {
+                Ok(_waiting) => in_lane(lane, Box::pin(this.serve(&call, session, turn, &mut log))).await,
+                Err(error) => Err(error),
             };
-            metrics.function_seconds.observe(began.elapsed().as_secs_f64());
-            metrics.function_called(match &answer {
-                Ok(_) => CallOutcome::Answered,
-                Err(CallError::Refused(_)) => CallOutcome::Refused,
-                Err(CallError::Failed(_)) => CallOutcome::Failed,
-                Err(CallError::NotFound(_) | CallError::Invalid(_)) => CallOutcome::NotFound,
-                Err(CallError::Unavailable(_)) => CallOutcome::Unavailable,
-            });
-            if let Err(CallError::Failed(_)) = &answer {
-                // Only a published module can fail, so callers cannot invent labels.
-                metrics.function_failures(call.module_name()).inc();
-            }
-            call.write_log(&log, answer.as_ref().err());
+            this.note_end(&call, began, &log, answer.as_ref().err());
             (answer, log)
         }
+    }
+
+    /// Gives a call one of the node's places. When few are left, those who have many calls waiting get none.
+    fn admit(&self, call: &Call) -> Result<Waiting<'_>, CallError> {
+        let (places, len_max, backlog) = match call.gate() {
+            Some(_) => (&self.calls.gate_places, GATE_CALLS_MAX, Backlog::Gates),
+            None => (&self.calls.places, CALLS_MAX, Backlog::Calls),
+        };
+        let queued = backlog.enter(len_max - places.available_permits(), len_max);
+        let queued = queued.map_err(CallError::Unavailable)?;
+        let place = places.try_acquire();
+        let place = place.map_err(|_| busy("too many calls of functions wait on this node"))?;
+        self.context.metrics().function_calls_waiting.inc();
+        Ok(Waiting {
+            backend: self,
+            _place: (place, queued),
+        })
+    }
+
+    /// Counts a call that is over, and writes its log.
+    fn note_end(&self, call: &Call, began: Instant, log: &Log, error: Option<&CallError>) {
+        let metrics = self.context.metrics();
+        metrics.function_seconds.observe(began.elapsed().as_secs_f64());
+        metrics.function_called(match error {
+            None => CallOutcome::Answered,
+            Some(CallError::Refused(_)) => CallOutcome::Refused,
+            Some(CallError::Failed(_)) => CallOutcome::Failed,
+            Some(CallError::NotFound(_) | CallError::Invalid(_)) => CallOutcome::NotFound,
+            Some(CallError::Unavailable(_)) => CallOutcome::Unavailable,
+        });
+        if let Some(CallError::Failed(_)) = error {
+            // Only a published module can fail, so callers cannot invent labels.
+            metrics.function_failures(call.module_name()).inc();
+        }
+        call.write_log(log, error);
     }
 
     async fn serve(
@@ -222,18 +250,14 @@ impl Backend {
 }
 
 /// Counts a call while it has no answer, also if it is dropped.
-struct Waiting<'a>(&'a Backend);
-
-impl<'a> Waiting<'a> {
-    fn new(backend: &'a Backend) -> Self {
-        backend.context.metrics().function_calls_waiting.inc();
-        Self(backend)
-    }
+struct Waiting<'a> {
+    backend: &'a Backend,
+    _place: (SemaphorePermit<'a>, Queued),
 }
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        self.0.context.metrics().function_calls_waiting.dec();
+        self.backend.context.metrics().function_calls_waiting.dec();
     }
 }
 

@@ -5,7 +5,8 @@
 
 use std::sync::Arc;
 
-use rookery_auth::{Gates, Passed};
+use bytes::Bytes;
+use rookery_auth::{Admitted, Applicant, Decided, Gates, Passed};
 use rookery_boxed::boxed;
 use rookery_hosting::declared::{Declared, Kind};
 use rookery_protocol::client::{JsonText, QueueRequest};
@@ -17,6 +18,7 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::functions::opening::Stopped;
 use crate::{Backend, Call, CallError, Caller, Player};
 
 #[boxed]
@@ -108,32 +110,80 @@ impl Backend {
         player: Option<Player>,
         data: impl Serialize,
     ) -> Result<Option<T>, Refusal> {
+        match self.call_of_gate(module, gate, player, data).await? {
+            Some(call) => verdict_of(module, gate, self.call(call).await),
+            None => Ok(None),
+        }
+    }
+
+    /// Asks the gates about a new account, and opens it together with their commits if they have any.
+    async fn gate_opening(&self, applicant: Applicant) -> Result<Admitted, Refusal> {
+        let Some(module) = &self.context.config().backend.gates else {
+            return Ok(Admitted::Passed);
+        };
+        let mut calls = Vec::new();
+        if applicant.is_name_chosen {
+            let data = json!({ "name": applicant.account.name, "of": "player" });
+            calls.extend(self.call_of_gate(module, "name", None, data).await?);
+        }
+        let (player, data) = (
+            applicant.player(),
+            json!({ "method": applicant.method, "created": true }),
+        );
+        calls.extend(self.call_of_gate(module, "signIn", Some(player.into()), data).await?);
+        if calls.is_empty() {
+            return Ok(Admitted::Passed);
+        }
+        let (gate, answer) = match self.open_through(&calls, &applicant.account).await {
+            Ok(written) => return Ok(written.map_or(Admitted::Passed, Admitted::Written)),
+            Err(Stopped { gate, answer }) => (calls[gate].function.as_str(), answer),
+        };
+        let refusal = verdict_of::<IgnoredAny>(module, gate, answer).expect_err("this answer lets nobody pass");
+        match (gate, refusal.code) {
+            ("name", ErrorCode::Forbidden) => Ok(Admitted::NameRefused(refusal)),
+            _ => Err(refusal),
+        }
+    }
+
+    /// Returns the call of a gate; none if the module does not have it.
+    async fn call_of_gate(
+        &self,
+        module: &str,
+        gate: &str,
+        player: Option<Player>,
+        data: impl Serialize,
+    ) -> Result<Option<Call>, Refusal> {
         let published = self.matches.modules().resolve(module).await;
         let published = published.map_err(|refusal| broken(module, gate, &refusal))?;
-        if !Declared::of(&published.manifest).has(Kind::Gate, gate) {
-            return Ok(None);
-        }
-        let answer = self.call(Call {
+        Ok(Declared::of(&published.manifest).has(Kind::Gate, gate).then(|| Call {
             module: module.to_owned(),
             function: gate.to_owned(),
             caller: Caller::Gate(player),
             data: JsonText::new(&json_of(&data)),
             key: None,
             is_fresh: false,
-        });
-        let refused = || Refusal::new(ErrorCode::Forbidden, "the game does not allow this");
-        match answer.await.as_deref() {
-            Ok(b"false") => Err(refused()),
-            Ok(b"null" | b"true") => Ok(None),
-            Ok(object @ [b'{', ..]) => serde_json::from_slice(object).map_err(|error| broken(module, gate, &error)),
-            Ok(_) => Err(broken(
-                module,
-                gate,
-                &"its answer is not an object, a boolean or nothing",
-            )),
-            Err(CallError::Refused(reason)) => Err(refused().with("reason", reason.as_str())),
-            Err(error) => Err(broken(module, gate, error)),
-        }
+        }))
+    }
+}
+
+/// Returns the object that a gate has answered with, if any, or its refusal.
+fn verdict_of<T: DeserializeOwned>(
+    module: &str,
+    gate: &str,
+    answer: Result<Bytes, CallError>,
+) -> Result<Option<T>, Refusal> {
+    let refused = || Refusal::new(ErrorCode::Forbidden, "the game does not allow this");
+    match answer.as_deref() {
+        Ok(b"false") => Err(refused()),
+        Ok(b"null" | b"true") => Ok(None),
+        Ok(object @ [b'{', ..]) => serde_json::from_slice(object).map_err(|error| broken(module, gate, &error)),
+        Ok(_) => Err(broken(
+            module,
+            gate,
+            &"its answer is not an object, a boolean or nothing",
+        )),
+        Err(CallError::Refused(reason)) => Err(refused().with("reason", reason.as_str())),
+        Err(error) => Err(broken(module, gate, error)),
     }
 }
 
@@ -141,6 +191,10 @@ impl Gates for Backend {
     fn sign_in(self: Arc<Self>, player: rookery_store::Player, method: &'static str, is_new: bool) -> Passed {
         let data = json!({ "method": method, "created": is_new });
         Box::pin(async move { self.ask("signIn", Some(player.into()), data).await })
+    }
+
+    fn open(self: Arc<Self>, applicant: Applicant) -> Decided {
+        Box::pin(async move { self.gate_opening(applicant).await })
     }
 
     fn name(self: Arc<Self>, player: Option<rookery_store::Player>, name: String) -> Passed {
@@ -155,6 +209,10 @@ impl From<rookery_store::Player> for Player {
 }
 
 fn broken(module: &str, gate: &str, why: &dyn std::fmt::Display) -> Refusal {
+    // The gate has not run, and is not at fault.
+    if let Some(refusal) = rookery_base::share::refusal() {
+        return refusal;
+    }
     tracing::warn!(
         module,
         function = gate,

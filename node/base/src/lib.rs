@@ -1,10 +1,11 @@
-//! Facilities that every part of a node uses: metrics, logs, traces, the clock of leases, back-off and the codec of frequent peer messages.
-//! It knows no match, player or database.
+//! Facilities that every part of a node uses: metrics, logs, traces, the clock of leases, back-off, fair shares and the codec of
+//! frequent peer messages. It knows no match or database, and of a player only the id.
 
 pub mod backoff;
 pub mod clock;
 pub mod log;
 pub mod metrics;
+pub mod share;
 pub mod standstill;
 pub mod traces;
 pub mod wire;

@@ -29,6 +29,7 @@ pub use labels::{
 };
 use labels::{DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, ZONE_STATES};
 pub use labels::{EndpointOutcome, HookOutcome, JobOutcome, OpsRefusal, ProviderOutcome};
+pub use labels::{ShareLimit, SharePause};
 pub use mesh::MeshFigures;
 
 pub use self::labels::{BoardView, ScoreRemoval};
@@ -257,6 +258,18 @@ metrics! {
         "Requests refused for their rate.",
         "class",
         RateClass::LABELS,
+    );
+    player_limited: IntCounterVec = counters_from(
+        "rookery_player_limited_total",
+        "Sessions and requests that were refused because their player had used up a part of their share.",
+        "limit",
+        ShareLimit::LABELS,
+    );
+    player_paused: IntCounterVec = counters_from(
+        "rookery_player_paused_total",
+        "Pauses of a request whose player had used up their time, and of a socket whose player ignored refusals.",
+        "what",
+        SharePause::LABELS,
     );
 
     pub matches_max: IntGauge = gauge(
@@ -696,6 +709,14 @@ impl Metrics {
     /// The counter of requests that this class of rate limits refused.
     pub fn rate_limited(&self, class: RateClass) -> IntCounter {
         self.rate_limited.with_label_values(&[class.label()])
+    }
+
+    pub(crate) fn player_limited(&self, limit: ShareLimit) {
+        self.player_limited.with_label_values(&[limit.label()]).inc();
+    }
+
+    pub(crate) fn player_paused(&self, what: SharePause) {
+        self.player_paused.with_label_values(&[what.label()]).inc();
     }
 
     pub fn session_resumed(&self, from: ResumedFrom) {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use rookery_base::metrics::Metrics;
+use rookery_base::share::Shares;
 use rookery_config::{Config, Service};
 use rookery_gossip::Cluster;
 use rookery_protocol::NodeLife;
@@ -29,11 +30,13 @@ pub struct ContextParts {
 pub struct NodeContext {
     parts: ContextParts,
     started: Instant,
+    shares: Arc<Shares>,
 }
 
 impl NodeContext {
     pub fn new(parts: ContextParts) -> Self {
         Self {
+            shares: Shares::new(&parts.config.limits, Arc::clone(&parts.metrics)),
             parts,
             started: Instant::now(),
         }
@@ -65,6 +68,11 @@ impl NodeContext {
         Arc::clone(&self.parts.metrics)
     }
 
+    /// What each player may use of this node.
+    pub fn shares(&self) -> &Arc<Shares> {
+        &self.shares
+    }
+
     /// Milliseconds since the node started. Monotonic.
     pub fn now_ms(&self) -> u64 {
         self.started.elapsed().as_millis() as u64
@@ -77,7 +85,7 @@ impl NodeContext {
             .map_or(0, |since| since.as_millis() as u64)
     }
 
-    /// Spawns a task that is cancelled when the node stops.
+    /// Spawns a task that is cancelled when the node stops. It works for the node, under no player's share.
     pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
         // Boxed: the task would have room for it twice, and copy it at each step of its start.
         let (shutdown, work) = (self.parts.shutdown.clone(), Box::pin(work));

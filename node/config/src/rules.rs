@@ -401,6 +401,9 @@ fn check_page_dir(config: &Config, faults: &mut Faults) {
 fn check_limits(config: &Config, faults: &mut Faults) {
     let limits = &config.limits;
     let counts = [
+        ("limits.rates_per_player", limits.rates_per_player),
+        ("limits.sessions_per_player", limits.sessions_per_player),
+        ("limits.requests_per_player", limits.requests_per_player),
         ("limits.connections", limits.connections),
         ("limits.matches_per_session", limits.matches_per_session),
         ("limits.channels_per_session", limits.channels_per_session),
@@ -468,6 +471,7 @@ fn check_limits(config: &Config, faults: &mut Faults) {
     let durations = [
         ("limits.match_cpu", limits.match_cpu.unwrap_or(WAIT_MAX)),
         ("limits.match_cpu_max", limits.match_cpu_max.unwrap_or(WAIT_MAX)),
+        ("limits.time_per_player", limits.time_per_player.unwrap_or(WAIT_MAX)),
         ("matches.empty_after", config.matches.empty_after),
         ("matches.store_every", config.matches.store_every),
         ("matches.records_for", config.matches.records_for),

@@ -273,6 +273,17 @@ section! {
         control: Rate = Rate { per_second: 100, burst: 200 },
         /// Chat lines, a session.
         chat: Rate = Rate { per_second: 10, burst: 20 },
+        /// A player's sessions on a node may together send this many times `limits.inputs`, `limits.control` and `limits.chat`. Raise it
+        /// where one account plays in many windows at once.
+        rates_per_player: u32 = 4,
+        /// Sessions of one player on a node; sessions that resume may go up to twice as many. Raise it where bots share an account.
+        sessions_per_player: u32 = 32,
+        /// Requests of one player that may be under way on a node, calls of functions included. Raise it where bots share an account.
+        requests_per_player: u32 = 256,
+        /// Time in the database and in functions that a player's requests may use on a node each second, and twenty times as much at once.
+        /// Beyond it they are slowed down while other players make requests. Unless it is set, that is 1 ms for each request a second of
+        /// `limits.control`, and at least 100 ms. Raise it where honest players often call functions that compute for long.
+        time_per_player: Option<Duration> = None,
         /// Account calls, an address. Raise it where many players share one address.
         accounts: Rate = Rate { per_second: 20, burst: 200 },
         /// One inbound frame.

@@ -3,6 +3,8 @@
 //! If a write is refused (a name is taken, a version has changed), only its caller gets an error: the statements skip such rows and report
 //! them. If a statement fails as a whole, the writes of the group are retried one by one. Writes are sorted by key, so that the groups
 //! of two nodes never deadlock, and no two writes of a group have the same key. A write whose caller has given up is dropped.
+//!
+//! No player fills the queue: the fuller it is, the less one may have there. The players of a group pay for its statements in equal parts.
 
 use std::any::Any;
 use std::collections::{BTreeSet, VecDeque};
@@ -10,6 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
+use rookery_base::share::{self, Backlog, Queued, SharedCost};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -47,6 +50,7 @@ struct Write<K, N> {
     rank: u8,
     key: Option<K>,
     pending: Box<dyn Pending<N>>,
+    queued: Queued,
 }
 
 impl<K: Ord + Clone + Send + 'static, N: Default + Send + 'static> Queue<K, N> {
@@ -64,6 +68,7 @@ impl<K: Ord + Clone + Send + 'static, N: Default + Send + 'static> Queue<K, N> {
             database,
             observe,
             announce: Box::new(announce),
+            cost: SharedCost::default(),
         };
         tasks.spawn(writer.run(closing, waiting));
         Self { writes }
@@ -76,10 +81,18 @@ impl<K: Ord + Clone + Send + 'static, N: Default + Send + 'static> Queue<K, N> {
         W: Send + Sync + 'static,
         A: Send + 'static,
     {
+        let len = QUEUE_LEN_MAX - self.writes.capacity();
+        let queued = share::proceed().and_then(|()| Backlog::Writes.enter(len, QUEUE_LEN_MAX));
+        let queued = queued.map_err(|_| StoreError::Busy)?;
         let (reply, answer) = oneshot::channel();
         let pending = Box::new(Writes::one(apply, write, reply));
-        let queued = self.writes.try_send(Write { rank, key, pending });
-        queued.map_err(|error| match error {
+        let sent = self.writes.try_send(Write {
+            rank,
+            key,
+            pending,
+            queued,
+        });
+        sent.map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => StoreError::Busy,
             mpsc::error::TrySendError::Closed(_) => StoreError::closed(),
         })?;
@@ -95,6 +108,7 @@ struct Writer<N> {
     database: Arc<Database>,
     observe: Option<Observe>,
     announce: Box<dyn Fn(N) + Send + Sync>,
+    cost: SharedCost,
 }
 
 impl<N: Default + Send + 'static> Writer<N> {
@@ -116,12 +130,14 @@ impl<N: Default + Send + 'static> Writer<N> {
                     None => return,
                 }
             }
-            let group = gather(&mut held_back, &mut waiting, len_max);
+            let (group, queued) = gather(&mut held_back, &mut waiting, len_max);
             if group.is_empty() {
                 continue;
             }
             let began = Instant::now();
-            self.commit(group).await;
+            let mut took = Duration::ZERO;
+            self.commit(group, &mut took).await;
+            self.cost.divide(took, queued.iter().map(Queued::payer));
             len_max = if began.elapsed() > GROUP_BUSY_MAX {
                 (len_max / 2).max(GROUP_LEN_MIN)
             } else {
@@ -130,9 +146,10 @@ impl<N: Default + Send + 'static> Writer<N> {
         }
     }
 
-    async fn commit(&self, mut group: Group<N>) {
+    /// Writes a group and answers its callers. Adds the time of its statements to `took`.
+    async fn commit(&self, mut group: Group<N>, took: &mut Duration) {
         let len: usize = group.iter().map(|kind| kind.len()).sum();
-        match self.attempt(&mut group).await {
+        match self.attempt(&mut group, took).await {
             Err(error) if len > 1 && !error.is_unavailable() => {
                 tracing::debug!(
                     error = &error as &dyn std::error::Error,
@@ -142,7 +159,7 @@ impl<N: Default + Send + 'static> Writer<N> {
                 let singles: Group<N> = group.into_iter().flat_map(|kind| kind.into_singles()).collect();
                 for single in singles {
                     let mut single = vec![single];
-                    let outcome = self.attempt(&mut single).await;
+                    let outcome = self.attempt(&mut single, took).await;
                     self.answer(single, outcome);
                 }
             }
@@ -150,14 +167,15 @@ impl<N: Default + Send + 'static> Writer<N> {
         }
     }
 
-    async fn attempt(&self, group: &mut Group<N>) -> Result<N, StoreError> {
+    async fn attempt(&self, group: &mut Group<N>, took: &mut Duration) -> Result<N, StoreError> {
         let mut collisions = 0;
         loop {
             let work = transact(&self.database, async |transaction| {
-                let mut news = N::default();
+                let (mut news, began) = (N::default(), Instant::now());
                 for kind in group.iter_mut() {
                     kind.apply(transaction, &mut news).await?;
                 }
+                *took += began.elapsed();
                 Ok(news)
             });
             match timed(self.observe.as_ref(), "batch", deadline(&self.database), work).await {
@@ -183,7 +201,7 @@ fn gather<K: Ord + Clone, N: 'static>(
     held_back: &mut VecDeque<Write<K, N>>,
     waiting: &mut mpsc::Receiver<Write<K, N>>,
     len_max: usize,
-) -> Group<N> {
+) -> (Group<N>, Vec<Queued>) {
     let mut taken = BTreeSet::new();
     let mut writes = Vec::new();
     let mut later = VecDeque::new();
@@ -205,14 +223,16 @@ fn gather<K: Ord + Clone, N: 'static>(
     *held_back = later;
     writes.sort_by(|a, b| (a.rank, a.key.is_none(), &a.key).cmp(&(b.rank, b.key.is_none(), &b.key)));
     let (mut group, mut rank): (Group<N>, _) = (Vec::new(), None);
+    let mut queued = Vec::with_capacity(writes.len());
     for write in writes {
+        queued.push(write.queued);
         match group.last_mut() {
             Some(kind) if rank == Some(write.rank) => kind.append(write.pending),
             _ => group.push(write.pending),
         }
         rank = Some(write.rank);
     }
-    group
+    (group, queued)
 }
 
 /// [`Writes`] of any kind.

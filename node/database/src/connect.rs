@@ -19,13 +19,14 @@ use tokio::time::Instant;
 
 use super::error::{Outage, StoreError};
 use super::sql::Database;
+use super::turns::SqliteTurns;
 use super::{Observe, migrate};
 
 /// How long a SQLite writer waits for another process.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Reading connections to a SQLite file. Each is a thread.
-const SQLITE_READERS: u32 = 4;
+/// Reading connections to a SQLite file. Each is a thread. Four of them serve players.
+const SQLITE_READERS: u32 = 6;
 
 /// Options for opening a store.
 #[derive(Clone)]
@@ -115,6 +116,7 @@ async fn open_sqlite(path: &str, schema: Schema, until: Instant) -> Result<Datab
         let database = Database::Sqlite {
             write: Arc::new(Mutex::new(write)),
             read,
+            turns: SqliteTurns::new(SQLITE_READERS),
             jobs: Arc::default(),
         };
         if schema == Schema::Migrate {

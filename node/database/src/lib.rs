@@ -14,6 +14,7 @@ pub mod migrate;
 pub mod sql;
 pub mod text;
 mod timing;
+pub mod turns;
 
 pub use self::connect::StoreOptions;
 pub use self::error::{Outage, StoreError};

@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use rookery_base::share::{Lane, Place, in_lane};
 use rookery_boxed::boxed;
 use serde::{Serialize, Serializer};
 use sqlx::pool::PoolConnection;
@@ -14,10 +15,11 @@ use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::query::Query;
 use sqlx::sqlite::{SqliteArguments, SqliteRow};
 use sqlx::{Arguments, Decode, PgPool, Postgres, Row as _, Sqlite, SqliteConnection, SqlitePool, Type};
-use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+use tokio::sync::{Mutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
 
 use super::StoreError;
 use super::job_bell::{JobBell, JobHub};
+use super::turns::{SqliteTurns, Turns};
 
 /// An open database.
 pub enum Database {
@@ -26,6 +28,7 @@ pub enum Database {
     Sqlite {
         write: Arc<Mutex<SqliteConnection>>,
         read: SqlitePool,
+        turns: SqliteTurns,
         jobs: Arc<JobHub>,
     },
     Postgres(Server),
@@ -37,18 +40,13 @@ pub struct Server {
     pub sessions: Sessions,
     /// Limits how many connections may transfer a whole component at a time.
     pub large: Semaphore,
-    /// Limits the connections of all requests but [urgent](urgently) ones, so that one is left for these.
-    pub ordinary: Arc<Semaphore>,
+    pub turns: Turns,
     pub jobs: Arc<JobHub>,
-}
-
-tokio::task_local! {
-    static URGENT: ();
 }
 
 /// Runs requests on which the node's lease depends. A flood of others must not make them wait for a connection.
 pub async fn urgently<T>(work: impl Future<Output = T>) -> T {
-    URGENT.scope((), work).await
+    in_lane(Lane::Lease, work).await
 }
 
 /// Whether a connection keeps its session on the server.
@@ -235,19 +233,18 @@ fn postgres_arguments(args: Vec<Arg>) -> Result<PgArguments, StoreError> {
 struct Checkout {
     connection: Option<PoolConnection<Postgres>>,
     sessions: Sessions,
-    _permit: Option<OwnedSemaphorePermit>,
+    _place: Place,
 }
 
 impl Checkout {
     async fn of(server: &Server) -> Result<Self, StoreError> {
-        let permit = match URGENT.try_get() {
-            Ok(()) => None,
-            Err(_) => Arc::clone(&server.ordinary).acquire_owned().await.ok(),
-        };
+        let mut place = server.turns.take().await?;
+        let connection = server.pool.acquire().await?;
+        place.start_charging();
         Ok(Self {
-            connection: Some(server.pool.acquire().await?),
+            connection: Some(connection),
             sessions: server.sessions,
-            _permit: permit,
+            _place: place,
         })
     }
 
@@ -283,6 +280,7 @@ impl Drop for Checkout {
 struct Writer {
     guard: Option<OwnedMutexGuard<SqliteConnection>>,
     open: bool,
+    place: Place,
 }
 
 impl Writer {
@@ -442,16 +440,19 @@ impl Database {
     /// Begins a writing transaction. On SQLite it has the write lock from the start.
     pub async fn begin(&self) -> Result<Transaction, StoreError> {
         match self {
-            Self::Sqlite { write, .. } => {
+            Self::Sqlite { write, turns, .. } => {
+                let place = turns.write.take().await?;
                 let guard = write.clone().lock_owned().await;
                 let mut writer = Writer {
                     guard: Some(guard),
                     open: true,
+                    place,
                 };
                 if let Err(error) = sqlx::raw_sql("begin immediate").execute(writer.connection()).await {
                     writer.open = false;
                     return Err(error.into());
                 }
+                writer.place.start_charging();
                 Ok(Transaction(Exchange::Sqlite(writer), JobBell::new(self.jobs())))
             }
             Self::Postgres(server) => {
@@ -469,7 +470,9 @@ impl Database {
     /// Runs one reading statement outside of a transaction.
     pub async fn rows(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
         match self {
-            Self::Sqlite { read, .. } => {
+            Self::Sqlite { read, turns, .. } => {
+                let mut place = turns.read.take().await?;
+                place.start_charging();
                 let query = sqlx::query_with(sql.sqlite, sqlite_arguments(args)?);
                 let rows = query.fetch_all(read).await?;
                 Ok(rows.into_iter().map(Row::Sqlite).collect())

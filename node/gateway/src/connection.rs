@@ -173,17 +173,23 @@ impl<H: SessionHost> Connection<H> {
         let intake = &mut *shared.lock();
         intake.is_read_directly = false;
         let is_congested = self.info.outbox.set_awake();
-        if timer.deadline() != self.wake_at {
-            timer.as_mut().reset(self.wake_at);
+        let due_at = intake
+            .paused_until
+            .map_or(self.wake_at, |until| until.min(self.wake_at));
+        if timer.deadline() != due_at {
+            timer.as_mut().reset(due_at);
         }
         while timer.as_mut().poll(cx).is_ready() {
-            if let Some(ending) = self.on_timer(intake.received_at) {
+            if intake.paused_until.take().is_none()
+                && let Some(ending) = self.on_timer(intake.received_at)
+            {
                 return Turn::End(ending);
             }
             timer.as_mut().reset(self.wake_at);
         }
         // While too much waits to be written nothing is read: the answers would only wait as well.
-        let read = if is_congested {
+        let is_paused = intake.paused_until.is_some();
+        let read = if is_congested || is_paused {
             Turn::Idle
         } else {
             self.read(cx, intake)
@@ -194,7 +200,8 @@ impl<H: SessionHost> Connection<H> {
             (Turn::Idle, None) if is_congested && !self.blocked => Turn::Yield,
             (Turn::Idle, None) => {
                 let is_between_messages = self.socket.get_ref().shared.is_between_messages();
-                intake.is_read_directly = is_between_messages && !is_congested && intake.session.is_some();
+                intake.is_read_directly =
+                    is_between_messages && !is_congested && !is_paused && intake.session.is_some();
                 Turn::Idle
             }
             (read, None) => read,
@@ -226,7 +233,8 @@ impl<H: SessionHost> Connection<H> {
         let mut taken = 0;
         let mut messages: u64 = 0;
         let turn = loop {
-            if taken == FRAMES_PER_TURN {
+            // The next turn sets the timer for a pause.
+            if taken == FRAMES_PER_TURN || intake.paused_until.is_some() {
                 break Turn::Yield;
             }
             let message = match Pin::new(&mut self.socket).poll_next(cx) {

@@ -91,6 +91,7 @@ impl<H: SessionHost> DirectReader for SharedIntake<H> {
 fn take_requests<'a, H: SessionHost>(intake: &mut Intake<H>, now: Instant, mut bytes: &'a [u8]) -> &'a [u8] {
     let (encoding, mut taken) = (intake.info.encoding, 0);
     while taken < FRAMES_PER_TURN
+        && intake.paused_until.is_none()
         && let Some((message, rest)) = whole_message(bytes, encoding, intake.settings.frame_bytes_max)
     {
         intake.received_at = intake.received_at.max(now);

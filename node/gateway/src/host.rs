@@ -2,11 +2,13 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_protocol::client::{Encoding, Request, ServerMessage, SessionOpen};
 use rookery_protocol::error::Refusal;
 
+use super::limits::Class;
 use super::outbox::Outbox;
 
 /// Opens sessions for sockets.
@@ -36,6 +38,20 @@ pub trait SessionHandle: Send + Sync + 'static {
     /// Its number is not used up. The session must send `match.resend` after `retry_ms`, and drop higher numbers of
     /// that seat until then.
     fn input_refused(self: &Arc<Self>, match_id: String, n: Option<u64>, retry_ms: u64);
+
+    /// Draws from the rate that all sessions of the player have together. Returns how many requests of this class the connection may take
+    /// before it asks again, at least one.
+    ///
+    /// # Errors
+    /// The milliseconds until it may take one.
+    fn draw(&self, _class: Class) -> Result<u32, u64> {
+        Ok(u32::MAX)
+    }
+
+    /// A frame was refused for a rate. Returns for how long the socket is not read, if the player ignores refusals.
+    fn frame_refused(&self) -> Option<Duration> {
+        None
+    }
 
     /// Whether the client has asked for synced state, and so may send its frames.
     fn has_state(&self) -> bool {

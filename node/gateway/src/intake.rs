@@ -34,7 +34,19 @@ pub(super) struct Intake<H: SessionHost> {
     pub(super) received_at: Instant,
     /// The socket's task sleeps, and has left reading to the poller (`direct_read`).
     pub(super) is_read_directly: bool,
+    /// Nothing is read until then, because the player ignores refusals.
+    pub(super) paused_until: Option<Instant>,
+    /// The inputs that were drawn from the player's rate and have not come yet.
+    inputs_drawn: u32,
     limits: Limits,
+}
+
+/// The rates that a request counts for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rates {
+    Connection,
+    /// Also those of all the player's connections together.
+    Player,
 }
 
 /// How a turn ended.
@@ -65,6 +77,8 @@ impl<H: SessionHost> Intake<H> {
             session: None,
             received_at: Instant::now(),
             is_read_directly: false,
+            paused_until: None,
+            inputs_drawn: 0,
         }
     }
 
@@ -120,7 +134,7 @@ impl<H: SessionHost> Intake<H> {
             retry_ms: None,
         };
         if let Some(input) = read.input {
-            match self.limits.admit(Class::Inputs, self.received_at.into_std()) {
+            match self.admit(None, Class::Inputs, Rates::Player) {
                 Ok(()) => {
                     frame.input = Some(FrameInput {
                         n: input.n,
@@ -128,10 +142,7 @@ impl<H: SessionHost> Intake<H> {
                         data: bytes.slice_ref(input.payload),
                     });
                 }
-                Err(refused) => {
-                    self.refuse_for_rate(None, Class::Inputs, refused);
-                    frame.retry_ms = (input.n > 0).then_some(refused.retry_ms);
-                }
+                Err(retry_ms) => frame.retry_ms = (input.n > 0).then_some(retry_ms),
             }
         }
         if let Some(session) = &self.session {
@@ -172,18 +183,22 @@ impl<H: SessionHost> Intake<H> {
     }
 
     pub(super) fn request(&mut self, id: Option<i64>, request: Request) -> Turn {
-        let Some(session) = &self.session else {
-            return self.request_before_open(id, request);
+        let rates = match request {
+            // One window must stay connected, and be able to close, whatever the player's others do.
+            Request::SessionPing { .. } | Request::SessionClose => Rates::Connection,
+            _ => Rates::Player,
         };
-        let class = class_of(&request);
-        if let Err(refused) = self.limits.admit(class, self.received_at.into_std()) {
-            let session = Arc::clone(session);
-            self.refuse_for_rate(id, class, refused);
+        let admitted = match self.session {
+            Some(_) => self.admit(id, class_of(&request), rates),
+            None => return self.request_before_open(id, request),
+        };
+        let session = self.session.as_ref().expect("checked above");
+        if let Err(retry_ms) = admitted {
             if let Request::MatchSend {
                 target: match_id, n, ..
             } = request
             {
-                session.input_refused(match_id, n, refused.retry_ms);
+                session.input_refused(match_id, n, retry_ms);
             }
             return Turn::Idle;
         }
@@ -221,8 +236,7 @@ impl<H: SessionHost> Intake<H> {
     }
 
     fn request_before_open(&mut self, id: Option<i64>, request: Request) -> Turn {
-        if let Err(refused) = self.limits.admit(Class::Control, self.received_at.into_std()) {
-            self.refuse_for_rate(id, Class::Control, refused);
+        if self.admit(id, Class::Control, Rates::Connection).is_err() {
             return Turn::Idle;
         }
         let Request::SessionOpen(open) = request else {
@@ -244,10 +258,33 @@ impl<H: SessionHost> Intake<H> {
         }
     }
 
+    /// Counts a request, or refuses it and returns the milliseconds after which it may come again.
+    #[inline]
+    fn admit(&mut self, id: Option<i64>, class: Class, rates: Rates) -> Result<(), u64> {
+        if let Err(refused) = self.limits.admit(class, self.received_at.into_std()) {
+            return Err(self.refuse_for_rate(id, class, refused, Rates::Connection));
+        }
+        if class == Class::Inputs && self.inputs_drawn > 0 {
+            self.inputs_drawn -= 1;
+            return Ok(());
+        }
+        let session = self.session.as_ref().filter(|_| rates == Rates::Player);
+        match session.map_or(Ok(1), |session| session.draw(class)) {
+            Ok(drawn) if class == Class::Inputs => self.inputs_drawn = drawn.saturating_sub(1),
+            Ok(_) => {}
+            Err(retry_ms) => {
+                let refused = self.limits.refuse(class, self.received_at.into_std(), retry_ms);
+                return Err(self.refuse_for_rate(id, class, refused, Rates::Player));
+            }
+        }
+        Ok(())
+    }
+
     /// Refuses a request for its rate. With a request number it is answered every time, otherwise at most once a
     /// second. A refused chat line is always reported, because clients do not resend it by themselves as they do with
-    /// inputs.
-    fn refuse_for_rate(&self, id: Option<i64>, class: Class, refused: Refused) {
+    /// inputs. Returns the milliseconds after which it may come again.
+    #[cold]
+    fn refuse_for_rate(&mut self, id: Option<i64>, class: Class, refused: Refused, by: Rates) -> u64 {
         let (counter, what) = match class {
             Class::Inputs => (&self.settings.counters.rate_limited_inputs, "too many inputs"),
             Class::Control => (&self.settings.counters.rate_limited_control, "too many requests"),
@@ -255,11 +292,19 @@ impl<H: SessionHost> Intake<H> {
         };
         counter.inc();
         if id.is_some() || refused.notice || class == Class::Chat {
-            self.refuse(
-                id,
-                Refusal::new(ErrorCode::RateLimited, what).with("retry_ms", refused.retry_ms),
-            );
+            const SETTING: &str = "limits.rates_per_player";
+            let refusal = match by {
+                Rates::Connection => Refusal::new(ErrorCode::RateLimited, what),
+                Rates::Player => {
+                    let message = format!("{what} of this player's sessions together ({SETTING})");
+                    Refusal::new(ErrorCode::RateLimited, message).with("setting", SETTING)
+                }
+            };
+            self.refuse(id, refusal.with("retry_ms", refused.retry_ms));
         }
+        let pause = self.session.as_ref().and_then(|session| session.frame_refused());
+        self.paused_until = pause.map(|pause| Instant::now() + pause);
+        refused.retry_ms
     }
 
     pub(super) fn refuse(&self, id: Option<i64>, refusal: Refusal) {

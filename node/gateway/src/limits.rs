@@ -1,6 +1,6 @@
 //! The rate limits of one connection: one for match inputs, one for chat lines, one for all other requests, and a limit
-//! for malformed frames. Pure: the caller gives the time. The limits start anew with each connection. Account calls
-//! have limits of their own, by address.
+//! for malformed frames. Pure: the caller gives the time. The limits start anew with each connection. A player's
+//! connections also have rates together, which their sessions know. Account calls have limits of their own, by address.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::VecDeque;
@@ -65,6 +65,17 @@ impl Limits {
         }
     }
 
+    /// Refuses a request that is within these limits, but beyond those of its player.
+    pub(crate) fn refuse(&mut self, class: Class, now: Instant, retry_ms: u64) -> Refused {
+        let bucket = match class {
+            Class::Inputs => &mut self.inputs,
+            Class::Control => &mut self.control,
+            Class::Chat => &mut self.chat,
+        };
+        let notice = bucket.notice(now);
+        Refused { retry_ms, notice }
+    }
+
     /// Counts a malformed frame. Returns false if it is one too many.
     pub fn bad_frame(&mut self, now: Instant) -> bool {
         while self
@@ -106,16 +117,22 @@ impl Bucket {
             self.empty_at = Some(empty_at + each);
             return Ok(());
         }
-        let notice = self.noticed_at.is_none_or(|at| now.duration_since(at) >= NOTICE_EVERY);
-        if notice {
-            self.noticed_at = Some(now);
-        }
+        let notice = self.notice(now);
         let wait = level - room;
         // Rounded up, so that a client that waits exactly this long is not refused again.
         Err(Refused {
             retry_ms: wait.as_nanos().div_ceil(1_000_000) as u64,
             notice,
         })
+    }
+
+    /// Whether the client is told of a refusal now.
+    fn notice(&mut self, now: Instant) -> bool {
+        let is_due = self.noticed_at.is_none_or(|at| now.duration_since(at) >= NOTICE_EVERY);
+        if is_due {
+            self.noticed_at = Some(now);
+        }
+        is_due
     }
 }
 

@@ -527,6 +527,9 @@ async fn hash(component: Bytes) -> Result<Digest, Refusal> {
 
 /// The error that a client gets when the store fails: `unavailable`, or `internal` if a retry would fail too.
 pub fn unavailable(error: &StoreError) -> Refusal {
+    if let (StoreError::Busy, Some(refusal)) = (error, rookery_base::share::refusal()) {
+        return refusal;
+    }
     if error.is_lasting() {
         tracing::error!(
             error = error as &dyn std::error::Error,

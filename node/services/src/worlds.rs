@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use rookery_base::share::{Lane, in_lane};
 use rookery_boxed::boxed;
 use rookery_cluster::channels::MODULES_GROUP;
 use rookery_cluster::context::NodeContext;
@@ -270,7 +271,8 @@ impl Worlds {
             return Ok(Arc::clone(&snapshot.worlds));
         }
         let at = Instant::now();
-        let worlds = Arc::new(self.read_overview().await?);
+        // Others wait for the lock meanwhile.
+        let worlds = Arc::new(in_lane(Lane::Node, self.read_overview()).await?);
         *snapshot = Some(Snapshot {
             at,
             worlds: Arc::clone(&worlds),

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::Router;
+use axum::extract::Request;
+use axum::middleware::{self, Next};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use rookery_auth::{Accounts, Admission, ResumeToken};
@@ -72,7 +74,7 @@ impl Host {
     }
 
     /// Runs [`rookery_gateway::http::serve`] with this host. The code of sockets is generic, and gets the optimisation of the crate that
-    /// names its host.
+    /// names its host. Each request to `routes` runs under the share of its player, once its token is checked.
     pub async fn serve(
         self: Arc<Self>,
         listener: TcpListener,
@@ -80,6 +82,9 @@ impl Host {
         settings: Settings,
         shutdown: CancellationToken,
     ) -> std::io::Result<()> {
+        let shares = Arc::clone(self.hub.context().shares());
+        let on_behalf = move |request: Request, next: Next| shares.stranger().run(next.run(request));
+        let routes = routes.layer(middleware::from_fn(on_behalf));
         rookery_gateway::http::serve(listener, self, routes, settings, shutdown).await
     }
 
@@ -221,7 +226,7 @@ impl Host {
         let external_for = self.hub.context().config().auth.reauthenticate_after;
         let admitted = self
             .accounts
-            .admit_session(open.token.as_deref(), resume_token, external_for);
+            .identify_session(open.token.as_deref(), resume_token, external_for);
         admitted.await.map_err(|error| error.refusal())
     }
 }
@@ -233,6 +238,11 @@ impl SessionHost for Host {
         let admission = self.identify(&open).await?;
         let Admission { identity, resumed, .. } = &admission;
         let hub = &self.hub;
+        let share = hub.context().shares().of(identity.player);
+        let place = share.open_session(resumed.is_some())?;
+        let payer = share.request()?;
+        let gated = payer.clone().run(self.accounts.gate_session(&admission)).await;
+        gated.map_err(|error| error.refusal())?;
         let number = resumed
             .as_ref()
             .map_or(0, |resumed| resumed.attachment + 1)
@@ -269,6 +279,7 @@ impl SessionHost for Host {
         });
         let session = session.signed_in_until(admission.until_s).with_state(open.state);
         let session = Arc::new(session.with_shortcut(shortcut));
+        *session.place.lock() = Some(place);
         let resume = open.resume.unwrap_or_default();
         hub.session_opened(&session, resume.channels);
         // The player may have signed out after the token was checked, and before the session could be found.
@@ -282,7 +293,7 @@ impl SessionHost for Host {
             (0, 1..) => LastState::IfSynced,
             (0, 0) => LastState::Never,
         };
-        let (matches, gone) = self.matches_of(&session, before, resume.matches, last).await;
+        let (matches, gone) = payer.run(self.matches_of(&session, before, resume.matches, last)).await;
         if let Some(resumed) = resumed {
             self.resumed(resumed);
         }

@@ -26,6 +26,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use rookery_base::metrics::RateClass;
+use rookery_base::share::{PlayerShare, SessionPlace};
 use rookery_gateway::outbox::{Close, Outbox};
 use rookery_protocol::client::{Encoding, JoinRole, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -74,6 +75,9 @@ pub struct Session {
     /// The matches from which the player was transferred last. Inputs for them that need no answer are dropped without
     /// an error.
     departed: Mutex<VecDeque<MatchId>>,
+    share: Arc<PlayerShare>,
+    /// Its place among its player's sessions, while it has a socket.
+    place: Mutex<Option<SessionPlace>>,
     in_background: AtomicUsize,
     /// When a refusal of an input without a request number was last pushed. 0 if never.
     input_refused_ms: AtomicU64,
@@ -133,6 +137,8 @@ impl Session {
             encoding,
             next_channel: None,
             outbox,
+            share: hub.context().shares().of(identity.player),
+            place: Mutex::new(None),
             hub,
             matches: Mutex::new(BTreeMap::new()),
             names: Mutex::default(),
@@ -194,6 +200,11 @@ impl Session {
 
     pub fn hub(&self) -> &Arc<Hub> {
         &self.hub
+    }
+
+    /// What the player may use of this node, over all their sessions.
+    pub fn share(&self) -> &Arc<PlayerShare> {
+        &self.share
     }
 
     pub fn outbox(&self) -> &Outbox {
@@ -470,10 +481,14 @@ impl Listener for Session {
             return self.refuse(id, refusal);
         }
         let (hub, session) = (Arc::clone(&self.hub), Arc::clone(self));
-        self.hub.context().spawn(async move {
+        let payer = match self.share.request() {
+            Ok(payer) => payer,
+            Err(too_many) => return self.refuse(id, too_many),
+        };
+        self.hub.context().spawn(payer.run(async move {
             let refusal = hub.with_ending(match_id, session.player, refusal).await;
             session.refuse(id, refusal);
-        });
+        }));
     }
 
     fn join_refused(&self, match_id: MatchId) {

@@ -5,9 +5,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use rookery_base::metrics::RateClass;
+use rookery_base::share::{self, RequestClass};
 use rookery_base::traces::TARGET;
+use rookery_gateway::limits::Class;
 use rookery_gateway::outbox::Close;
 use rookery_gateway::{SessionHandle, StateFrame};
 use rookery_hosting::create::CreateRequest;
@@ -163,6 +166,18 @@ impl SessionHandle for Session {
         }
     }
 
+    fn draw(&self, class: Class) -> Result<u32, u64> {
+        self.share.draw(match class {
+            Class::Inputs => RequestClass::Inputs,
+            Class::Control => RequestClass::Control,
+            Class::Chat => RequestClass::Chat,
+        })
+    }
+
+    fn frame_refused(&self) -> Option<Duration> {
+        self.share.count_refused_frame()
+    }
+
     fn has_state(&self) -> bool {
         self.next_channel.is_some()
     }
@@ -187,6 +202,7 @@ impl SessionHandle for Session {
         if self.closed.swap(true, Ordering::AcqRel) {
             return;
         }
+        self.place.lock().take();
         let joined = std::mem::take(&mut *self.matches());
         for (_, joined) in joined {
             let mut link = joined.link.lock();
@@ -266,8 +282,8 @@ impl Session {
         }
     }
 
-    /// Runs a request that waits for the store or another node in a task, and sends its answer. Refuses it if too many
-    /// are running.
+    /// Runs a request that waits for the store or another node in a task, under its player's share, and sends its
+    /// answer. Refuses it if too many of the session or of the player are running.
     pub fn run_in_background<F>(self: &Arc<Self>, id: Option<i64>, work: impl FnOnce(Arc<Hub>, Arc<Session>) -> F)
     where
         F: Future<Output = Result<Option<ServerMessage>, Refusal>> + Send + 'static,
@@ -282,6 +298,13 @@ impl Session {
             .with("retry_ms", 100);
             return self.refuse(id, refusal);
         }
+        let payer = match self.share.request() {
+            Ok(payer) => payer,
+            Err(refusal) => {
+                self.in_background.fetch_sub(1, Ordering::AcqRel);
+                return self.refuse(id, refusal);
+            }
+        };
         let session = Arc::clone(self);
         // Boxed where it is made: the state of some requests takes 60 KB, which would be copied with each step from here to the task.
         let work = Box::pin(work(Arc::clone(&self.hub), Arc::clone(self)));
@@ -289,11 +312,11 @@ impl Session {
             match work.await {
                 Ok(Some(answer)) => session.send(id, &answer),
                 Ok(None) => {}
-                Err(refusal) => session.refuse(id, refusal),
+                Err(refusal) => session.refuse(id, share::explain(refusal)),
             }
             session.in_background.fetch_sub(1, Ordering::AcqRel);
         };
-        self.hub.context().spawn(answering.in_current_span());
+        self.hub.context().spawn(payer.run(answering).in_current_span());
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use rookery_base::share::{self, Lane, in_lane};
 use rookery_boxed::boxed;
 use rookery_database::batch::Queue;
 use rookery_database::clock::DatabaseClock;
@@ -17,6 +18,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::News;
 use crate::grouped::{Key, Kind, Rank};
+use crate::lanes::lane_of;
 
 /// The timeout of the few operations that transfer a whole component.
 pub(crate) const LARGE_DEADLINE: Duration = Duration::from_secs(30);
@@ -155,7 +157,11 @@ impl Store {
         if self.inner.closing.is_cancelled() {
             return Err(StoreError::closed());
         }
-        let done = timed(self.inner.observe.as_ref(), operation, deadline, work).await;
+        let lane = lane_of(operation);
+        if lane == Lane::Ordinary {
+            share::pace().await.map_err(|_| StoreError::Busy)?;
+        }
+        let done = in_lane(lane, timed(self.inner.observe.as_ref(), operation, deadline, work)).await;
         done.inspect_err(|error| self.inner.health.note(error))
     }
 
@@ -174,7 +180,7 @@ impl Store {
             let answer = queue
                 .submit(kind.rank as u8, (kind.key)(&write), write, kind.apply)
                 .await;
-            if matches!(answer, Err(StoreError::Busy)) {
+            if matches!(answer, Err(StoreError::Busy)) && share::refusal().is_none() {
                 self.inner.refused_total.fetch_add(1, Ordering::Relaxed);
             }
             answer

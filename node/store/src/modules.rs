@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 
 use bytes::Bytes;
+use rookery_base::share::{Lane, in_lane};
 use rookery_boxed::boxed;
 use rookery_protocol::Digest;
 
@@ -307,7 +308,8 @@ impl Store {
     /// A module with its bytes.
     pub async fn get_module(&self, digest: &Digest) -> Result<Option<StoredModule>, StoreError> {
         let work = Box::pin(self.inner.database.large_rows(&READ, args![digest.to_string()]));
-        let rows = self.large("read_module", work).await?;
+        // Everybody who needs the module waits for this one read.
+        let rows = in_lane(Lane::Node, self.large("read_module", work)).await?;
         let Some(row) = rows.first() else {
             return Ok(None);
         };

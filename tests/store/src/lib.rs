@@ -121,6 +121,7 @@ mod records;
 mod relations;
 mod roll;
 mod samples;
+mod shares;
 mod succession;
 mod tickets;
 mod values;

@@ -5,6 +5,7 @@ use axum::body::Body;
 use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
+use rookery_base::share::Payer;
 use rookery_protocol::PlayerId;
 use rookery_protocol::error::Refusal;
 use rookery_store::personal::{Listing, listings};
@@ -42,8 +43,12 @@ impl Players {
             cursor: None,
         };
         let text = |text: String| stream::iter([Ok(text)]);
+        // The body is read after the handler has returned.
+        let payer = Payer::current();
         let document = text(head)
-            .chain(stream::try_unfold(lists, Lists::next))
+            .chain(stream::try_unfold(lists, move |lists: Lists| {
+                payer.clone().run(lists.next())
+            }))
             .chain(text("}\n".into()));
         let headers = [
             (CONTENT_TYPE, "application/json".to_owned()),

@@ -31,6 +31,18 @@ impl Accounts {
         resume_token: Option<&str>,
         external_for: Duration,
     ) -> Result<Admission, AuthError> {
+        let admission = self.identify_session(access_token, resume_token, external_for).await?;
+        self.gate_session(&admission).await?;
+        Ok(admission)
+    }
+
+    /// The first half of [`Accounts::admit_session`]: finds out whose session it is.
+    pub async fn identify_session(
+        &self,
+        access_token: Option<&str>,
+        resume_token: Option<&str>,
+        external_for: Duration,
+    ) -> Result<Admission, AuthError> {
         let authenticated = match access_token {
             Some(token) => self.authenticate(token).await,
             None if resume_token.is_some() => Err(TokenError::Expired.into()),
@@ -38,6 +50,11 @@ impl Accounts {
         };
         let admission = self.admission(authenticated, resume_token, external_for, unix_s())?;
         self.unless_barred(admission.identity.player)?;
+        Ok(admission)
+    }
+
+    /// The second half of [`Accounts::admit_session`]: asks the game.
+    pub async fn gate_session(&self, admission: &Admission) -> Result<(), AuthError> {
         // A session that is resumed must not depend on the database.
         if admission.resumed.is_none() {
             let (id, name) = (admission.identity.player, admission.identity.name.clone());
@@ -45,7 +62,7 @@ impl Accounts {
                 .await?;
         }
         self.see(admission.identity.player);
-        Ok(admission)
+        Ok(())
     }
 
     /// Makes the resume token of a session that was admitted.

@@ -3,14 +3,45 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use rookery_protocol::error::Refusal;
-use rookery_store::{CredentialKind, Player};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_store::{AccountOutcome, CredentialKind, NewAccount, OnExisting, Player, StoreError};
 
 use super::super::error::AuthError;
-use super::{Accounts, Opening};
+use super::Accounts;
 
 /// The answer of a gate, once it has run.
 pub type Passed = Pin<Box<dyn Future<Output = Result<(), Refusal>> + Send>>;
+
+/// The decision of the gates about a new account, once they have run.
+pub type Decided = Pin<Box<dyn Future<Output = Result<Admitted, Refusal>> + Send>>;
+
+/// An account that is about to be opened.
+#[derive(Debug, Clone)]
+pub struct Applicant {
+    pub account: NewAccount,
+    /// `guest` or `register`.
+    pub method: &'static str,
+    /// The name is not one of ours, so its gate is asked.
+    pub is_name_chosen: bool,
+}
+
+/// What the gates have made of an [`Applicant`].
+#[derive(Debug)]
+pub enum Admitted {
+    /// They allow the account, and have written nothing.
+    Passed,
+    /// They allow it, and have tried to open it together with their commit. A credential that exists is `Taken`.
+    Written(AccountOutcome),
+    /// The name is not allowed. Nothing was written.
+    NameRefused(Refusal),
+}
+
+impl Applicant {
+    pub fn player(&self) -> Player {
+        let (id, name) = (self.account.player, self.account.name.clone());
+        Player { id, name }
+    }
+}
 
 /// The gates of a game.
 pub trait Gates: Send + Sync {
@@ -20,6 +51,23 @@ pub trait Gates: Send + Sync {
 
     /// Whether a player may take this name. There is none if the account is about to be opened.
     fn name(self: Arc<Self>, player: Option<Player>, name: String) -> Passed;
+
+    /// Asks both gates about a new account. Gates that write open the account themselves, so that their commit counts only with it.
+    fn open(self: Arc<Self>, applicant: Applicant) -> Decided
+    where
+        Self: 'static,
+    {
+        Box::pin(async move {
+            if applicant.is_name_chosen {
+                match Arc::clone(&self).name(None, applicant.account.name.clone()).await {
+                    Err(refusal) if refusal.code == ErrorCode::Forbidden => return Ok(Admitted::NameRefused(refusal)),
+                    passed => passed?,
+                }
+            }
+            self.sign_in(applicant.player(), applicant.method, true).await?;
+            Ok(Admitted::Passed)
+        })
+    }
 }
 
 impl Accounts {
@@ -42,26 +90,75 @@ impl Accounts {
         Ok(gates.name(player.into(), name.to_owned()).await?)
     }
 
-    /// Asks the gates before an account is opened or a guest returns, so that a refusal leaves nothing behind.
-    pub(super) async fn gate_opening(&self, opening: &Opening) -> Result<(), AuthError> {
-        let Some(gates) = self.gates.get() else { return Ok(()) };
-        let (method, known) = match &opening.credential {
-            // The name of a provider's player has passed its gate, or is one of ours.
-            Some(given) if given.kind == CredentialKind::External => {
-                let (id, name) = (opening.player, opening.name.clone());
-                return Ok(Arc::clone(gates).sign_in(Player { id, name }, "register", true).await?);
-            }
-            Some(given) if given.kind == CredentialKind::Password => ("register", None),
-            Some(device) => ("guest", self.store.find_credential(device.kind, &device.key).await?),
-            None => ("guest", None),
+    /// Opens an account or signs its holder in, if the gates allow it. A refusal leaves nothing behind. A new account gets the first of the
+    /// `offered` names that they allow, or else its own.
+    pub(super) async fn open_gated(
+        &self,
+        account: NewAccount,
+        offered: Vec<String>,
+    ) -> Result<AccountOutcome, AuthError> {
+        let kind = account.credential.as_ref().map(|credential| credential.kind);
+        let (method, returning) = match kind {
+            Some(CredentialKind::External | CredentialKind::Password) => ("register", "login"),
+            Some(CredentialKind::Device) | None => ("guest", "guest"),
         };
-        let (known, name) = (known.map(|known| known.player), opening.name.clone());
-        let is_chosen = opening.rename || method == "register";
-        if is_chosen && known.as_ref().is_none_or(|known| known.name != name) {
-            Arc::clone(gates).name(known.clone(), name.clone()).await?;
+        let is_chosen = account.rename || kind == Some(CredentialKind::Password);
+        let mut offered = offered.into_iter();
+        let Some(gates) = self.gates.get() else {
+            let name = offered.next().unwrap_or(account.name);
+            return Ok(self.store.open_account(NewAccount { name, ..account }).await?);
+        };
+        if kind == Some(CredentialKind::Device)
+            && let Some(known) = self.holder_of(&account).await?
+        {
+            return self.adopt(known, account, returning).await;
         }
-        let (is_new, id) = (known.is_none(), opening.player);
-        let player = known.unwrap_or(Player { id, name });
-        Ok(Arc::clone(gates).sign_in(player, method, is_new).await?)
+        loop {
+            let offer = offered.next();
+            let is_offered = offer.is_some();
+            let name = offer.unwrap_or_else(|| account.name.clone());
+            let account = NewAccount {
+                name,
+                ..account.clone()
+            };
+            let applicant = Applicant {
+                account: account.clone(),
+                method,
+                is_name_chosen: is_offered || is_chosen,
+            };
+            return match Arc::clone(gates).open(applicant).await? {
+                Admitted::NameRefused(_) if is_offered => continue,
+                Admitted::NameRefused(refusal) => Err(refusal.into()),
+                Admitted::Passed => Ok(self.store.open_account(account).await?),
+                // Another first sign-in with this credential was faster.
+                Admitted::Written(AccountOutcome::Taken) if account.on_existing == OnExisting::Adopt => {
+                    let known = self.holder_of(&account).await?.ok_or(StoreError::Busy)?;
+                    self.adopt(known, account, returning).await
+                }
+                Admitted::Written(outcome) => Ok(outcome),
+            };
+        }
+    }
+
+    async fn holder_of(&self, account: &NewAccount) -> Result<Option<Player>, StoreError> {
+        let Some(credential) = &account.credential else {
+            return Ok(None);
+        };
+        let found = self.store.find_credential(credential.kind, &credential.key).await?;
+        Ok(found.map(|found| found.player))
+    }
+
+    /// Signs in the player who has the account's credential.
+    async fn adopt(
+        &self,
+        known: Player,
+        account: NewAccount,
+        method: &'static str,
+    ) -> Result<AccountOutcome, AuthError> {
+        if account.rename && known.name != account.name {
+            self.gate_name(known.clone(), &account.name).await?;
+        }
+        self.gate_sign_in(&known, method).await?;
+        Ok(self.store.open_account(account).await?)
     }
 }

@@ -67,13 +67,16 @@ impl Accounts {
                 };
                 let opening = Opening {
                     player,
-                    name: self.allowed_name(player, [name, verified.name.clone()]).await?,
+                    name: guest_name(player).replace("guest", "player"),
                     rename: false,
                     credential: Some(credential),
                     // Two first sign-ins at the same moment get one account.
                     on_existing: OnExisting::Adopt,
                 };
-                let tokens = self.open_account(opening).await?;
+                // The player did not choose these names for this game, so a refusal must not keep them out.
+                let offered = [name, verified.name.clone()].into_iter().flatten();
+                let offered = offered.filter_map(|name| checked_name(&name).ok()).collect();
+                let tokens = self.open_account_named(opening, offered).await?;
                 let created = tokens.player.id == player;
                 (tokens, created)
             }
@@ -179,21 +182,6 @@ impl Accounts {
             self.store.keep_provider_token(player, key, token).await?;
         }
         Ok(verified.access_token)
-    }
-
-    /// Returns the first name that our rules and the game's gate allow, or else one of ours. The player did not choose these names for
-    /// this game, so a refusal must not keep them out.
-    async fn allowed_name(&self, player: PlayerId, names: [Option<String>; 2]) -> Result<String, AuthError> {
-        for name in names {
-            let Some(Ok(name)) = name.as_deref().map(checked_name) else {
-                continue;
-            };
-            match self.gate_name(None, &name).await {
-                Err(AuthError::Gate(refusal)) if refusal.code == ErrorCode::Forbidden => {}
-                passed => return passed.map(|()| name),
-            }
-        }
-        Ok(guest_name(player).replace("guest", "player"))
     }
 }
 

@@ -68,11 +68,13 @@ impl Accounts {
         }
     }
 
-    /// Checks an access token of this cluster.
+    /// Checks an access token of this cluster. The rest of an HTTP request runs under its player's share.
     pub(super) fn identify(&self, token: &str) -> Result<Identity, AuthError> {
         let identity = self.tokens.check_access(token, unix_s())?;
         self.unless_barred(identity.player)?;
-        Ok(self.unless_revoked(identity)?)
+        let identity = self.unless_revoked(identity)?;
+        rookery_base::share::identify(identity.player)?;
+        Ok(identity)
     }
 
     pub(super) fn unless_barred(&self, player: PlayerId) -> Result<(), AuthError> {

@@ -237,7 +237,7 @@ fn overtaken() -> CallError {
     busy("another attempt of this call is under way: repeat it with its key")
 }
 
-fn answer_of(receipt: Receipt) -> Result<Bytes, CallError> {
+pub(super) fn answer_of(receipt: Receipt) -> Result<Bytes, CallError> {
     if let Some(Failed { code, kind, .. }) = Failed::of(&receipt) {
         let kind = TrapKind::ALL
             .into_iter()

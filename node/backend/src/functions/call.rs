@@ -130,6 +130,11 @@ impl Caller {
 }
 
 impl Call {
+    /// The name of the gate, if the node calls one.
+    pub(super) fn gate(&self) -> Option<&str> {
+        matches!(self.caller, Caller::Gate(_)).then_some(&self.function)
+    }
+
     /// The key under which the call counts once.
     pub(super) fn key(&self, module: &str, config: &Config) -> Result<Option<CommitKey>, CallError> {
         let Some(key) = &self.key else { return Ok(None) };

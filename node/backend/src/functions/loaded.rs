@@ -5,17 +5,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use rookery_base::share::{Places, Sizes};
 use rookery_hosting::declared::Declared;
 use rookery_hosting::modules::{Modules, Purpose};
 use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::wasm::Module;
-use tokio::sync::Semaphore;
 
 use super::CallError;
 
-/// The runs of one module's functions that may hold an instance at the same time; further ones wait.
+/// The runs of one module's functions, or of one of its gates, that may hold an instance at the same time; further ones wait.
 const RUNS_MAX: usize = 256;
+
+/// Of those, the runs for one player. Only gates come near it: a player's functions take turns.
+const RUNS_OF_PLAYER_MAX: usize = 32;
 
 /// How long a module counts as slow after a run that took long.
 const SLOW_FOR_MS: u64 = 5_000;
@@ -25,17 +28,25 @@ pub(crate) struct Loaded {
     pub(super) name: String,
     pub(super) module: Module,
     pub(super) declared: Arc<Declared>,
-    pub(super) share: Arc<Share>,
+    shares: Arc<Shares>,
 }
 
-/// The share of the node that one module's functions get. So functions that never return hold up neither other modules nor matches.
+/// The shares of one module.
+#[derive(Default)]
+struct Shares {
+    functions: Arc<Share>,
+    /// By the gates' names, which the node chooses. A sign-in waits neither for functions nor for the gate of chat.
+    gates: Mutex<HashMap<String, Arc<Share>>>,
+}
+
+/// The share of the node that one module's functions get, or one gate. So functions that never return hold up neither other modules nor matches.
 pub(super) struct Share {
-    pub(super) instances: Semaphore,
-    pub(super) threads: Arc<Semaphore>,
+    pub(super) instances: Places,
+    pub(super) threads: Places,
     slow_until_ms: AtomicU64,
 }
 
-type Known = (Digest, Arc<Declared>, Arc<Share>);
+type Known = (Digest, Arc<Declared>, Arc<Shares>);
 
 /// By the modules' names, whose number is bounded by `limits.modules`.
 #[derive(Default)]
@@ -59,13 +70,23 @@ impl LoadedModules {
         if known.0 != digest {
             (known.0, known.1) = (digest, declared());
         }
-        let (_, declared, share) = known.clone();
+        let (_, declared, shares) = known.clone();
         Ok(Loaded {
             name,
             module,
             declared,
-            share,
+            shares,
         })
+    }
+}
+
+impl Loaded {
+    /// The share in which this gate runs, or else a function.
+    pub(super) fn share(&self, gate: Option<&str>) -> Arc<Share> {
+        match gate {
+            Some(gate) => Arc::clone(self.shares.gates.lock().entry(gate.to_owned()).or_default()),
+            None => Arc::clone(&self.shares.functions),
+        }
     }
 }
 
@@ -82,10 +103,11 @@ impl Share {
 
 impl Default for Share {
     fn default() -> Self {
-        let processors = std::thread::available_parallelism().map_or(1, |count| count.get());
+        // At least two, so that no player has all.
+        let threads = std::thread::available_parallelism().map_or(2, |count| count.get().max(2));
         Self {
-            instances: Semaphore::new(RUNS_MAX),
-            threads: Arc::new(Semaphore::new(processors)),
+            instances: Places::new(Sizes::shared(RUNS_MAX, RUNS_OF_PLAYER_MAX)),
+            threads: Places::new(Sizes::shared(threads, threads / 2)),
             slow_until_ms: AtomicU64::new(0),
         }
     }

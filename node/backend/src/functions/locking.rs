@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use rookery_base::share::{Lane, in_lane};
 use rookery_hosting::commits::count;
 use rookery_store::{Commit, CommitLocks, Committed};
 use tokio::sync::{Mutex, MutexGuard};
@@ -123,7 +124,7 @@ impl<'a> Conflicts<'a> {
             return;
         }
         self.queued = None;
-        if let Ok(locks) = backend.context.store().lock_rows_of(last).await {
+        if let Ok(locks) = in_lane(Lane::Node, backend.context.store().lock_rows_of(last)).await {
             backend.context.metrics().function_runs_locked.inc();
             let since = Instant::now();
             self.locked = Some((locks, Used { right, since }));

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
+use rookery_base::share::{self, Payer};
 use rookery_rules::commit::BadEnd;
 use rookery_runtime::matches::event::TrapKind;
 use rookery_runtime::wasm::function::Run;
@@ -19,7 +20,7 @@ use rookery_store::{Commit, CommitKey, Receipt, Seen, op};
 use tokio::sync::Notify;
 
 use super::answer::CallKey;
-use super::loaded::Loaded;
+use super::loaded::{Loaded, Share};
 use super::{Call, CallError, Caller, Log, busy};
 use crate::Backend;
 use crate::requests::{Fault, Way, answer_json};
@@ -50,6 +51,7 @@ pub(super) struct Runs<'a> {
     backend: &'a Backend,
     call: &'a Call,
     loaded: &'a Loaded,
+    share: Arc<Share>,
     key: &'a CallKey<'a>,
     /// The store was not asked for the key yet.
     may_be_repeat: bool,
@@ -88,6 +90,7 @@ impl<'a> Runs<'a> {
             backend,
             call,
             loaded,
+            share: loaded.share(call.gate()),
             key,
             may_be_repeat: true,
             json: call.json(&loaded.declared)?.into(),
@@ -99,8 +102,9 @@ impl<'a> Runs<'a> {
 
     /// Runs the function once. Only the last run's lines stay in the log.
     pub(super) async fn run(&mut self, log: &mut Log) -> Result<Verdict, CallError> {
-        let _instance = self.loaded.share.instances.acquire().await;
-        let may_be_brief = !self.loaded.share.is_slow(self.backend.context.now_ms());
+        share::begin().await.map_err(CallError::Unavailable)?;
+        let _instance = self.share.instances.take().await;
+        let may_be_brief = !self.share.is_slow(self.backend.context.now_ms());
         match self.run_once(log, may_be_brief).await {
             Err(CallError::Failed(failure)) if may_be_brief && failure.kind == TrapKind::Time => {
                 self.run_once(log, false).await
@@ -148,7 +152,7 @@ impl<'a> Runs<'a> {
         log: &mut Log,
         may_be_brief: bool,
     ) -> Result<(Box<Run>, Progress), CallError> {
-        let (share, now_ms) = (&self.loaded.share, self.backend.context.now_ms());
+        let (share, now_ms, cpu_before) = (&self.share, self.backend.context.now_ms(), run.cpu());
         let is_brief = may_be_brief && inputs.len() <= BRIEF_INPUTS_MAX && !share.is_slow(now_ms);
         run.set_brief(is_brief);
         let work = move || {
@@ -159,10 +163,11 @@ impl<'a> Runs<'a> {
         let (run, progress, lines) = if is_brief {
             work()
         } else {
-            let thread = Arc::clone(&share.threads).acquire_owned().await;
+            let thread = share.threads.take().await;
             let done = tokio::task::spawn_blocking(move || (work(), thread).0).await;
             done.map_err(|_| busy("the node is stopping"))?
         };
+        Payer::current().charge(run.cpu().saturating_sub(cpu_before));
         if run.cpu() > BRIEF_CPU_MAX {
             share.set_slow(now_ms);
         }

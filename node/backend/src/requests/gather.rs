@@ -1,8 +1,10 @@
 //! Gathers reads of one kind from many calls into one statement. Nothing waits for a batch to fill: a statement begins as soon as it has
-//! a place, with whatever has come meanwhile.
+//! a place, with whatever has come meanwhile. The players who have asked pay for it in equal parts.
 
 use std::sync::Arc;
+use std::time::Instant;
 
+use rookery_base::share::{Payer, SharedCost};
 use rookery_cluster::context::NodeContext;
 use rookery_store::{Store, StoreError};
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -16,7 +18,7 @@ const STATEMENTS_MAX: usize = 2;
 type Reply<V> = oneshot::Sender<Result<V, StoreError>>;
 
 /// The queue is bounded by the requests that runs and matches may have under way.
-pub(crate) struct Gather<K, V>(mpsc::UnboundedSender<(K, Reply<V>)>);
+pub(crate) struct Gather<K, V>(mpsc::UnboundedSender<(K, (Reply<V>, Payer))>);
 
 impl<K: Send + 'static, V: Send + 'static> Gather<K, V> {
     /// `read` returns one value for each key, in their order.
@@ -24,18 +26,20 @@ impl<K: Send + 'static, V: Send + 'static> Gather<K, V> {
     where
         F: Future<Output = Result<Vec<V>, StoreError>> + Send + 'static,
     {
-        let (sender, mut waiting) = mpsc::unbounded_channel::<(K, Reply<V>)>();
+        let (sender, mut waiting) = mpsc::unbounded_channel::<(K, (Reply<V>, Payer))>();
         let (spawner, places) = (Arc::clone(context), Arc::new(Semaphore::new(STATEMENTS_MAX)));
         context.spawn(async move {
-            let mut asked = Vec::new();
+            let (mut asked, cost) = (Vec::new(), Arc::new(SharedCost::default()));
             while let Ok(place) = Arc::clone(&places).acquire_owned().await
                 && waiting.recv_many(&mut asked, READS_MAX).await > 0
             {
-                let (keys, replies): (Vec<K>, Vec<Reply<V>>) = asked.drain(..).unzip();
-                let reading = read(spawner.store().clone(), keys);
+                let (keys, (replies, payers)): (_, (Vec<Reply<V>>, Vec<Payer>)) = asked.drain(..).unzip();
+                let (reading, cost) = (read(spawner.store().clone(), keys), Arc::clone(&cost));
                 spawner.spawn(async move {
+                    let began = Instant::now();
                     let values = reading.await;
                     drop(place);
+                    cost.divide(began.elapsed(), payers.iter());
                     // Callers may have given up.
                     match values {
                         Ok(values) => replies
@@ -53,7 +57,7 @@ impl<K: Send + 'static, V: Send + 'static> Gather<K, V> {
     pub(crate) async fn read(&self, key: K) -> Result<V, StoreError> {
         let (reply, value) = oneshot::channel();
         // While the node stops nobody receives, and the reply is dropped.
-        let _ = self.0.send((key, reply));
+        let _ = self.0.send((key, (reply, Payer::current())));
         value.await.unwrap_or(Err(StoreError::Busy))
     }
 }

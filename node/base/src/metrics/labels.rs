@@ -33,6 +33,24 @@ labels! {
     pub RateClass { Inputs = "inputs", Control = "control", Chat = "chat", Accounts = "accounts", }
 }
 labels! {
+    /// The part of a player's share that refused them.
+    pub ShareLimit {
+        Sessions = "sessions",
+        Inputs = "inputs",
+        Control = "control",
+        Chat = "chat",
+        Requests = "requests",
+        Time = "time",
+        Writes = "writes",
+        Calls = "calls",
+        Gates = "gates",
+    }
+}
+labels! {
+    /// What was held back because its player exceeded their share.
+    pub SharePause { Request = "request", Socket = "socket", }
+}
+labels! {
     /// The outcome of checking a player's proof with a sign-in provider.
     pub ProviderOutcome { Accepted = "accepted", Refused = "refused", Unavailable = "unavailable", }
 }

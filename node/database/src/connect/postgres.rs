@@ -18,6 +18,7 @@ use super::advice::{Advice, SECOND_CONNECTION, advice, is_about_encryption};
 use crate::error::{Outage, StoreError};
 use crate::sql::{Database, Server, Sessions, Sql, args, timeouts};
 use crate::timing::POSTGRES_DEADLINE;
+use crate::turns::Turns;
 use crate::{StoreOptions, migrate};
 
 /// A connection that was idle for longer is pinged before it is used, so that after a restart of the database the next
@@ -139,8 +140,7 @@ async fn attempt(target: &Target, options: &StoreOptions, schema: Schema) -> Res
             pool,
             sessions,
             large: Semaphore::new((options.connections / LARGE_SHARE).max(1) as usize),
-            // Of two connections none can be spared: a component may take the other for long.
-            ordinary: Semaphore::new(options.connections.saturating_sub(1).max(2) as usize).into(),
+            turns: Turns::new(options.connections),
             jobs: Default::default(),
         })
     };

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use rookery_base::share::{self, Payer};
 use rookery_cluster::member::life_of;
 use rookery_gossip::MemberState;
 use rookery_hosting::modules::unavailable;
@@ -41,20 +42,31 @@ impl Chat {
                 .channels
                 .step(|channels, _, _| channels.next_requests(session.id()));
             let Some(requests) = requests else { return };
-            // More than one only when all of them write lines. Checks end in any order, so all come first. The lines then enter the
-            // store's queue in their order, and wait there together.
-            let checked = join_all(requests.into_iter().map(|pending| self.check(&session, pending))).await;
-            let serving = checked
-                .into_iter()
-                .map(|(pending, name)| self.serve_one(&session, pending, name));
-            if self.backend.has_gates() {
-                // Gates may answer in any order.
-                for one in serving {
-                    one.await;
+            match begin(&session).await {
+                Ok(payer) => payer.run(self.serve_together(&session, requests)).await,
+                Err(refusal) => {
+                    for pending in requests {
+                        self.serve_one(&session, pending, Err(refusal.clone())).await;
+                    }
                 }
-            } else {
-                join_all(serving).await;
             }
+        }
+    }
+
+    async fn serve_together(self: &Arc<Self>, session: &Arc<Session>, requests: Vec<PendingRequest>) {
+        // More than one only when all of them write lines. Checks end in any order, so all come first. The lines then enter the
+        // store's queue in their order, and wait there together.
+        let checked = join_all(requests.into_iter().map(|pending| self.check(session, pending))).await;
+        let serving = checked
+            .into_iter()
+            .map(|(pending, name)| self.serve_one(session, pending, name));
+        if self.backend.has_gates() {
+            // Gates may answer in any order.
+            for one in serving {
+                one.await;
+            }
+        } else {
+            join_all(serving).await;
         }
     }
 
@@ -334,6 +346,12 @@ impl Chat {
             channel: channel.to_owned(),
         })))
     }
+}
+
+/// Begins a request under the player's share. Lines that are served together are one request, so that no pause changes their order.
+async fn begin(session: &Session) -> Result<Payer, Refusal> {
+    let payer = session.share().request()?;
+    payer.clone().run(share::begin()).await.map(|()| payer)
 }
 
 /// Checks the text of a line. Control characters take six times their size in JSON, and PostgreSQL cannot store U+0000.

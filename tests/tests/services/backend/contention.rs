@@ -30,7 +30,7 @@ async fn purchases(sessions: &[Client], function: &str) -> usize {
 }
 
 async fn purses_pay_exactly(builder: Builder) {
-    let cluster = with_bank(builder).await;
+    let cluster = with_bank(builder.set("limits.requests_per_player", 1_000)).await;
     let address = |no: usize| cluster.node(no % 3).client_address();
     let players = join_all((0..102).map(|no| cluster.node(no % 3).guest(Encoding::Json))).await;
     grant(&cluster, json!({"player": "guild", "gold": 1_000})).await;
