@@ -61,7 +61,8 @@ error_codes! {
     ///
     /// Do not retry.
     Forbidden = "forbidden",
-    /// The session (for account calls: the IP address) exceeded a rate in `limits.*`. A limited chat message always
+    /// The session (for account calls: the IP address) exceeded a rate in `limits.*`, or the player exceeded their share
+    /// of the node, whose key is in `details.setting`. A limited chat message always
     /// gets this answer. Limited inputs without `id` may be dropped without one; `match.resend` then asks again for the
     /// numbered ones.
     ///
