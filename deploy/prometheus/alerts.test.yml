@@ -43,6 +43,34 @@ tests:
             exp_annotations:
               summary: "functions, jobs, hooks or gates of cards keep failing"
               action: "The log has `a function failed`, with the function and its stack. If a new version is the cause, roll it back."
+  - name: settings that differ for longer than a rolling change, and a version that one node does not compile
+    interval: 1m
+    input_series:
+      - series: 'rookery_settings_differing{job="rookery",instance="a"}'
+        values: "2x20"
+      - series: 'rookery_settings_differing{job="rookery",instance="b"}'
+        values: "2x20"
+      - series: 'rookery_modules_outdated{job="rookery",instance="b"}'
+        values: "1x20"
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RookerySettingsDiffer
+      - eval_time: 16m
+        alertname: RookerySettingsDiffer
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery}
+            exp_annotations:
+              summary: "2 settings differ between the nodes of rookery"
+              action: "`rookery status` names the keys and the nodes. Until they agree, what is paid, sent or deleted depends on the node that does it."
+      - eval_time: 2m
+        alertname: RookeryModuleOutdated
+      - eval_time: 6m
+        alertname: RookeryModuleOutdated
+        exp_alerts:
+          - exp_labels: {severity: warn, job: rookery, instance: b}
+            exp_annotations:
+              summary: "b serves an older version of a module"
+              action: "It has not compiled the newest one. `rookery status` names the module, and the log of the node says why."
   - name: a healthy cluster is silent
     interval: 10s
     input_series:

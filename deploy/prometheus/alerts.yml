@@ -58,6 +58,22 @@ groups:
         annotations:
           summary: "more than one node of {{ $labels.job }} believes that it leads"
           action: "Harmless for the data, since each action is a compare-and-swap; a node stands still or its clock runs wild."
+      - alert: RookerySettingsDiffer
+        expr: max by (job) (rookery_settings_differing) > 0
+        for: 15m
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $value }} settings differ between the nodes of {{ $labels.job }}"
+          action: "`rookery status` names the keys and the nodes. Until they agree, what is paid, sent or deleted depends on the node that does it."
+      - alert: RookeryModuleOutdated
+        expr: rookery_modules_outdated > 0
+        for: 5m
+        labels:
+          severity: warn
+        annotations:
+          summary: "{{ $labels.instance }} serves an older version of a module"
+          action: "It has not compiled the newest one. `rookery status` names the module, and the log of the node says why."
       - alert: RookeryContentStale
         expr: min by (job) (rookery_content_version) < max by (job) (rookery_content_version offset 1m)
         for: 30s

@@ -187,7 +187,8 @@ impl<L: Clone + Ord> Witness<L> {
         self.watched = Some(rows.into_iter().map(watch).collect());
     }
 
-    /// Whether this node vouches for a life whose last confirmed renewal has this number.
+    /// Whether this node vouches for a life whose last confirmed renewal has this number. That renewal counts as seen from now on, so a
+    /// witness that is asked after each renewal need not read the rows to know when a term begins.
     pub fn vouch(&mut self, now_ms: u64, life: &L, renewal: u64) -> bool {
         match self.watched.as_mut().map(|watched| watched.get_mut(life)) {
             None => false,
@@ -195,6 +196,7 @@ impl<L: Clone + Ord> Witness<L> {
             Some(None) => true,
             Some(Some(watched)) if renewal >= watched.vouches_from => {
                 watched.heard_ms = now_ms;
+                watched.renewal = watched.renewal.max(renewal);
                 true
             }
             Some(Some(_)) => false,
@@ -243,6 +245,18 @@ mod tests {
         assert_eq!(support.until_ms(), 110);
         support.vouched('e', 70);
         assert_eq!(support.until_ms(), 150);
+    }
+
+    #[test]
+    fn a_term_begins_when_the_witness_first_hears_of_the_last_renewal_from_the_node_or_from_its_row() {
+        for (in_row, due_ms) in [(9, 160), (10, 190)] {
+            let mut witness = Witness::new(100, 10);
+            witness.read(0, [('a', 7, false)]);
+            witness.vouch(50, &'a', 9);
+            witness.read(80, [('a', in_row, false)]);
+            assert_eq!(witness.give_up(due_ms - 1, &'a'), None);
+            assert_eq!(witness.give_up(due_ms, &'a'), Some(in_row));
+        }
     }
 
     #[test]

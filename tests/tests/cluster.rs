@@ -29,9 +29,11 @@ mod cluster {
     mod placement;
     mod proxies;
     mod publishing;
+    mod quiet;
     mod recordings;
     mod records;
     mod registry;
+    mod replacing;
     mod replicated;
     mod resuming;
     mod rolling_back;
@@ -39,6 +41,7 @@ mod cluster {
     mod saying;
     mod seats;
     mod seeing;
+    mod settings;
     mod shortcuts;
     mod slow;
     mod sockets;

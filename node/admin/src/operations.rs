@@ -19,6 +19,7 @@ use rookery_cluster::draining::DEADLINE_MAX;
 use rookery_cluster::leader::Leader;
 use rookery_cluster::member::{LocalMember, life_of};
 use rookery_cluster::peers::Peers;
+use rookery_cluster::settings::{self, Difference};
 use rookery_config::Service;
 use rookery_gossip::{JoinPeerError, MemberState};
 use rookery_hosting::matches::Matches;
@@ -52,7 +53,7 @@ use crate::ops::view::{
     PageRequest, Published, QueuesView, Rebalanced, RecordPage, RecordRequest, RecordView, UpgradeRequest, Upgraded,
     WorldsView,
 };
-use crate::ops::view::{CreateMatchRequest, CreatedMatch, RollbackRequest, RolledBack, SignalRequest};
+use crate::ops::view::{CreateMatchRequest, CreatedMatch, DifferingView, RollbackRequest, RolledBack, SignalRequest};
 use crate::players::Players;
 use crate::timeline::Timelines;
 use crate::tokens::Tokens;
@@ -269,6 +270,7 @@ impl Operations for Operator {
                         .and_then(|summary| summary.awaiting_room)
                         .filter(|count| *count > 0),
                     others_lack: summary.and_then(|summary| summary.others_lack.clone()),
+                    outdated: rookery_cluster::facts::outdated_on(member).map(str::to_owned).collect(),
                     zone: member.facts.get(rookery_cluster::facts::ZONE).cloned(),
                     region: rookery_cluster::facts::region_of(member).map(str::to_owned),
                     rtt_ms: member.rtt.map(|rtt| rtt.as_secs_f64() * 1_000.0),
@@ -306,6 +308,10 @@ impl Operations for Operator {
             nodes,
             local,
             silent,
+            differing: settings::differences(&self.parts.context)
+                .into_iter()
+                .map(|Difference { key, nodes }| DifferingView { key, nodes })
+                .collect(),
             sources: self
                 .parts
                 .context
@@ -498,7 +504,7 @@ impl Operations for Operator {
         let row = self.row(target).await?;
         let modules = self.parts.matches.modules();
         let published = match &request.to {
-            None => modules.resolve(&row.module).await?,
+            None => modules.resolve_newest(&row.module).await?,
             Some(wanted) => modules.resolve_version(&row.module, wanted).await?,
         };
         let to = published.row.digest;
@@ -604,11 +610,18 @@ impl Operations for Operator {
         let manifest = module.manifest();
         self.announce(&manifest.name);
         tracing::info!(module = manifest.name, digest = %module.digest(), "module published");
+        let lacking = self.parts.matches.spread(&module).await;
+        let warnings: Vec<String> = module
+            .without_backup()
+            .map(str::to_owned)
+            .into_iter()
+            .chain(lacking)
+            .collect();
         Ok(Published {
             name: manifest.name.clone(),
             version: manifest.version.clone(),
             digest: module.digest(),
-            warning: module.without_backup().map(str::to_owned),
+            warning: (!warnings.is_empty()).then(|| warnings.join("; ")),
         })
     }
 

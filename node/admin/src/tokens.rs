@@ -1,7 +1,7 @@
 //! This node's copy of the operators' named tokens.
 //!
-//! One task reads the whole list, and requests only look at the copy. An unknown token makes the task read sooner, but never more than four
-//! times a second, so guessing does not load the database. While the database is away the copy stays, and is marked as stale.
+//! One task reads the whole list when it has changed, and requests only look at the copy. An unknown token makes the task read too, but never
+//! more than four times a second, so guessing does not load the database. While the database is away the copy stays, and is marked as stale.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use ring::digest;
 use rookery_boxed::boxed;
-use rookery_store::{OperatorRow, Store};
+use rookery_store::{OperatorRow, Sign, Store};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -18,7 +18,7 @@ use crate::ops::api::Class;
 /// The beginning of every named token. It tells them from `ops.token`, and lets scanners for secrets find them.
 pub const PREFIX: &str = "rookery_op_";
 
-/// The time between two readings, and so the time within which a revocation holds on all nodes.
+/// How often the copy is compared with the database, and so the time within which a revocation holds on all nodes.
 const READ_EVERY: Duration = Duration::from_secs(2);
 
 /// The least time between two readings.
@@ -79,6 +79,7 @@ impl Tokens {
         loop {
             let began = Some(Instant::now());
             let read = self.store.list_operators().await;
+            let mark = read.as_ref().ok().map(|rows| rows.iter().map(OperatorRow::mark).sum());
             self.known.send_modify(|known| {
                 known.tried_at = began;
                 // The store logs its outages itself.
@@ -87,8 +88,19 @@ impl Tokens {
                     known.read_at = began;
                 }
             });
-            sleep(READ_GAP).await;
-            let _ = timeout(READ_EVERY - READ_GAP, self.wanted.notified()).await;
+            tokio::select! {
+                () = self.while_current(mark) => {}
+                () = async { sleep(READ_GAP).await; self.wanted.notified().await } => {}
+            }
+        }
+    }
+
+    /// Returns when the database may have other tokens than those with this mark.
+    async fn while_current(&self, mark: Option<u64>) {
+        while let Some(pulse) = self.store.pulse(Sign::Operators, READ_EVERY).await
+            && Some(pulse.mark) == mark
+        {
+            self.known.send_modify(|known| known.read_at = Some(Instant::now()));
         }
     }
 

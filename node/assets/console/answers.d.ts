@@ -39,6 +39,7 @@ declare namespace Api {
     saved_as_images?: Affected[];
     awaiting_room?: number;
     others_lack?: string;
+    outdated?: string[];
   };
   type Cluster = {
     cluster: string;
@@ -50,6 +51,7 @@ declare namespace Api {
     sources: { source: string; kind: string; last_error: string | null }[];
     refused?: { address: string; why: string; last_ms: number }[];
     silent?: { name: string; silent_ms: number; stranded: number; left_ms: number }[];
+    differing?: { key: string; nodes: string[][] }[];
   };
   type Figure = "sessions" | "matches" | "messages_per_s" | "failures_per_s" | "late_ticks_per_s" | "cores" | "memory_mib";
   type Sample = { at: number; node: string } & Record<Figure, number>;

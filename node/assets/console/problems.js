@@ -21,6 +21,9 @@ export function problemsOf(cluster) {
     if (stranded === 0) warn(text);
     else found.push({ tone: "bad", text: `${text} Waiting for it, for ${duration(left_ms)} more: ${matches(stranded)}.`, forget: name });
   }
+  for (const { key, nodes } of cluster.differing ?? []) {
+    warn(`The setting ${key} differs between nodes: ${nodes.map((group) => group.join(", ")).join(" | ")}. Give all the same value.`);
+  }
   const { local } = cluster;
   if (local?.isolated) warn(`${local.name} does not trust its view of the others, and takes over no matches. Compare with another node.`);
   if (local?.health) warn(`${local.name} may be overloaded or cut off: its local health is ${local.health}, where 8 is the worst.`);
@@ -60,6 +63,7 @@ function ofNode(node) {
     add("warn", `${name} saves ${matches(count)} of ${module} only as images: ${why}.`, { match: example });
   }
   if (node.awaiting_room) add("bad", `${name} has no room for ${matches(node.awaiting_room)} that it took over. Add a node or memory.`);
+  if (node.outdated) add("warn", `${name} serves an older version of ${node.outdated.join(", ")}: the newest is not compiled there.`);
   if (node.others_lack) add("warn", `If ${name} dies, the other nodes lack ${node.others_lack} for its matches.`);
   return found;
 }

@@ -24,7 +24,7 @@ use rookery_protocol::PlayerId;
 use rookery_protocol::peer::players::Access;
 use rookery_store::{
     Account, AccountOutcome, Claimant, CredentialKind, NewAccount, NewCredential, NewFamily, OnExisting, Player,
-    Rotation, ShownToken, Store, StoreError,
+    Rotation, ShownToken, Sign, Store, StoreError,
 };
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -182,11 +182,15 @@ impl Accounts {
         let mut since_ms = 0;
         let mut swept_at = Instant::now();
         loop {
-            tokio::select! {
+            let pulse = tokio::select! {
                 () = shutdown.cancelled() => return,
-                () = tokio::time::sleep(READ_REVOCATIONS_EVERY) => {}
-            }
-            match self.read_revocations(since_ms).await {
+                pulse = self.store.pulse(Sign::Access, READ_REVOCATIONS_EVERY) => pulse,
+            };
+            let read = match pulse.filter(|pulse| pulse.mark < since_ms) {
+                Some(unchanged) => Ok(unchanged.now_ms),
+                None => self.read_revocations(since_ms).await,
+            };
+            match read {
                 Ok(as_of_ms) => since_ms = as_of_ms.saturating_sub(REVOCATIONS_OVERLAP_MS),
                 // The store logs its outages itself. The next read starts where the last successful one ended.
                 Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "revocations not read"),

@@ -167,7 +167,7 @@ impl Backend {
         if let Some(turn) = &mut turn {
             timeout_at(deadline, turn.wait()).await.map_err(|_| late())?;
         }
-        let loaded = self.calls.modules.current(self.matches.modules(), &call.module).await;
+        let loaded = self.calls.modules.current(self.matches.modules(), call).await;
         let module = loaded.as_ref().map_or(&call.module, |loaded| &loaded.name);
         let key = CallKey::new(self, call, module, session)?;
         let outcome = match &loaded {

@@ -372,6 +372,10 @@ metrics! {
         "rookery_matches_without_backup",
         "Zones, replicated and stored matches of this node of which no other node has a copy.",
     );
+    pub settings_differing: IntGauge = gauge(
+        "rookery_settings_differing",
+        "Configuration keys that must be the same on all nodes, and are not.",
+    );
     pub nodes_silent: IntGauge = gauge("rookery_nodes_silent", "Nodes with live matches that are not heard and do not renew their rows.");
     pub matches_stranded: IntGauge = gauge(
         "rookery_matches_stranded",
@@ -442,6 +446,10 @@ metrics! {
     );
     pub modules_compiled: IntGauge = gauge("rookery_modules_compiled", "Modules that this node has compiled in memory.");
     pub modules_waiting: IntGauge = gauge("rookery_modules_waiting", "Modules that this node has still to compile ahead of their use.");
+    pub modules_outdated: IntGauge = gauge(
+        "rookery_modules_outdated",
+        "Modules of which this node serves an older version, because it has not compiled the newest.",
+    );
     zones: IntGaugeVec = gauges_from("rookery_zones", "Zones of all worlds, by state.", "state", ZONE_STATES);
     pub zone_moves: IntCounter = counter("rookery_zone_moves_total", "Zones that came to this node from another one, alive.");
     pub leader: IntGauge = gauge("rookery_leader", "1 while this node leads.");

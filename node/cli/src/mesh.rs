@@ -4,7 +4,8 @@ use std::process::ExitCode;
 
 use clap::Args;
 use rookery_admin::ops::view::{
-    ClusterView, JoinPeerRequest, LocalView, NodeView, QueueView, QueuesView, RefusedView, SilentView, SourceView,
+    ClusterView, DifferingView, JoinPeerRequest, LocalView, NodeView, QueueView, QueuesView, RefusedView, SilentView,
+    SourceView,
 };
 use rookery_cluster::clocks::APART_MS;
 use rookery_protocol::error::Refusal;
@@ -63,7 +64,9 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
     problems.extend(cluster.nodes.iter().filter_map(backup_line));
     problems.extend(cluster.nodes.iter().flat_map(save_lines));
     problems.extend(cluster.nodes.iter().flat_map(room_lines));
+    problems.extend(cluster.nodes.iter().filter_map(outdated_line));
     problems.extend(silent_lines(&cluster.silent));
+    problems.extend(cluster.differing.iter().map(differing_line));
     if !problems.is_empty() {
         parts.push(problems.join("\n"));
     }
@@ -99,6 +102,17 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
         Err(refusal) => parts.push(format!("queues: not known now, {}", refusal.message)),
     }
     parts.join("\n\n")
+}
+
+fn differing_line(setting: &DifferingView) -> String {
+    let groups: Vec<String> = setting.nodes.iter().map(|group| group.join(", ")).collect();
+    format!("{} differs between nodes: {}", setting.key, groups.join(" | "))
+}
+
+fn outdated_line(node: &NodeView) -> Option<String> {
+    let (name, modules) = (&node.name, node.outdated.join(", "));
+    (!modules.is_empty())
+        .then(|| format!("{name}: serves an older version of {modules}, the newest is not compiled there"))
 }
 
 fn backup_line(node: &NodeView) -> Option<String> {

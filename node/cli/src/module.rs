@@ -132,7 +132,7 @@ fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
     fs::read(file).with_context(|| format!("cannot read {}", file.display()))
 }
 
-/// Publish a component to the cluster; from then on every node can run it.
+/// Publish a component to the cluster. For a new version of a module, wait up to 30 s until every node has compiled it.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery module publish duel.wasm --ops http://127.0.0.1:7702")]
 struct Publish {

@@ -20,9 +20,18 @@ pub const ZONE: &str = "zone";
 pub const REGION: &str = "region";
 /// The modules that it has compiled, by [`modules_fact`].
 pub const MODULES: &str = "mods";
+/// The modules of which it serves an older version than the newest, by [`outdated_fact`].
+pub const OUTDATED: &str = "outdated";
+/// Whether its last reading of the roll was [`ROLL_FINE`] or [`ROLL_OVERDUE`]. A node that states this tells its witnesses of each renewal.
+pub const ROLL: &str = "roll";
+pub const ROLL_FINE: &str = "fine";
+pub const ROLL_OVERDUE: &str = "overdue";
 
 /// The modules that fit into one fact. Of a node that has more, the others count as not compiled.
 const MODULES_MAX: usize = 100;
+
+/// The names of modules that fit into one fact.
+const OUTDATED_MAX: usize = 15;
 
 /// A node's spare memory, match slots and processor time: how much it could still take over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -120,6 +129,16 @@ pub fn has_module(member: &Member, digest: &Digest) -> bool {
         .facts
         .get(MODULES)
         .is_some_and(|modules| modules.contains(&short(digest)))
+}
+
+pub fn outdated_fact(names: &[String]) -> String {
+    names[..names.len().min(OUTDATED_MAX)].join(",")
+}
+
+/// The modules of which a member states that it serves an older version.
+pub fn outdated_on(member: &Member) -> impl Iterator<Item = &str> {
+    let names = member.facts.get(OUTDATED).map_or("", String::as_str);
+    names.split(',').filter(|name| !name.is_empty())
 }
 
 fn short(digest: &Digest) -> String {

@@ -29,7 +29,7 @@ pub const TTL_MS: u64 = Timing::DEFAULT.leader.lasts_ms;
 /// How often the leader renews. Two attempts may fail before it has to stop.
 pub const RENEW_EVERY_MS: u64 = Timing::DEFAULT.leader.renew_every_ms;
 
-/// How often the other nodes read who leads.
+/// How often the other nodes read who leads, unless they see it otherwise.
 pub const LOOK_EVERY_MS: u64 = 1_000;
 
 /// The leader stops this long before its lease ends, to cover work that it began just before and clocks that run at
@@ -170,6 +170,16 @@ impl Candidacy {
             None => self.ask_at_ms,
         };
         self.term.map_or(asks_ms, |term| asks_ms.min(term.until_ms))
+    }
+
+    /// Takes the state of the lease from a reading that this machine has not asked for, which saves its next one.
+    fn see(&mut self, now_ms: u64, asked_ms: u64, lease: LeaseState, out: &mut Vec<Effect>) {
+        // A lease under this node's name may be that of its earlier life, which it takes without waiting.
+        let is_ours = lease.holder.as_ref().is_some_and(|holder| holder.name == self.me.name);
+        if self.asked.is_none() && self.term.is_none() && !is_ours {
+            self.asked = Some((asked_ms, Request::Look));
+            self.answered(now_ms, asked_ms, Some(lease), out);
+        }
     }
 
     fn set_eligible(&mut self, now_ms: u64, eligible: bool, out: &mut Vec<Effect>) {

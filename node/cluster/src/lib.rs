@@ -14,3 +14,5 @@ pub mod placement;
 mod readiness;
 pub mod retry;
 pub mod roll;
+pub mod settings;
+pub mod turns;

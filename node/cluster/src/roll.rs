@@ -1,11 +1,14 @@
-//! Reads the roll of nodes in the store about once a second, as the witness beside gossip: one node's view of the mesh proves nothing.
+//! Reads the roll of nodes in the store, as the witness beside gossip: one node's view of the mesh proves nothing. Each node reads it about
+//! once a second while anything is amiss. Otherwise they take turns, so that the rows that a node reads do not grow with the cluster.
 //!
-//! This is the driver. `solitude` decides whether this node is cut off, `rookery_ownership::quorum` when it gives another one up, and
-//! `silent` which matches wait for nodes that are gone.
+//! This is the driver. `concern` decides whether anything is amiss, `solitude` whether this node is cut off, `rookery_ownership::quorum`
+//! when it gives another one up, and `silent` which matches wait for nodes that are gone.
 
+mod concern;
 mod silent;
 mod solitude;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,16 +21,21 @@ use rookery_ownership::quorum::Witness;
 use rookery_protocol::{NodeLife, NodeName};
 use rookery_store::RollRow;
 
+use self::concern::{Concern, Heard, Registered};
 pub use self::silent::{Silent, SilentNode};
 pub use self::solitude::Standing;
 use self::solitude::{Sighting, Solitude};
-use crate::member::{LocalMember, may_answer};
+use crate::facts::{ROLL, ROLL_FINE, ROLL_OVERDUE};
+use crate::member::{LocalMember, life_of, may_answer};
+use crate::turns::Turns;
 
-/// How often the roll is read. In a large cluster, where each node reads many rows, it is [`READ_MS_PER_ROW`] for each.
+/// How often the roll is read while anything is amiss. In a large cluster, where each node reads many rows, it is [`READ_MS_PER_ROW`] for each.
 const READ_EVERY_MS: u64 = 1_000;
 const READ_MS_PER_ROW: u64 = 10;
 /// The same while take-overs wait for this node's standing, and the least pause when members change.
 const UNDECIDED_EVERY: Duration = Duration::from_millis(250);
+/// How often the last reading is compared with gossip while nothing is amiss.
+const COMPARE_EVERY: Duration = Duration::from_millis(250);
 /// How often the matches of silent nodes are counted for the metrics.
 const COUNT_EVERY_MS: u64 = 5_000;
 /// How much longer than its term a witness waits: clocks differ, and what was handed to the transport takes time to leave.
@@ -41,6 +49,11 @@ pub(super) struct Roll(Mutex<State>);
 struct State {
     rows: Arc<Vec<RollRow>>,
     read_ms: u64,
+    /// The last attempt to read the roll has succeeded.
+    is_read: bool,
+    /// The silent lives that no live match named at the last count.
+    vacant: BTreeSet<NodeLife>,
+    departures: u64,
     solitude: Solitude,
     witness: Witness<NodeLife>,
 }
@@ -51,6 +64,9 @@ impl Roll {
         Self(Mutex::new(State {
             rows: Arc::default(),
             read_ms: 0,
+            is_read: false,
+            vacant: BTreeSet::new(),
+            departures: 0,
             solitude: Solitude::default(),
             witness,
         }))
@@ -86,7 +102,61 @@ impl LocalMember {
             .any(|member| member.peer.node.as_str() != me && counts(member.state))
     }
 
-    /// Whether this life has stopped renewing its row, unless it has renewed it since the last reading. Only a statement can say for sure.
+    /// Whether any node may be failing, so that its matches may need another owner.
+    pub fn suspects_failure(&self) -> bool {
+        self.concern() == Concern::Failing
+    }
+
+    /// How many readings have lacked a life that the one before had. It has stopped in order, started again, or was forgotten.
+    pub fn departures(&self) -> u64 {
+        self.roll.0.lock().departures
+    }
+
+    /// Whether a node of an earlier version is a member.
+    pub fn has_older(&self) -> bool {
+        let members = self.context.cluster().members().borrow().clone();
+        members.ready().any(|member| !member.facts.contains_key(ROLL))
+    }
+
+    fn concern(&self) -> Concern {
+        let members = self.context.cluster().members().borrow().clone();
+        let heard = members.iter().filter_map(|member| {
+            let (state, roll) = (member.state, member.facts.get(ROLL).map(String::as_str));
+            Some((life_of(&member.peer)?, Heard { state, roll }))
+        });
+        let state = self.roll.0.lock();
+        let rows = state.rows.iter().map(|row| (&row.life, self.registered(&state, row)));
+        match state.is_read {
+            true => concern::of(&rows.collect(), &heard.collect()),
+            false => Concern::Failing,
+        }
+    }
+
+    fn registered(&self, state: &State, row: &RollRow) -> Registered {
+        let timing = self.context.config().timing();
+        Registered {
+            is_overdue: row.silent_ms >= timing.overdue_after_ms(),
+            has_report: row.report.is_some(),
+            is_vacant: row.silent_ms >= timing.stopped_after_ms() && state.vacant.contains(&row.life),
+        }
+    }
+
+    /// Says in gossip whether the others should read the roll, too.
+    fn state_roll(&self, is_read: bool) {
+        let is_fine = {
+            let mut state = self.roll.0.lock();
+            state.is_read = is_read;
+            let mut rows = state.rows.iter().map(|row| self.registered(&state, row));
+            is_read && rows.all(|row| !row.is_overdue || row.is_vacant)
+        };
+        let fact = if is_fine { ROLL_FINE } else { ROLL_OVERDUE };
+        if let Err(error) = self.context.cluster().set_fact(ROLL, fact) {
+            tracing::debug!(%error, "what the roll shows cannot be stated");
+        }
+    }
+
+    /// Whether a life that this node does not hear has stopped renewing its row, unless it has renewed it since the last reading. Only a
+    /// statement can say for sure.
     pub fn may_have_stopped(&self, life: &NodeLife) -> bool {
         let state = self.roll.0.lock();
         let row = state.rows.iter().find(|row| row.life == *life);
@@ -122,17 +192,22 @@ impl LocalMember {
     pub async fn call_roll(self: Arc<Self>) {
         let mut members = self.context.cluster().members();
         let (mut was_cut_off, mut counted_ms) = (false, 0);
+        // With a turn for each renewal, somebody sees that a row is overdue some seconds before its lease ends.
+        let mut turns = Turns::new(Duration::from_millis(
+            self.context.config().timing().node.renew_every_ms,
+        ));
         loop {
             let was_alone = !self.hears(may_answer);
             let rows = self.context.store().roll().await.ok().map(Arc::new);
             if let Some(rows) = &rows {
-                self.take_roll(was_alone, rows);
+                let has_departed = self.take_roll(was_alone, rows);
                 self.give_up_silent(rows).await;
-                if boot_ms() >= counted_ms + COUNT_EVERY_MS {
+                if has_departed || boot_ms() >= counted_ms + COUNT_EVERY_MS {
                     counted_ms = boot_ms();
                     self.count_silent(rows).await;
                 }
             }
+            self.state_roll(rows.is_some());
             let standing = self.standing();
             match (
                 std::mem::replace(&mut was_cut_off, standing == Standing::CutOff),
@@ -156,16 +231,23 @@ impl LocalMember {
                 }
             };
             let _ = tokio::time::timeout(pause, wait).await;
+            let is_decided = || matches!(self.standing(), Standing::Connected | Standing::Alone);
+            while is_decided() && self.concern() == Concern::None && !turns.take(&self.context) {
+                tokio::time::sleep(COMPARE_EVERY).await;
+            }
             if self.hears(may_answer) {
                 self.roll.0.lock().solitude = Solitude::default();
             }
         }
     }
 
-    /// `was_alone`: this node heard nobody when it requested the rows.
-    fn take_roll(&self, was_alone: bool, rows: &Arc<Vec<RollRow>>) {
+    /// `was_alone`: this node heard nobody when it requested the rows. Returns whether a life has left the roll.
+    fn take_roll(&self, was_alone: bool, rows: &Arc<Vec<RollRow>>) -> bool {
         let (now_ms, me, steady_ms) = (boot_ms(), self.context.local(), self.context.store().steady_for_ms());
         let mut state = self.roll.0.lock();
+        let lives: BTreeSet<&NodeLife> = rows.iter().map(|row| &row.life).collect();
+        let has_departed = state.rows.iter().any(|row| !lives.contains(&row.life));
+        state.departures += u64::from(has_departed);
         (state.rows, state.read_ms) = (Arc::clone(rows), now_ms);
         let others = rows.iter().filter(|row| row.life != *me);
         state.witness.read(
@@ -182,6 +264,7 @@ impl LocalMember {
             let rows: Vec<Sighting> = rows.iter().map(sighting).collect();
             state.solitude.read(now_ms, me, &self.context.config().timing(), &rows);
         }
+        has_departed
     }
 
     async fn give_up_silent(&self, rows: &[RollRow]) {
@@ -201,7 +284,12 @@ impl LocalMember {
     }
 
     async fn count_silent(&self, rows: &[RollRow]) {
+        let stopped = rows.iter().filter(|row| self.is_silent(row));
+        let stopped: BTreeSet<&NodeLife> = stopped.map(|row| &row.life).collect();
         if let Ok(silent) = self.silent_among(rows).await {
+            let is_named = |row: &RollRow| silent.nodes.iter().any(|node| node.life == row.life);
+            let vacant = rows.iter().filter(|row| stopped.contains(&row.life) && !is_named(row));
+            self.roll.0.lock().vacant = vacant.map(|row| row.life.clone()).collect();
             let metrics = self.context.metrics();
             metrics.nodes_silent.set(silent.nodes.len() as i64);
             metrics

@@ -3,6 +3,7 @@
 //! It holds what an operator wants, not the state of the running node: no socket is bound and no directory created here. No key is
 //! silently ignored: an unknown one is an error.
 
+pub mod agreement;
 mod faults;
 mod key_source;
 mod outside;

@@ -320,7 +320,7 @@ section! {
         module_versions: u32 = 200,
         /// What components may take together that every node compiles ahead of their use, the newest version of each name; compiled code
         /// takes two to four times as much memory. What is over it is compiled when a match first needs it. Lower it where nodes have
-        /// little memory; `0B` compiles nothing ahead.
+        /// little memory; `0B` compiles nothing ahead, but for a version that replaces another while it is published.
         modules_ahead: Size = Size::mib(128),
         /// Linear memory of one match.
         match_memory: Size = Size::mib(64),

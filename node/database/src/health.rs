@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::clock::DatabaseClock;
 use super::sql::{Database, Sql, args, urgently};
 use super::{Observe, StoreError, timed};
 
-/// How often the database is pinged: the age of the last answer while the store counts as up.
+/// The database is pinged after this long without an answer: the age of the last one while the store counts as up.
 const PING_EVERY: Duration = Duration::from_secs(1);
 
 /// The timeout of a ping. It is short, so that `/readyz` follows an outage within three seconds.
@@ -30,6 +30,7 @@ pub struct Health {
     is_silent: AtomicBool,
     is_renewal_failing: AtomicBool,
     full_until_ms: AtomicU64,
+    answered: Notify,
 }
 
 impl Health {
@@ -37,6 +38,11 @@ impl Health {
         if error.is_disk_full() {
             self.full_until_ms.store(boot_ms() + FULL_FOR_MS, Ordering::Relaxed);
         }
+    }
+
+    /// Another statement has just read the database's clock, which saves the next ping.
+    pub fn note_answer(&self) {
+        self.answered.notify_waiters();
     }
 
     /// Records whether this node's renewal has failed, and returns whether the one before had.
@@ -79,11 +85,11 @@ pub async fn watch_database(
     closing: CancellationToken,
 ) {
     loop {
-        tokio::select! {
+        let answered = tokio::select! {
             () = closing.cancelled() => return,
-            () = tokio::time::sleep(PING_EVERY) => {}
-        }
-        let answered = ping(&database, &clock, observe.as_ref()).await;
+            () = health.answered.notified() => Ok(()),
+            () = tokio::time::sleep(PING_EVERY) => ping(&database, &clock, observe.as_ref()).await,
+        };
         health.is_silent.store(answered.is_err(), Ordering::Relaxed);
         let fault = health.fault();
         if !up.send_if_modified(|up| std::mem::replace(up, fault.is_none()) != fault.is_none()) {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_ownership::audit::{Audit, Finding};
-use rookery_protocol::MatchId;
-use rookery_store::{MatchStatus, StoreError};
+use rookery_protocol::{MatchId, NodeLife};
+use rookery_store::{MatchStatus, Sign, StoreError};
 
 use crate::matches::Matches;
 
@@ -18,7 +18,16 @@ impl Matches {
     pub async fn audit(self: Arc<Self>, went_back: impl FnOnce()) {
         let mut audit = Audit::default();
         loop {
-            tokio::time::sleep(COMPARE_EVERY).await;
+            let has_none = || self.executor.owned() == 0 && self.executor.ending().is_empty();
+            if has_none() {
+                let pulse = self.context.store().pulse(Sign::Running, COMPARE_EVERY).await;
+                if pulse.is_some_and(|pulse| pulse.mark == 0) && has_none() {
+                    audit = Audit::default();
+                    continue;
+                }
+            } else {
+                tokio::time::sleep(COMPARE_EVERY).await;
+            }
             if !self.fence.is_open() {
                 continue;
             }
@@ -53,6 +62,12 @@ impl Matches {
         Ok(audit.compare(&running, &rows, |match_id| !absent.contains(match_id)))
     }
 
+    async fn is_renewing(&self, life: &NodeLife) -> Result<bool, StoreError> {
+        let row = self.context.store().read_node(&life.name).await?;
+        let stopped_ms = self.context.config().timing().stopped_after_ms();
+        Ok(row.is_some_and(|row| row.life == *life && row.silent_ms < stopped_ms))
+    }
+
     /// The match continues on its backup, or from its saved state, or it is lost.
     async fn settle_missing(self: &Arc<Self>, match_id: MatchId, epoch: u64) -> Result<(), StoreError> {
         let (store, metrics) = (self.context.store(), self.context.metrics());
@@ -60,8 +75,11 @@ impl Matches {
         let Some(row) = row.filter(|row| row.status == MatchStatus::Running && row.configuration.epoch == epoch) else {
             return Ok(());
         };
-        let backup = row.configuration.backup.as_ref();
-        let outcome = if let Some(backup) = backup.filter(|backup| !self.member.may_have_stopped(backup)) {
+        let backup = match &row.configuration.backup {
+            Some(backup) if self.is_renewing(backup).await? => Some(backup),
+            Some(_) | None => None,
+        };
+        let outcome = if let Some(backup) = backup {
             self.replicator.yield_missing(backup, match_id, epoch);
             "its backup takes over"
         } else if row.is_saved() {

@@ -73,7 +73,7 @@ impl Matches {
         request: CreateRequest,
         code: Option<String>,
     ) -> Result<MatchId, Refusal> {
-        let published = self.modules().resolve(&request.module).await?;
+        let published = self.version_for_new(&request.module).await?;
         let rules = self.context.config().modules.by_name.get(&published.manifest.name);
         if rules.is_some_and(|rules| rules.create == Create::Server) {
             return Err(Refusal::new(
@@ -89,7 +89,7 @@ impl Matches {
     /// # Errors
     /// As [`Matches::create`].
     pub async fn create_for_operator(self: &Arc<Self>, request: CreateRequest) -> Result<MatchId, Refusal> {
-        let published = self.modules().resolve(&request.module).await?;
+        let published = self.version_for_new(&request.module).await?;
         self.create_published(published, None, request, None).await
     }
 
@@ -180,7 +180,7 @@ impl Matches {
         params: Payload,
         on: NodeLife,
     ) -> Result<MatchId, Refusal> {
-        let published = self.modules().resolve(module).await?;
+        let published = self.version_for_new(module).await?;
         let params = params
             .into_bytes(published.manifest.codec)
             .map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("params: {error}")))?;
@@ -219,7 +219,7 @@ impl Matches {
         match answer {
             Ok(PeerAnswer::Done) => Ok(match_id),
             Ok(PeerAnswer::Refused(refusal)) => Err(refusal),
-            // The owner is dead or does not answer: this node takes the match over, unless it has started after all.
+            // The owner is dead, does not answer or lacks the version: this node takes the match over, unless it has started after all.
             Ok(_) | Err(_) => Box::pin(self.start_elsewhere(match_id, &owner)).await,
         }
     }

@@ -25,6 +25,7 @@ pub mod rolling_back;
 mod save_health;
 pub mod searches;
 pub mod shedding;
+mod spreading;
 mod start;
 pub mod start_record;
 pub mod takeover;

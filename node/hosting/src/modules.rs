@@ -2,13 +2,16 @@
 //! from the store and compiled once: ahead of its use (`precompile`, `task`), or by its first use.
 //!
 //! Which version a match runs is not decided here: a match is pinned to its digest. The newest digest of a name is
-//! cached for [`HEAD_TTL`], and dropped at once when any node announces a publication.
+//! cached for [`HEAD_TTL`], and dropped at once when any node announces a publication. Until it is compiled here, the version
+//! before serves (`current`).
 //!
 //! Invariant: a compiled component has the digest that was asked for, and, where keys are configured, a signature by
 //! one of them. Both are checked here, on the bytes that were read, whatever the store says of them.
 
 mod boards;
+mod current;
 pub mod precompile;
+mod serving;
 pub mod task;
 mod versions;
 
@@ -17,6 +20,7 @@ mod tests;
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -29,8 +33,9 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::wasm::module::digest_of;
 use rookery_runtime::wasm::{Engine, Manifest, Module, ModuleError};
 use rookery_store::{ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, Store, StoreError};
-use tokio::sync::{Notify, OnceCell};
+use tokio::sync::{Notify, OnceCell, oneshot};
 
+use self::serving::Serving;
 use crate::declared::Declared;
 
 /// How long the newest digest of a name is cached, in case an announcement is lost.
@@ -45,6 +50,9 @@ const HEADS_MAX: usize = 4_096;
 
 /// Compiled components in memory. Beyond this, all are dropped that are not being compiled.
 const COMPILED_MAX: usize = 256;
+
+/// The nice value of a thread that compiles beside running matches while no player waits for it. It gets a quarter of a contested processor.
+const COMPILING_NICE: i32 = 5;
 
 /// The message of every refusal of a component; the details have the reason.
 const UNUSABLE: &str = "the component cannot be used";
@@ -103,6 +111,9 @@ struct Inner {
     metrics: Arc<Metrics>,
     compiled: Mutex<HashMap<Digest, Cell>>,
     heads: Mutex<HashMap<String, (Published, Instant)>>,
+    /// How often entries of `heads` were dropped. A row that was read before that is not cached.
+    forgotten: AtomicU64,
+    serving: Mutex<Serving>,
     refused: Mutex<Refused>,
     /// Notified when a module was published or removed.
     announced: Notify,
@@ -136,23 +147,26 @@ impl Modules {
             metrics,
             compiled: Mutex::default(),
             heads: Mutex::default(),
+            forgotten: AtomicU64::new(0),
+            serving: Mutex::default(),
             refused: Mutex::default(),
             announced: Notify::new(),
         };
         Self { inner: Arc::new(inner) }
     }
 
-    /// The module that `name` or `name@digest` refers to now.
+    /// The module that `name` or `name@digest` refers to in the store, whether or not it is compiled here.
     ///
     /// # Errors
     /// `module.not_found`, `module.unsigned` (no new match of it may start), or `unavailable` if the store is away and
     /// the name is not cached.
-    pub async fn resolve(&self, reference: &str) -> Result<Published, Refusal> {
+    pub async fn resolve_newest(&self, reference: &str) -> Result<Published, Refusal> {
         if let Some((published, since)) = self.heads().get(reference)
             && since.elapsed() < HEAD_TTL
         {
             return Ok(published.clone());
         }
+        let forgotten = self.inner.forgotten.load(Ordering::Acquire);
         let found = self
             .inner
             .store
@@ -179,7 +193,9 @@ impl Modules {
         if heads.len() >= HEADS_MAX {
             heads.clear();
         }
-        heads.insert(reference.to_owned(), (published.clone(), Instant::now()));
+        if self.inner.forgotten.load(Ordering::Acquire) == forgotten {
+            heads.insert(reference.to_owned(), (published.clone(), Instant::now()));
+        }
         Ok(published)
     }
 
@@ -193,7 +209,18 @@ impl Modules {
         loaded.map_err(|(_, refusal)| refusal)
     }
 
-    /// The same, for a use or ahead of one. The error also says what kind of fault it was.
+    /// Compiles a component that another node says will be needed here.
+    ///
+    /// # Errors
+    /// As [`Modules::load`].
+    pub(crate) async fn prepare(&self, digest: Digest) -> Result<(), Refusal> {
+        let loaded = self.load_for(digest, Purpose::RunningMatch, ModuleWork::Ahead).await;
+        let module = loaded.map_err(|(_, refusal)| refusal)?;
+        self.expect(&module.manifest().name, digest);
+        Ok(())
+    }
+
+    /// Loads a component for a use or ahead of one. The error also says what kind of fault it was.
     async fn load_for(
         &self,
         digest: Digest,
@@ -218,7 +245,7 @@ impl Modules {
         }
         let asked = Instant::now();
         let took = || self.inner.metrics.module_compiled(work, asked.elapsed());
-        let (fault, refusal) = match cell.get_or_try_init(|| self.fetch(digest)).await {
+        let (fault, refusal) = match cell.get_or_try_init(|| self.fetch(digest, work)).await {
             Ok(module) => {
                 took();
                 return Ok(module.clone());
@@ -226,7 +253,7 @@ impl Modules {
             Err(Unusable::Untrusted { component, why }) => {
                 if purpose == Purpose::RunningMatch && self.inner.engine.has_compiled(digest) {
                     tracing::warn!(%digest, why = %why, "a match goes on with a module that new ones may not begin with");
-                    let compiled = self.compile(component).await;
+                    let compiled = self.compile(component, work).await;
                     took();
                     return compiled.map_err(|refusal| (ModuleFault::Invalid, refusal));
                 }
@@ -256,7 +283,7 @@ impl Modules {
     }
 
     /// Reads a component from the store, verifies it and compiles it.
-    async fn fetch(&self, digest: Digest) -> Result<Module, Unusable> {
+    async fn fetch(&self, digest: Digest, work: ModuleWork) -> Result<Module, Unusable> {
         let stored = self.inner.store.get_module(&digest).await;
         let Some(stored) = stored.map_err(|error| unavailable(&error))? else {
             let message = format!("no module with digest {digest} is published");
@@ -269,7 +296,7 @@ impl Modules {
         if let Err(why) = self.trust(&stored.module) {
             return Err(Unusable::Untrusted { component, why });
         }
-        let module = self.compile(component).await?;
+        let module = self.compile(component, work).await?;
         if module.manifest().name != stored.module.name {
             return Err(Unusable::Damaged(
                 "the component is stored under a name that is not its own",
@@ -292,15 +319,19 @@ impl Modules {
         self.inner.rules.keys.check(&row.digest, &signatures)
     }
 
-    async fn compile(&self, component: Bytes) -> Result<Module, Refusal> {
+    async fn compile(&self, component: Bytes, work: ModuleWork) -> Result<Module, Refusal> {
         let engine = self.inner.engine.clone();
-        blocking(move || engine.compile(&component))
-            .await?
-            .map_err(|error| match &error {
-                // The same component may compile in a moment, or on another node.
-                ModuleError::NoRoom(_) => Refusal::new(ErrorCode::Unavailable, error.to_string()),
-                _ => Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", error.to_string()),
-            })
+        let compile = move || engine.compile(&component);
+        let has_matches = (self.compiled().values()).any(|cell| cell.get().is_some_and(Module::is_shared));
+        let compiled = match has_matches && !matches!(work, ModuleWork::Use) {
+            true => beside_matches(compile).await?,
+            false => blocking(compile).await?,
+        };
+        compiled.map_err(|error| match &error {
+            // The same component may compile in a moment, or on another node.
+            ModuleError::NoRoom(_) => Refusal::new(ErrorCode::Unavailable, error.to_string()),
+            _ => Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", error.to_string()),
+        })
     }
 
     /// Checks, compiles and stores a component. From then on every node can create matches of it.
@@ -357,7 +388,7 @@ impl Modules {
             Refusal::from(untrusted)
         })?;
         let asked = Instant::now();
-        let module = self.compile(component.clone()).await?;
+        let module = self.compile(component.clone(), ModuleWork::Publication).await?;
         self.inner
             .metrics
             .module_compiled(ModuleWork::Publication, asked.elapsed());
@@ -403,7 +434,9 @@ impl Modules {
             Err(Refusal::new(ErrorCode::ModuleTooMany, message).with("limit", limit))
         };
         match put.map_err(|why| boards::refusal(&declared, why))? {
-            ModulePut::New | ModulePut::Again => {}
+            ModulePut::New => {}
+            // It may be meant as a rollback.
+            ModulePut::Again => self.serve_newest(&manifest.name),
             ModulePut::TooManyNames => return too_many("modules", "modules", limits.names_max),
             ModulePut::TooManyVersions => {
                 let what = format!("versions of {}", manifest.name);
@@ -474,6 +507,7 @@ impl Modules {
 
     /// A module of this name was published or removed, on any node: its cache entries are dropped.
     pub fn forget(&self, name: &str) {
+        self.inner.forgotten.fetch_add(1, Ordering::AcqRel);
         // Entries for `name@digest` too: a signature may have been added, or the version removed.
         self.heads()
             .retain(|reference, (published, _)| reference != name && published.row.name != name);
@@ -518,7 +552,24 @@ impl Modules {
 /// Runs work that would block a thread of the async runtime.
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
     let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|_| Refusal::new(ErrorCode::Internal, "working on the component was cut short"))
+    done.map_err(|_| cut_short())
+}
+
+/// Runs work at a low priority. It needs a thread of its own, since a priority cannot be raised again.
+async fn beside_matches<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
+    let (done, result) = oneshot::channel();
+    let thread = std::thread::Builder::new().name("compiling".into()).spawn(move || {
+        if let Err(error) = rookery_base::priority::lower_by(COMPILING_NICE) {
+            tracing::debug!(%error, "a module is compiled at the priority of the matches");
+        }
+        let _ = done.send(work());
+    });
+    thread.map_err(|error| Refusal::new(ErrorCode::Unavailable, format!("no thread can compile it: {error}")))?;
+    result.await.map_err(|_| cut_short())
+}
+
+fn cut_short() -> Refusal {
+    Refusal::new(ErrorCode::Internal, "working on the component was cut short")
 }
 
 async fn hash(component: Bytes) -> Result<Digest, Refusal> {

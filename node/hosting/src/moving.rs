@@ -326,12 +326,18 @@ async fn settle(matches: &Arc<Matches>, match_id: MatchId, from: Configuration) 
     }
 }
 
-/// Compiles a module for a match that will be moved here.
+/// Compiles a module for a match that will be moved here, or a version that was just published.
 #[boxed]
 pub async fn prepare(matches: &Arc<Matches>, digest: rookery_protocol::Digest) -> PeerAnswer {
-    match matches.modules.load(digest, Purpose::RunningMatch).await {
-        Ok(_) => PeerAnswer::Done,
-        Err(refusal) => PeerAnswer::Refused(refusal),
+    // A task of its own, so that the work is not lost if the node that asks gives up.
+    let (modules, (done, prepared)) = (matches.modules.clone(), tokio::sync::oneshot::channel());
+    matches
+        .context
+        .spawn(async move { drop(done.send(modules.prepare(digest).await)) });
+    match prepared.await {
+        Ok(Ok(())) => PeerAnswer::Done,
+        Ok(Err(refusal)) => PeerAnswer::Refused(refusal),
+        Err(_) => PeerAnswer::Refused(Refusal::new(ErrorCode::Unavailable, "the node is stopping")),
     }
 }
 

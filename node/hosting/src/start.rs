@@ -20,7 +20,7 @@ use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::matches::part::HostPart;
 use rookery_runtime::wasm::Module;
-use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus, Saved};
+use rookery_store::{Cas, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus, Saved, Sign};
 use tokio::task::JoinSet;
 
 use self::tries::Tries;
@@ -50,12 +50,17 @@ impl Matches {
     pub async fn start_what_waits(self: Arc<Self>) {
         let (mut tries, mut starting, mut after) = (Tries::default(), JoinSet::new(), None);
         loop {
-            tokio::time::sleep(STARTING_EVERY).await;
+            let pulse = self.context.store().pulse(Sign::Starting, STARTING_EVERY).await;
             while let Some(ended) = starting.try_join_next() {
                 match ended {
                     Ok(match_id) => tries.ended(self.context.now_ms(), match_id, rand::random()),
                     Err(error) => tracing::error!(%error, "the start of a match ended early"),
                 }
+            }
+            if pulse.is_some_and(|pulse| pulse.mark == 0) {
+                after = None;
+                tries.forget_old(self.context.now_ms());
+                continue;
             }
             let Ok(rows) = self
                 .context
@@ -93,6 +98,10 @@ impl Matches {
         };
         match row.status {
             MatchStatus::Starting if row.configuration.owner == *self.context.local() => {
+                // The creator has the version compiled, and takes the match itself.
+                if self.modules().awaits(&row.module, row.digest).await {
+                    return Ok(false);
+                }
                 self.start(row, None).await.map(|()| true)
             }
             MatchStatus::Running if row.is_replicated() => self.await_first_backup(match_id).await.map(|()| true),

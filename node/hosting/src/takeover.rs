@@ -14,8 +14,8 @@
 //! - Unnamed matches of which nothing is saved are marked as lost (`lost`), by whichever node is first, once the owner
 //!   has also missed two renewals of its row. Their players get `match.lost`.
 //! - Zones, named matches and those of durability `stored` are owned under a lease, and saved every
-//!   `matches.store_every`. Each node looks about once a second for those whose owner's lease is over, and takes its
-//!   share. The match continues from its last save as a new incarnation: its `seq` starts at incarnation × 2^40, and its
+//!   `matches.store_every`. While any node may be failing, each node looks about once a second for those whose owner's lease is over,
+//!   and takes its share. The match continues from its last save as a new incarnation: its `seq` starts at incarnation × 2^40, and its
 //!   clock did not run meanwhile. The gateways say who sits in it, and each client gets `match.reset` with the input to
 //!   continue from. A player who joined after the last save gets `match.kicked` (`restored`). Named matches that are
 //!   never saved are lost when the lease is over.
@@ -34,6 +34,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_boxed::boxed;
+use rookery_cluster::turns::Turns;
 use rookery_gossip::MemberState;
 
 use rookery_store::{MatchRow, StoreError};
@@ -44,8 +45,11 @@ use self::last_saves::LastSaves;
 pub use self::renewal::{Lapse, keep_lease};
 use crate::matches::Matches;
 
-/// How often a node looks for matches without an owner, on average.
+/// How often a node looks for matches without an owner while there may be some, on average.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// How often one of the nodes looks without a reason. A row can name a life that ended before anybody who lives began.
+const ANYWAY_EVERY: Duration = Duration::from_secs(30);
 
 /// In every how many rounds a node looks for matches of nodes that never returned.
 const ABANDONED_EVERY: u64 = 5;
@@ -63,19 +67,28 @@ const LAST_SAVES_WITHIN: Duration = Duration::from_millis(2_500);
 /// the cluster.
 #[boxed]
 pub async fn adopt(matches: Arc<Matches>) {
-    let mut looks = 0_u64;
+    let (mut looks, mut departures, mut is_unfinished) = (0_u64, 0, true);
+    let (member, mut turns) = (&matches.member, Turns::new(ANYWAY_EVERY));
     loop {
         let jitter = rand::random_range(0.5..1.5);
         tokio::time::sleep(LOOK_EVERY.mul_f64(jitter)).await;
-        if !matches.member.is_ready() || !matches.fence.is_open() || matches.context.cluster().is_isolated() {
+        if !member.is_ready() || !matches.fence.is_open() || matches.context.cluster().is_isolated() {
             continue;
         }
-        if looks.is_multiple_of(ABANDONED_EVERY) && matches.member.trusts_view() {
+        let (is_suspected, seen) = (member.suspects_failure(), member.departures());
+        let has_departed = std::mem::replace(&mut departures, seen) != seen;
+        if !(is_unfinished || is_suspected || has_departed || turns.take(&matches.context)) {
+            looks = 0;
+            continue;
+        }
+        if looks.is_multiple_of(ABANDONED_EVERY) && member.trusts_view() {
             lose_abandoned(&matches).await;
         }
         looks += 1;
-        match take_over(&matches).await {
-            Ok(taken) => restore(&matches, taken).await,
+        let taken = take_over(&matches).await;
+        is_unfinished = !matches!(taken, Ok(None));
+        match taken {
+            Ok(taken) => restore(&matches, taken.unwrap_or_default()).await,
             Err(error) => tracing::debug!(
                 error = &error as &dyn std::error::Error,
                 "the store is away: matches without an owner wait"
@@ -98,12 +111,13 @@ async fn dissolve_dead_pairs(matches: &Matches) -> Result<(), StoreError> {
     Ok(())
 }
 
-async fn take_over(matches: &Arc<Matches>) -> Result<Vec<MatchRow>, StoreError> {
+/// Returns this node's share of the matches without an owner. None if there are none.
+async fn take_over(matches: &Arc<Matches>) -> Result<Option<Vec<MatchRow>>, StoreError> {
     dissolve_dead_pairs(matches).await?;
     let lease_ms = matches.context.config().timing().node.lasts_ms;
     let unleased = matches.context.store().count_unleased(lease_ms).await?;
     if unleased == 0 {
-        return Ok(Vec::new());
+        return Ok(None);
     }
     let lost = matches.context.store().lose_unleased(lease_ms).await?;
     if !lost.is_empty() {
@@ -112,7 +126,7 @@ async fn take_over(matches: &Arc<Matches>) -> Result<Vec<MatchRow>, StoreError> 
     }
     if matches.capacity().reserve_start(matches.executor.owned(), 0).is_none() {
         // They are left to nodes that can run them.
-        return Ok(Vec::new());
+        return Ok(Some(Vec::new()));
     }
     let nodes = matches.context.cluster().members().borrow().ready().count().max(1) as u64;
     let share = unleased.div_ceil(nodes).min(TAKEN_AT_ONCE);
@@ -121,6 +135,7 @@ async fn take_over(matches: &Arc<Matches>) -> Result<Vec<MatchRow>, StoreError> 
         .store()
         .take_over_unleased(matches.context.local(), lease_ms, share as u32)
         .await
+        .map(Some)
 }
 
 /// Marks matches without a lease as lost if their nodes never returned, and no node was left that saw them die.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_cluster::context::NodeContext;
-use rookery_cluster::facts::{LOAD, MODULES, modules_fact};
+use rookery_cluster::facts::{LOAD, MODULES, OUTDATED, modules_fact, outdated_fact};
 use rookery_hosting::matches::Matches;
 
 /// How often they are updated.
@@ -20,7 +20,10 @@ pub(super) async fn keep_stating(context: Arc<NodeContext>, matches: Arc<Matches
 
 pub(super) fn state(context: &NodeContext, matches: &Matches) {
     let load = quantised(matches.executor().owned()).to_string();
+    let outdated = matches.modules().outdated();
+    context.metrics().modules_outdated.set(outdated.len() as i64);
     for (fact, value) in [
+        (OUTDATED, outdated_fact(&outdated)),
         (LOAD, load),
         (MODULES, modules_fact(matches.modules().compiled_digests())),
     ] {

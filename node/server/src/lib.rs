@@ -250,6 +250,8 @@ impl Node {
             |cluster: &Cluster, key: &str, value: &str| cluster.set_fact(key, value).context("cannot state a fact");
         publish(&cluster, "ep", &registration.client)?;
         publish(&cluster, "ver", env!("CARGO_PKG_VERSION"))?;
+        rookery_cluster::settings::state(&context);
+        context.spawn(rookery_cluster::settings::watch(Arc::clone(&context)));
         if let Some(zone) = zone_fact(config.node.zone.as_deref()) {
             publish(&cluster, ZONE, &zone)?;
         }

@@ -73,6 +73,8 @@ pub(super) fn build(
     mesh: &Arc<PeerHandler>,
     tasks: &TaskTracker,
 ) -> std::io::Result<Parts> {
+    context.spawn(context.store().clone().keep_pulse(context.local().clone()));
+
     // Cluster: the members, the other nodes' answers, the directory, the leader.
     let member = Arc::new(LocalMember::new(Arc::clone(context)));
     context.spawn(Arc::clone(&member).call_roll());

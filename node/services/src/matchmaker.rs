@@ -5,7 +5,7 @@
 //! when a node dies, another one takes the lease within seconds and continues from the rows.
 //!
 //! This file serves clients' requests. `form`* finds matches in a pool of tickets, and `worker` runs it
-//! for one queue and claims the tickets. `watch` reads the rows of the players here, and
+//! for one queue and claims the tickets. `formers` keeps the leases. `watch` reads the rows of the players here, and
 //! `notifications`* decides what their sessions are sent. `absent` and `seat` handle players who leave.
 //! `pool` adds ratings and blocks to tickets, and `regions`* says where they may play. `vacancies` and `backfill` are the two sides of
 //! sending players to a running match.
@@ -13,6 +13,7 @@
 mod absent;
 mod backfill;
 pub mod form;
+mod formers;
 pub mod notifications;
 mod pool;
 pub mod property;
@@ -47,6 +48,7 @@ use rookery_session::registry::Sessions;
 use rookery_store::{NewTicket, NewTickets, PartyRow, QueueOutcome};
 
 use self::form::{Rules, Skill};
+use self::formers::Formers;
 use self::notifications::Notifications;
 use self::property::{Properties, PropertyError, Query};
 use self::regions::{Position, RttRule};
@@ -77,6 +79,7 @@ pub struct Matchmaker {
     matches: Arc<Matches>,
     sessions: Arc<Sessions>,
     queues: BTreeMap<String, Arc<Queue>>,
+    formers: Formers,
     notifications: Mutex<Notifications>,
     changes: Changes,
     /// Players who took their seat in a match that was formed, until the store
@@ -170,6 +173,7 @@ impl Matchmaker {
             matches,
             sessions,
             queues,
+            formers: Formers::default(),
             notifications: Mutex::default(),
             changes: Changes::default(),
             used_tickets: Mutex::default(),
@@ -179,6 +183,8 @@ impl Matchmaker {
         });
         if !matchmaker.queues.is_empty() {
             let context = &matchmaker.context;
+            context.spawn(Arc::clone(&matchmaker).follow_pulse());
+            context.spawn(Arc::clone(&matchmaker).keep_leases());
             context.spawn(Arc::clone(&matchmaker).watch());
             context.spawn(Arc::clone(&matchmaker).announce_vacancies());
             for queue in matchmaker.queues.values() {
@@ -251,6 +257,9 @@ impl Matchmaker {
     }
 
     fn reread(&self, players: &[PlayerId]) {
+        if !players.is_empty() {
+            self.formers.wake();
+        }
         let here: Vec<PlayerId> = {
             let notifications = self.notifications();
             let is_here = |player: &PlayerId| notifications.has(*player);
@@ -312,7 +321,7 @@ impl Matchmaker {
         if session.outbox().is_closed_by_client() {
             self.mark_absent(session.player());
         }
-        if players.len() > 1 {
+        if players.len() > 1 || self.formers.may_rest() {
             self.announce(&players);
         }
         Ok(())

@@ -19,6 +19,7 @@ use tokio_util::task::TaskTracker;
 use crate::News;
 use crate::grouped::{Key, Kind, Rank};
 use crate::lanes::lane_of;
+use crate::pulse::Waiters;
 
 /// The timeout of the few operations that transfer a whole component.
 pub(crate) const LARGE_DEADLINE: Duration = Duration::from_secs(30);
@@ -43,6 +44,7 @@ pub(crate) struct Inner {
     pub(crate) clock: Arc<DatabaseClock>,
     pub(crate) health: Arc<Health>,
     pub(crate) up: watch::Receiver<bool>,
+    pub(crate) waiters: Waiters,
     closing: CancellationToken,
     tasks: TaskTracker,
 }
@@ -97,6 +99,7 @@ impl Store {
                 clock,
                 health,
                 up,
+                waiters: Waiters::default(),
                 closing,
                 tasks,
             }),
@@ -197,6 +200,22 @@ impl Store {
     ) -> Result<Vec<sql::Row>, StoreError> {
         if text::finds_nothing(&self.inner.database, &args) {
             return Ok(Vec::new());
+        }
+        let rows = Box::pin(self.inner.database.rows(sql, args));
+        self.timed(operation, self.deadline(), rows).await
+    }
+
+    /// Runs one writing statement, on PostgreSQL without `begin` and `commit`. For periodic writes that do no harm if they arrive after
+    /// the caller has given up: no rollback takes them back.
+    pub(crate) async fn write_alone(
+        &self,
+        operation: &'static str,
+        sql: &Sql,
+        args: Vec<sql::Arg>,
+    ) -> Result<Vec<sql::Row>, StoreError> {
+        if matches!(*self.inner.database, Database::Sqlite { .. }) {
+            let work = async |transaction: &mut Transaction| transaction.rows(sql, args).await;
+            return self.write(operation, work).await;
         }
         let rows = Box::pin(self.inner.database.rows(sql, args));
         self.timed(operation, self.deadline(), rows).await

@@ -1,6 +1,6 @@
 //! The database's health, and the renewals that show whether it takes writes.
 
-use super::sql::{Transaction, urgently};
+use super::sql::{Arg, Sql, urgently};
 use super::{Store, StoreError};
 
 impl Store {
@@ -9,12 +9,10 @@ impl Store {
         self.inner.health.fault().filter(|_| !*self.inner.up.borrow())
     }
 
-    /// Runs the transaction that renews this node's row. It never waits for a connection behind other requests.
-    pub(super) async fn write_renewal<T, F>(&self, work: F) -> Result<T, StoreError>
-    where
-        F: AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,
-    {
-        let written = urgently(self.write("renew_node", work)).await;
+    /// Runs the statement that renews this node's row, and returns whether it has found the row. It never waits for a connection behind
+    /// other requests.
+    pub(super) async fn write_renewal(&self, sql: &Sql, args: Vec<Arg>) -> Result<bool, StoreError> {
+        let written = urgently(self.write_alone("renew_node", sql, args)).await;
         let was_failing = self.inner.health.note_renewal(written.is_err());
         if let Err(error) = &written {
             // Other nodes may not have been able to renew either.
@@ -26,6 +24,6 @@ impl Store {
                 );
             }
         }
-        written
+        Ok(!written?.is_empty())
     }
 }

@@ -3,13 +3,14 @@
 //! A lease expires by the database's clock. The holder counts it from when it *sent* the request and stops before the
 //! end. Its writes carry the epoch, so that late ones are refused.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
 use rookery_protocol::{NodeLife, NodeName};
 
-use super::sql::{Row, Sql, args};
+use super::sql::{Arg, Row, Sql, args};
 use super::{Store, StoreError};
 
 /// The state of a lease in the database.
@@ -60,6 +61,24 @@ const ACQUIRE: Sql = Sql {
                returning name",
 };
 
+/// It takes nothing from anybody, so a step of the clock does not matter.
+macro_rules! renew {
+    ($names:literal) => {
+        concat!(
+            "update leases set until = (select now_ms from clock) + $4
+             where name in (",
+            $names,
+            ") and holder = $2 and holder_generation = $3 and until > (select now_ms from clock)
+             returning name, holder, holder_generation, epoch, cast($4 as bigint) as left_ms"
+        )
+    };
+}
+
+const RENEW: Sql = Sql {
+    sqlite: renew!("select value from json_each($1)"),
+    postgres: renew!("select jsonb_array_elements_text($1::jsonb)"),
+};
+
 const READ: Sql = Sql::both(
     "select holder, holder_generation, epoch, until - c.now_ms as left_ms, c.now_ms from clock c, leases where name = $1",
 );
@@ -103,6 +122,18 @@ impl Store {
         }
     }
 
+    /// Renews those of these leases that this life holds, in one statement, and returns them.
+    pub async fn renew_leases(
+        &self,
+        names: &[String],
+        life: &NodeLife,
+        ttl_ms: u64,
+    ) -> Result<BTreeMap<String, LeaseRow>, StoreError> {
+        let args = args![Arg::list(names), life.name.as_str(), life.generation, ttl_ms];
+        let rows = self.write_alone("acquire_lease", &RENEW, args).await?;
+        rows.iter().map(|row| Ok((row.get("name")?, lease_row(row)?))).collect()
+    }
+
     /// The state of a lease. None if nobody ever acquired it.
     pub async fn read_lease(&self, name: &str) -> Result<Option<LeaseRow>, StoreError> {
         let rows = self.read("read_lease", &READ, args![name]).await?;
@@ -119,7 +150,7 @@ impl Store {
     }
 }
 
-fn lease_row(row: &Row) -> Result<LeaseRow, StoreError> {
+pub(super) fn lease_row(row: &Row) -> Result<LeaseRow, StoreError> {
     let left_ms = row.get::<i64>("left_ms")?.max(0) as u64;
     let name: NodeName = row.parse("holder")?;
     let holder = (left_ms > 0).then_some(NodeLife {

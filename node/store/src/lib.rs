@@ -42,6 +42,7 @@ mod parties;
 pub mod personal;
 mod players;
 mod provider_tokens;
+mod pulse;
 mod recordings;
 mod records;
 mod relations;
@@ -101,6 +102,7 @@ pub use self::players::{
     Revocations, Rotation, ShownToken,
 };
 pub use self::provider_tokens::{DueToken, ProviderToken};
+pub use self::pulse::{PULSE_EVERY, Pulse, Sign};
 pub use self::records::{RECORD_PLAYERS_MAX, RecordQuery, RecordRow};
 pub use self::relations::{
     BadGroup, GroupRow, Limit, Paging, Relate, RelateRefusal, Related, RelationChange, Shown, SocialLimits, Target,

@@ -102,8 +102,7 @@ impl Store {
     /// Renews a node's row. False if another life of the node is registered (or the row is gone), so this one is superseded.
     pub async fn renew_node(&self, life: &NodeLife) -> Result<bool, StoreError> {
         let args = args![life.name.as_str(), life.generation];
-        self.write_renewal(async |transaction| Ok(transaction.row(&RENEW, args).await?.is_some()))
-            .await
+        self.write_renewal(&RENEW, args).await
     }
 
     /// Ends a node's life and its lease. It must release no more output, and others may take over its matches.

@@ -45,6 +45,7 @@ pub const OPERATIONS: &[&str] = &[
     "pin_match",
     "ping",
     "provider_tokens",
+    "pulse",
     "put_module",
     "move_module_head",
     "read_audit",

@@ -5,7 +5,7 @@ use rookery_boxed::boxed;
 use super::sql::{Sql, args};
 use super::{Store, StoreError};
 
-/// The most named tokens. Every node reads all of them every few seconds.
+/// The most named tokens. Every node has a copy of all of them.
 pub const OPERATORS_MAX: u64 = 1_000;
 
 const ADD: Sql = Sql::both(
@@ -29,6 +29,13 @@ pub struct OperatorRow {
     pub classes: String,
     pub created_at: u64,
     pub expires_at: Option<u64>,
+}
+
+impl OperatorRow {
+    /// Its part of the mark of [`Sign::Operators`](crate::Sign::Operators). A token never changes.
+    pub fn mark(&self) -> u64 {
+        self.created_at + 1
+    }
 }
 
 /// The outcome of [`Store::add_operator`].

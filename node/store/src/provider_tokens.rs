@@ -86,10 +86,8 @@ impl Store {
         wait_ms_max: u64,
     ) -> Result<Option<DueToken>, StoreError> {
         let args = vec![Arg::list(providers), wait_ms.into(), wait_ms_max.into()];
-        let claim = self.write("provider_tokens", async |transaction| {
-            transaction.row(&CLAIM, args).await
-        });
-        let Some(row) = claim.await? else { return Ok(None) };
+        let rows = self.write_alone("provider_tokens", &CLAIM, args).await?;
+        let Some(row) = rows.first() else { return Ok(None) };
         let token = ProviderToken {
             id: row.get("id")?,
             provider: row.get("provider")?,

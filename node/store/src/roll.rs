@@ -69,10 +69,24 @@ pub struct PairCount {
     pub matches: u64,
 }
 
-const RENEW: Sql = Sql::both(
-    "update nodes set renewed_at = (select now_ms from clock), renewal = $4, report = $5, votes = '[]', given_up_at = null
-    where name = $1 and generation = $2 and renewal >= $3 returning name",
-);
+/// An attempt that was given up may arrive after a later one, and must not take the number back.
+macro_rules! renew {
+    ($further:literal) => {
+        concat!(
+            "update nodes set renewed_at = (select now_ms from clock), renewal = $4, report = $5, votes = '[]', given_up_at = null
+             where name = $1 and generation = $2 and renewal >= $3 and renewal < $4 ",
+            $further,
+            " returning name"
+        )
+    };
+}
+
+/// PostgreSQL scans a table of a few pages instead of using its index, so each node would read the rows of all. The further condition
+/// always holds and costs nothing, but the planner takes it for expensive on each row, and chooses the index.
+const RENEW: Sql = Sql {
+    sqlite: renew!(""),
+    postgres: renew!("and (select count(*) from generate_series(1, 1000) where nodes.renewal < 0) = 0"),
+};
 
 /// `is_whole` is false while `pg_restore` is at work, which adds foreign keys last.
 const STATE: Sql = Sql {
@@ -148,12 +162,9 @@ impl Store {
             renewal.number,
             json!(report).to_string()
         ];
-        let renewed = self
-            .write_renewal(async |transaction| transaction.row(&RENEW, args).await)
-            .await;
-        let error = match renewed {
-            Ok(Some(_)) => return Ok(Renewed::Done),
-            Ok(None) => None,
+        let error = match self.write_renewal(&RENEW, args).await {
+            Ok(true) => return Ok(Renewed::Done),
+            Ok(false) => None,
             // A dump of an earlier version lacks the columns.
             Err(error @ StoreError::Statement { .. }) => Some(error),
             Err(error) => return Err(error),

@@ -19,13 +19,10 @@ const APPEND: Sql = Sql {
                on conflict do nothing",
 };
 
-/// A node that finds the rows locked leaves them to the one that has the lock.
-const SWEEP: Sql = Sql {
-    sqlite: "delete from node_samples where at < (select now_ms from clock) - $1",
-    postgres:
-        "delete from node_samples where (at, node) in (
-                   select at, node from node_samples where at < (select now_ms from clock) - $1 for update skip locked)",
-};
+const SWEEP: Sql = Sql::both(
+    "delete from node_samples where (at, node) in (
+         select at, node from node_samples where at < (select now_ms from clock) - $1 order by at limit $2)",
+);
 
 const READ: Sql = Sql::both(
     "select now_ms, at, node, figures from (select now_ms from clock limit 1) as c
@@ -44,14 +41,16 @@ pub struct SampleRow {
 
 #[boxed]
 impl Store {
-    /// Adds samples of a node, each with its age in milliseconds, and deletes old ones of all nodes.
+    /// Adds samples of a node, each with its age in milliseconds.
     pub async fn append_samples(&self, node: &str, samples: &[(u64, String)]) -> Result<(), StoreError> {
-        let rows = Arg::list(samples);
-        self.write("append_samples", async |transaction| {
-            transaction.rows(&APPEND, vec![rows, node.into()]).await?;
-            transaction.rows(&SWEEP, args![SAMPLES_KEPT_MS]).await.map(|_| ())
-        })
-        .await
+        let args = vec![Arg::list(samples), node.into()];
+        self.write_alone("append_samples", &APPEND, args).await.map(drop)
+    }
+
+    /// Deletes at most so many old samples, of all nodes.
+    pub async fn sweep_samples(&self, limit: u32) -> Result<(), StoreError> {
+        let args = args![SAMPLES_KEPT_MS, limit];
+        self.write_alone("sweep", &SWEEP, args).await.map(drop)
     }
 
     /// Returns the database's time, and the samples after `after_ms`, the oldest first.

@@ -18,6 +18,13 @@ pub struct ZoneRow {
     pub status: MatchStatus,
 }
 
+impl ZoneRow {
+    /// Its part of the mark of [`Sign::Zones`](crate::Sign::Zones).
+    pub fn mark(&self) -> u64 {
+        2 * self.epoch + u64::from(self.status == MatchStatus::Running)
+    }
+}
+
 const ZONES: Sql = Sql {
     sqlite: "select m.name, m.id, m.owner, m.owner_generation, m.epoch, m.status
              from json_each($1) as r join matches m on m.name = r.value and m.ended_at is null

@@ -2,7 +2,9 @@
 //!
 //! It reads what passes, so its URL turns encryption off. It runs until the test's runtime ends, also when its handle is dropped.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+mod counting;
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -61,6 +63,7 @@ pub struct Proxy {
     doomed: Arc<Mutex<Option<String>>>,
     /// When each direction has transferred what it has taken so far: towards the server, and back.
     free_at: Arc<[Mutex<Instant>; 2]>,
+    statements: Arc<AtomicU64>,
 }
 
 /// What becomes of a piece that was read.
@@ -84,6 +87,7 @@ impl Proxy {
             trouble: watch::Sender::new(None),
             doomed: Arc::default(),
             free_at: Arc::new([Instant::now(); 2].map(Mutex::new)),
+            statements: Arc::default(),
         };
         let accepting = proxy.clone();
         tokio::spawn(async move {
@@ -97,6 +101,11 @@ impl Proxy {
     /// Returns the URL of the database behind this proxy.
     pub fn url(&self) -> &str {
         &self.url
+    }
+
+    /// How many statements its clients have sent, with `begin`, `commit` and `set`.
+    pub fn statements(&self) -> u64 {
+        self.statements.load(Ordering::Relaxed)
     }
 
     /// Begins a fault, or with `None` ends it.
@@ -127,7 +136,9 @@ impl Proxy {
         }
         let ((from_client, to_client), (from_server, to_server)) = (client.split(), server.split());
         let (is_deaf, mut is_marked) = (AtomicBool::new(false), false);
+        let mut statements = counting::Statements::default();
         let requests = self.forward(from_client, to_server, &self.free_at[0], |request, _| {
+            self.statements.fetch_add(statements.read(request), Ordering::Relaxed);
             let mut doomed = self.doomed.lock().expect("nobody panics with it");
             is_marked |= doomed.as_deref().is_some_and(|text| contains(request, text));
             if is_marked && contains(request, "commit") && doomed.take().is_some() {

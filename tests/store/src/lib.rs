@@ -117,6 +117,7 @@ mod owned;
 mod pairs;
 mod personal;
 mod players;
+mod pulse;
 mod records;
 mod relations;
 mod roll;

@@ -25,6 +25,7 @@ async fn samples_are_read_in_their_order_and_kept_for_an_hour(place: &Place) {
         ]
     );
     assert_eq!(store.read_samples(read[1].at).await.unwrap().1, read[2..]);
+    store.sweep_samples(10).await.unwrap();
     let all = Sql::both("select at from node_samples");
     assert_eq!(store.read(&all, args![]).await.unwrap().len(), 3);
 }

@@ -125,6 +125,7 @@ impl Operations for Node {
         };
         Ok(ClusterView {
             silent: Vec::new(),
+            differing: Vec::new(),
             cluster: "rookery".into(),
             leader: None,
             sessions: 1,

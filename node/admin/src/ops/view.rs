@@ -35,6 +35,18 @@ pub struct ClusterView {
     /// Nodes that live matches name, and that are neither heard nor renew their rows. They need not be among `nodes`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub silent: Vec<SilentView>,
+    /// The configuration keys that must be the same on all nodes, and are not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub differing: Vec<DifferingView>,
+}
+
+/// A setting that differs between nodes. Its values are not shown.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct DifferingView {
+    /// The key, or its section if that has very many.
+    pub key: String,
+    /// The nodes, in groups with the same value. The largest group is first.
+    pub nodes: Vec<Vec<String>>,
 }
 
 /// A node that has fallen silent.
@@ -110,6 +122,9 @@ pub struct NodeView {
     /// The resource that the other nodes together lack to take over this node's matches: `memory`, `mappings` or `processor time`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub others_lack: Option<String>,
+    /// The modules of which it serves an older version, because it has not compiled the newest.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outdated: Vec<String>,
     /// Its `node.zone`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
@@ -399,7 +414,7 @@ pub struct Published {
     pub name: String,
     pub version: String,
     pub digest: Digest,
-    /// What its matches get in place of the durability that it asks for.
+    /// What its matches get in place of the durability that it asks for, and which nodes have not compiled it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }

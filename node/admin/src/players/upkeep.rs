@@ -9,7 +9,7 @@ use rookery_cluster::leader::Leader;
 use rookery_protocol::PlayerId;
 use rookery_session::hub::Hub;
 use rookery_session::listener::Listener;
-use rookery_store::StoreError;
+use rookery_store::{Sign, StoreError};
 
 use super::Players;
 
@@ -44,12 +44,20 @@ pub async fn run(players: Arc<Players>, hub: Arc<Hub>, leader: Arc<Leader>) {
     let leading = async {
         let (mut expiry_at, mut after) = (Instant::now(), None);
         loop {
-            tokio::time::sleep(ROUND_EVERY).await;
+            let pulse = match leader.term() {
+                Some(_) => players.store().pulse(Sign::Players, ROUND_EVERY).await,
+                None => {
+                    tokio::time::sleep(ROUND_EVERY).await;
+                    None
+                }
+            };
             if leader.term().is_none() {
                 continue;
             }
-            note(players.continue_erasures().await);
-            note(players.key_names().await);
+            if pulse.is_none_or(|pulse| pulse.mark > 0) {
+                note(players.continue_erasures().await);
+                note(players.key_names().await);
+            }
             if Instant::now() >= expiry_at && note(players.expire_guests(&mut after).await) == Some(true) {
                 expiry_at = Instant::now() + EXPIRY_EVERY;
             }

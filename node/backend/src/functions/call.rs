@@ -167,6 +167,11 @@ impl Call {
         }
     }
 
+    pub(super) fn is_declared_in(&self, declared: &Declared) -> bool {
+        let mut kinds = self.caller.kinds().iter();
+        kinds.any(|kind| declared.has(*kind, &self.function))
+    }
+
     /// The call as the guest gets it.
     pub(super) fn json(&self, declared: &Declared) -> Result<String, CallError> {
         #[derive(Serialize)]

@@ -12,7 +12,7 @@ use rookery_protocol::Digest;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::wasm::Module;
 
-use super::CallError;
+use super::{Call, CallError};
 
 /// The runs of one module's functions, or of one of its gates, that may hold an instance at the same time; further ones wait.
 const RUNS_MAX: usize = 256;
@@ -53,13 +53,15 @@ type Known = (Digest, Arc<Declared>, Arc<Shares>);
 pub(super) struct LoadedModules(Mutex<HashMap<String, Known>>);
 
 impl LoadedModules {
-    pub(super) async fn current(&self, modules: &Modules, name: &str) -> Result<Loaded, CallError> {
+    pub(super) async fn current(&self, modules: &Modules, call: &Call) -> Result<Loaded, CallError> {
+        let name = &call.module;
         // An earlier version may have the fault that the current one has mended.
         if name.contains('@') {
             let message = "a call names its module without a digest: only the current version is called";
             return Err(CallError::Invalid(Refusal::new(ErrorCode::BadMessage, message)));
         }
-        let published = modules.resolve(name).await.map_err(error_of)?;
+        let has_it = |declared: &Declared| call.is_declared_in(declared);
+        let published = modules.resolve_with(name, &has_it).await.map_err(error_of)?;
         let (name, digest) = (published.row.name, published.row.digest);
         let module = modules.load(digest, Purpose::NewMatch).await.map_err(error_of)?;
         let declared = || Arc::new(Declared::of(module.manifest()));

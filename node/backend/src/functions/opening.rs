@@ -53,7 +53,7 @@ impl Backend {
 
     async fn run_until_opened(&self, calls: &[Call], account: &NewAccount, logs: &mut [Log]) -> Opened {
         let (deadline, last) = (Instant::now() + CALL_WITHIN, calls.len() - 1);
-        let loaded = self.calls.modules.current(self.matches.modules(), &calls[0].module);
+        let loaded = self.calls.modules.current(self.matches.modules(), &calls[0]);
         let loaded = loaded.await.map_err(|error| failed(0, error))?;
         let keys = calls.iter().map(|call| CallKey::new(self, call, &loaded.name, None));
         let keys: Vec<CallKey<'_>> = keys.collect::<Result<_, _>>().map_err(|error| failed(0, error))?;

@@ -11,11 +11,13 @@ use rookery_cluster::context::NodeContext;
 use rookery_cluster::member::LocalMember;
 use rookery_cluster::peers::Peers;
 use rookery_config::{Config, EndpointEvent};
-use rookery_store::{EndListener, JobLane, JobRow, JobTarget, JobVerdict, StoreError, webhook_lane};
+use rookery_store::{
+    EndListener, JobLane, JobRow, JobTarget, JobVerdict, Pulse, Sign, Store, StoreError, webhook_lane,
+};
 use tokio::task::{JoinError, JoinSet};
 
 use super::attempt::attempt;
-use super::{Next, Outcome, Rules, Runner};
+use super::{Next, Outcome, POLL_MS, Rules, Runner};
 use crate::Backend;
 
 /// The pause after a turn that got nothing: another node is claiming the same jobs, and may stall while it holds their locks.
@@ -88,10 +90,12 @@ impl Driver {
             };
             backoff.reset();
             let Some(wait) = wait else { continue };
+            let is_idle = self.attempts.is_empty() && wait == Duration::from_millis(POLL_MS);
             tokio::select! {
                 Some(joined) = self.attempts.join_next() => self.end(joined),
                 () = store.job_enqueued() => {}
-                () = tokio::time::sleep(wait) => {}
+                () = tokio::time::sleep(wait), if !is_idle => {}
+                () = until_job_is_near(&store), if is_idle => {}
             }
         }
     }
@@ -179,6 +183,14 @@ impl Driver {
             }
         }
     }
+}
+
+/// Returns when a job may be due before the next look.
+async fn until_job_is_near(store: &Store) {
+    let is_near = |pulse: &Pulse| (1..=pulse.now_ms + POLL_MS).contains(&pulse.mark);
+    store
+        .until_sign(Sign::Jobs, Duration::from_millis(POLL_MS), is_near)
+        .await;
 }
 
 async fn keep_up(context: Arc<NodeContext>) {

@@ -9,11 +9,11 @@ use rookery_cluster::context::NodeContext;
 use rookery_hosting::declared::{Calendar, Declared, Schedule};
 use rookery_protocol::Digest;
 use rookery_runtime::wasm::Manifest;
-use rookery_store::{JobTarget, ModuleRow, NewJob, ScheduleRow, ScheduleStep, Store, StoreError};
+use rookery_store::{JobTarget, ModuleRow, NewJob, ScheduleRow, ScheduleStep, Sign, Store, StoreError};
 
 use super::{Due, due};
 
-/// How often the store is asked for new publications. A new schedule counts from its publication all the same.
+/// How often the pulse is asked for new publications and steps. A new schedule counts from its publication all the same.
 const ASK_EVERY: Duration = Duration::from_secs(5);
 
 /// How often the modules are read even if nothing seems new: two publications in one millisecond look like one.
@@ -67,12 +67,13 @@ pub fn declarations(heads: &[ModuleRow]) -> Vec<Declaration> {
 pub fn start(context: &Arc<NodeContext>) {
     let node = Arc::clone(context);
     context.spawn(async move {
-        let (mut published, mut backoff) = (None, backoff::STORE);
+        let (mut published, mut mark, mut backoff) = (None, None, backoff::STORE);
         loop {
             match look(&node, &mut published).await {
                 Ok(wait) => {
                     backoff.reset();
-                    tokio::time::sleep(wait).await;
+                    let changed = node.store().until_changed(Sign::Schedules, ASK_EVERY, &mut mark);
+                    let _ = tokio::time::timeout(wait, changed).await;
                 }
                 Err(error) => {
                     tracing::debug!(error = &error as &dyn std::error::Error, "schedules wait for the store");
@@ -83,7 +84,7 @@ pub fn start(context: &Arc<NodeContext>) {
     });
 }
 
-/// Takes a step of each schedule that is due, and returns how long to wait for the next look.
+/// Takes a step of each schedule that is due, and returns how long to wait for the next look if nothing changes.
 async fn look(context: &NodeContext, published: &mut Option<Published>) -> Result<Duration, StoreError> {
     let store = context.store();
     let newest = store.newest_publication().await?;
@@ -96,9 +97,9 @@ async fn look(context: &NodeContext, published: &mut Option<Published>) -> Resul
         published.declare(store).await?;
     }
     if published.declarations.is_empty() {
-        return Ok(ASK_EVERY);
+        return Ok(READ_EVERY);
     }
-    let (rows, mut wait) = (store.list_schedules().await?, ASK_EVERY);
+    let (rows, mut wait) = (store.list_schedules().await?, READ_EVERY);
     let rows: BTreeMap<_, _> = rows.iter().map(|row| ((&row.module, &row.name), row)).collect();
     for declaration in &published.declarations {
         let Some(row) = rows.get(&(&declaration.module, &declaration.name)) else {

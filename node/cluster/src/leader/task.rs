@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
 use rookery_protocol::NodeName;
-use rookery_store::{LeaseRow, StoreError};
+use rookery_store::{LeaseRow, PULSE_EVERY, Sign, StoreError};
 use tokio::sync::Notify;
 
 use super::{Candidacy, Effect, Input, LeaseState, Term};
@@ -59,6 +59,7 @@ impl Leader {
             wake: Notify::new(),
         });
         context.spawn(Arc::clone(&leader).run());
+        context.spawn(Arc::clone(&leader).follow_pulse());
         context.spawn(Arc::clone(&leader).sweep());
         leader
     }
@@ -110,6 +111,35 @@ impl Leader {
         }
     }
 
+    async fn follow_pulse(self: Arc<Self>) {
+        loop {
+            if let Some(pulse) = self.context.store().pulse(Sign::Leases, PULSE_EVERY).await {
+                let (lease, mut effects) = (
+                    pulse.leases.get(LEASE).cloned().map_or_else(free_lease, lease),
+                    Vec::new(),
+                );
+                self.candidacy().see(boot_ms(), pulse.asked_ms, lease, &mut effects);
+                effects.into_iter().for_each(|effect| self.perform(effect));
+                self.wake.notify_one();
+            }
+        }
+    }
+
+    /// A renewal takes one statement, and acquiring four.
+    async fn acquire(&self) -> Result<LeaseRow, StoreError> {
+        let (store, local) = (self.context.store(), self.context.local());
+        let lasts_ms = self.context.config().timing().leader.lasts_ms;
+        if self.term().is_some()
+            && let Some(row) = store
+                .renew_leases(&[LEASE.into()], local, lasts_ms)
+                .await?
+                .remove(LEASE)
+        {
+            return Ok(row);
+        }
+        store.acquire_lease(LEASE, local, lasts_ms).await
+    }
+
     /// Sends each request in a task of its own, so that a slow answer does not keep this node from noticing that its
     /// lease is over.
     fn perform(self: &Arc<Self>, effect: Effect) {
@@ -117,11 +147,7 @@ impl Leader {
         self.context.spawn(async move {
             let store = leader.context.store();
             let (asked_ms, answer) = match effect {
-                Effect::Acquire { asked_ms } => {
-                    let lasts_ms = leader.context.config().timing().leader.lasts_ms;
-                    let row = store.acquire_lease(LEASE, leader.context.local(), lasts_ms).await;
-                    (asked_ms, row.map(lease))
-                }
+                Effect::Acquire { asked_ms } => (asked_ms, leader.acquire().await.map(lease)),
                 Effect::Look { asked_ms } => {
                     let row = store.read_lease(LEASE).await;
                     (asked_ms, row.map(|row| row.map_or_else(free_lease, lease)))
@@ -197,10 +223,11 @@ impl Leader {
         }
     }
 
-    /// Deletes old nodes, and some effects and records of ended matches, keys of commits and lines of the ledger. Returns whether more are left.
+    /// Deletes old nodes and samples, and some effects and records of ended matches, keys of commits and lines of the ledger. Returns whether more are left.
     async fn sweep_some(&self, records_for_ms: u64) -> Result<bool, StoreError> {
         let store = self.context.store();
         let nodes = store.sweep_nodes(NODES_FOR_MS).await?;
+        store.sweep_samples(SWEPT_AT_ONCE).await?;
         // First the effects: a record takes those of its match with it, and with millions of them would never be done in time.
         let effects = store
             .sweep_effects(EFFECTS_FOR_MS.min(records_for_ms), SWEPT_AT_ONCE)

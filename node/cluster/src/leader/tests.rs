@@ -431,3 +431,27 @@ fn a_lease_from_before_the_clock_was_set_back_keeps_nobody_from_leading() {
         }]
     );
 }
+
+#[test]
+fn a_candidate_that_sees_the_lease_renewed_asks_nothing_until_it_ends() {
+    let life = |name: &str| NodeLife {
+        name: name.parse().unwrap(),
+        generation: 1,
+    };
+    let (mut candidacy, mut asked) = (Candidacy::new(life("a"), 100), Vec::new());
+    candidacy.eligible = true;
+    let mut now_ms = 0_u64;
+    while asked.is_empty() {
+        if now_ms.is_multiple_of(900) {
+            // The last renewal is at 9 s.
+            let left_ms = (now_ms.min(9_000) + TTL_MS).saturating_sub(now_ms);
+            let holder = (left_ms > 0).then(|| life("b"));
+            let epoch = 1;
+            candidacy.see(now_ms, now_ms, LeaseState { holder, epoch, left_ms }, &mut asked);
+        }
+        candidacy.step(now_ms, Input::Wake, &mut asked);
+        now_ms += 100;
+    }
+    let asked_ms = 9_000 + TTL_MS + 100;
+    assert_eq!(asked, [Effect::Acquire { asked_ms }]);
+}

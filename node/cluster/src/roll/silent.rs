@@ -1,4 +1,4 @@
-//! Finds the nodes that are neither heard nor renew their rows, and the matches that wait for them. For operators only: nothing is decided here.
+//! Finds the nodes that are neither heard nor renew their rows, and the matches that wait for them. No match is decided on here.
 
 use rookery_boxed::boxed;
 use rookery_config::Timing;
@@ -39,10 +39,13 @@ impl LocalMember {
         self.silent_among(&self.context.store().roll().await?).await
     }
 
+    pub(super) fn is_silent(&self, row: &RollRow) -> bool {
+        row.silent_ms >= self.context.config().timing().stopped_after_ms() && !self.is_member(&row.life)
+    }
+
     pub(super) async fn silent_among(&self, rows: &[RollRow]) -> Result<Silent, StoreError> {
         let timing = self.context.config().timing();
-        let is_silent = |row: &&RollRow| row.silent_ms >= timing.stopped_after_ms() && !self.is_member(&row.life);
-        let (silent, living): (Vec<&RollRow>, Vec<&RollRow>) = rows.iter().partition(is_silent);
+        let (silent, living): (Vec<&RollRow>, Vec<&RollRow>) = rows.iter().partition(|row| self.is_silent(row));
         if silent.is_empty() {
             return Ok(Silent::default());
         }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use rookery_config::Timing;
 use rookery_protocol::NodeLife;
 
-/// How long this node's row must have said that it is alone before it steps back for another one that is. Others read it every second.
+/// How long this node's row must have said that it is alone before it steps back for another one that is. Those read it every second.
 const SEEN_WITHIN_MS: u64 = 1_500;
 
 /// A node's standing in its cluster.

@@ -2,6 +2,7 @@
 //! decides which one is next. The node is ready without waiting for this task, but not before it has
 //! compiled the modules that live matches use.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
@@ -11,12 +12,13 @@ use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_protocol::Digest;
 use rookery_protocol::error::ErrorCode;
+use rookery_store::Sign;
 
 use super::precompile::{Head, Outcome, PrecompileQueue};
 use super::{Modules, Purpose, unavailable};
 
-/// How often the task asks the store for new publications. It might miss an announcement, because the other nodes may
-/// not know yet that this node is a member of the group. The answer comes from one small table.
+/// How often the task asks the pulse for new publications. It might miss an announcement, because the other nodes may
+/// not know yet that this node is a member of the group.
 const ASK_EVERY: Duration = Duration::from_secs(5);
 
 /// How often the list of publications is read even if nothing is new, to drop modules that no match uses any more.
@@ -45,14 +47,19 @@ pub async fn compile_in_use(modules: &Modules, mut progress: impl FnMut(usize, u
 pub async fn run(modules: Modules) {
     let mut ahead = PrecompileQueue::new(modules.inner.rules.ahead_bytes_max);
     let (mut seen, mut looked, mut announced) = (None, Instant::now(), false);
+    let mut mark = None;
     loop {
         // Asked before the list is read: a publication in between is handled twice, and not missed.
         let newest = modules.inner.store.newest_publication().await.ok();
         let is_news = newest.is_some() && newest != seen;
+        let mut is_known = newest.is_some();
         if is_news || announced || looked.elapsed() >= LOOK_EVERY {
             match look(&modules, &mut ahead).await {
                 Ok(()) => (seen, looked) = (newest, Instant::now()),
-                Err(code) => tracing::debug!(%code, "what is published is not known now"),
+                Err(code) => {
+                    is_known = false;
+                    tracing::debug!(%code, "what is published is not known now");
+                }
             }
         }
         announced = compile(&modules, &mut ahead).await == Then::LookAgain;
@@ -60,12 +67,13 @@ pub async fn run(modules: Modules) {
         if announced {
             continue;
         }
-        let mut pause = ASK_EVERY.mul_f64(rand::random_range(0.75..1.25));
+        let mut pause = if is_known { LOOK_EVERY } else { ASK_EVERY };
         if let Some(wake_ms) = ahead.next_wake_ms() {
             pause = pause.min(Duration::from_millis(wake_ms.saturating_sub(boot_ms())));
         }
         announced = tokio::select! {
             () = modules.inner.announced.notified() => true,
+            () = modules.inner.store.until_changed(Sign::Publications, ASK_EVERY, &mut mark) => false,
             () = tokio::time::sleep(pause) => false,
         };
     }
@@ -74,14 +82,22 @@ pub async fn run(modules: Modules) {
 async fn look(modules: &Modules, ahead: &mut PrecompileQueue) -> Result<(), ErrorCode> {
     let rows = modules.inner.store.list_module_heads().await;
     let rows = rows.map_err(|error| unavailable(&error).code)?;
+    let names: BTreeSet<&str> = rows.iter().map(|row| row.name.as_str()).collect();
+    modules.inner.serving.lock().retain(|name| names.contains(name));
     let heads = rows.iter().filter(|row| modules.trust(row).is_ok());
     let heads = heads.map(|row| Head {
         digest: row.digest,
-        bytes: row.bytes,
+        // One for which an older version stands in always has room, or that would serve for good.
+        bytes: if modules.choose(row) == row.digest {
+            row.bytes
+        } else {
+            0
+        },
         published_at_ms: row.published_at_ms,
     });
     ahead.published(heads.collect(), |digest| modules.is_compiled(digest));
-    modules.evict(|digest| ahead.wants(digest));
+    let needed = modules.inner.serving.lock().needed();
+    modules.evict(|digest| ahead.wants(digest) || needed.contains(digest));
     Ok(())
 }
 
@@ -89,16 +105,17 @@ async fn look(modules: &Modules, ahead: &mut PrecompileQueue) -> Result<(), Erro
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Then {
     Wait,
-    /// Something was announced meanwhile. It comes before what is still to be compiled.
+    /// Something was announced meanwhile, or a version is ready to replace another. That comes before what is still to be compiled.
     LookAgain,
 }
 
 async fn compile(modules: &Modules, ahead: &mut PrecompileQueue) -> Then {
     while let Some(digest) = ahead.next(boot_ms()) {
         modules.inner.metrics.modules_waiting.set(ahead.waiting_len() as i64);
+        let is_awaited = modules.inner.serving.lock().needed().contains(&digest);
         let outcome = compile_one(modules, digest).await;
         ahead.tried(boot_ms(), digest, outcome);
-        if modules.inner.announced.notified().now_or_never().is_some() {
+        if modules.inner.announced.notified().now_or_never().is_some() || is_awaited && outcome == Outcome::Ready {
             return Then::LookAgain;
         }
     }

@@ -74,6 +74,7 @@ impl Modules {
             return Err(Refusal::new(ErrorCode::Unavailable, message));
         }
         self.forget(name);
+        self.serve_newest(name);
         Ok((head, target))
     }
 }

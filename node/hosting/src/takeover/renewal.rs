@@ -1,5 +1,5 @@
-//! Renews this node's lease, and asks its witnesses to vouch for it while that fails. This is the driver of `owner::lease` and of
-//! `rookery_ownership::quorum::Support`; both end in the fence.
+//! Renews this node's lease, tells its witnesses, and asks them to vouch for it while renewals fail. This is the driver of `owner::lease` and
+//! of `rookery_ownership::quorum::Support`; both end in the fence.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,11 +8,12 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
+use rookery_cluster::member::node_id;
 use rookery_executor::fence::Holds;
 use rookery_executor::lease::{Effect, Input, Lease};
 use rookery_ownership::quorum::Support;
 use rookery_protocol::NodeName;
-use rookery_protocol::peer::{PeerAnswer, PeerRequest};
+use rookery_protocol::peer::{self, PeerAnswer, PeerRequest};
 use rookery_store::Renewed;
 
 use super::pause;
@@ -59,6 +60,7 @@ pub async fn keep_lease(matches: Arc<Matches>, asked_ms: u64, lapsed: impl Fn(La
                 Effect::Open { until_ms } => {
                     change(&matches, &support, Support::confirm);
                     matches.fence.open_until(until_ms);
+                    tell_witnesses(&matches, &support);
                 }
                 Effect::Resume => {
                     tracing::info!("the lease holds again: matches go on");
@@ -107,6 +109,18 @@ async fn renew(matches: &Matches, support: &SharedSupport, asked_ms: u64, lapsed
         lapsed(lapse);
     }
     Input::Failed
+}
+
+/// Tells the witnesses of a confirmed renewal, since they seldom read the roll. One that misses it gives this node up some seconds later.
+fn tell_witnesses(matches: &Matches, support: &SharedSupport) {
+    let (renewal, witnesses) = change(matches, support, |support| (support.renewal(), support.witnesses()));
+    let (context, life) = (&matches.context, matches.context.local().clone());
+    let within = Duration::from_millis(context.config().timing().node.renew_every_ms);
+    let request = peer::encode(&PeerRequest::Vouch { life, renewal });
+    for witness in witnesses.iter().filter_map(node_id) {
+        let (cluster, request) = (context.cluster().clone(), request.clone());
+        context.spawn(async move { drop(cluster.request(&witness, request, within).await) });
+    }
 }
 
 /// Keeps the lease for matches with a backup alive through the witnesses, from when the shorter one has lapsed.

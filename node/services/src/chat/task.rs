@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use rookery_cluster::retry;
+use rookery_cluster::{retry, turns};
 use rookery_protocol::client::ChatLine;
 use rookery_store::StoreError;
 
@@ -32,8 +32,7 @@ const COMPARED_AT_ONCE: usize = 1_000;
 /// The pause after a comparison that failed.
 const COMPARE_AGAIN: Duration = Duration::from_millis(500);
 
-/// The time between two sweeps, and the channels that one sweep covers. All nodes sweep
-/// the same channels, each at its own pace, and do not find what another one has deleted.
+/// The time between two sweeps, and the channels that one sweep covers. The youngest node sweeps.
 const SWEEP_EVERY: Duration = Duration::from_secs(10);
 const SWEPT_CHANNELS: u32 = 200;
 
@@ -153,6 +152,9 @@ impl Chat {
         let (mut after, mut pause) = (String::new(), SWEEP_EVERY);
         loop {
             tokio::time::sleep(std::mem::replace(&mut pause, SWEEP_EVERY)).await;
+            if !turns::is_youngest(&self.context) {
+                continue;
+            }
             let config = &self.context.config().chat;
             let (keep_ms, keep_lines) = (config.keep.as_millis() as u64, u64::from(config.keep_lines));
             let swept = self

@@ -14,10 +14,10 @@ use rookery_gossip::Membership;
 use rookery_hosting::modules::unavailable;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{self, ContentNews};
-use rookery_store::{ContentOutcome, ContentWrite};
+use rookery_store::{ContentOutcome, ContentWrite, Pulse, Sign};
 use tokio::sync::{Notify, watch};
 
-use super::{Effect, Input, Item, PAGE_LEN, Replica, Snapshot};
+use super::{COMPARE_EVERY_MS, Effect, Input, Item, PAGE_LEN, Replica, Snapshot};
 
 /// The group of all nodes. Writes are announced to it.
 pub const GROUP: &str = "content";
@@ -157,7 +157,7 @@ impl Content {
                 () = self.news.notified() => Input::Announced {
                     version: self.announced.load(Ordering::Acquire),
                 },
-                () = tokio::time::sleep(Duration::from_millis(due_ms.saturating_sub(now_ms))) => Input::Wake,
+                () = self.until_due(Duration::from_millis(due_ms.saturating_sub(now_ms))) => Input::Wake,
             };
             self.replica().step(context.now_ms(), input, &mut effects);
             while !effects.is_empty() {
@@ -188,6 +188,20 @@ impl Content {
                 self.publish();
             }
         }
+    }
+
+    /// Waits at least this long, and then for as long as the store shows the version that the replica has.
+    async fn until_due(&self, wait: Duration) {
+        let version = {
+            let replica = self.replica();
+            (replica.is_loaded() && !replica.is_failing).then(|| replica.snapshot().version())
+        };
+        let due = tokio::time::sleep(wait);
+        if let Some(version) = version {
+            let (store, every) = (self.context.store(), Duration::from_millis(COMPARE_EVERY_MS));
+            (store.until_sign(Sign::Content, every, |pulse: &Pulse| pulse.mark != version)).await;
+        }
+        due.await;
     }
 
     /// Publishes the replica's version and size.

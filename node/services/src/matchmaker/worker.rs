@@ -1,4 +1,4 @@
-//! The worker of one queue: while this node holds the queue's lease, it reads
+//! The worker of one queue: while this node holds the queue's lease and there may be tickets, it reads
 //! the pool of tickets, serves running matches, forms new ones, claims their tickets, and starts them.
 //!
 //! The lease only avoids double work. If two nodes formed matches at once, each ticket would still be claimed by one of them. A match that
@@ -21,9 +21,6 @@ use super::form::{Formed, Plan};
 use super::pool::{Pool, Rated};
 use super::{Matchmaker, Queue};
 
-/// How often another node tries to acquire the lease.
-const ASK_EVERY: Duration = Duration::from_millis(900);
-
 /// How often the pool is read. Two players who fit wait for half of it on average, and then for the match to start.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
@@ -36,9 +33,8 @@ const CLAIMS_MAX: usize = 64;
 /// Matches that are being started at once.
 const STARTS_MAX: usize = 128;
 
-/// How often expired tickets of the queue are swept, and how often those of queues that no node serves any more.
+/// How often expired tickets of the queue are swept.
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
-const SWEEP_ALL_EVERY: Duration = Duration::from_secs(60);
 
 /// Tickets of other queues are swept this long after they expired, so that those queues' own workers do it first.
 const OTHERS_LATE_MS: u64 = 60_000;
@@ -48,10 +44,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// What the worker keeps between passes.
 struct State {
-    held_until: Option<Instant>,
-    ask_at: Instant,
     sweep_at: Instant,
-    sweep_all_at: Instant,
     /// How many matches in a row their module failed to start.
     failed: Arc<AtomicU32>,
     starts: Arc<Semaphore>,
@@ -63,12 +56,8 @@ struct State {
 impl Matchmaker {
     /// Forms the queue's matches while this node has its lease. Runs until the node stops.
     pub(super) async fn serve_queue(self: Arc<Self>, queue: Arc<Queue>) {
-        let now = Instant::now();
         let mut state = State {
-            held_until: None,
-            ask_at: now,
-            sweep_at: now,
-            sweep_all_at: now + SWEEP_ALL_EVERY,
+            sweep_at: Instant::now(),
             failed: Arc::default(),
             starts: Arc::new(Semaphore::new(STARTS_MAX)),
             rated: Rated::default(),
@@ -96,44 +85,11 @@ impl Matchmaker {
     }
 
     async fn pass(self: &Arc<Self>, queue: &Arc<Queue>, state: &mut State) -> Result<(), StoreError> {
-        if !self.member.is_ready() {
-            if state.held_until.take().is_some() {
-                self.release_lease(queue).await?;
-            }
-            return Ok(());
-        }
-        let now = Instant::now();
-        if now >= state.ask_at {
-            let lease = self
-                .context
-                .store()
-                .acquire_lease(&queue.lease(), self.context.local(), self.timing().former.lasts_ms)
-                .await?;
-            let is_ours = lease.is_held_by(self.context.local());
-            if is_ours && state.held_until.is_none() {
-                tracing::debug!(
-                    queue = queue.name,
-                    epoch = lease.epoch,
-                    "this node forms the queue's matches"
-                );
-            }
-            let lease = self.timing().former;
-            // Counted from the request, so that it ends here before it ends in the store.
-            state.held_until = is_ours.then(|| now + Duration::from_millis(lease.lasts_ms - lease.margin_ms));
-            let renew_every = Duration::from_millis(lease.renew_every_ms);
-            state.ask_at = now + if is_ours { renew_every } else { ASK_EVERY };
-        }
-        if state.held_until.is_none_or(|until| Instant::now() >= until) {
-            state.held_until = None;
+        if !self.forms(queue) {
             queue.metrics.tickets.set(0);
             return Ok(());
         }
-        if now >= state.sweep_at {
-            state.sweep_at = now + SWEEP_EVERY;
-            self.sweep(queue).await?;
-        }
-        if now >= state.sweep_all_at {
-            state.sweep_all_at = now + SWEEP_ALL_EVERY;
+        if self.formers.take_sweep_of_all() {
             let swept = self
                 .context
                 .store()
@@ -142,20 +98,15 @@ impl Matchmaker {
             self.announce(&swept.iter().map(|(player, _)| *player).collect::<Vec<_>>());
             self.context.store().sweep_old_tickets().await?;
         }
-        self.form_now(queue, state).await
-    }
-
-    /// Releases the lease early, so that another node continues at once.
-    async fn release_lease(&self, queue: &Queue) -> Result<(), StoreError> {
-        queue.metrics.tickets.set(0);
-        let lease = self.context.store().read_lease(&queue.lease()).await?;
-        if let Some(lease) = lease.filter(|lease| lease.is_held_by(self.context.local())) {
-            self.context
-                .store()
-                .release_lease(&queue.lease(), self.context.local(), lease.epoch)
-                .await?;
+        if !self.formers.is_awake() {
+            queue.metrics.tickets.set(0);
+            return Ok(());
         }
-        Ok(())
+        if Instant::now() >= state.sweep_at {
+            state.sweep_at = Instant::now() + SWEEP_EVERY;
+            self.sweep(queue).await?;
+        }
+        self.form_now(queue, state).await
     }
 
     async fn sweep(&self, queue: &Queue) -> Result<(), StoreError> {
@@ -188,7 +139,7 @@ impl Matchmaker {
             return Ok(());
         }
         // The module is not published, or the store is away: the tickets wait for the next pass.
-        let Ok(published) = self.matches.modules().resolve(&queue.module).await else {
+        let Ok(published) = self.matches.version_for_new(&queue.module).await else {
             return Ok(());
         };
         let lacks_board = !self.rate(queue, &mut rows, &mut state.rated).await?;
@@ -235,7 +186,7 @@ impl Matchmaker {
         formed: &[Formed],
     ) -> Result<(), StoreError> {
         for formed in formed.chunks(CLAIMS_MAX) {
-            if state.held_until.is_none_or(|until| Instant::now() >= until) {
+            if !self.forms(queue) {
                 return Ok(());
             }
             let claims: Vec<Claim> = formed

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rookery_cluster::turns::Turns;
 use rookery_protocol::client::{NotificationMessage, RelationMessage, ServerMessage};
 use rookery_protocol::{PlayerId, SessionId};
 use rookery_session::listener::Listener;
@@ -196,11 +197,14 @@ impl Social {
         }
     }
 
-    /// All nodes sweep, each at its own pace, and do not find what another one has deleted.
+    /// The nodes take turns, and one that finds much goes on.
     async fn sweep(self: Arc<Self>) {
-        let mut pause = SWEEP_EVERY;
+        let (mut pause, mut turns) = (SWEEP_EVERY, Turns::new(SWEEP_EVERY));
         loop {
             sleep(pause).await;
+            if pause == SWEEP_EVERY && !turns.take(&self.parts.context) {
+                continue;
+            }
             pause = match self.sweep_once().await {
                 Ok(true) => SWEEP_ON_AFTER,
                 Ok(false) => SWEEP_EVERY,

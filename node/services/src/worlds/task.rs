@@ -10,7 +10,7 @@ use rookery_gossip::{MemberState, Members};
 use rookery_protocol::client::Payload;
 use rookery_protocol::peer::MoveCause;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
-use rookery_store::MatchStatus;
+use rookery_store::{MatchStatus, Sign, ZoneRow};
 use tokio::sync::mpsc;
 
 use super::placement::{Cause, Host, Input, Order, Placed, Placement, Situation, WantedZone};
@@ -19,11 +19,20 @@ use super::{LeaderReport, Worlds, overview};
 /// How often the leader reads the state.
 const OBSERVE_EVERY: Duration = Duration::from_secs(1);
 
+/// How long the rows of the zones count as unchanged while the pulse shows their mark. Two changes can cancel out in it.
+const UNCHANGED_FOR_MS: u64 = 30_000;
+
 /// Outcomes of orders that wait to be processed. There are never more orders under way.
 const OUTCOMES_MAX: usize = super::placement::PLACED_AT_ONCE + super::placement::MOVED_AT_ONCE;
 
 /// The fact by which each node publishes a digest of the worlds in its configuration.
 const FACT: &str = "worlds";
+
+/// The live rows of the zones, as they were last read.
+struct Rows {
+    by_name: BTreeMap<String, ZoneRow>,
+    read_ms: u64,
+}
 
 /// Runs until the node stops.
 pub(super) async fn run(worlds: Arc<Worlds>) {
@@ -35,19 +44,22 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
     let mut placement = Placement::default();
     let mut led = false;
     let mut differing = Vec::new();
+    let mut rows = None;
     loop {
         tokio::select! {
             Some(input) = outcomes.recv() => {
+                rows = None;
                 placement.step(boot_ms(), input, &mut Vec::new());
                 publish(&worlds, &placement);
                 // Missing zones are placed with the next state.
                 continue;
             }
-            () = worlds.wake.notified() => {}
-            () = tokio::time::sleep(OBSERVE_EVERY) => {}
+            () = worlds.wake.notified() => rows = None,
+            is_unchanged = next_round(&worlds, rows.as_ref()) => rows = rows.filter(|_| is_unchanged),
         }
         warn_of_others(&worlds, &digest, &mut differing);
         if worlds.leader.term().is_none() {
+            rows = None;
             if std::mem::take(&mut led) {
                 placement.step(boot_ms(), Input::Deposed, &mut Vec::new());
                 publish(&worlds, &placement);
@@ -56,7 +68,7 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
             continue;
         }
         led = true;
-        let Some(situation) = situation(&worlds).await else {
+        let Some(situation) = situation(&worlds, &mut rows).await else {
             continue;
         };
         count(&worlds, &situation, &placement);
@@ -75,17 +87,35 @@ pub(super) async fn run(worlds: Arc<Worlds>) {
     }
 }
 
-/// Reads the state that placement decides by; none when the store does not answer.
-async fn situation(worlds: &Arc<Worlds>) -> Option<Situation> {
-    let context = &worlds.context;
-    let rows = match worlds.rows().await {
-        Ok(rows) => rows,
-        Err(refusal) => {
-            tracing::debug!(%refusal, "zones wait");
-            return None;
-        }
+/// Waits for the next round, and returns whether these rows are still those of the store.
+async fn next_round(worlds: &Worlds, rows: Option<&Rows>) -> bool {
+    let Some(rows) = rows else {
+        tokio::time::sleep(OBSERVE_EVERY).await;
+        return false;
     };
-    let unpublished = worlds.unpublished().await;
+    let sign = Sign::Zones(overview::names(&worlds.context.config().worlds.by_name));
+    let pulse = worlds.context.store().pulse(sign, OBSERVE_EVERY).await;
+    let mark: u64 = rows.by_name.values().map(ZoneRow::mark).sum();
+    pulse.is_some_and(|pulse| pulse.mark == mark) && boot_ms() < rows.read_ms + UNCHANGED_FOR_MS
+}
+
+/// Reads the state that placement decides by, and the rows unless they are known; none when the store does not answer.
+async fn situation(worlds: &Arc<Worlds>, known: &mut Option<Rows>) -> Option<Situation> {
+    let context = &worlds.context;
+    if known.is_none() {
+        let read = worlds.rows().await;
+        let by_name = read
+            .inspect_err(|refusal| tracing::debug!(%refusal, "zones wait"))
+            .ok()?;
+        let read_ms = boot_ms();
+        *known = Some(Rows { by_name, read_ms });
+    }
+    let rows = known.as_ref()?.by_name.clone();
+    let running = rows.values().filter(|row| row.status == MatchStatus::Running);
+    let unpublished = match running.count() == overview::names(&context.config().worlds.by_name).len() {
+        true => BTreeMap::new(),
+        false => worlds.unpublished().await,
+    };
     let mut zones = BTreeMap::new();
     for (world, rules) in &context.config().worlds.by_name {
         for (zone, wanted) in &rules.zones {

@@ -121,7 +121,7 @@ impl Hub {
         id: Option<i64>,
         request: QuickPlayRequest,
     ) -> Result<(), Refusal> {
-        let published = self.matches().modules().resolve(&request.module).await?;
+        let published = self.matches().version_for_new(&request.module).await?;
         if !published.manifest.quick_play {
             return Err(Refusal::new(
                 ErrorCode::Forbidden,

@@ -19,7 +19,6 @@ const STOP_WITHIN: Duration = Duration::from_millis(100);
 
 /// The nice value of slow threads. One of them has a tenth of an ordinary thread's claim to a processor: it delays none, and is not
 /// starved on a host that is busy with other things.
-#[cfg(target_os = "linux")]
 const SLOW_NICE: i32 = 10;
 
 /// Where a worker is between two passes.
@@ -198,20 +197,13 @@ impl Station {
     }
 }
 
-/// Gives the calling thread a priority below that of the ordinary threads of this process, for good. Elsewhere than on Linux, a priority is
-/// one of the whole process.
+/// Gives the calling thread a priority below that of the ordinary threads of this process, for good.
 fn lower_priority() {
-    #[cfg(target_os = "linux")]
-    {
-        use rustix::process::{getpriority_process, setpriority_process};
-        let thread = Some(rustix::thread::gettid());
-        let lowered = getpriority_process(thread).and_then(|nice| setpriority_process(thread, nice + SLOW_NICE));
-        if let Err(error) = lowered {
-            let error = &error as &dyn std::error::Error;
-            tracing::warn!(
-                error,
-                "a thread for matches that take long runs at the priority of the others"
-            );
-        }
+    if let Err(error) = rookery_base::priority::lower_by(SLOW_NICE) {
+        let error = &error as &dyn std::error::Error;
+        tracing::warn!(
+            error,
+            "a thread for matches that take long runs at the priority of the others"
+        );
     }
 }

@@ -1,0 +1,183 @@
+//! Keeps the leases of the queues whose matches this node forms, and knows whether there are any tickets.
+//!
+//! Without tickets the workers rest, and all leases of a node are renewed in one statement, half as often. The node that takes the first
+//! ticket announces it, which wakes them. If that is lost, the store's pulse shows the ticket within a second. The pulse also shows the
+//! other nodes when a lease ends.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rookery_base::clock::boot_ms;
+use rookery_store::{PULSE_EVERY, Pulse, Sign, StoreError};
+
+use super::{Matchmaker, Queue};
+
+/// How often this node checks whether a lease is to be renewed, acquired or released.
+const CHECK_EVERY: Duration = Duration::from_millis(200);
+
+/// The least time between two attempts to acquire a lease.
+const ASK_EVERY_MS: u64 = 900;
+
+/// How long the workers go on after the last sign of a ticket. It spans three pulses, so they are awake whenever any node's last pulse has
+/// shown one.
+const AWAKE_FOR_MS: u64 = 3_000;
+
+/// How often a node that forms matches sweeps the tickets of queues that no node serves any more.
+const SWEEP_ALL_EVERY_MS: u64 = 60_000;
+
+/// What the workers of all queues share.
+#[derive(Debug, Default)]
+pub(super) struct Formers(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// By the names of the leases.
+    held: BTreeMap<String, Held>,
+    /// None if the last one has failed.
+    pulse: Option<Pulse>,
+    awake_until_ms: u64,
+    sweep_all_ms: Option<u64>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Held {
+    epoch: u64,
+    /// The lease counts from its request, so that it ends here before it ends in the store.
+    asked_ms: u64,
+}
+
+impl Formers {
+    /// There may be tickets.
+    pub(super) fn wake(&self) {
+        self.0.lock().awake_until_ms = boot_ms() + AWAKE_FOR_MS;
+    }
+
+    pub(super) fn is_awake(&self) -> bool {
+        boot_ms() < self.0.lock().awake_until_ms
+    }
+
+    /// Whether the workers of other nodes may rest, so that a new ticket must be announced.
+    pub(super) fn may_rest(&self) -> bool {
+        self.0.lock().pulse.as_ref().is_none_or(|pulse| pulse.mark == 0)
+    }
+
+    /// True for one worker in each period.
+    pub(super) fn take_sweep_of_all(&self) -> bool {
+        let (mut state, now_ms) = (self.0.lock(), boot_ms());
+        let due_ms = state.sweep_all_ms.get_or_insert(now_ms + SWEEP_ALL_EVERY_MS);
+        let is_due = now_ms >= *due_ms;
+        if is_due {
+            *due_ms = now_ms + SWEEP_ALL_EVERY_MS;
+        }
+        is_due
+    }
+}
+
+impl Matchmaker {
+    /// Whether this node forms the queue's matches at this moment.
+    pub(super) fn forms(&self, queue: &Queue) -> bool {
+        let (held, times) = (
+            self.formers.0.lock().held.get(&queue.lease()).copied(),
+            self.timing().former,
+        );
+        held.is_some_and(|held| boot_ms() < held.asked_ms + times.lasts_ms - times.margin_ms) && self.member.is_ready()
+    }
+
+    /// Runs until the node stops.
+    pub(super) async fn follow_pulse(self: Arc<Self>) {
+        loop {
+            let pulse = self.context.store().pulse(Sign::Tickets, PULSE_EVERY).await;
+            // A node of an earlier version does not announce a new ticket.
+            if pulse.as_ref().is_none_or(|pulse| pulse.mark > 0) || self.member.has_older() {
+                self.formers.wake();
+            }
+            self.formers.0.lock().pulse = pulse;
+        }
+    }
+
+    /// Runs until the node stops.
+    pub(super) async fn keep_leases(self: Arc<Self>) {
+        let (mut asked, mut away) = (BTreeMap::new(), false);
+        loop {
+            let kept = match self.member.is_ready() {
+                true => self.renew_and_acquire(&mut asked).await,
+                false => self.release_leases().await,
+            };
+            if let Err(error) = &kept
+                && !away
+            {
+                let error = error as &dyn std::error::Error;
+                tracing::warn!(error, "the leases of the queues wait for the store");
+            }
+            away = kept.is_err();
+            tokio::time::sleep(CHECK_EVERY).await;
+        }
+    }
+
+    /// `asked` has the time of the last attempt for each lease.
+    async fn renew_and_acquire(&self, asked: &mut BTreeMap<String, u64>) -> Result<(), StoreError> {
+        let (store, local) = (self.context.store(), self.context.local());
+        for queue in self.queues.values() {
+            // Within the loop, since acquiring many leases may take longer than one of them lasts.
+            self.renew_leases().await?;
+            let (name, asked_ms) = (queue.lease(), boot_ms());
+            let is_due = asked
+                .get(&name)
+                .is_none_or(|last_ms| asked_ms >= last_ms + ASK_EVERY_MS);
+            if !is_due || !self.may_be_free(&name, asked_ms) {
+                continue;
+            }
+            let lease = store.acquire_lease(&name, local, self.timing().former.lasts_ms).await?;
+            asked.insert(name.clone(), asked_ms);
+            if lease.is_held_by(local) {
+                let epoch = lease.epoch;
+                tracing::debug!(queue = queue.name, epoch, "this node forms the queue's matches");
+                self.formers.0.lock().held.insert(name, Held { epoch, asked_ms });
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether it is worth asking for a lease.
+    fn may_be_free(&self, name: &str, now_ms: u64) -> bool {
+        let state = self.formers.0.lock();
+        let is_taken = state.pulse.as_ref().is_some_and(|pulse| {
+            pulse.leases.get(name).is_some_and(|lease| {
+                let is_others = (lease.holder.as_ref()).is_some_and(|holder| holder.name != self.context.local().name);
+                // A longer one is from before the database's clock was set back.
+                is_others && now_ms < pulse.asked_ms + lease.left_ms && lease.left_ms <= self.timing().former.lasts_ms
+            })
+        });
+        !is_taken && !state.held.contains_key(name)
+    }
+
+    /// Renews all leases of this node when the first one is due.
+    async fn renew_leases(&self) -> Result<(), StoreError> {
+        let (times, asked_ms) = (self.timing().former, boot_ms());
+        // No player waits if the lease of an empty queue lapses.
+        let every_ms = times.renew_every_ms * if self.formers.is_awake() { 1 } else { 2 };
+        let names: Vec<String> = {
+            let held = &self.formers.0.lock().held;
+            if held.values().all(|held| asked_ms < held.asked_ms + every_ms) {
+                return Ok(());
+            }
+            held.keys().cloned().collect()
+        };
+        let (store, local) = (self.context.store(), self.context.local());
+        let renewed = store.renew_leases(&names, local, times.lasts_ms).await?.into_iter();
+        let held = renewed.map(|(name, lease)| (name, lease.epoch));
+        self.formers.0.lock().held = held.map(|(name, epoch)| (name, Held { epoch, asked_ms })).collect();
+        Ok(())
+    }
+
+    /// Releases the leases early, so that another node continues at once.
+    async fn release_leases(&self) -> Result<(), StoreError> {
+        let held = std::mem::take(&mut self.formers.0.lock().held);
+        for (name, Held { epoch, .. }) in held {
+            (self.context.store().release_lease(&name, self.context.local(), epoch)).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,266 @@
+//! The pulse: one statement about every second, which takes the place of all that a node would otherwise poll for.
+//!
+//! A task that waits for a change in the database names a [`Sign`], and the next pulse brings its mark: one number that is cheap to find.
+//! Only if that shows something does the task run its own statements. A sign that nobody waits for is not evaluated. Each pulse also reads
+//! the leases, and serves as the ping.
+//!
+//! Nothing is decided by a pulse. Invariant: if one fails or is late, the tasks get no answer and read for themselves.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use rookery_base::clock::boot_ms;
+use rookery_boxed::boxed;
+use rookery_protocol::NodeLife;
+use tokio::sync::oneshot;
+use tokio::time::{MissedTickBehavior, sleep, timeout};
+
+use super::leases::{LeaseRow, lease_row};
+use super::sql::{Arg, Sql, args};
+use super::{Store, StoreError};
+
+/// The time between two pulses. It is a little less than the second after which a ping is due.
+pub const PULSE_EVERY: Duration = Duration::from_millis(900);
+
+/// How long the tasks wait for a pulse that is due.
+const LATE_AFTER: Duration = Duration::from_millis(600);
+
+/// What a task waits for, and what its mark is. A mark is 0 if there is nothing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Sign {
+    /// No mark: the leases alone.
+    Leases,
+    /// How many matches this node has to start.
+    Starting,
+    /// How many matches run on this node by their rows.
+    Running,
+    /// When a token was last revoked, or a player banned, unbanned or erased.
+    Access,
+    /// The sum of [`OperatorRow::mark`](crate::OperatorRow::mark).
+    Operators,
+    /// Changes whenever a name gets another version, or is removed.
+    Publications,
+    /// Changes with the publications, and whenever a schedule is declared or takes a step.
+    Schedules,
+    /// The last version of shared content.
+    Content,
+    /// A millisecond after the next job is due.
+    Jobs,
+    /// 1 if any ticket waits or is matched.
+    Tickets,
+    /// 1 if an erasure may be due, or a player's name lacks its key.
+    Players,
+    /// The sum of [`ZoneRow::mark`](crate::ZoneRow::mark) of the live zones among these names. For one task at a time.
+    Zones(Vec<String>),
+}
+
+impl Sign {
+    /// Its bit in the statement's third argument, and its column.
+    fn place(&self) -> (u32, &'static str) {
+        match self {
+            Self::Leases => (0, "no_mark"),
+            Self::Starting => (1, "starting"),
+            Self::Access => (2, "access"),
+            Self::Operators => (4, "operators"),
+            Self::Publications => (8, "publications"),
+            Self::Schedules => (16, "schedules"),
+            Self::Content => (32, "content"),
+            Self::Jobs => (64, "jobs"),
+            Self::Tickets => (128, "tickets"),
+            Self::Players => (256, "players"),
+            Self::Zones(_) => (512, "zones"),
+            Self::Running => (1024, "running"),
+        }
+    }
+}
+
+/// What one pulse has shown to one task.
+#[derive(Debug, Clone)]
+pub struct Pulse {
+    /// When it was requested, by [`boot_ms`].
+    pub asked_ms: u64,
+    /// The database's clock.
+    pub now_ms: u64,
+    pub mark: u64,
+    /// All leases that were ever acquired, by name.
+    pub leases: Arc<BTreeMap<String, LeaseRow>>,
+}
+
+type Waiter = (Sign, oneshot::Sender<Pulse>);
+
+/// The tasks that wait for the next pulse; each pulse takes all of them. None while there is no pulse.
+#[derive(Debug, Default)]
+pub(crate) struct Waiters(Mutex<Option<Vec<Waiter>>>);
+
+impl Waiters {
+    fn lock(&self) -> MutexGuard<'_, Option<Vec<Waiter>>> {
+        self.0.lock().expect("nobody panics with the lock")
+    }
+}
+
+macro_rules! sign {
+    ($bit:literal, $column:literal, $($mark:expr),+) => {
+        concat!(", cast(case when ($3 & ", $bit, ") <> 0 then (", $($mark),+, ") end as bigint) as ", $column)
+    };
+}
+
+/// One row for each lease, or one without any. `$unkeyed` is the condition of the index `players_unkeyed`.
+macro_rules! pulse {
+    ($unkeyed:literal, $zones:literal) => {
+        concat!(
+            "select c.now_ms, l.name as lease, l.holder, l.holder_generation, l.epoch, l.until - c.now_ms as left_ms,
+                 cast(0 as bigint) as no_mark",
+            sign!(
+                1,
+                "starting",
+                "select count(*) from matches
+                 where owner = $1 and owner_generation = $2 and status = 'starting' and ended_at is null"
+            ),
+            sign!(
+                2,
+                "access",
+                "select max(at) from (select max(revoked_at) as at from revocations
+                     union all select max(changed_at) from sanctions where kind = 'ban'
+                     union all select max(erased_at) from erased_players where cause <> 'expiry') as changes"
+            ),
+            sign!(4, "operators", "select sum(created_at + 1) from operator_tokens"),
+            sign!(8, "publications", "select sum(published_at + 1) from module_heads"),
+            sign!(
+                16,
+                "schedules",
+                "select sum(published_at + 1) + (select coalesce(sum(done_until + 1), 0) from schedules) from module_heads"
+            ),
+            sign!(32, "content", "select last from content_state"),
+            sign!(
+                64,
+                "jobs",
+                "with recursive lanes (lane) as (
+                     select (select lane from jobs where failed_at is null order by lane limit 1)
+                     union all
+                     select (select j.lane from jobs j where j.failed_at is null and j.lane > lanes.lane order by j.lane limit 1)
+                     from lanes where lanes.lane is not null)
+                 select 1 + min((select j.run_at from jobs j where j.failed_at is null and j.lane = lanes.lane
+                                 order by j.run_at limit 1)) from lanes"
+            ),
+            sign!(
+                128,
+                "tickets",
+                "select 1 from tickets where state in ('waiting', 'matched') order by queue, player limit 1"
+            ),
+            sign!(
+                256,
+                "players",
+                "coalesce((select 1 from erased_players where due_at <= (select now_ms from clock) order by due_at limit 1),
+                     (select 1 from erased_matches where due_at <= (select now_ms from clock) order by due_at limit 1),
+                     (select 1 from players where ",
+                $unkeyed,
+                " order by id limit 1))"
+            ),
+            sign!(
+                512,
+                "zones",
+                "select sum(2 * m.epoch + case m.status when 'running' then 1 else 0 end) from ",
+                $zones,
+                " join matches m on m.name = r.value and m.ended_at is null where m.kind = 'zone'"
+            ),
+            sign!(
+                1024,
+                "running",
+                "select count(*) from matches
+                 where owner = $1 and owner_generation = $2 and status = 'running' and ended_at is null"
+            ),
+            " from (select now_ms from clock limit 1) as c left join leases l on true"
+        )
+    };
+}
+
+const PULSE: Sql = Sql {
+    sqlite: pulse!("name glob '*[^ -~]*' and keyed_name is not name", "json_each($4) as r"),
+    postgres: pulse!(
+        "name !~ '^[ -~]*$' and keyed_name is distinct from name",
+        "jsonb_array_elements_text($4::jsonb) as r (value)"
+    ),
+};
+
+#[boxed]
+impl Store {
+    /// Runs the pulse of this node, and never returns.
+    pub async fn keep_pulse(self, local: NodeLife) {
+        let mut beats = tokio::time::interval(PULSE_EVERY);
+        beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            beats.tick().await;
+            let waiters = self.inner.waiters.lock().replace(Vec::new()).unwrap_or_default();
+            let (signs, answers): (Vec<_>, Vec<_>) = waiters.into_iter().unzip();
+            match self.read_signs(&local, &signs).await {
+                Ok(pulses) => {
+                    for (answer, pulse) in answers.into_iter().zip(pulses) {
+                        let _ = answer.send(pulse);
+                    }
+                }
+                // The ping that follows decides whether this is an outage.
+                Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "a pulse has failed"),
+            }
+        }
+    }
+
+    /// Takes one pulse, and returns what it shows for each of these signs.
+    pub async fn read_signs(&self, local: &NodeLife, signs: &[Sign]) -> Result<Vec<Pulse>, StoreError> {
+        let wanted = signs.iter().fold(0, |wanted, sign| wanted | sign.place().0);
+        let zones = signs.iter().find_map(|sign| match sign {
+            Sign::Zones(names) => Some(&names[..]),
+            _ => None,
+        });
+        let zones = Arg::list(zones.unwrap_or_default());
+        let args = args![local.name.as_str(), local.generation, wanted, zones];
+        let asked_ms = boot_ms();
+        let rows = self.read("pulse", &PULSE, args).await?;
+        let first = rows.first().ok_or(StoreError::Damaged { column: "now_ms" })?;
+        self.inner.clock.read(asked_ms, first)?;
+        self.inner.health.note_answer();
+        let mut leases = BTreeMap::new();
+        for row in &rows {
+            if let Some(name) = row.get::<Option<String>>("lease")? {
+                leases.insert(name, lease_row(row)?);
+            }
+        }
+        let (now_ms, leases) = (first.unsigned("now_ms")?, Arc::new(leases));
+        let pulse = |sign: &Sign| {
+            Ok(Pulse {
+                asked_ms,
+                now_ms,
+                mark: first.unsigned_opt(sign.place().1)?.unwrap_or(0),
+                leases: Arc::clone(&leases),
+            })
+        };
+        signs.iter().map(pulse).collect()
+    }
+
+    /// Waits for the last pulse that begins `within` this time. None if it fails or is late: then the caller reads for itself.
+    pub async fn pulse(&self, sign: Sign, within: Duration) -> Option<Pulse> {
+        sleep(within.saturating_sub(PULSE_EVERY)).await;
+        let (answer, answered) = oneshot::channel();
+        let waits = (self.inner.waiters.lock().as_mut()).map(|waiters| waiters.push((sign, answer)));
+        if waits.is_none() {
+            sleep(within.min(PULSE_EVERY)).await;
+            return None;
+        }
+        timeout(PULSE_EVERY + LATE_AFTER, answered).await.ok()?.ok()
+    }
+
+    /// Looks at a sign this often. Returns when a pulse shows news, or is missing.
+    pub async fn until_sign(&self, sign: Sign, every: Duration, is_news: impl Fn(&Pulse) -> bool) {
+        while (self.pulse(sign.clone(), every).await).is_some_and(|pulse| !is_news(&pulse)) {}
+    }
+
+    /// Looks at a sign this often. Returns when its mark is not `seen` or is unknown, and sets `seen` to it.
+    pub async fn until_changed(&self, sign: Sign, every: Duration, seen: &mut Option<u64>) {
+        loop {
+            let mark = self.pulse(sign.clone(), every).await.map(|pulse| pulse.mark);
+            if std::mem::replace(seen, mark) != mark || mark.is_none() {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! The pulse, and the writes that are one statement.
+
+use rookery_ownership::quorum::Renewal;
+
+use super::*;
+
+suite! {
+    each_change_moves_its_own_sign_and_no_other,
+    only_leases_that_a_life_holds_are_renewed,
+    a_renewal_that_arrives_after_a_later_one_changes_nothing,
+}
+
+async fn run(store: &Store, statement: &'static str) {
+    let sql = Sql::both(statement);
+    let written = store.write(async |transaction| transaction.script(&sql).await);
+    written.await.unwrap();
+}
+
+async fn each_change_moves_its_own_sign_and_no_other(place: &Place) {
+    use Sign::*;
+    let (store, me) = (place.open().await, node("a", 1));
+    let zones = Zones(vec!["w/a".into()]);
+    let signs = [
+        Starting,
+        Running,
+        Access,
+        Operators,
+        Publications,
+        Schedules,
+        Content,
+        Jobs,
+        Tickets,
+        Players,
+        zones.clone(),
+    ];
+    let read = async || {
+        let pulses = store.read_signs(&me, &signs).await.unwrap();
+        pulses.iter().map(|pulse| pulse.mark).collect::<Vec<_>>()
+    };
+    let mut marks = read().await;
+    assert_eq!(marks, [0; 11]);
+    let mut moved = async || {
+        let before = std::mem::replace(&mut marks, read().await);
+        let moved = (0..signs.len()).filter(|index| before[*index] != marks[*index]);
+        moved.map(|index| signs[index].clone()).collect::<Vec<_>>()
+    };
+    let zone = NewMatch {
+        kind: MatchKind::Zone,
+        ..named("w/a")
+    };
+    let id = store.create_match(zone).await.unwrap().id;
+    assert_eq!(moved().await, [Starting, zones.clone()]);
+    store.set_running(id, 1, &me).await.unwrap();
+    assert_eq!(moved().await, [Starting, Running, zones.clone()]);
+    let changes: [(&str, &[Sign]); 16] = [
+        ("insert into revocations values ('f', 5)", &[Access]),
+        ("insert into sanctions values ('p', 'ban', '', '', 1, null, 6)", &[Access]),
+        ("insert into erased_players values ('p', 'player', 7, null, 7)", &[Access, Players]),
+        ("update erased_players set due_at = null", &[Players]),
+        ("insert into erased_matches select id, 0 from matches", &[Players]),
+        ("delete from erased_matches", &[Players]),
+        ("insert into players (id, name, created_at) values ('q', 'Zoë', 1)", &[Players]),
+        ("insert into operator_tokens (name, hash, classes, created_at) values ('ci', 'h', '', 9)", &[Operators]),
+        (
+            "insert into modules (digest, name, version, manifest, component, published_at)
+             select 'd', 'duel', '1', '{}', params, 1 from matches;
+             insert into module_heads values ('duel', 'd', 1)",
+            &[Publications, Schedules],
+        ),
+        ("insert into schedules (module, name, rule, done_until) values ('duel', 's', '', 0)", &[Schedules]),
+        ("update schedules set done_until = 60000", &[Schedules]),
+        ("update content_state set last = 3", &[Content]),
+        (
+            "insert into jobs (id, lane, kind, module, target, data, created_at, due_at, run_at, attempts)
+             values ('1', 'a', '', '', '', '', 0, 0, 900, 0)",
+            &[Jobs],
+        ),
+        (
+            "insert into jobs (id, lane, kind, module, target, data, created_at, due_at, run_at, attempts)
+             values ('2', 'b', '', '', '', '', 0, 0, 0, 0)",
+            &[Jobs],
+        ),
+        (
+            "insert into tickets (id, queue, player, name, party_size, properties, query, state, created_at, seen_at, expires_at)
+             values ('t', 'q', 'p', '', 1, '', '', 'waiting', 0, 0, 0)",
+            &[Tickets],
+        ),
+        ("update tickets set state = 'expired'", &[Tickets]),
+    ];
+    for (change, expected) in changes {
+        run(&store, change).await;
+        assert_eq!(moved().await, expected, "{change}");
+    }
+    let pulses = store.read_signs(&me, &[Operators, zones]).await.unwrap();
+    assert_eq!(pulses[0].mark, store.list_operators().await.unwrap()[0].mark());
+    assert_eq!(pulses[1].mark, store.zones(&["w/a"]).await.unwrap()[0].mark());
+}
+
+async fn only_leases_that_a_life_holds_are_renewed(place: &Place) {
+    let (store, me) = (place.open().await, node("a", 2));
+    let holders = [
+        ("held", &me),
+        ("over", &me),
+        ("others", &node("b", 2)),
+        ("earlier", &node("a", 1)),
+    ];
+    for (lease, holder) in holders {
+        store.acquire_lease(lease, holder, 60_000).await.unwrap();
+    }
+    store.release_lease("over", &me, 1).await.unwrap();
+    let names = holders.map(|(lease, _)| lease.to_owned());
+    let renewed = store.renew_leases(&names, &me, 600_000).await.unwrap();
+    assert_eq!(renewed.keys().collect::<Vec<_>>(), ["held"]);
+    assert!(renewed["held"].is_held_by(&me) && renewed["held"].epoch == 1);
+    let leases = &store.read_signs(&me, &[Sign::Leases]).await.unwrap()[0].leases;
+    assert!(leases["held"].left_ms > 60_000 && leases["others"].left_ms <= 60_000);
+    assert_eq!((&leases["over"].holder, leases.len()), (&None, 4));
+}
+
+async fn a_renewal_that_arrives_after_a_later_one_changes_nothing(place: &Place) {
+    let store = place.open().await;
+    let me = node("a", register(&store, "a").await);
+    let renew = async |confirmed, number| {
+        let witnesses = Vec::new();
+        let renewed = store.renew_and_report(&me, confirmed, Renewal { number, witnesses }, true);
+        renewed.await.unwrap()
+    };
+    assert_eq!(renew(0, 2).await, Renewed::Done);
+    renew(0, 1).await;
+    assert_eq!(renew(2, 3).await, Renewed::Done);
+}
