@@ -13,6 +13,7 @@ pub mod placed;
 mod postgres;
 mod process;
 mod socket;
+mod sql;
 mod tokens;
 
 pub use binary::rookery_binary;
@@ -26,4 +27,5 @@ pub use rookery_mesh_tests::faults::{self, Namespaces, Network, Relays, Weather}
 pub use rookery_mesh_tests::{PATIENCE, eventually, free_ports, until, until_within};
 pub use rookery_protocol::client::Encoding;
 pub use socket::{Closing, Frame, Socket};
+pub use sql::SqlConnection;
 pub use tokens::Tokens;

@@ -1,4 +1,6 @@
-//! `rookery store copy`: copies the database to another one. It opens both itself, and asks no node.
+//! `rookery store`, and its command `copy`: copies the database to another one. It opens both itself, and asks no node.
+
+mod migrate;
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -18,7 +20,7 @@ use super::table::table;
 /// The pause between two lines of progress.
 const SHOW_EVERY: Duration = Duration::from_secs(1);
 
-/// Work on the database itself, while no node runs.
+/// Work on the database itself, without a node.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery store copy --to postgres://rookery@db.example.net/rookery")]
 pub(super) struct Store {
@@ -29,6 +31,7 @@ pub(super) struct Store {
 #[derive(Debug, Subcommand)]
 enum StoreCommand {
     Copy(CopyStore),
+    Migrate(migrate::MigrateStore),
 }
 
 /// Copy the database into an empty one, as from SQLite to PostgreSQL, and compare the two. Stop all nodes first.
@@ -63,8 +66,10 @@ pub(super) struct BadUrl {
 
 impl Store {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let StoreCommand::Copy(command) = self.command;
-        command.run()
+        match self.command {
+            StoreCommand::Copy(command) => command.run(),
+            StoreCommand::Migrate(command) => command.run(),
+        }
     }
 }
 

@@ -51,7 +51,8 @@ impl Default for StoreOptions {
 /// What opening a database does to its tables.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Schema {
-    Migrate,
+    /// An empty database gets its tables. Those of an older build are left to [`migrate::run`].
+    Create,
     Leave,
 }
 
@@ -85,7 +86,7 @@ async fn open_sqlite(path: &str, schema: Schema, until: Instant) -> Result<Datab
         cause,
     };
 
-    // The lock is held until the file is in WAL mode and migrated. Neither SQLite (for the mode) nor sqlx (for
+    // The lock is held until the file is in WAL mode and has tables. Neither SQLite (for the mode) nor sqlx (for
     // migrations) handles several processes that start at once.
     let lock = lock_file(&path, until).await.map_err(&unreachable)?;
     let opening = async {
@@ -119,8 +120,8 @@ async fn open_sqlite(path: &str, schema: Schema, until: Instant) -> Result<Datab
             turns: SqliteTurns::new(SQLITE_READERS),
             jobs: Arc::default(),
         };
-        if schema == Schema::Migrate {
-            migrate::run(&database).await?;
+        if schema == Schema::Create {
+            migrate::create(&database).await?;
         }
         Ok(database)
     };

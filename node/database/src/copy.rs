@@ -173,6 +173,10 @@ async fn examine(source: &Database) -> Result<(usize, Vec<String>), CopyError> {
     {
         return Err(CopyError::NoSource);
     }
+    if migrate::is_unfinished(source).await.map_err(CopyError::Source)? {
+        let problem = "a migration of this database is unfinished: run `rookery store migrate`, then copy again".into();
+        return Err(CopyError::Source(StoreError::Url { problem }));
+    }
     let meta = source.rows(&VERSION, args![]).await.map_err(CopyError::Source)?;
     let version = meta.first().ok_or(CopyError::NoSource)?.unsigned("schema_version");
     let (version, known) = (version.map_err(CopyError::Source)?, MIGRATIONS.len());

@@ -1,13 +1,31 @@
 //! Migrations: embedded in the binary, with the same numbers for both databases, and only ever adding.
 //!
 //! The table `meta` holds the version of the schema and the oldest build that can use it. An older schema is migrated.
-//! A newer one is used as it is, because migrations only add. A database that needs a newer build is refused. All of
-//! this is one transaction under a lock, so any number of nodes may start at once.
+//! A newer one is used as it is, because migrations only add. A database that needs a newer build is refused.
+//!
+//! An empty database gets all migrations in one transaction. Any other may be large and in use, and gets them in short steps
+//! (`migrate/step.rs`, `migrate/runner.rs`). Both ways give the same schema, and any number of nodes may start at once.
+
+mod backfill;
+mod link;
+mod postgres;
+mod runner;
+mod sqlite;
+mod status;
+mod step;
+mod tokens;
+mod turn;
+mod work;
 
 use rookery_boxed::boxed;
 
-use super::StoreError;
+pub use self::runner::Runner;
+pub use self::status::Status;
+pub(crate) use self::turn::is_unfinished;
+pub use self::work::Shortcuts;
+use super::connect::{self, Schema};
 use super::sql::{Database, Sql, Transaction, args, transact};
+use super::{StoreError, StoreOptions, deadline, timed};
 
 /// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
 pub const BUILD: u64 = 7;
@@ -150,28 +168,79 @@ const WRITE_META: Sql = Sql::both(
      on conflict (one) do update set schema_version = excluded.schema_version, min_build = excluded.min_build",
 );
 
-/// Migrates the database to this build's schema, accepts a newer usable one, or refuses it.
+/// A table of the database, or of PostgreSQL's current schema.
+const HAS_TABLE: Sql = Sql {
+    sqlite: "select 1 from sqlite_schema where type = 'table' and name = $1",
+    postgres: "select 1 from pg_tables where schemaname = current_schema() and tablename = $1",
+};
+
+const VERSION: Sql = Sql::both("select schema_version from meta");
+
+/// The row of `meta`.
+#[derive(Default)]
+struct Meta {
+    version: usize,
+    min_build: u64,
+}
+
+/// What [`apply`] has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Applied {
+    /// The number of migrations that the database had.
+    pub from: usize,
+    /// The number that this build knows. The database has at least these.
+    pub to: usize,
+}
+
+/// Opens a database, applies what is pending, and closes it.
 #[boxed]
-pub async fn run(database: &Database) -> Result<(), StoreError> {
+pub async fn apply(url: &str, options: &StoreOptions) -> Result<Applied, StoreError> {
+    let database = connect::open(url, options, Schema::Leave).await?;
+    let from = timed(None, "migrating", deadline(&database), version(&database)).await?;
+    create(&database).await?;
+    run(&database, options, &Status::default()).await?;
+    database.close().await;
+    let to = MIGRATIONS.len();
+    Ok(Applied { from, to })
+}
+
+/// Gives an empty database this build's schema, and refuses one that needs a newer build. An older schema is left to [`run`].
+pub(crate) async fn create(database: &Database) -> Result<(), StoreError> {
+    let is_older = |version| (1..MIGRATIONS.len()).contains(&version);
+    // Without the lock, which another process may hold for long while it migrates.
+    if is_older(version(database).await?) {
+        return Ok(());
+    }
     transact(database, async |transaction| {
-        migrate(transaction, MIGRATIONS, BUILD).await
+        let meta = lock_meta(transaction, BUILD).await?;
+        match is_older(meta.version) {
+            true => Ok(()),
+            false => apply_at_once(transaction, MIGRATIONS, meta).await,
+        }
     })
     .await
 }
 
+/// Brings the schema of a database that has tables up to this build's, however long that takes.
+#[boxed]
+pub async fn run(database: &Database, options: &StoreOptions, status: &Status) -> Result<(), StoreError> {
+    match timed(None, "migrating", deadline(database), version(database)).await {
+        Ok(version) if version >= MIGRATIONS.len() => Ok(()),
+        // The runner waits for a database that is away.
+        Ok(_) | Err(_) => Runner::new(status, options.reach_within).run(database).await,
+    }
+}
+
+/// Applies the missing migrations as they are written, in one transaction. For a database on which no node runs.
 #[boxed]
 pub async fn migrate(transaction: &mut Transaction, migrations: &[Migration], build: u64) -> Result<(), StoreError> {
-    transaction.script(&LOCK).await?;
-    transaction.script(&CREATE_META).await?;
-    let (version, min_build) = match transaction.row(&READ_META, args![]).await? {
-        Some(meta) => (meta.unsigned("schema_version")?, meta.unsigned("min_build")?),
-        None => (0, 0),
-    };
-    if min_build > build {
-        return Err(StoreError::TooNew { min_build, build });
-    }
+    let meta = lock_meta(transaction, build).await?;
+    apply_at_once(transaction, migrations, meta).await
+}
+
+async fn apply_at_once(transaction: &mut Transaction, migrations: &[Migration], meta: Meta) -> Result<(), StoreError> {
     // The schema is as new as ours or newer, so no migration is missing.
-    let Some(missing) = migrations.get(version as usize..).filter(|missing| !missing.is_empty()) else {
+    let Some(missing) = migrations.get(meta.version..).filter(|missing| !missing.is_empty()) else {
         return Ok(());
     };
     for migration in missing {
@@ -181,8 +250,39 @@ pub async fn migrate(transaction: &mut Transaction, migrations: &[Migration], bu
     let min_build = missing
         .iter()
         .map(|migration| migration.min_build)
-        .fold(min_build, u64::max);
+        .fold(meta.min_build, u64::max);
     transaction.rows(&WRITE_META, args![newest, min_build]).await?;
-    tracing::info!(from = version, to = newest, "database migrated");
+    tracing::info!(from = meta.version, to = newest, "database migrated");
     Ok(())
+}
+
+async fn lock_meta(transaction: &mut Transaction, build: u64) -> Result<Meta, StoreError> {
+    transaction.script(&LOCK).await?;
+    transaction.script(&CREATE_META).await?;
+    read_meta(transaction, build).await
+}
+
+/// Reads and locks the row of `meta`, and refuses a database that needs a newer build.
+async fn read_meta(transaction: &mut Transaction, build: u64) -> Result<Meta, StoreError> {
+    let Some(row) = transaction.row(&READ_META, args![]).await? else {
+        return Ok(Meta::default());
+    };
+    let (version, min_build) = (row.unsigned("schema_version")? as usize, row.unsigned("min_build")?);
+    match min_build > build {
+        true => Err(StoreError::TooNew { min_build, build }),
+        false => Ok(Meta { version, min_build }),
+    }
+}
+
+/// Returns the number of migrations that the database has, without waiting for a lock.
+async fn version(database: &Database) -> Result<usize, StoreError> {
+    if !has_table(database, "meta").await? {
+        return Ok(0);
+    }
+    let rows = database.rows(&VERSION, args![]).await?;
+    Ok(rows.first().map_or(Ok(0), |row| row.unsigned("schema_version"))? as usize)
+}
+
+async fn has_table(database: &Database, name: &str) -> Result<bool, StoreError> {
+    Ok(!database.rows(&HAS_TABLE, args![name]).await?.is_empty())
 }

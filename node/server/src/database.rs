@@ -1,4 +1,4 @@
-//! Opens the store as configured. While the node waits for its database, the operators' listener answers that it does.
+//! Opens the store as configured. While the node waits for its database or migrates it, the operators' listener answers that it does.
 
 use std::os::fd::AsFd;
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use rookery_auth::OpenError;
 use rookery_base::metrics::Metrics;
 use rookery_base::{backoff, standstill};
 use rookery_config::Config;
+use rookery_store::migrate::Status;
 use rookery_store::{OPERATIONS, Store, StoreError, StoreOptions};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -55,7 +56,7 @@ fn is_outage(error: &anyhow::Error) -> bool {
 }
 
 /// Opens the store. If that takes long, the operators' listener answers meanwhile: a supervisor must not kill a node
-/// that is configured to wait.
+/// that migrates, or is configured to wait.
 pub(super) async fn open(config: &Config, metrics: &Arc<Metrics>, operators: &TcpListener) -> anyhow::Result<Store> {
     metrics.store_operations(OPERATIONS);
     let observing = Arc::clone(metrics);
@@ -67,14 +68,19 @@ pub(super) async fn open(config: &Config, metrics: &Arc<Metrics>, operators: &Tc
         connections: config.store.connections,
     };
     let url = config.store_url();
-    let mut opening = std::pin::pin!(Store::open(&url, options));
+    let migration = Arc::new(Status::default());
+    let mut opening = std::pin::pin!(Store::open_reporting(&url, options, &migration));
     tokio::select! {
         store = &mut opening => return Ok(store?),
         () = tokio::time::sleep(ANSWER_AFTER) => {}
     }
     let done = CancellationToken::new();
     let listener = std::net::TcpListener::from(operators.as_fd().try_clone_to_owned()?);
-    let answering = ops::serve(TcpListener::from_std(listener)?, waiting(), done.clone());
+    let answering = ops::serve(
+        TcpListener::from_std(listener)?,
+        waiting(Arc::clone(&migration)),
+        done.clone(),
+    );
     let answering = async {
         tokio::select! {
             _ = answering => {}
@@ -91,8 +97,13 @@ pub(super) async fn open(config: &Config, metrics: &Arc<Metrics>, operators: &Tc
     Ok(store?)
 }
 
-fn waiting() -> Router {
-    Router::new()
-        .route("/healthz", get(async || "alive\n"))
-        .fallback(async || (StatusCode::SERVICE_UNAVAILABLE, "waiting for the database\n"))
+fn waiting(migration: Arc<Status>) -> Router {
+    let why = move || {
+        let doing = migration.doing().map(|doing| format!(": {doing}")).unwrap_or_default();
+        std::future::ready((
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("waiting for the database{doing}\n"),
+        ))
+    };
+    Router::new().route("/healthz", get(async || "alive\n")).fallback(why)
 }

@@ -153,7 +153,11 @@ async fn live(config: Config, up: oneshot::Sender<Addresses>, orders: Orders) ->
     std::fs::create_dir_all(&config.node.data_dir)
         .with_context(|| format!("cannot create {} (node.data_dir)", config.node.data_dir.display()))?;
     let metrics = Metrics::new();
-    let store = database::open(&config, &metrics, &listeners.ops).await?;
+    let opening = database::open(&config, &metrics, &listeners.ops);
+    let Some(store) = orders.end.run_until_cancelled(opening).await.transpose()? else {
+        tracing::info!("stopped while opening the database");
+        return Ok(());
+    };
     // Before anything ends a match: registering loses those of this node's earlier life.
     store.announce_ends_to(rookery_backend::jobs::end_listeners(&config));
     let node = Node::start(config, listeners, &addresses, store, metrics, &orders).await;

@@ -11,7 +11,7 @@ use rookery_database::batch::Queue;
 use rookery_database::clock::DatabaseClock;
 use rookery_database::health::{Health, ping, watch_database};
 use rookery_database::sql::{self, Database, Sql, Transaction, transact};
-use rookery_database::{Observe, StoreError, StoreOptions, connect, deadline, text, timed};
+use rookery_database::{Observe, StoreError, StoreOptions, connect, deadline, migrate, text, timed};
 use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -59,7 +59,18 @@ impl Drop for Inner {
 impl Store {
     /// Opens `sqlite://<path>` or `postgres://…` and migrates the database. Any number of processes may do this at the same time.
     pub async fn open(url: &str, options: StoreOptions) -> Result<Self, StoreError> {
-        let database = Arc::new(connect::open(url, &options, connect::Schema::Migrate).await?);
+        Self::open_reporting(url, options, &migrate::Status::default()).await
+    }
+
+    /// Opens the database as [`open`](Self::open) does, and keeps in `status` what a migration is doing.
+    #[doc(hidden)]
+    pub async fn open_reporting(
+        url: &str,
+        options: StoreOptions,
+        status: &migrate::Status,
+    ) -> Result<Self, StoreError> {
+        let database = Arc::new(connect::open(url, &options, connect::Schema::Create).await?);
+        migrate::run(&database, &options, status).await?;
         let closing = CancellationToken::new();
         let tasks = TaskTracker::new();
         let news = broadcast::Sender::new(NEWS_MAX);

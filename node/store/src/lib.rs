@@ -62,7 +62,7 @@ mod zones;
 pub use rookery_database::job_bell::EndListener;
 pub use rookery_database::migrate::BUILD;
 pub use rookery_database::text::is_storable;
-pub use rookery_database::{Observe, Outage, StoreError, StoreOptions, copy};
+pub use rookery_database::{Observe, Outage, StoreError, StoreOptions, copy, migrate};
 
 pub use self::audit::{AuditQuery, AuditRow};
 pub use self::boards::SeenScore;
@@ -122,7 +122,7 @@ pub use self::values::{Expect, Scan, ValueChange, ValueKey, ValueRow, ValueWrite
 pub use self::zones::ZoneRow;
 
 use rookery_database::sql::{self, transact};
-use rookery_database::{job_bell, migrate, text};
+use rookery_database::{job_bell, text};
 
 use self::handle::LARGE_DEADLINE;
 

@@ -110,6 +110,7 @@ mod inboxes;
 mod jobs;
 mod links;
 mod matches;
+mod migrations;
 mod modules;
 mod opening;
 mod operators;

@@ -1,6 +1,8 @@
 //! The databases that operators have: servers that take encrypted connections only, poolers in front of them, and those that come up
 //! after the nodes. The programs are the real ones; `scripts/test` installs them.
 
+mod migrating;
+
 use std::io::BufRead;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;

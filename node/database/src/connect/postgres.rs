@@ -39,10 +39,10 @@ const SETTINGS: &str = concat!(
 const RETRY_EVERY: Duration = Duration::from_millis(250);
 const RETRY_EVERY_MAX: Duration = Duration::from_secs(2);
 
-/// How long the first attempt to connect and migrate may take: an answer can be lost. The time doubles, for migrations that are just slow.
+/// How long the first attempt to connect and create the tables may take: an answer can be lost. The time doubles, for a slow database.
 const FIRST_ATTEMPT_WITHIN: Duration = Duration::from_secs(15);
 
-/// The timeout of each attempt to connect. Migrations may take all of the remaining time.
+/// The timeout of each attempt to connect. Creating the tables may take all of the remaining time.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// How often two connections are compared to detect a pooler: some thirty round trips, once.
@@ -151,7 +151,7 @@ async fn attempt(target: &Target, options: &StoreOptions, schema: Schema) -> Res
     if schema == Schema::Leave {
         return Ok(database);
     }
-    migrate::run(&database).await?;
+    migrate::create(&database).await?;
     if is_dedicated {
         warn_of_too_few_connections(&database, options.connections).await;
     }

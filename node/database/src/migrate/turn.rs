@@ -1,0 +1,172 @@
+//! Which process migrates, and how far the migration has come: the one row of the table `migrating`, which exists only meanwhile.
+//!
+//! The holder counts `renewal` up, and another process takes over when the count stands still. Every transaction of a migration fails
+//! unless its process is the holder, so a process that was merely slow repeats nothing. Nothing depends on a session, which a pooler
+//! would not keep, and no lock is held between transactions: older nodes take the lock of `meta` when they start.
+
+use std::time::Duration;
+
+use super::link::literal;
+use super::status::Status;
+use super::{HAS_TABLE, has_table, read_meta};
+use crate::sql::{Arg, Database, Sql, args, transact};
+use crate::{StoreError, deadline, timed};
+
+const TABLE: &str = "migrating";
+
+const CREATE: Sql = Sql::both(
+    "create table migrating (
+        one       integer primary key,
+        holder    bigint not null,
+        renewal   bigint not null,
+        doing     text not null,
+        version   bigint not null,
+        step      bigint not null,
+        mark      text not null,
+        rows_done bigint not null
+    );
+    insert into migrating values (1, 0, 0, '', 0, 0, '', 0)",
+);
+
+const READ: Sql = Sql::both("select holder, renewal, doing, version, step, mark, rows_done from migrating");
+
+const TAKE: Sql =
+    Sql::both("update migrating set holder = $1, renewal = $1, version = $2, step = $3, mark = $4, rows_done = $5");
+
+const RENEW: Sql = Sql::both("update migrating set renewal = renewal + 1, doing = $2 where holder = $1");
+
+const RELEASE: Sql = Sql::both("update migrating set holder = 0 where holder = $1");
+
+const UNFINISHED: Sql = Sql::both("select 1 from migrating, meta where version = schema_version");
+
+const RENEW_EVERY: Duration = Duration::from_secs(1);
+
+/// How far a migration has come.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Position {
+    /// The number of migrations that are complete.
+    pub(super) version: usize,
+    /// The number of the next migration's statements that are complete.
+    pub(super) step: usize,
+    /// Where the next statement continues, in its own terms; empty at its start.
+    pub(super) mark: String,
+    pub(super) rows_done: u64,
+}
+
+impl Position {
+    pub(super) fn next_step(&self) -> Self {
+        Self {
+            version: self.version,
+            step: self.step + 1,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn marked(&self, mark: &str) -> Self {
+        Self {
+            mark: mark.into(),
+            ..self.clone()
+        }
+    }
+}
+
+/// The right to migrate. Each claim gets a new number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Turn(u64);
+
+/// What a process may take the turn from, besides from nobody.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Claimant {
+    /// The turn that it had before.
+    pub(super) own: Option<Turn>,
+    /// A count of renewals that has stood still for long enough.
+    pub(super) silent: Option<u64>,
+}
+
+pub(super) enum Claim {
+    NothingPending,
+    Mine(Turn, Position),
+    Theirs { renewal: u64, doing: String },
+}
+
+pub(super) async fn claim(
+    database: &Database,
+    newest: usize,
+    build: u64,
+    claimant: Claimant,
+) -> Result<Claim, StoreError> {
+    let claiming = transact(database, async |transaction| {
+        let version = read_meta(transaction, build).await?.version;
+        if version >= newest {
+            return Ok(Claim::NothingPending);
+        }
+        if transaction.row(&HAS_TABLE, args![TABLE]).await?.is_none() {
+            transaction.script(&CREATE).await?;
+        }
+        let row = transaction.row(&READ, args![]).await?;
+        let row = row.ok_or(StoreError::Damaged { column: "holder" })?;
+        let (holder, renewal) = (row.unsigned("holder")?, row.unsigned("renewal")?);
+        if holder != 0 && claimant.own != Some(Turn(holder)) && claimant.silent != Some(renewal) {
+            let doing = row.get("doing")?;
+            return Ok(Claim::Theirs { renewal, doing });
+        }
+        let mut position = Position {
+            version,
+            ..Position::default()
+        };
+        // An older release applies whole migrations, and knows nothing of this row.
+        if row.unsigned("version")? == version as u64 {
+            position.step = row.unsigned("step")? as usize;
+            (position.mark, position.rows_done) = (row.get("mark")?, row.unsigned("rows_done")?);
+        }
+        let (step, mark) = (position.step as u64, position.mark.as_str());
+        let taken = args![renewal + 1, version as u64, step, mark, position.rows_done];
+        transaction.change(&TAKE, taken).await?;
+        Ok(Claim::Mine(Turn(renewal + 1), position))
+    });
+    timed(None, "migrating", deadline(database), claiming).await
+}
+
+/// Whether a migration has begun and not ended.
+pub(crate) async fn is_unfinished(database: &Database) -> Result<bool, StoreError> {
+    Ok(has_table(database, TABLE).await? && !database.rows(&UNFINISHED, args![]).await?.is_empty())
+}
+
+impl Turn {
+    /// Returns the statement with which a transaction moves from one position to another. It fails, by a null in `holder`, if the turn
+    /// has passed, if an older release has migrated meanwhile, or unless `condition` holds.
+    pub(super) fn advance(self, from: &Position, to: &Position, condition: &str) -> String {
+        format!(
+            "update migrating set renewal = renewal + 1, version = {}, step = {}, mark = {}, rows_done = {},
+                 holder = case when holder = {} and (select schema_version from meta) = {} and {condition} then holder end",
+            to.version,
+            to.step,
+            literal(&to.mark),
+            to.rows_done,
+            self.0,
+            from.version,
+        )
+    }
+
+    /// Renews the turn, and returns when it has passed to another process.
+    pub(super) async fn keep(self, database: &Database, status: &Status) {
+        loop {
+            tokio::time::sleep(RENEW_EVERY).await;
+            let doing = status.doing().unwrap_or_default();
+            // The migration's own statements show whether the database is away.
+            if matches!(change(database, &RENEW, args![self.0, doing]).await, Ok(0)) {
+                return;
+            }
+        }
+    }
+
+    pub(super) async fn release(self, database: &Database) {
+        // If this fails, the next process waits until the turn has been silent.
+        let _ = change(database, &RELEASE, args![self.0]).await;
+    }
+}
+
+async fn change(database: &Database, sql: &Sql, args: Vec<Arg>) -> Result<u64, StoreError> {
+    let changing = transact(database, async |transaction| transaction.change(sql, args).await);
+    timed(None, "migrating", deadline(database), changing).await
+}
