@@ -1,0 +1,176 @@
+//! Large databases of the releases are upgraded with default settings while an older node works on them, also when the migration is killed.
+//!
+//! `scripts/chaos migrate` runs these tests at full size, where the older node's longest wait must be under a second. In CI they have a
+//! few thousand rows and judge no time.
+
+mod older;
+mod rows;
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use rookery_tests::harness::{Database, NodeProcess, NodeSpec, SqlConnection, until_within};
+
+use self::older::{Older, Waits};
+use super::released::Released;
+
+/// The number of values in a run at size.
+const ROWS: &str = "ROOKERY_MIGRATE_ROWS";
+const ROWS_IN_CI: u64 = 4_000;
+
+/// The binary of 8de8104, if there is one.
+const FIRST_BINARY: &str = "ROOKERY_BIN_8DE8104";
+
+const WAIT_MAX: Duration = Duration::from_secs(1);
+const MIGRATES_WITHIN: Duration = Duration::from_secs(2 * 3_600);
+
+struct Release {
+    commit: &'static str,
+    migrations: usize,
+    program: Option<PathBuf>,
+}
+
+impl Release {
+    fn first() -> Self {
+        Self {
+            commit: "8de8104",
+            migrations: 7,
+            program: std::env::var_os(FIRST_BINARY).map(PathBuf::from),
+        }
+    }
+
+    fn second() -> Self {
+        Self {
+            commit: "e33e6ba",
+            migrations: 20,
+            program: Some(Released::find().program()),
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Kind {
+    Sqlite,
+    Postgres,
+}
+
+/// When the node that migrates is killed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kill {
+    Never,
+    /// As soon as it begins a step that may take long.
+    Early,
+    After(Duration),
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sqlite_file_of_8de8104_is_upgraded_under_its_node() {
+    upgrade(Release::first(), Kind::Sqlite).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_postgres_database_of_8de8104_is_upgraded_under_its_node() {
+    upgrade(Release::first(), Kind::Postgres).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
+async fn a_sqlite_file_of_e33e6ba_is_upgraded_under_its_node() {
+    upgrade(Release::second(), Kind::Sqlite).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released, PostgreSQL"]
+async fn a_postgres_database_of_e33e6ba_is_upgraded_under_its_node() {
+    upgrade(Release::second(), Kind::Postgres).await;
+}
+
+async fn upgrade(release: Release, kind: Kind) {
+    let Ok(values) = std::env::var(ROWS) else {
+        run(&release, kind, ROWS_IN_CI, Kill::Early).await;
+        return;
+    };
+    let values = values.parse().expect("a number of rows");
+    let (took, whole) = run(&release, kind, values, Kill::Never).await;
+    let (_, killed) = run(&release, kind, values, Kill::After(took / 2)).await;
+    assert!(
+        whole.is_within(WAIT_MAX) && killed.is_within(WAIT_MAX),
+        "the older node waited too long"
+    );
+}
+
+/// Returns how long the migration took, and how long the older node waited.
+async fn run(release: &Release, kind: Kind, values: u64, kill: Kill) -> (Duration, Waits) {
+    let dir = tempfile::tempdir().unwrap();
+    let server = match kind {
+        Kind::Sqlite => None,
+        Kind::Postgres => Some(Database::empty().await),
+    };
+    let file = format!("sqlite://{}/rookery.db", dir.path().display());
+    let url = server.as_ref().map_or(file.as_str(), Database::url);
+    let rows = rows::fill(url, release.migrations, values).await;
+    let mut connection = SqlConnection::open(url).await;
+
+    let mut older = Older::start(release, dir.path(), url).await;
+    let (began, mut waits) = (Instant::now(), Waits::default());
+    let mut node = spec(dir.path(), url).spawn();
+    let mut killed = "no".to_owned();
+    if kill != Kill::Never {
+        let is_due = |node: &NodeProcess| match kill {
+            Kill::After(after) => began.elapsed() >= after,
+            Kill::Early | Kill::Never => node.log().contains(": building the index"),
+        };
+        migrate_until(&mut node, &mut connection, is_due).await;
+        node.kill();
+        killed = match is_migrated(&mut connection).await {
+            true => "too late".into(),
+            false => format!("after {:.1} s", began.elapsed().as_secs_f64()),
+        };
+        // The older node runs its own migrator on the unfinished schema.
+        waits.add(older.stop().await);
+        older = Older::start(release, dir.path(), url).await;
+        node = spec(dir.path(), url).spawn();
+    }
+    migrate_until(&mut node, &mut connection, |_| false).await;
+    let took = began.elapsed();
+    // The two nodes are not one cluster.
+    node.kill();
+    waits.add(older.stop().await);
+    println!(
+        "| {} | {kind:?} | {rows} | {killed} | {:.1} s | {waits} |",
+        release.commit,
+        took.as_secs_f64()
+    );
+
+    let kept = "select count(*) from storage where collection = 'bag'";
+    assert_eq!(connection.number(kept).await as u64, values);
+    let faults = connection.either(
+        "select count(*) from (select 1 from pragma_integrity_check where integrity_check <> 'ok'
+                               union all select 1 from sqlite_schema where name like 'migrating%')",
+        "select count(*) + (select count(*) from pg_index where not indisvalid) from pg_class where relname like 'migrating%'",
+    );
+    assert_eq!(connection.number(faults).await, 0);
+    connection.run("update nodes set renewed_at = 0").await;
+    spec(dir.path(), url).spawn().ready().await;
+    (took, waits)
+}
+
+fn spec(dir: &Path, url: &str) -> NodeSpec {
+    let mut spec = NodeSpec::new("newer", dir);
+    spec.set("store.url", url);
+    spec
+}
+
+async fn is_migrated(connection: &mut SqlConnection) -> bool {
+    connection.number("select schema_version from meta").await as usize == connection.migrations().len()
+}
+
+async fn migrate_until(node: &mut NodeProcess, connection: &mut SqlConnection, is_due: impl Fn(&NodeProcess) -> bool) {
+    let newest = connection.migrations().len() as i64;
+    until_within(MIGRATES_WITHIN, "the database is migrated", async || {
+        assert_eq!(node.try_exited(), None, "the node has given up");
+        (is_due(node) || connection.number("select schema_version from meta").await == newest).then_some(())
+    })
+    .await;
+}

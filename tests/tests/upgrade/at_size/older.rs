@@ -1,0 +1,193 @@
+//! A node of an earlier release at work, and how long it waits for the database.
+//!
+//! A prober issues that release's statements one after the other and times each. Where there is the release's binary, that renews its own
+//! lease, runs a match and takes a player's writes besides, and its metrics say how long its own operations took.
+
+use std::fmt;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use rookery_tests::harness::{Encoding, NodeProcess, NodeSpec, PATIENCE, SqlConnection, counter};
+use serde_json::json;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+use super::Release;
+
+/// What the releases do to `meta` when they start.
+const START_SQLITE: &str = "begin immediate; select schema_version, min_build from meta; commit";
+const START_POSTGRES: &str = "begin; select pg_advisory_xact_lock(hashtextextended('rookery migrations', 0));
+                              select schema_version, min_build from meta for update; commit";
+
+const REGISTER: &str = "insert into nodes (name, generation, client, peer, version, registered_at, renewed_at)
+                        select 'older', now_ms, '', '', '0.1.0', now_ms, now_ms from clock where true
+                        on conflict (name) do update set renewed_at = excluded.renewed_at";
+
+const RENEW: &str = "update nodes set renewed_at = (select now_ms from clock) where name = 'older'";
+
+/// The writes of a sign-up, a value and a line of chat, and reads. `ID` is new in each round.
+const ROUND: [&str; 7] = [
+    "insert into players (id, name, created_at) select 'ID', 'Guest', now_ms from clock where true on conflict do nothing",
+    "update players set name = 'Zoë ID' where id = 'ID'",
+    "insert into storage (module, owner, collection, key, value, version, updated_at)
+     select '', 'ID', 'probe', 'k', BYTES, 'v', now_ms from clock where true
+     on conflict (module, owner, collection, key) do update set value = excluded.value, updated_at = excluded.updated_at",
+    "delete from storage where module = '' and owner = 'ID' and collection = 'probe' and key = 'k' and updated_at % 2 = 0",
+    "insert into channels (name, last) values ('room:probe', 1) on conflict (name) do update set last = channels.last + 1;
+     insert into channel_lines (channel, number, sender, text, at)
+     select name, last, 'ID', 'hello', now_ms from channels, clock where name = 'room:probe'",
+    "select key, value, version from storage where module = '' and owner = 'ID' and collection = 'probe' and key = 'k'",
+    "select id from matches where id = 'ID'; select id from tickets where id = 'ID'; select name from modules where digest = 'ID'",
+];
+
+const PROBE_EVERY: Duration = Duration::from_millis(10);
+
+/// Within the default rate of chat.
+const PLAY_EVERY: Duration = Duration::from_millis(250);
+
+#[derive(Debug, Default)]
+pub(super) struct Waits {
+    statements: u64,
+    longest: Duration,
+    /// The bucket of the binary's longest operation, by its upper bound in seconds.
+    operation_s: Option<f64>,
+}
+
+impl Waits {
+    pub(super) fn add(&mut self, more: Self) {
+        self.statements += more.statements;
+        self.longest = self.longest.max(more.longest);
+        self.operation_s = self.operation_s.into_iter().chain(more.operation_s).reduce(f64::max);
+    }
+
+    pub(super) fn is_within(&self, limit: Duration) -> bool {
+        self.longest < limit && self.operation_s.is_none_or(|bound| bound <= limit.as_secs_f64())
+    }
+
+    async fn time(&mut self, connection: &mut SqlConnection, sql: &str) {
+        let asked = Instant::now();
+        connection.run(sql).await;
+        self.longest = self.longest.max(asked.elapsed());
+        self.statements += 1;
+    }
+}
+
+impl fmt::Display for Waits {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} | {} ms | ", self.statements, self.longest.as_millis())?;
+        match self.operation_s {
+            Some(bound) => write!(f, "up to {} ms", bound * 1e3),
+            None => write!(f, "no binary"),
+        }
+    }
+}
+
+pub(super) struct Older {
+    stopping: CancellationToken,
+    prober: JoinHandle<Waits>,
+    binary: Option<(NodeProcess, JoinHandle<()>)>,
+}
+
+impl Older {
+    pub(super) async fn start(release: &Release, dir: &Path, url: &str) -> Self {
+        let (stopping, mut waits) = (CancellationToken::new(), Waits::default());
+        let mut connection = SqlConnection::open(url).await;
+        let start = connection.either(START_SQLITE, START_POSTGRES);
+        waits.time(&mut connection, start).await;
+        let mut binary = None;
+        match &release.program {
+            None => waits.time(&mut connection, REGISTER).await,
+            Some(program) => {
+                let mut node = NodeSpec::new("older", dir)
+                    .program(program)
+                    .set("store.url", url)
+                    .spawn();
+                node.ready().await;
+                let player = play(&node, stopping.clone()).await;
+                binary = Some((node, player));
+            }
+        }
+        let renewal = binary.is_none().then_some(RENEW);
+        let stop = stopping.clone();
+        let prober = tokio::spawn(async move {
+            let bytes = connection.either("x'31'", "'1'");
+            loop {
+                let id = format!("0{:025}", rand::random::<u64>());
+                for sql in ROUND.into_iter().chain(renewal) {
+                    let sql = sql.replace("ID", &id).replace("BYTES", bytes);
+                    waits.time(&mut connection, &sql).await;
+                    tokio::time::sleep(PROBE_EVERY).await;
+                }
+                if stop.is_cancelled() {
+                    return waits;
+                }
+            }
+        });
+        Self {
+            stopping,
+            prober,
+            binary,
+        }
+    }
+
+    /// Panics if a statement or a request has failed.
+    pub(super) async fn stop(self) -> Waits {
+        self.stopping.cancel();
+        let mut waits = self.prober.await.expect("no statement fails");
+        if let Some((mut node, player)) = self.binary {
+            player.await.expect("no request fails");
+            waits.operation_s = Some(longest_operation(&node.ops().metrics().await));
+            node.terminate();
+            node.exited(PATIENCE).await;
+        }
+        waits
+    }
+}
+
+/// Seats a player in a match that is saved under the node's lease. They keep values and chat, and in the end the match must still run.
+async fn play(node: &NodeProcess, stop: CancellationToken) -> JoinHandle<()> {
+    let ops = node.ops();
+    ops.publish(counter()).await;
+    let player = node.guest(Encoding::Json).await;
+    let game_match = player.create("counter").await;
+    player.join(&game_match).await.unwrap();
+    player
+        .ask("channel.join", json!({"channel": "room:hall"}))
+        .await
+        .unwrap();
+    tokio::spawn(async move {
+        for round in 0_u64.. {
+            let value = json!({"collection": "hat", "key": "size", "value": round});
+            player.ask("storage.put", value).await.unwrap();
+            let line = json!({"channel": "room:hall", "text": "hello"});
+            player.ask("channel.send", line).await.unwrap();
+            while let Ok(Some(push)) = player.next_push_within(Duration::ZERO).await {
+                assert!(push["type"] != "match.lost" && push["type"] != "match.reset", "{push}");
+            }
+            if stop.run_until_cancelled(tokio::time::sleep(PLAY_EVERY)).await.is_none() {
+                break;
+            }
+        }
+        assert_eq!(ops.match_view(&game_match).await["status"], "running");
+        ops.post(&format!("/v1/matches/{game_match}/end"), json!({})).await;
+    })
+}
+
+/// Returns the upper bound of the highest bucket of `rookery_store_seconds` that has an operation.
+fn longest_operation(metrics: &str) -> f64 {
+    let (mut longest, mut below) = (0.0, 0);
+    for line in metrics
+        .lines()
+        .filter(|line| line.starts_with("rookery_store_seconds_bucket"))
+    {
+        let bound = line.split_once("le=\"").and_then(|(_, rest)| rest.split('"').next());
+        let bound: f64 = bound.unwrap().parse().unwrap();
+        let count: u64 = line.rsplit(' ').next().unwrap().parse().unwrap();
+        if count > below {
+            longest = bound.max(longest);
+        }
+        below = if bound.is_infinite() { 0 } else { count };
+    }
+    assert!(longest > 0.0, "the node has timed no operation");
+    longest
+}
