@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 pub use self::chat::ChatWord;
 #[allow(deprecated)]
 pub use self::mail::{Letter, LetterBody, Traveller};
-pub use self::mail::{MailBody, MailMessage, MailWord, Receipt, TransferredPlayer};
+pub use self::mail::{MailBody, MailMessage, MailSender, MailWord, Receipt, TransferredPlayer};
 use crate::client::{ChatLine, JoinRole, LastCommits, ListedMatch, Payload, PayloadCodec, PlayerInfo, Role};
 use crate::error::Refusal;
 use crate::output::{Attachment, Output, PublishedValue};

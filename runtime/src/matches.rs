@@ -16,6 +16,7 @@ pub mod recording;
 pub mod ring;
 pub mod scan;
 pub mod seats;
+pub mod sender;
 pub mod timers;
 mod varint;
 mod version;

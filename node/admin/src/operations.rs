@@ -25,7 +25,7 @@ use rookery_gossip::{JoinPeerError, MemberState};
 use rookery_hosting::matches::Matches;
 use rookery_hosting::modules::{Publication, unavailable};
 use rookery_hosting::recordings;
-use rookery_hosting::replication::lacks_synced_state;
+use rookery_hosting::replication::{ignores_accepts, lacks_synced_state};
 use rookery_hosting::upgrading::Care;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::insight::MatchProfile;
@@ -601,27 +601,34 @@ impl Operations for Operator {
 
     async fn publish(&self, publication: Publication) -> Result<Published, Refusal> {
         let members = self.parts.context.cluster().members().borrow().clone();
-        let live = members
-            .iter()
-            .filter(|member| !matches!(member.state, MemberState::Leaving | MemberState::Dead));
-        let older = live.filter(|member| lacks_synced_state(member));
+        let live = || {
+            members
+                .iter()
+                .filter(|member| !matches!(member.state, MemberState::Leaving | MemberState::Dead))
+        };
+        let is_open = live().any(ignores_accepts);
+        let older = live().filter(|member| lacks_synced_state(member));
         let older: Vec<String> = older.map(|member| member.peer.node.to_string()).collect();
         let module = self.parts.matches.modules().publish_among(publication, &older).await?;
         let manifest = module.manifest();
         self.announce(&manifest.name);
         tracing::info!(module = manifest.name, digest = %module.digest(), "module published");
+        let open = "nodes of 0.2.0 ignore `accepts`: until they are upgraded, its matches there take all mail, and mail from there is refused";
         let lacking = self.parts.matches.spread(&module).await;
-        let warnings: Vec<String> = module
-            .without_backup()
-            .map(str::to_owned)
-            .into_iter()
-            .chain(lacking)
-            .collect();
+        let warnings = [
+            module.without_backup(),
+            (is_open && !manifest.accepts_any()).then_some(open),
+        ];
         Ok(Published {
             name: manifest.name.clone(),
             version: manifest.version.clone(),
             digest: module.digest(),
-            warning: (!warnings.is_empty()).then(|| warnings.join("; ")),
+            warning: warnings
+                .into_iter()
+                .flatten()
+                .map(str::to_owned)
+                .chain(lacking)
+                .reduce(|all, next| format!("{all}; {next}")),
         })
     }
 

@@ -114,6 +114,8 @@ impl Hooks {
             caller: Caller::Hook {
                 name: name.clone(),
                 headers: shown(headers, &hook.verifier.header),
+                // `data` has refused a body that is not UTF-8.
+                body: String::from_utf8_lossy(&body).into_owned(),
             },
         };
         self.backend.call(call).await.map_err(|error| {

@@ -317,6 +317,11 @@ metrics! {
         "Log lines of matches that were not written because the match writes too many.",
         &["module"],
     );
+    match_mail_refused: IntCounterVec = counters(
+        "rookery_match_mail_refused_total",
+        "Mail and transfers that matches of the module did not take, because its manifest accepts only its namespace.",
+        &["module"],
+    );
     match_traps: IntCounterVec = counters(
         "rookery_match_traps_total",
         "Calls of match logic that were cut off, by kind.",
@@ -643,6 +648,7 @@ pub struct ModuleMetrics {
     pub tick_late_seconds: Histogram,
     pub rest_seconds: Histogram,
     pub log_dropped: IntCounter,
+    pub mail_refused: IntCounter,
     traps: [IntCounter; TrapKind::ALL.len()],
 }
 
@@ -698,6 +704,7 @@ impl Metrics {
             ticks_skipped: self.match_ticks_skipped.with_label_values(&[module]),
             tick_late_seconds: self.match_tick_late_seconds.with_label_values(&[module]),
             rest_seconds: self.match_rest_seconds.with_label_values(&[module]),
+            mail_refused: self.match_mail_refused.with_label_values(&[module]),
             log_dropped: self.match_log_dropped.with_label_values(&[module]),
             traps: TrapKind::ALL.map(|kind| self.match_traps.with_label_values(&[module, kind.as_str()])),
         }

@@ -84,6 +84,11 @@ pub trait PrimaryIo {
         false
     }
 
+    /// Whether this node is of 0.2.0 or earlier, and would replay some records of this version differently.
+    fn is_before_0_3(&self, node: &NodeLife) -> bool {
+        self.is_older(node)
+    }
+
     /// Whether the database answers and takes writes.
     fn is_store_up(&self) -> bool {
         true
@@ -329,6 +334,9 @@ impl Primary {
         if room.has_older_copy() {
             room.set_older_copy(self.owner.followers().any(|node| io.is_older(node)));
         }
+        if room.has_copy_before_0_3() {
+            room.set_copy_before_0_3(self.owner.followers().any(|node| io.is_before_0_3(node)));
+        }
         if let Some(swap) = self.swap.take_if(|_| !pass.is_writing && !pass.is_frozen) {
             io.ask_row(room.id(), Some(swap));
         }
@@ -408,6 +416,9 @@ impl Primary {
                     if io.is_older(&to) {
                         room.set_older_copy(true);
                     }
+                    if io.is_before_0_3(&to) {
+                        room.set_copy_before_0_3(true);
+                    }
                     if let Some(captured) = room.capture_room(moment.now_ms) {
                         io.send_snapshot(&to, match_id, epoch, at, captured);
                     }
@@ -444,8 +455,9 @@ impl Primary {
             }
         }
         // The snapshot of a match that is over has its last events as records, `match.ending` among them.
-        if matches!(&found, Some(BackupChoice::Node(node)) if room.match_end().is_some() && !room.has_older_copy() && io.is_older(node))
-        {
+        let is_too_old =
+            |node| !room.has_older_copy() && io.is_older(node) || !room.has_copy_before_0_3() && io.is_before_0_3(node);
+        if matches!(&found, Some(BackupChoice::Node(node)) if room.match_end().is_some() && is_too_old(node)) {
             found = Some(BackupChoice::Nobody);
         }
         match found {

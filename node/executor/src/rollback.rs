@@ -19,7 +19,7 @@ use rookery_runtime::matches::event::{Amendment, Event, Outcome};
 use rookery_runtime::matches::journal::{Journal, Recorded};
 use rookery_runtime::matches::machine::{Applied, Match, Saved};
 use rookery_runtime::matches::part::HostPart;
-use rookery_runtime::matches::scan;
+use rookery_runtime::matches::{scan, sender};
 use rookery_runtime::wasm::Module;
 
 use crate::trial::Portable;
@@ -100,12 +100,7 @@ impl SinceUpgrade {
                 return Err("that took too long".into());
             }
             let mut recorded = recorded.map_err(|error| error.to_string())?;
-            if let Event::Answer {
-                outcome: Ok(entries), ..
-            } = &mut recorded.event
-            {
-                scan::withhold_cursor(entries, old.manifest());
-            }
+            adapt(&mut recorded.event, old);
             let (no, at_ms, outcome) = (recorded.no, recorded.at_ms, recorded.outcome);
             let is_repeated = is_repeated(&recorded, old);
             // The old version need not have the timers of the new one.
@@ -191,13 +186,31 @@ impl Rollback {
     }
 }
 
+/// Takes out of an event what the old version does not know, or what concerns the new one alone.
+fn adapt(event: &mut Event, old: &Module) {
+    match event {
+        Event::Answer {
+            outcome: Ok(entries), ..
+        } => drop(scan::withhold_cursor(entries, old.manifest())),
+        Event::Receive { sender, .. } => sender::withhold_module(sender, old.manifest()),
+        // Later events must draw the numbers that they have drawn.
+        Event::Amend(amendment) => {
+            **amendment = Amendment {
+                skips_random: amendment.skips_random,
+                ..Amendment::default()
+            }
+        }
+        _ => {}
+    }
+}
+
 /// Whether the old version gets an event. An input or a join that failed stays without effect, as its player was told.
 /// Ticks that failed are missed ones, and a timer that failed stays due. What else failed would never come again.
 fn is_repeated(recorded: &Recorded, old: &Module) -> bool {
     let has_failed = matches!(recorded.outcome, Outcome::Trapped(_));
     match recorded.event {
         _ if recorded.outcome == Outcome::Stale => false,
-        Event::Save | Event::Amend(_) | Event::Start | Event::Load { .. } | Event::Upgrade { .. } => false,
+        Event::Save | Event::Start | Event::Load { .. } | Event::Upgrade { .. } => false,
         Event::Tick { .. } => !has_failed && old.manifest().tick_hz > 0,
         Event::Message { .. }
         | Event::LaggedMessage { .. }
@@ -213,6 +226,7 @@ fn is_repeated(recorded: &Recorded, old: &Module) -> bool {
         | Event::Signal { .. }
         | Event::Resync { .. }
         | Event::Rejoin { .. }
+        | Event::Amend(_)
         | Event::Reserve(_)
         | Event::Unreserve { .. }
         | Event::Kick { .. }

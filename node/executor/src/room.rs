@@ -26,6 +26,7 @@ mod resume;
 mod retries;
 mod saving;
 mod schedule;
+mod senders;
 mod signals;
 mod tick_pace;
 mod watch;
@@ -48,6 +49,7 @@ use self::mail::Mailbox;
 use self::repeats::Repeats;
 pub use self::saving::SaveHealth;
 use self::saving::SaveMode;
+pub use self::senders::Kin;
 use self::tick_pace::TickPace;
 use self::watch::Upgraded;
 use super::last_views::EndedMatch;
@@ -96,6 +98,8 @@ pub struct Counts {
     pub tick_late_ms: Option<u64>,
     /// Log lines that the rate limit has dropped.
     pub log_dropped: u64,
+    /// Mail and transfers from senders that the manifest does not accept.
+    pub mail_refused: u64,
     /// Processor time of calls that were cut off and of undoing them, if they cost more than is free.
     pub cut_cost: Duration,
 }
@@ -154,6 +158,8 @@ pub struct Room {
     failed_timers: BTreeMap<u32, u32>,
     /// A node of 0.1.0 gets the records of the events, so there must be none that it cannot replay.
     has_older_copy: bool,
+    /// A node of 0.2.0 or earlier gets them, so there must be none that it would replay differently.
+    has_copy_before_0_3: bool,
 }
 
 /// A numbered input on which the match logic failed.
@@ -209,6 +215,7 @@ impl Room {
             upgraded: None,
             failed_timers: BTreeMap::new(),
             has_older_copy: false,
+            has_copy_before_0_3: false,
         }
     }
 

@@ -28,7 +28,7 @@ use rookery_ownership::message::{Answer, Batch, Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;
 use rookery_protocol::peer::MoveCause;
 use rookery_protocol::peer::replication::{
-    FORMAT, FORMAT_PACKED, Piece, RECORDS_2, Replication, ReplicationBody, SYNCED_STATE,
+    FORMAT, FORMAT_PACKED, Piece, RECORDS_2, RECORDS_3, Replication, ReplicationBody, SYNCED_STATE,
 };
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
 
@@ -117,10 +117,10 @@ impl Replicator {
         context.spawn(Arc::clone(self).ask_rows(promote));
         context.spawn(Arc::clone(self).watch_members());
         context.spawn(Arc::clone(self).compare_copies());
-        if let Err(error) = context
-            .cluster()
-            .set_fact(FORMATS, &format!("{FORMAT},{FORMAT_PACKED},{RECORDS_2},{SYNCED_STATE}"))
-        {
+        if let Err(error) = context.cluster().set_fact(
+            FORMATS,
+            &format!("{FORMAT},{FORMAT_PACKED},{RECORDS_2},{RECORDS_3},{SYNCED_STATE}"),
+        ) {
             tracing::error!(%error, "this node cannot offer itself as a backup");
         }
     }
@@ -423,6 +423,11 @@ impl PrimaryIo for Replicator {
         !stated.is_some_and(|stated| stated.split(',').any(|format| format == RECORDS_2))
     }
 
+    fn is_before_0_3(&self, node: &NodeLife) -> bool {
+        let member = self.parts.member.find(&node.name);
+        member.is_none_or(|member| states(&member, RECORDS_3) != Some(true))
+    }
+
     fn is_store_up(&self) -> bool {
         *self.parts.context.store().up().borrow()
     }
@@ -430,8 +435,17 @@ impl PrimaryIo for Replicator {
 
 /// Whether a member is of a version that cannot run matches with synced state. One whose formats have not arrived yet is taken to be new.
 pub fn lacks_synced_state(member: &Member) -> bool {
-    let stated = member.facts.get(FORMATS);
-    stated.is_some_and(|stated| stated.split(',').all(|format| format != SYNCED_STATE))
+    states(member, SYNCED_STATE) == Some(false)
+}
+
+/// Whether a member is of a version whose matches take all mail, whatever their manifests accept.
+pub fn ignores_accepts(member: &Member) -> bool {
+    states(member, RECORDS_3) == Some(false)
+}
+
+/// Whether a member has this among its formats; none if they have not arrived.
+fn states(member: &Member, format: &str) -> Option<bool> {
+    Some(member.facts.get(FORMATS)?.split(',').any(|stated| stated == format))
 }
 
 fn takes_copies(member: &Member) -> bool {

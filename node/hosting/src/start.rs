@@ -15,7 +15,7 @@ use rookery_base::metrics::PauseReason;
 use rookery_boxed::boxed;
 use rookery_cluster::retry;
 use rookery_executor::executor::{NewMatch, Origin, Restored};
-use rookery_executor::room::{BackupRule, Resumption, RoomConfig};
+use rookery_executor::room::{BackupRule, Kin, Resumption, RoomConfig};
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_runtime::matches::part::HostPart;
@@ -329,6 +329,22 @@ impl Matches {
             leased: row.is_leased(),
             save_every_ms: row.is_saved().then_some(rules.store_every.as_millis() as u64),
             image_bytes_per_s: rules.image_rate.bytes() / MATCHES_PER_IMAGE_RATE,
+            kin: self.kin_of(row),
+        }
+    }
+
+    fn kin_of(&self, row: &MatchRow) -> Kin {
+        let config = self.context.config();
+        let namespace = config.namespace(&row.module);
+        // The module that the namespace is named after needs no entry in the configuration.
+        let named = config.modules.by_name.keys().map(String::as_str).chain([namespace]);
+        let modules = named.filter(|module| *module != row.module && config.namespace(module) == namespace);
+        let zone = row.name.as_deref().filter(|_| row.kind == MatchKind::Zone);
+        Kin {
+            modules: modules.map(str::to_owned).collect(),
+            world: zone
+                .and_then(|zone| zone.split_once('/'))
+                .map(|(world, _)| world.to_owned()),
         }
     }
 

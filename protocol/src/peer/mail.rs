@@ -43,6 +43,20 @@ pub struct MailMessage {
     pub held: u64,
     #[serde(rename = "b")]
     pub body: MailBody,
+    /// What kind of match `from` is. Nodes of 0.2.0 do not say.
+    #[serde(rename = "s", default, skip_serializing_if = "Option::is_none")]
+    pub sender: Option<MailSender>,
+}
+
+/// The match that sends a message, as its owner states it. Neither the match logic nor a client has a say in it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MailSender {
+    /// The name of its module.
+    #[serde(rename = "m")]
+    pub module: String,
+    /// Its world, if it is a zone.
+    #[serde(rename = "w", default, skip_serializing_if = "Option::is_none")]
+    pub world: Option<String>,
 }
 
 /// The content of a message between matches.
@@ -83,7 +97,7 @@ pub struct Receipt {
     /// All messages up to this number have arrived.
     #[serde(rename = "l")]
     pub last: u64,
-    /// The numbers of those whose player was refused.
+    /// The numbers of those that were refused, or whose player was.
     #[serde(rename = "r", default)]
     pub refused: Vec<u64>,
     /// The match is over: messages above `last` will not be delivered.

@@ -21,6 +21,9 @@ pub const FORMAT_PACKED: u32 = 2;
 /// Stated beside the formats by a node that replays the signal `match.ending` and amendments. Others get neither.
 pub const RECORDS_2: &str = "r2";
 
+/// Stated beside the formats by a node that replays the module of a transfer and skipped random numbers, and honours `accepts`.
+pub const RECORDS_3: &str = "r3";
+
 /// Stated beside the formats by a node that runs and serves matches with synced state.
 pub const SYNCED_STATE: &str = "s1";
 

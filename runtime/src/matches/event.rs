@@ -62,6 +62,7 @@ pub enum Event {
         id: u32,
     },
     Receive {
+        /// As the guest gets it: see [`sender`](super::sender).
         sender: String,
         data: Bytes,
         #[serde(default)]
@@ -71,6 +72,9 @@ pub enum Event {
     Arrive {
         stamp: Stamp,
         traveller: TransferredPlayer,
+        /// The module of the match that they left. Nodes of 0.2.0 ignore it, and would call the guest without it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        module: Option<String>,
     },
     /// A player whose transfer was refused returns and gets the next seat. The match logic cannot refuse.
     Return {
@@ -125,8 +129,8 @@ pub enum Event {
     /// The match logic is asked for its logical state. This is an event because the call may change the guest's memory.
     /// Outputs and requests of this call are discarded.
     Save,
-    /// The host changes timers and published values in the name of the match logic. No guest call. Nodes of 0.1.0
-    /// cannot read it.
+    /// The host changes timers and published values in the name of the match logic, or refuses mail. No guest call.
+    /// Nodes of 0.1.0 cannot read it.
     Amend(Box<Amendment>),
     /// Seats are reserved for players whom the match asked for. No guest call. Nodes of 0.1.0 cannot read it.
     Reserve(Vec<Invitee>),
@@ -165,6 +169,12 @@ pub struct Amendment {
     pub published: Vec<(Option<Seat>, String, Option<Bytes>)>,
     pub label: Option<Vec<(String, String)>>,
     pub joinable: Option<bool>,
+    /// Moves the random generator past all that a failed call may have drawn. Nodes of 0.2.0 ignore it, and would draw other numbers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skips_random: bool,
+    /// Mail that the match does not accept. Nodes of 0.2.0 ignore it, which changes neither their outputs nor their hash.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refused: Option<Stamp>,
 }
 
 /// The topics of `signal`, with the fields of their JSON.

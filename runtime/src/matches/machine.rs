@@ -364,6 +364,7 @@ impl Match {
     fn begin(&mut self) {
         let host = self.host();
         host.call.random_was = host.part.random.clone();
+        host.call.has_undone_draws = false;
         host.call.host_outputs = 0;
         host.call.host_follow_ups = 0;
     }

@@ -261,6 +261,7 @@ impl HostState {
                 }
             }
         }
+        self.call.has_undone_draws |= part.random != self.call.random_was;
         part.random = self.call.random_was.clone();
         self.call.outputs.truncate(self.call.host_outputs);
         self.call.effects.clear();

@@ -80,6 +80,12 @@ impl Manifest {
         self.extra.iter().any(|(key, value)| key == "image" && value == "none")
     }
 
+    /// Whether its matches take mail and transfers from every module. A value that this version does not know opens nothing.
+    pub fn accepts_any(&self) -> bool {
+        let accepts = self.extra.iter().rfind(|(key, _)| key == "accepts");
+        accepts.is_none_or(|(_, value)| value.trim().eq_ignore_ascii_case("any"))
+    }
+
     /// The declarations of its backend, as JSON.
     pub fn backend(&self) -> Option<&str> {
         let (_, json) = self.extra.iter().rfind(|(key, _)| key == "backend")?;

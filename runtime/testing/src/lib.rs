@@ -22,7 +22,7 @@ pub struct Guest {
     bodies: BTreeMap<&'static str, String>,
     items: String,
     pages: u32,
-    declines_images: bool,
+    extra: Option<[&'static str; 2]>,
     has_backend: bool,
 }
 
@@ -151,7 +151,7 @@ impl Guest {
             bodies: BTreeMap::new(),
             items: String::new(),
             pages: 4,
-            declines_images: false,
+            extra: None,
             has_backend: false,
         }
     }
@@ -176,8 +176,13 @@ impl Guest {
 
     /// With `extra` (image, none) in its manifest.
     pub fn declining_images(self) -> Guest {
+        self.extra("image", "none")
+    }
+
+    /// With this as the only `extra` of its manifest.
+    pub fn extra(self, key: &'static str, value: &'static str) -> Guest {
         Guest {
-            declines_images: true,
+            extra: Some([key, value]),
             ..self
         }
     }
@@ -261,15 +266,15 @@ impl Guest {
         }
         body += &store8(40, 1);
         body += &store8(41, 1);
-        if self.declines_images {
-            for (offset, text) in [(52, "image"), (60, "none")] {
+        if let Some([key, value]) = self.extra {
+            for (offset, text) in [(52, key), (60, value)] {
                 let (at, len) = texts.add(text);
                 body += &store(offset, at);
                 body += &store(offset + 4, len);
             }
         }
         body += &store(44, MANIFEST + 52);
-        body += &store(48, u32::from(self.declines_images));
+        body += &store(48, u32::from(self.extra.is_some()));
         format!("(func $manifest (result i32)\n{body}(i32.const {MANIFEST}))\n")
     }
 }

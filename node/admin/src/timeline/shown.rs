@@ -8,6 +8,7 @@ use rookery_runtime::matches::effect::Effect;
 use rookery_runtime::matches::event::{Event, Topic};
 use rookery_runtime::matches::output::{Body, Output};
 use rookery_runtime::matches::part::StartRecord;
+use rookery_runtime::matches::sender;
 use serde_json::{Value, json};
 
 /// Returns the kind of an event, and the seat that it is about.
@@ -54,7 +55,7 @@ pub(super) fn event_input(event: &Event, start: &StartRecord) -> Value {
         Event::Message { data, .. } | Event::LaggedMessage { data, .. } => payload(data),
         Event::Tick { elapsed_ms } => json!({"elapsed_ms": elapsed_ms}),
         Event::Timer { id } => json!({"timer": id}),
-        Event::Receive { sender, data, .. } => json!({"sender": sender, "data": payload(data)}),
+        Event::Receive { sender, data, .. } => json!({"sender": sender::split(sender).0, "data": payload(data)}),
         Event::Arrive { traveller, .. } | Event::Return { traveller } => travelling(traveller),
         Event::Addressed { to, .. } => json!({"to": to}),
         Event::Answer {

@@ -51,6 +51,7 @@ pub enum Caller {
     Hook {
         name: String,
         headers: BTreeMap<String, String>,
+        body: String,
     },
     Gate(Option<Player>),
 }
@@ -191,6 +192,8 @@ impl Call {
             due: Option<u64>,
             #[serde(skip_serializing_if = "Option::is_none")]
             headers: Option<&'a BTreeMap<String, String>>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            body: Option<&'a str>,
         }
         let kinds = self.caller.kinds();
         let Some(&kind) = kinds.iter().find(|kind| declared.has(**kind, &self.function)) else {
@@ -202,6 +205,11 @@ impl Call {
             Caller::Hook { headers, .. } => (None, None, Some(headers)),
             Caller::Player(_) | Caller::Operator(_) | Caller::Gate(_) => (None, None, None),
         };
+        let body = match &self.caller {
+            Caller::Hook { body, .. } => Some(body.as_str()),
+            // An operator calls the hook.
+            _ => (kind == Kind::Hook).then(|| self.data.as_ref().map_or("", JsonText::as_str)),
+        };
         let json = serde_json::to_string(&Guests {
             kind,
             name: &self.function,
@@ -212,6 +220,7 @@ impl Call {
             attempt,
             due,
             headers,
+            body,
         });
         json.map_err(|error| CallError::Invalid(Refusal::new(ErrorCode::BadMessage, format!("data: {error}"))))
     }

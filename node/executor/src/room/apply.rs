@@ -140,7 +140,7 @@ impl Room {
             let match_end = self.call_last(now_ms, ending, match_end, out);
             self.finish(now_ms, match_end, out);
         }
-        self.retry_timer(now_ms, out);
+        self.prepare_retry(now_ms, out);
         self.note_emptiness(now_ms);
         if self.mail.is_due {
             self.send_mail(now_ms, false, out);

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use rookery_protocol::NodeName;
 
+use super::Kin;
+
 /// What a room knows besides its match.
 #[derive(Debug, Clone)]
 pub struct RoomConfig {
@@ -25,6 +27,8 @@ pub struct RoomConfig {
     pub image_bytes_per_s: u64,
     /// How long seats are reserved for invited players, from when the match runs.
     pub reserve_ms: u64,
+    /// Whose mail it takes although its manifest accepts only its namespace.
+    pub kin: Kin,
 }
 
 /// Whether a match gets a backup.
@@ -53,6 +57,7 @@ impl RoomConfig {
             save_every_ms: None,
             image_bytes_per_s: 1 << 20,
             reserve_ms: 30_000,
+            kin: Kin::default(),
         }
     }
 }

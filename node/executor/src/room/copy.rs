@@ -233,6 +233,15 @@ impl Room {
         self.has_older_copy = has_older_copy;
     }
 
+    /// Whether a node of 0.2.0 or earlier gets the changes.
+    pub(crate) fn has_copy_before_0_3(&self) -> bool {
+        self.has_copy_before_0_3
+    }
+
+    pub(crate) fn set_copy_before_0_3(&mut self, has_one: bool) {
+        self.has_copy_before_0_3 = has_one;
+    }
+
     /// Has the room's state sent with the next changes.
     pub fn mark_changed(&mut self) {
         self.is_changed = true;

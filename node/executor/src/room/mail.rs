@@ -4,7 +4,7 @@
 //! Pure, as the room is. Invariants: a message keeps its number and its target. The receiver takes each message once
 //! and in the order of the numbers: a message names the one before it that the sender still holds, and the receiver
 //! waits for that one. A sender drops a message only when it is acknowledged, or when it is certain that it never
-//! arrived. A player whom the target refuses comes back.
+//! arrived. A player whom the target refuses comes back. `senders.rs` says whose mail a match takes.
 //!
 //! A transfer: the player leaves with `Transferred`, and travels as a mail message. Their gateway gives the seat up and
 //! asks the old owner where the player is. The target seats the player by an event that remembers the message's number,
@@ -23,6 +23,7 @@ use super::{Phase, Room, RoomEffect};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::event::{Event, Stamp};
 use rookery_runtime::matches::part::Posted;
+use rookery_runtime::matches::sender;
 
 /// Messages to one match that have no receipt yet. More of them wait in the outbox, which is bounded for each match.
 pub(crate) const IN_FLIGHT_MAX: usize = 64;
@@ -222,6 +223,7 @@ impl Room {
                     after: *after,
                     held: *held,
                     body,
+                    sender: Some(self.as_sender()),
                 })));
             }
             *after = *number;
@@ -262,16 +264,27 @@ impl Room {
         };
         let last = self.game.part().mark(sender).last;
         if self.match_end.is_none() && message.number > last && message.after <= last {
+            let module = message.sender.as_ref().map(|sender| sender.module.as_str());
             match message.body {
+                _ if !self.accepts(message.sender.as_ref()) => self.refuse_mail(now_ms, stamp, &message, out),
                 MailBody::Tell { data } => {
-                    let sender = sender.to_string();
+                    let sender = sender::text(sender, module, self.game.module().manifest());
                     let stamp = Some(stamp);
                     self.apply(now_ms, Event::Receive { sender, data, stamp }, out);
                 }
                 MailBody::Player(traveller) => {
                     let player = traveller.player;
                     let traveller = *traveller;
-                    self.apply(now_ms, Event::Arrive { stamp, traveller }, out);
+                    let module = module.filter(|_| !self.has_copy_before_0_3).map(str::to_owned);
+                    self.apply(
+                        now_ms,
+                        Event::Arrive {
+                            stamp,
+                            traveller,
+                            module,
+                        },
+                        out,
+                    );
                     self.applied.refused = None;
                     self.expect_connection(now_ms, player, Some(sender));
                 }

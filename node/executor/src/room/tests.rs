@@ -7,6 +7,7 @@ mod ending;
 mod images;
 mod replicated;
 mod returning;
+mod senders;
 mod versions;
 
 use std::sync::OnceLock;

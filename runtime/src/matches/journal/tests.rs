@@ -115,6 +115,7 @@ fn every_event() -> Vec<Event> {
         Event::Arrive {
             stamp,
             traveller: traveller(),
+            module: Some("zone".into()),
         },
         Event::Return { traveller: traveller() },
         Event::Answer {

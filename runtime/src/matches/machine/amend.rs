@@ -1,5 +1,6 @@
-//! Changes that the host makes in the name of the match logic: a timer that is set again after its call failed, and the
-//! timers and values of a version that the match returns to. The owner decides them; a replay only repeats them.
+//! Changes that the host makes in the name of the match logic: a timer that is set again and new random numbers after a
+//! failed call, mail that is refused, and the timers and values of a version that the match returns to. The owner decides them; a replay
+//! only repeats them.
 
 use std::collections::BTreeSet;
 
@@ -26,6 +27,12 @@ impl Match {
             host.part.label.clone_from(label);
         }
         host.part.joinable = amendment.joinable.unwrap_or(host.part.joinable);
+        if amendment.skips_random {
+            host.part.random.jump();
+        }
+        if let Some(stamp) = amendment.refused.filter(|stamp| host.part.note_mail(stamp)) {
+            host.part.note_refusal(&stamp);
+        }
         CallResult::Done
     }
 }
@@ -48,6 +55,7 @@ impl HostPart {
             published: changed.collect(),
             label: (self.label != other.label).then(|| other.label.clone()),
             joinable: (self.joinable != other.joinable).then_some(other.joinable),
+            ..Amendment::default()
         }
     }
 }

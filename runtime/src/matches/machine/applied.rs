@@ -38,6 +38,8 @@ pub struct Applied {
     pub cpu: Duration,
     /// The failed call was that of a timer, and had set it again for this time.
     pub timer_again_ms: Option<u64>,
+    /// The failed call had drawn random numbers, which the next call would get again.
+    pub has_undone_draws: bool,
     /// Processor time of the failed call and of undoing it.
     pub cost: Duration,
     /// Set when the match cannot continue after the failure.
@@ -57,6 +59,7 @@ impl Applied {
         self.ended = None;
         self.failure = None;
         self.timer_again_ms = None;
+        self.has_undone_draws = false;
         self.cost = Duration::ZERO;
         self.given_up = None;
         self.saved = None;

@@ -35,6 +35,7 @@ impl Match {
                     applied.timer_again_ms = host.part.timers.due_ms(id);
                 }
                 host.roll_back();
+                applied.has_undone_draws = host.call.has_undone_draws;
                 applied.given_up = match event {
                     _ if host.part.note_trap(failure.kind) => Some(GivenUp::TooOften),
                     Event::Start | Event::Load { .. } | Event::Upgrade { .. } => Some(GivenUp::AtTheStart),

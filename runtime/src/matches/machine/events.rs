@@ -104,7 +104,11 @@ impl Match {
                 self.call_guest(|guest, store| guest.call_receive(store, sender, data))
                     .into()
             }
-            Event::Arrive { stamp, traveller } => self.arrive(stamp, traveller),
+            Event::Arrive {
+                stamp,
+                traveller,
+                module,
+            } => self.arrive(stamp, traveller, module.as_deref()),
             Event::Return { traveller } => self.take_back(traveller),
             Event::Addressed { effect, to } => match self.host().part.post(*effect, *to) {
                 true => CallResult::Done,

@@ -12,6 +12,7 @@ use crate::matches::event::{Event, Occupant, Stamp, Topic, TransferredPlayer};
 use crate::matches::output::{Audience, Body, Joined, Output};
 use crate::matches::part::{Admission, player_info, player_text};
 use crate::matches::seats::SeatState;
+use crate::matches::sender;
 use crate::wasm::host::{HostState, bindings};
 
 impl Match {
@@ -31,7 +32,7 @@ impl Match {
             joined_seq: 0,
             is_unclaimed: false,
         };
-        let call_result = self.seat_player(seat, state, ctx, None);
+        let call_result = self.seat_player(seat, state, ctx, Vec::new());
         match &call_result {
             CallResult::Done => self.take_reservation(occupant.player),
             CallResult::Refused(_) => self.host().discard_refused(seat),
@@ -41,10 +42,11 @@ impl Match {
     }
 
     /// Seats a player who was transferred from another match.
-    pub(super) fn arrive(&mut self, stamp: &Stamp, traveller: &TransferredPlayer) -> CallResult {
+    pub(super) fn arrive(&mut self, stamp: &Stamp, traveller: &TransferredPlayer, module: Option<&str>) -> CallResult {
         if !self.host().part.note_mail(stamp) {
             return CallResult::Stale;
         }
+        let module = module.filter(|_| sender::is_asked_for(self.module.manifest()));
         let part = self.part();
         let call_result = match part.admit(traveller.player, traveller.role) {
             _ if part.is_finishing() => CallResult::Refused("the match is ending".into()),
@@ -56,7 +58,7 @@ impl Match {
                     seat,
                     transferred_seat(traveller, team),
                     &traveller.ctx,
-                    Some(stamp.from),
+                    origin(stamp.from, module),
                 ) {
                     CallResult::Done => {
                         self.take_reservation(traveller.player);
@@ -72,8 +74,7 @@ impl Match {
         };
         // A player who was not seated because the guest failed goes back too.
         if let CallResult::Refused(_) | CallResult::Failed(_) = call_result {
-            let mark = self.host().part.inbox.entry(stamp.from).or_default();
-            mark.refused.insert(stamp.number);
+            self.host().part.note_refusal(stamp);
         }
         call_result
     }
@@ -83,7 +84,7 @@ impl Match {
         let seat = self.part().next_seat;
         let (team, own) = (traveller.team, self.part().start().match_id);
         let state = transferred_seat(traveller, team);
-        match self.seat_player(seat, state.clone(), &traveller.ctx, Some(own)) {
+        match self.seat_player(seat, state.clone(), &traveller.ctx, origin(own, None)) {
             CallResult::Done | CallResult::Refused(_) => self.signal_if_away(seat, traveller),
             // No other match has this player, so they are seated here although the match logic does not know it.
             CallResult::Failed(failure) => {
@@ -128,10 +129,9 @@ impl Match {
             .into()
     }
 
-    /// Assigns a seat and calls the guest's `join`. The caller handles a refusal. `from` is the match that transferred
-    /// the player (this match itself for a player who returns): then that match wrote `ctx`. Without it, the client
-    /// did.
-    fn seat_player(&mut self, seat: Seat, state: SeatState, ctx: &[u8], from: Option<MatchId>) -> CallResult {
+    /// Assigns a seat and calls the guest's `join`. The caller handles a refusal. `extra` is the [`origin`] of a player
+    /// who was transferred: then that match wrote `ctx`. Without it, the client did.
+    fn seat_player(&mut self, seat: Seat, state: SeatState, ctx: &[u8], extra: Vec<(String, String)>) -> CallResult {
         let next_seat_was = self.part().next_seat;
         let role = state.role;
         let (player_id, name, team) = (player_text(seat, state.player), state.name.clone(), state.team);
@@ -153,10 +153,7 @@ impl Match {
                 Role::Bot => bindings::Role::Bot,
             },
             team,
-            extra: from
-                .map(|from| ("from".to_owned(), from.to_string()))
-                .into_iter()
-                .collect(),
+            extra,
         };
         let call_result: CallResult = self
             .call_guest(|guest, store| guest.call_join(store, &player, ctx))
@@ -281,6 +278,13 @@ impl HostState {
         call.effects
             .retain(|effect| !matches!(effect, Effect::Transfer { seat: leaving, .. } if *leaving == seat));
     }
+}
+
+/// The properties of a player whom a match has transferred. For a player who returns, that is this match itself.
+fn origin(from: MatchId, module: Option<&str>) -> Vec<(String, String)> {
+    let mut extra = vec![("from".to_owned(), from.to_string())];
+    extra.extend(module.map(|module| (sender::FROM_MODULE.to_owned(), module.to_owned())));
+    extra
 }
 
 /// The seat of a player who was transferred. Their connection follows later.

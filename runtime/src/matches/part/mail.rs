@@ -27,7 +27,7 @@ pub const FORWARDED_FOR_MS: u64 = 120_000;
 pub struct Mark {
     /// The number of the last mail.
     pub last: u64,
-    /// Numbers of the transfers whose player was refused, until the sender knows of it.
+    /// Numbers of the mail and the transfers that were refused, until the sender knows of it.
     pub refused: BTreeSet<u64>,
     /// The event that received the last mail. The sender that has been silent longest is forgotten first.
     pub at_event: u64,
@@ -99,6 +99,11 @@ impl HostPart {
         mark.at_event = self.event_no;
         mark.refused = mark.refused.split_off(&stamp.held);
         true
+    }
+
+    /// Marks a mail that was received as refused.
+    pub(crate) fn note_refusal(&mut self, stamp: &Stamp) {
+        self.inbox.entry(stamp.from).or_default().refused.insert(stamp.number);
     }
 
     /// The player's transfer that is under way.

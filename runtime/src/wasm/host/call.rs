@@ -30,6 +30,8 @@ pub(crate) struct Call {
     /// In the order of the changes; rolled back from the end.
     pub(crate) undo: Vec<Undo>,
     pub(crate) random_was: Xoshiro256PlusPlus,
+    /// Whether random draws of this event were rolled back.
+    pub(crate) has_undone_draws: bool,
     /// Why the host aborts the call.
     pub(crate) abort_reason: Option<Failure>,
     /// The first so many outputs come from the host itself. They remain if the guest's call is aborted.
@@ -79,6 +81,7 @@ impl Call {
             lag_ms: 0,
             undo: Vec::new(),
             random_was: random,
+            has_undone_draws: false,
             abort_reason: None,
             host_outputs: 0,
             host_follow_ups: 0,

@@ -75,6 +75,9 @@ impl Tallies {
             tally.metrics.ticks_late.inc_by(counts.ticks_late);
             tally.metrics.ticks_skipped.inc_by(counts.ticks_skipped);
         }
+        if counts.mail_refused > 0 {
+            tally.metrics.mail_refused.inc_by(counts.mail_refused);
+        }
         if counts.log_dropped > 0 {
             tally.metrics.log_dropped.inc_by(counts.log_dropped);
         }

@@ -95,7 +95,7 @@ impl Played {
         }
     }
 
-    fn upgrade(&mut self, module: &Module) {
+    pub(super) fn upgrade(&mut self, module: &Module) {
         self.replicate();
         self.modules.insert(module.digest(), module.clone());
         self.room.upgrade(self.now_ms, module, &mut self.out).unwrap();
@@ -103,7 +103,7 @@ impl Played {
     }
 
     /// As the node does it. Returns how the match returned, or why it did not.
-    fn roll_back(&mut self) -> Result<String, String> {
+    pub(super) fn roll_back(&mut self) -> Result<String, String> {
         let rollback = self.room.rollback(self.now_ms, &mut self.out).expect("it has asked");
         self.replicate();
         let old = self.modules[&rollback.to].clone();
@@ -116,7 +116,7 @@ impl Played {
         Ok(self.room.view().upgrade.unwrap().why.unwrap())
     }
 
-    fn tape(&mut self) -> String {
+    pub(super) fn tape(&mut self) -> String {
         let module = self.room.game().module().clone();
         let portable = self.room.save_for(self.now_ms, &module, &mut self.out).unwrap();
         String::from_utf8(portable.saved.state.to_vec()).unwrap()
@@ -365,6 +365,53 @@ fn a_timer_that_always_fails_ends_no_match_and_is_dropped_unless_it_sets_itself(
         assert_eq!(played.room.game().part().due_timer(u64::MAX).is_some(), is_set_first);
         assert_eq!(played.has_logged("timer 7 failed and is not set again"), !is_set_first);
     }
+}
+
+/// Appends a random digit to the tape, and fails on one draw of forty.
+const DRAW: &str = "
+    (if (i32.eqz (call $below (i32.const 40))) (then unreachable))
+    (i32.store8 offset=8193 (i32.load (i32.const 768)) (i32.add (i32.const 48) (call $below (i32.const 10))))
+    (i32.store (i32.const 768) (i32.add (i32.load (i32.const 768)) (i32.const 1)))";
+
+#[test]
+fn a_timer_or_a_tick_that_failed_on_a_random_number_draws_another() {
+    let set = "(call $set_timer (i32.const 7) (i32.const 50))";
+    let timed = tape("1")
+        .on("join", format!("{set} (call $ok)"))
+        .on("timer", format!("{set} {DRAW}"));
+    for guest in [timed, tape("1").ticking(20).on("tick", DRAW)] {
+        let mut played = Played::of(&compiled(&guest));
+        played.advance(20_000);
+        let failures = played.room.game().part().recent_traps();
+        assert!((1..30).contains(&failures), "{failures} of 400 calls have failed");
+        assert!(played.tape().len() > 340);
+        played.copy();
+    }
+}
+
+#[test]
+fn random_numbers_are_not_skipped_for_a_backup_that_would_not_skip_them() {
+    let module = compiled(&tape("1").on("message", "(drop (call $bits)) unreachable"));
+    for has_earlier_copy in [true, false] {
+        let mut played = Played::of(&module);
+        played.room.set_copy_before_0_3(has_earlier_copy);
+        played.send("1");
+        assert_eq!(played.has_only_first_records(), has_earlier_copy);
+    }
+}
+
+#[test]
+fn a_rollback_draws_the_numbers_that_were_drawn_after_a_failed_call() {
+    let picky = "(if (i32.eq (i32.load8_u (local.get $ptr)) (i32.const 57)) (then (drop (call $bits)) unreachable))";
+    let [old, new] =
+        [tape("1"), breaking_tape("2", 6)].map(|guest| compiled(&guest.on("message", format!("{picky} {DRAW}"))));
+    let mut played = Played::of(&old);
+    played.upgrade(&new);
+    played.send("191111111");
+    let drawn = played.tape();
+    assert!(played.advance(1_000));
+    assert!(played.roll_back().unwrap().contains("has repeated"));
+    assert_eq!(played.tape(), drawn);
 }
 
 #[test]
