@@ -72,6 +72,7 @@ pub struct Context {
     pub(crate) host: Host,
     pub(crate) input_number: u32,
     pub(crate) scan_cursor: Option<String>,
+    pub(crate) sender_module: Option<String>,
     /// Whether this call syncs even a ticking match.
     pub(crate) is_sync_due: bool,
 }
@@ -210,6 +211,12 @@ impl Context {
     /// values out. Returns `None` when the scan is complete, and in all other calls.
     pub fn scan_cursor(&self) -> Option<String> {
         self.scan_cursor.clone()
+    }
+
+    /// Returns the module of the match whose mail [`receive`](crate::Match::receive) has got. Returns `None` in all other calls, and for a
+    /// sender on a node of 0.2.0.
+    pub fn sender_module(&self) -> Option<&str> {
+        self.sender_module.as_deref()
     }
 }
 

@@ -5,7 +5,7 @@ pub mod functions;
 mod requests;
 mod tables;
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 
 use crate::context::{Context, Imports, Level, Place, take_cursor};
 use crate::manifest::{Codec, Durability, Manifest};
@@ -13,7 +13,7 @@ use crate::matches::Match;
 use crate::payload::Payload;
 use crate::synced::layout::Layout;
 use crate::synced::{Root, RowKey, Seen};
-use crate::types::{Entry, Failure, Invitee, LeaveReason, Player, Refusal, Role, Saved, Seat, Setup, Signal, To};
+use crate::types::{Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, Saved, Seat, Setup, Signal, To};
 
 use bindings::rookery::game as wit;
 
@@ -28,6 +28,11 @@ pub mod bindings {
         export_macro_name: "export_guest",
         default_bindings_module: "rookery_sdk::guest::bindings",
     });
+}
+
+thread_local! {
+    /// The id of the match, by which a player who returns is known.
+    static MATCH_ID: OnceCell<String> = const { OnceCell::new() };
 }
 
 /// Where a component keeps its match. `export!` implements it, because a static cannot be generic.
@@ -93,6 +98,7 @@ fn context() -> Context {
         host: Node,
         input_number: 0,
         scan_cursor: None,
+        sender_module: None,
         is_sync_due: false,
     }
 }
@@ -133,7 +139,11 @@ fn tell_panics() {
 impl<S: Slot> bindings::Guest for S {
     fn describe() -> bindings::Manifest {
         tell_panics();
-        manifest(S::declare(S::manifest()).extra("scan", "cursor"))
+        manifest(
+            S::declare(S::manifest())
+                .extra("scan", "cursor")
+                .extra("sender", "module"),
+        )
     }
 
     fn start(made: bindings::Setup) -> Result<(), String> {
@@ -144,7 +154,7 @@ impl<S: Slot> bindings::Guest for S {
 
     fn join(joined: bindings::Player, ctx: Vec<u8>) -> Result<(), String> {
         play::<S, _>(context(), |game, context| {
-            game.join(context, &player(joined), Payload::from(ctx))
+            game.join(context, &player::<S>(joined), Payload::from(ctx))
         })
         .map_err(|refusal| refusal.to_string())
     }
@@ -182,8 +192,15 @@ impl<S: Slot> bindings::Guest for S {
     }
 
     fn receive(sender: String, data: Vec<u8>) {
-        play::<S, _>(context(), |game, context| {
-            game.receive(context, &sender, Payload::from(data))
+        let (sender, module) = sender
+            .split_once(' ')
+            .map_or((&sender[..], None), |(id, module)| (id, Some(module)));
+        let context = Context {
+            sender_module: module.map(str::to_owned),
+            ..context()
+        };
+        play::<S, _>(context, |game, context| {
+            game.receive(context, sender, Payload::from(data))
         });
     }
 
@@ -401,6 +418,7 @@ fn manifest(manifest: Manifest) -> bindings::Manifest {
 }
 
 fn setup(setup: bindings::Setup) -> Setup {
+    MATCH_ID.with(|id| drop(id.set(setup.match_id.clone())));
     let invitee = |invitee: wit::types::Invitee| Invitee {
         player_id: invitee.player_id,
         team: invitee.team,
@@ -416,8 +434,20 @@ fn setup(setup: bindings::Setup) -> Setup {
     }
 }
 
-fn player(player: bindings::Player) -> Player {
+fn player<S: Slot>(player: bindings::Player) -> Player {
+    let property = |wanted: &str| {
+        player
+            .extra
+            .iter()
+            .find(|(name, _)| name == wanted)
+            .map(|(_, value)| value)
+    };
+    let from_module = match property(FROM) {
+        Some(from) if MATCH_ID.with(|id| id.get() == Some(from)) => Some(S::Game::manifest().name),
+        _ => property("from-module").cloned(),
+    };
     Player {
+        from_module,
         seat: Seat(player.seat),
         id: player.player_id,
         name: player.display_name,

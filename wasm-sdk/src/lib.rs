@@ -77,7 +77,7 @@ pub mod synced;
 pub mod types;
 
 pub use context::Context;
-pub use manifest::{Codec, Durability, Manifest};
+pub use manifest::{Accepts, Codec, Durability, Manifest};
 pub use matches::Match;
 pub use payload::{BadPayload, Payload};
 pub use serde_json::{Value, json};
@@ -87,7 +87,7 @@ pub use types::{Entry, Failure, Invitee, LeaveReason, Notice, Player, Refusal, R
 /// What almost every match needs.
 pub mod prelude {
     pub use crate::context::{Context, If, Level};
-    pub use crate::manifest::{Durability, Manifest};
+    pub use crate::manifest::{Accepts, Durability, Manifest};
     pub use crate::matches::Match;
     #[cfg(not(target_arch = "wasm32"))]
     pub use crate::mock;

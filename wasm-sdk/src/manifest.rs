@@ -23,6 +23,16 @@ pub enum Durability {
     Stored,
 }
 
+/// Whose mail and transfers a match takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Accepts {
+    /// Those of any module.
+    Any,
+    /// Those of its own module, of the modules that share its namespace, and of the zones of its own world.
+    Namespace,
+}
+
 /// A module's description. Begin with [`Manifest::json`] or [`Manifest::binary`] and change what differs from the defaults.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Manifest {
@@ -116,6 +126,15 @@ impl Manifest {
     pub fn unlisted(mut self) -> Self {
         self.listed = false;
         self
+    }
+
+    /// Sets whose mail and transfers its matches take. Other senders get [`Failure::Refused`](crate::Failure::Refused). Without it they
+    /// take any.
+    pub fn accepts(self, accepts: Accepts) -> Self {
+        match accepts {
+            Accepts::Any => self.extra("accepts", "any"),
+            Accepts::Namespace => self.extra("accepts", "namespace"),
+        }
     }
 
     /// Sets the CPU time at which a call is cut and undone, up to what the operator allows (5,000 by default). Without it that is 250.

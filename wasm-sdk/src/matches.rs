@@ -52,7 +52,7 @@ pub trait Match: Sized + 'static {
         let _ = (ctx, id);
     }
 
-    /// Called with mail from another match.
+    /// Called with mail from another match. `sender` is its id, and [`Context::sender_module`] has its module.
     fn receive(&mut self, ctx: &mut Context, sender: &str, data: Payload) {
         let _ = (ctx, sender, data);
     }

@@ -115,6 +115,15 @@ struct Beginning {
     unix_ms: u64,
     setup: Setup,
     cluster: Option<Cluster>,
+    /// The other modules of its namespace or world.
+    kin: Vec<String>,
+}
+
+/// A match that sends mail or a player.
+#[derive(Debug, Clone)]
+struct Sender {
+    id: String,
+    module: String,
 }
 
 /// What a test did.
@@ -124,12 +133,12 @@ enum Step {
         name: String,
         role: Role,
         data: Payload,
-        from: Option<String>,
+        from: Option<Sender>,
     },
     Leave(Seat, LeaveReason),
     Message(Seat, u32, Option<u64>, Payload),
     Advance(u64),
-    Receive(String, Payload),
+    Receive(Sender, Payload),
     Answer(u32, Result<Vec<Entry>, Failure>),
     Signal(Signal),
     Invite(String, u32),
@@ -189,6 +198,12 @@ impl<M: Match> Builder<M> {
         self
     }
 
+    /// Adds a module of the match's namespace or world, which [`Accepts::Namespace`](crate::Accepts::Namespace) lets in.
+    pub fn kin(mut self, module: &str) -> Self {
+        self.beginning.kin.push(module.to_owned());
+        self
+    }
+
     /// Adds a player whom the matchmaker invited.
     pub fn invite(mut self, player_id: &str, team: u32) -> Self {
         let player_id = player_id.to_owned();
@@ -236,6 +251,7 @@ impl<M: Match> Host<M> {
                 unix_ms: EPOCH_MS,
                 setup,
                 cluster: None,
+                kin: Vec::new(),
             },
             rules: PhantomData,
         }
@@ -259,6 +275,7 @@ impl<M: Match> Host<M> {
             host: recorder,
             input_number: 0,
             scan_cursor: None,
+            sender_module: None,
             is_sync_due: true,
         };
         let game = M::start(&mut ctx, &beginning.setup)?;
@@ -299,9 +316,35 @@ impl<M: Match> Host<M> {
         self.admit(name, role, data.into(), None)
     }
 
-    /// Seats a player whom the match `from` transfers with `ctx`.
+    /// Seats a player whom the match `from`, of the same module, transfers with `ctx`.
     pub fn transfer(&mut self, name: &str, from: &str, ctx: impl Into<Payload>) -> Result<Seat, JoinError> {
+        self.transfer_from(name, from, &M::manifest().name, ctx)
+    }
+
+    /// Seats a player whom the match `from` of this module transfers, if the manifest accepts the module.
+    pub fn transfer_from(
+        &mut self,
+        name: &str,
+        from: &str,
+        module: &str,
+        ctx: impl Into<Payload>,
+    ) -> Result<Seat, JoinError> {
+        let from = self
+            .accepted(from, module)
+            .map_err(|refusal| JoinError::Refused(refusal.to_string()))?;
         self.admit(name, Role::Player, ctx.into(), Some(from))
+    }
+
+    fn accepted(&self, id: &str, module: &str) -> Result<Sender, Refusal> {
+        let (manifest, id, module) = (&self.ctx.host.manifest, id.to_owned(), module.to_owned());
+        let accepts = manifest.extra.iter().rfind(|(key, _)| key == "accepts");
+        if accepts.is_none_or(|(_, accepts)| accepts == "any")
+            || module == manifest.name
+            || self.beginning.kin.contains(&module)
+        {
+            return Ok(Sender { id, module });
+        }
+        Err(format!("the match accepts only its namespace, and {module} is not its `kin`").into())
     }
 
     /// Returns a player whose transfer the match `from` refused, on a new seat, with the `ctx` of the transfer.
@@ -309,16 +352,16 @@ impl<M: Match> Host<M> {
     /// # Panics
     /// When the match refuses the player, which is not allowed here.
     pub fn turn_back(&mut self, name: &str, from: &str, ctx: impl Into<Payload>) -> Seat {
-        let seated = self.admit(name, Role::Player, ctx.into(), Some(from));
+        let seated = self.transfer(name, from, ctx);
         seated.expect("a match may not refuse a player who comes back")
     }
 
-    fn admit(&mut self, name: &str, role: Role, data: Payload, from: Option<&str>) -> Result<Seat, JoinError> {
+    fn admit(&mut self, name: &str, role: Role, data: Payload, from: Option<Sender>) -> Result<Seat, JoinError> {
         self.steps.push(Step::Join {
             name: name.to_owned(),
             role,
             data: data.clone(),
-            from: from.map(str::to_owned),
+            from: from.clone(),
         });
         let recorder = &mut self.ctx.host;
         if let Some((seat, _)) = recorder.seats.iter().find(|(_, occupant)| occupant.player_id == name) {
@@ -347,10 +390,8 @@ impl<M: Match> Host<M> {
             name: name.to_owned(),
             role,
             team,
-            extra: from
-                .map(|from| (FROM.to_owned(), from.to_owned()))
-                .into_iter()
-                .collect(),
+            extra: from.iter().map(|from| (FROM.to_owned(), from.id.clone())).collect(),
+            from_module: from.map(|from| from.module),
         };
         self.ctx.host.begin(0);
         let joined = self.game.join(&mut self.ctx, &player, data);
@@ -482,12 +523,25 @@ impl<M: Match> Host<M> {
         self.advance(tick_ms - self.ctx.host.now_ms);
     }
 
-    /// Delivers mail.
+    /// Delivers mail from a match of the same module.
     pub fn receive(&mut self, sender: &str, data: impl Into<Payload>) {
-        let data = data.into();
-        self.steps.push(Step::Receive(sender.to_owned(), data.clone()));
+        let (id, module) = (sender.to_owned(), M::manifest().name);
+        self.deliver(Sender { id, module }, data.into());
+    }
+
+    /// Delivers mail from a match of this module, if the manifest accepts the module.
+    pub fn receive_from(&mut self, sender: &str, module: &str, data: impl Into<Payload>) -> Result<(), Refusal> {
+        let sender = self.accepted(sender, module)?;
+        self.deliver(sender, data.into());
+        Ok(())
+    }
+
+    fn deliver(&mut self, sender: Sender, data: Payload) {
+        self.steps.push(Step::Receive(sender.clone(), data.clone()));
         self.ctx.host.begin(0);
-        self.game.receive(&mut self.ctx, sender, data);
+        self.ctx.sender_module = Some(sender.module);
+        self.game.receive(&mut self.ctx, &sender.id, data);
+        self.ctx.sender_module = None;
         self.settle();
     }
 
@@ -644,7 +698,8 @@ impl<M: Match> Host<M> {
 
     /// Runs `play`, whose last call must fail, and undoes that call: the match, its seats, timers, random state and
     /// requests are as they were before it. Returns the failure's message, which begins with its kind when a budget was
-    /// exceeded (`host_calls: ...`). An [`advance`](Host::advance) is undone as a whole.
+    /// exceeded (`host_calls: ...`). An [`advance`](Host::advance) is undone as a whole. Unlike a node, the mock gives the next call
+    /// the random numbers that the failed one has drawn.
     ///
     /// The undo replays the match from its start, so it exposes match logic that keeps state outside of itself (a
     /// static, a file). A [`Cluster`] keeps what earlier calls have committed, also within the same `advance`.
@@ -674,12 +729,12 @@ impl<M: Match> Host<M> {
     fn repeat(&mut self, step: Step) {
         match step {
             Step::Join { name, role, data, from } => {
-                let _ = self.admit(&name, role, data, from.as_deref());
+                let _ = self.admit(&name, role, data, from);
             }
             Step::Leave(seat, reason) => self.leave(seat, reason),
             Step::Message(from, n, seen_at_ms, data) => self.input(from, n, seen_at_ms, data),
             Step::Advance(ms) => self.advance(ms),
-            Step::Receive(sender, data) => self.receive(&sender, data),
+            Step::Receive(sender, data) => self.deliver(sender, data),
             Step::Answer(request, outcome) => self.answer(request, outcome),
             Step::Signal(signal) => self.signal_text(signal),
             Step::Invite(player_id, team) => self.invite(&player_id, team),

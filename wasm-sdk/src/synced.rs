@@ -65,7 +65,8 @@
 //! | `Vec`, `VecDeque`, `BTreeSet`, an array | a list |
 //! | `BTreeMap` with a [`Key`] | a map |
 //!
-//! No value fails a call. NaN and infinities become 0, other numbers are clamped, and the match's log names the field once.
+//! No value fails a call. NaN and infinities become 0, other numbers are clamped, and the match's log names the field once. If
+//! such a field decides who sees a row, nobody gets that row; in a [`Viewer`], no row is near its seat.
 //!
 //! # Attributes
 //!
@@ -102,6 +103,7 @@
 //! other match syncs after every call but `save`. Syncing does not save: for upgrades, derive serde's traits too and use
 //! [`serde_state!`](crate::serde_state).
 
+mod hiding;
 pub(crate) mod layout;
 #[allow(missing_docs, reason = "public only for generated code")]
 mod packer;

@@ -91,6 +91,7 @@ pub struct Player {
     pub team: Option<u32>,
     /// Additional properties, which newer nodes may extend.
     pub extra: Vec<(String, String)>,
+    pub(crate) from_module: Option<String>,
 }
 
 impl Player {
@@ -100,6 +101,12 @@ impl Player {
     pub fn transferred_from(&self) -> Option<&str> {
         let mut extra = self.extra.iter();
         extra.find(|(name, _)| name == FROM).map(|(_, from)| from.as_str())
+    }
+
+    /// Returns the module of the match in [`transferred_from`](Player::transferred_from). It is unknown only during an upgrade of the
+    /// nodes from 0.2.0.
+    pub fn transferred_from_module(&self) -> Option<&str> {
+        self.from_module.as_deref()
     }
 }
 

@@ -147,7 +147,7 @@ async fn tidy(ctx: &mut Call, attempt: u32) -> Result<(), Error> {
 }
 
 async fn paid(ctx: &mut Call, gold: i64) -> Result<i64, Error> {
-    assert_eq!(ctx.caller(), Caller::Hook);
+    assert_eq!((ctx.caller(), ctx.body()), (Caller::Hook, Some(&*gold.to_string())));
     let receipt = ctx.header("Receipt").ok_or("no receipt")?.to_owned();
     ctx.commit.once(&receipt).add("ana", "gold", gold);
     Ok(gold)

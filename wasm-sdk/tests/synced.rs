@@ -413,3 +413,98 @@ mod unowned {
         with::<Game>(json!({}));
     }
 }
+
+mod wrong_sight {
+    use super::*;
+
+    #[derive(Synced, Serialize, Deserialize, Default)]
+    struct Plan {
+        steps: Vec<String>,
+        note: Option<f64>,
+        team: u32,
+    }
+
+    #[derive(Synced, Serialize, Deserialize, Default)]
+    struct Car {
+        #[sync(group = team)]
+        orders: Vec<u8>,
+        team: u32,
+        x: f32,
+        y: f32,
+    }
+
+    #[derive(Synced, Serialize, Deserialize, Default)]
+    struct Coin {
+        #[sync(fixed = 16)]
+        x: f64,
+        y: f32,
+        #[sync(manual)]
+        marks: Vec<u8>,
+    }
+
+    #[derive(Synced, Serialize, Deserialize, Default)]
+    struct State {
+        #[sync(group = team)]
+        plans: BTreeMap<String, Plan>,
+        cars: BTreeMap<Seat, Car>,
+        #[sync(near(x, y, radius = 100))]
+        coins: BTreeMap<u32, Coin>,
+        viewers: Viewers,
+    }
+
+    game!(0, |state, ctx, input| {
+        let value: f32 = input[1].as_str().unwrap().parse().unwrap();
+        match input[0].as_str().unwrap() {
+            "car" => state.cars.get_mut(&Seat(1)).unwrap().x = value,
+            "coin" => state.coins.get_mut(&1).unwrap().x = value.into(),
+            "eye" => state.viewers.get_mut(&Seat(1)).unwrap().x = Some(value),
+            _ => ctx.touch("coins.marks"),
+        }
+    });
+
+    fn playing() -> mock::Host<Game> {
+        let max = i32::MAX;
+        let car = |team: u32| json!({ "orders": [7], "team": team, "x": 0, "y": 0 });
+        with(json!({
+            "plans": { "a": { "steps": ["hush"], "team": u32::MAX }, "b": { "steps": ["go"], "note": 0.5, "team": max } },
+            "cars": { "1": car(u32::MAX), "2": car(max as u32) },
+            "coins": { "1": { "x": 0, "y": 0, "marks": [5] } },
+            "viewers": { "1": { "groups": [max.to_string()], "y": 0 } },
+        }))
+    }
+
+    #[test]
+    fn a_group_that_does_not_fit_is_nobodys() {
+        let host = playing();
+        let view = host.view(Seat(1));
+        assert_eq!(
+            view["plans"],
+            json!({ "b": { "steps": ["go"], "note": 0.5, "team": i32::MAX } })
+        );
+        assert_eq!(
+            [&view["cars"]["1"]["orders"], &view["cars"]["2"]["orders"]],
+            [&json!([]), &json!([7])]
+        );
+        let line = &host.log()[0].1;
+        assert!(
+            line.starts_with("state.plans.team does not fit") && line.contains("nobody gets"),
+            "{line}"
+        );
+    }
+
+    #[test]
+    fn a_position_that_does_not_fit_is_near_nothing_until_it_is_mended() {
+        let mut host = playing();
+        host.message(Seat(1), json!(["touch", "0"]));
+        for (what, wrong) in [("car", "NaN"), ("coin", "inf"), ("coin", "1e30"), ("eye", "NaN")] {
+            host.message(Seat(1), json!([what, wrong]));
+            assert_eq!(host.view(Seat(1))["coins"], json!({}), "{what} at {wrong}");
+            host.message(Seat(1), json!([what, "0"]));
+            assert_eq!(
+                host.view(Seat(1))["coins"]["1"]["marks"],
+                json!([5]),
+                "{what} after {wrong}"
+            );
+        }
+    }
+}

@@ -29,6 +29,7 @@ pub(crate) struct Invocation {
     attempt: Option<u32>,
     due: Option<u64>,
     headers: Option<BTreeMap<String, String>>,
+    body: Option<String>,
 }
 
 /// Who has called a function.
@@ -170,6 +171,11 @@ impl Call {
         let mut headers = self.invocation.headers.iter().flatten();
         let (_, value) = headers.find(|(header, _)| header.eq_ignore_ascii_case(name))?;
         Some(value)
+    }
+
+    /// Returns the body of a hook's request as it was sent. Nodes of 0.2.0 give none.
+    pub fn body(&self) -> Option<&str> {
+        self.invocation.body.as_deref()
     }
 
     /// Returns the milliseconds since the Unix epoch.

@@ -152,12 +152,17 @@ impl Cluster {
         let mut kinds = ["function", "job", "hook"].into_iter();
         let kind = kinds.find(|kind| self.module(kind, name).is_some());
         self.0.services.memory().queue.hold(MODULE, Some(name));
-        self.run(call(kind.ok_or(CallError::NotFound)?, name, "operator", None, data))
+        let body = (kind == Some("hook")).then(|| data.to_string());
+        let mut call = call(kind.ok_or(CallError::NotFound)?, name, "operator", None, data);
+        call["body"] = body.into();
+        self.run(call)
     }
 
     /// Calls a hook with the body and the headers of a request whose signature is good.
     pub fn hook(&self, name: &str, body: Value, headers: &[(&str, &str)]) -> Result<Value, CallError> {
+        let text = body.to_string();
         let mut call = call("hook", name, "hook", None, body);
+        call["body"] = text.into();
         call["headers"] = Value::Object(
             headers
                 .iter()

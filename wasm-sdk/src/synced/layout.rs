@@ -17,9 +17,9 @@ pub(super) struct Table {
     pub(super) name: String,
     pub(super) parent: Option<usize>,
     path: Path,
-    key: &'static str,
+    pub(super) key: &'static str,
     pub(super) how: How,
-    is_viewers: bool,
+    pub(super) is_viewers: bool,
     pub(super) columns: Vec<Column>,
 }
 
@@ -28,7 +28,7 @@ pub(super) struct Column {
     pub(super) path: Path,
     shape: &'static Shape,
     pub(super) how: How,
-    is_optional: bool,
+    pub(super) is_optional: bool,
 }
 
 type Path = Vec<&'static str>;
@@ -139,25 +139,35 @@ impl Layout {
 
     fn rule(&self, json: &mut String, number: usize) {
         let table = &self.tables[number];
+        if let See::Near { x, y, radius, max } = table.how.see {
+            let [x, y] = [x, y].map(|name| table.column(name).expect("the compiler has checked `near`"));
+            let _ = write!(json, ",\"see\":{{\"near\":{{\"x\":{x},\"y\":{y}");
+            property(json, "radius", Some(radius));
+            property(json, "max", max.map(f64::floor));
+            json.push_str("}}");
+        } else if let Some((rule, source, column)) = self.source(number) {
+            let _ = write!(json, ",\"see\":{{\"{rule}\":{{\"table\":{source}");
+            if let Some(column) = column {
+                let _ = write!(json, ",\"field\":{column}");
+            }
+            json.push_str("}}");
+        }
+    }
+
+    /// For a table with `owner` or `group`: that word, and the table and the column that decide. Without a column the key does.
+    pub(super) fn source(&self, number: usize) -> Option<(&'static str, usize, Option<usize>)> {
+        let table = &self.tables[number];
         let (rule, field, keys, key_name): (_, _, &[&str], _) = match table.how.see {
-            See::Everyone => return,
+            See::Everyone | See::Near { .. } => return None,
             See::Owner(field) => ("owner", field, &["seat"], "`Seat`"),
             See::Group(field) => ("group", field, &["seat", "int", "text"], "any"),
-            See::Near { x, y, radius, max } => {
-                let [x, y] = [x, y].map(|name| table.column(name).expect("the compiler has checked `near`"));
-                let _ = write!(json, ",\"see\":{{\"near\":{{\"x\":{x},\"y\":{y}");
-                property(json, "radius", Some(radius));
-                property(json, "max", max.map(f64::floor));
-                return json.push_str("}}");
-            }
         };
         // A field may be one of the rows, or stand beside the way to them in a row above. A list is seen whole, so its rows do not count.
         let (mut at, mut beside) = (Some(number), &[][..]);
         while let Some(candidate) = at {
             let rows = &self.tables[candidate];
             if field.is_empty() && keys.contains(&rows.key) {
-                let _ = write!(json, ",\"see\":{{\"{rule}\":{{\"table\":{candidate}}}}}");
-                return;
+                return Some((rule, candidate, None));
             }
             let mut scopes = (0..=beside.len())
                 .rev()
@@ -166,11 +176,7 @@ impl Layout {
                 && (candidate != number || rows.key != "index")
                 && let Some(column) = scopes.find_map(|name| rows.column(&name))
             {
-                let _ = write!(
-                    json,
-                    ",\"see\":{{\"{rule}\":{{\"table\":{candidate},\"field\":{column}}}}}"
-                );
-                return;
+                return Some((rule, candidate, Some(column)));
             }
             (at, beside) = (rows.parent, rows.path.split_last().map_or(&[][..], |(_, scope)| scope));
         }
@@ -187,16 +193,15 @@ impl Layout {
 }
 
 impl Table {
-    fn column(&self, name: &str) -> Option<usize> {
+    pub(super) fn column(&self, name: &str) -> Option<usize> {
         self.columns.iter().position(|column| joined("", &column.path) == name)
     }
 }
 
 impl Column {
-    fn describe(&self, json: &mut String) {
-        json.push_str("{\"path\":");
-        texts(json, &self.path);
-        let kind = match (self.how.form, self.shape) {
+    /// Its `type` in the schema.
+    pub(super) fn kind(&self) -> &'static str {
+        match (self.how.form, self.shape) {
             (Form::Fixed(_), _) => "fixed",
             (Form::Angle(_), _) => "angle",
             (Form::Bytes, _) => "bytes",
@@ -206,8 +211,13 @@ impl Column {
             (Form::Plain, Shape::Text) => "text",
             (Form::Plain, Shape::Enum(_)) => "enum",
             (Form::Plain, _) => "int",
-        };
-        let _ = write!(json, ",\"type\":\"{kind}\"");
+        }
+    }
+
+    fn describe(&self, json: &mut String) {
+        json.push_str("{\"path\":");
+        texts(json, &self.path);
+        let _ = write!(json, ",\"type\":\"{}\"", self.kind());
         match (self.how.form, self.shape) {
             (Form::Fixed(scale), _) => property(json, "scale", Some(scale)),
             (Form::Angle(bits), _) => property(json, "bits", Some(f64::from(bits))),

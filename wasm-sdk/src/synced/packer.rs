@@ -3,6 +3,7 @@
 
 use std::mem;
 
+use super::hiding::Deciding;
 use super::shape::{Form, Size};
 
 /// The node's limits for all tables. One table stops just beyond them, so that the node notices and logs it.
@@ -53,15 +54,27 @@ pub(super) struct Fault {
     pub(super) table: usize,
     /// None for the key.
     pub(super) field: Option<usize>,
-    pub(super) why: &'static str,
+    pub(super) why: Why,
+}
+
+/// What is wrong with a value, and the rest of that sentence if the value decides on nothing.
+pub(super) type Why = (&'static str, &'static str);
+
+/// A row in which a field that decides on sight was replaced.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Spoilt {
+    pub(super) table: usize,
+    pub(super) row: u32,
+    /// As in [`Deciding`].
+    pub(super) hides: u64,
 }
 
 /// The rows of one table. The buffer is kept from one sync to the next.
 #[derive(Debug, Default)]
-struct Rows {
-    buffer: Vec<u8>,
-    len: usize,
-    count: u32,
+pub(super) struct Rows {
+    pub(super) buffer: Vec<u8>,
+    pub(super) len: usize,
+    pub(super) count: u32,
 }
 
 /// The rows of all tables.
@@ -69,14 +82,33 @@ struct Rows {
 pub struct Packer {
     /// The table that is being written. Its place in `tables` is empty meanwhile.
     open: Rows,
-    tables: Vec<Rows>,
+    pub(super) tables: Vec<Rows>,
     /// A bit for each table that is packed.
     wanted: u64,
     /// Each fault once, in the order of their discovery.
     pub(super) faults: Vec<Fault>,
+    deciding: Vec<Deciding>,
+    /// Of the last packing.
+    pub(super) spoilt: Vec<Spoilt>,
 }
 
 impl Packer {
+    pub(super) fn new(deciding: Vec<Deciding>) -> Packer {
+        Packer {
+            deciding,
+            ..Packer::default()
+        }
+    }
+
+    /// Returns the tables that a wrong value in a field hides.
+    pub(super) fn hidden_by(&self, table: usize, field: usize) -> u64 {
+        let meant = self
+            .deciding
+            .iter()
+            .filter(|one| (one.table, one.field) == (table, field));
+        meant.fold(0, |hides, one| hides | one.hides)
+    }
+
     /// Packs the wanted tables anew. `root` writes the root's row.
     pub(super) fn fill(&mut self, tables: usize, wanted: u64, root: impl FnOnce(&mut Packer)) {
         self.tables.resize_with(tables, Rows::default);
@@ -85,6 +117,7 @@ impl Packer {
             rows.put([0; 4]);
         }
         self.wanted = wanted;
+        self.spoilt.clear();
         mem::swap(&mut self.open, &mut self.tables[0]);
         self.open.count = 1;
         root(self);
@@ -126,7 +159,10 @@ impl Packer {
                 self.note(
                     table,
                     None,
-                    "has a key outside of -2,147,483,648 to 2,147,483,647; that row is left out",
+                    (
+                        "has a key outside of -2,147,483,648 to 2,147,483,647",
+                        "; that row is left out",
+                    ),
                 );
                 continue;
             }
@@ -165,7 +201,7 @@ impl Packer {
     /// Writes the length of a blob, and returns the room for its bytes.
     pub(super) fn room(&mut self, at: At, mut len: usize) -> &mut [u8] {
         if len > BYTES_MAX {
-            self.fault(at, "is longer than 1 MiB; clients get it empty");
+            self.fault(at, ("is longer than 1 MiB", "; clients get it empty"));
             len = 0;
         }
         self.word(len as u32);
@@ -178,12 +214,16 @@ impl Packer {
     }
 
     #[cold]
-    pub(super) fn fault(&mut self, at: At, why: &'static str) {
+    pub(super) fn fault(&mut self, at: At, why: Why) {
+        let (table, row, hides) = (at.table, self.open.count - 1, self.hidden_by(at.table, at.field));
+        if hides != 0 {
+            self.spoilt.push(Spoilt { table, row, hides });
+        }
         self.note(at.table, Some(at.field), why);
     }
 
     #[cold]
-    fn note(&mut self, table: usize, field: Option<usize>, why: &'static str) {
+    fn note(&mut self, table: usize, field: Option<usize>, why: Why) {
         if !self
             .faults
             .iter()

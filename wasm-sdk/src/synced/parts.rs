@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::f64::consts::TAU;
 use std::iter;
 
-use super::packer::{At, Packer, RowKey};
+use super::packer::{At, Packer, RowKey, Why};
 use super::shape::{Form, KeyKind, Plan, Shape, Size};
 use crate::types::Seat;
 
-const NOT_FINITE: &str = "is NaN or infinite; clients get 0";
+const NOT_FINITE: Why = ("is NaN or infinite", "; clients get 0");
 
 /// A type that can be a field of synced state. Only `#[derive(Synced)]` implements it outside of the SDK.
 #[diagnostic::on_unimplemented(
@@ -91,7 +91,7 @@ macro_rules! narrow {
             #[inline(always)]
             fn pack(&self, out: &mut Packer, at: At) {
                 let word = fit(*self).unwrap_or_else(|| {
-                    out.fault(at, "does not fit a signed integer of 32 bits and is clamped; an i64 or u64 holds 53 bits");
+                    out.fault(at, ("does not fit a signed integer of 32 bits", " and is clamped; an i64 or u64 holds 53 bits"));
                     if *self > 0 { i32::MAX } else { i32::MIN }
                 });
                 out.word(word.cast_unsigned());
@@ -117,7 +117,7 @@ macro_rules! wide {
                 const EXACT_MAX: f64 = ((1u64 << 53) - 1) as f64;
                 let value = *self as f64;
                 if value.abs() > EXACT_MAX {
-                    out.fault(at, "has more than 53 bits and is clamped; send it as text");
+                    out.fault(at, ("has more than 53 bits", " and is clamped; send it as text"));
                 }
                 out.double(value.clamp(-EXACT_MAX, EXACT_MAX));
             }
@@ -152,7 +152,7 @@ macro_rules! real {
                     Form::Fixed(scale) => {
                         let steps = steps(f64::from($value), scale);
                         if !(f64::from(i32::MIN)..=f64::from(i32::MAX)).contains(&steps) {
-                            $out.fault(at, "is too large for its `fixed` and is clamped");
+                            $out.fault(at, ("is too large for its `fixed`", " and is clamped"));
                         }
                         $out.word((steps as i32).cast_unsigned());
                     }

@@ -51,17 +51,21 @@ pub(crate) struct Syncer {
     is_ticking: bool,
     /// A bit for each table that the next sync puts even if it is manual.
     touched: u64,
+    /// For each table, the tables that its wrong values hid when it was last put. Empty until there is one.
+    hid: Vec<u64>,
     /// The number of the packer's faults that are logged.
     told: usize,
 }
 
 impl Syncer {
     pub(crate) fn new(shape: &'static Shape, tick_hz: u32) -> Syncer {
+        let layout = Layout::of(shape);
         Syncer {
-            layout: Layout::of(shape),
-            packer: Packer::default(),
+            packer: Packer::new(layout.deciding()),
+            layout,
             is_ticking: tick_hz > 0,
             touched: u64::MAX,
+            hid: Vec::new(),
             told: 0,
         }
     }
@@ -71,14 +75,8 @@ impl Syncer {
         if self.is_ticking && !is_due {
             return;
         }
+        let wanted = self.pack(pack);
         let tables = &self.layout.tables;
-        let touched = std::mem::take(&mut self.touched);
-        let mut wanted = 0u64;
-        for (number, table) in tables.iter().enumerate() {
-            let has_parent = table.parent.is_none_or(|parent| wanted >> parent & 1 == 1);
-            wanted |= u64::from(has_parent && (!table.how.is_manual || touched >> number & 1 == 1)) << number;
-        }
-        self.packer.fill(tables.len(), wanted, pack);
         for number in (0..tables.len()).filter(|number| wanted >> number & 1 == 1) {
             out(Packed::Rows(number as u32, self.packer.rows(number)));
         }
@@ -88,8 +86,54 @@ impl Syncer {
                 &joined("state", &[&table.name]),
                 fault.field.map_or(&[][..], |field| &table.columns[field].path),
             );
-            out(Packed::Warning(&format!("{path} {}", fault.why)));
+            let (what, otherwise) = fault.why;
+            let instead = match fault.field.map_or(0, |field| self.packer.hidden_by(fault.table, field)) {
+                0 => otherwise,
+                _ if table.is_viewers => "; no row is near that seat",
+                _ => "; it decides who sees what, so nobody gets the rows that depend on it",
+            };
+            out(Packed::Warning(&format!("{path} {what}{instead}")));
             self.told += 1;
+        }
+    }
+
+    /// Packs the tables that are due, and returns a bit for each.
+    fn pack(&mut self, pack: &dyn Fn(&mut Packer)) -> u64 {
+        let touched = std::mem::take(&mut self.touched);
+        let (count, mut wanted) = (self.layout.tables.len(), self.due(touched | 1));
+        loop {
+            self.packer.fill(count, wanted, pack);
+            let packed = self.hid.iter_mut().enumerate().filter(|(at, _)| wanted >> at & 1 == 1);
+            packed.for_each(|(_, hid)| *hid = 0);
+            if self.packer.spoilt.is_empty() {
+                return wanted;
+            }
+            self.hid.resize(count, 0);
+            (self.packer.spoilt.iter()).for_each(|spoilt| self.hid[spoilt.table] |= spoilt.hides);
+            let due = self.due(wanted);
+            if due == wanted {
+                self.layout.hide(&mut self.packer);
+                return wanted;
+            }
+            wanted = due;
+        }
+    }
+
+    /// The tables that are put with these. The node keeps a manual table while the field that decides on it changes. So one is put when a
+    /// wrong value hides its rows, and again when that may be mended.
+    fn due(&self, mut due: u64) -> u64 {
+        loop {
+            let before = due;
+            for (number, table) in self.layout.tables.iter().enumerate() {
+                let parent = table.parent.unwrap_or(0);
+                due |= (u64::from(!table.how.is_manual) & due >> parent) << number;
+                if due >> number & 1 == 1 {
+                    due |= 1 << parent | self.hid.get(number).unwrap_or(&0);
+                }
+            }
+            if due == before {
+                return due;
+            }
         }
     }
 

@@ -58,6 +58,7 @@ impl Match for Game {
     fn manifest() -> Manifest {
         Manifest::binary(env!("CARGO_PKG_NAME"))
             .version(env!("CARGO_PKG_VERSION"))
+            .accepts(Accepts::Namespace)
             .players(1..=16)
             .spectators(100)
             .tick_hz(20)

@@ -80,6 +80,7 @@ impl Match for Game {
     fn manifest() -> Manifest {
         Manifest::json(env!("CARGO_PKG_NAME"))
             .version(env!("CARGO_PKG_VERSION"))
+            .accepts(Accepts::Namespace)
             .players(1..=100)
             .grace_ms(30_000)
             .durability(Durability::Stored)

@@ -69,6 +69,7 @@ impl<'a> Runs<'a> {
             host,
             input_number: 0,
             scan_cursor: None,
+            sender_module: None,
             is_sync_due: false,
         };
         let lines = Rc::new(RefCell::new(Vec::new()));

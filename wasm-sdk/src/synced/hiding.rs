@@ -1,0 +1,127 @@
+//! Leaves out the rows whose sight depends on a value that was replaced, because the replacement would show them to somebody else. It works
+//! on packed rows, so that packing pays nothing for it.
+
+use super::layout::{Layout, Table};
+use super::packer::Packer;
+use super::shape::See;
+
+/// The `x`, `y` and `radius` of a viewer that no row is near. Without them it would look from its own row.
+const BLIND: [u32; 6] = [1, f32::MAX.to_bits(), 1, f32::MAX.to_bits(), 1, 0];
+
+/// A field that decides on sight.
+#[derive(Debug)]
+pub(super) struct Deciding {
+    pub(super) table: usize,
+    pub(super) field: usize,
+    /// A bit for each table that loses rows by a wrong value, in the field's own row or below it. A viewer's own bit stands for its eye.
+    pub(super) hides: u64,
+}
+
+impl Layout {
+    /// Returns the fields that decide on sight. One may be there several times.
+    pub(super) fn deciding(&self) -> Vec<Deciding> {
+        let mut all = Vec::new();
+        let mut add = |table, field, hides| all.push(Deciding { table, field, hides });
+        for (number, table) in self.tables.iter().enumerate() {
+            if table.is_viewers {
+                (0..BLIND.len() / 2).for_each(|field| add(number, field, 1 << number));
+                add(number + 1, 0, 1 << (number + 1));
+            } else if let See::Near { x, y, .. } = table.how.see {
+                let position = |at: usize| Some((at, [self.tables[at].number(x)?, self.tables[at].number(y)?]));
+                let mut tables = std::iter::once(number).chain(0..self.tables.len());
+                let eye = tables.find_map(|at| position(at).filter(|_| self.tables[at].has_eyes()));
+                for (at, fields) in position(number).into_iter().chain(eye) {
+                    fields
+                        .into_iter()
+                        .for_each(|field| add(at, field, self.with_those_below(at)));
+                }
+            } else if let Some((_, source, Some(field))) = self.source(number) {
+                add(source, field, self.with_those_below(number));
+            }
+        }
+        all
+    }
+
+    fn with_those_below(&self, number: usize) -> u64 {
+        let tables = self.tables.iter().enumerate();
+        tables.fold(1 << number, |bits, (at, table)| {
+            bits | table.parent.map_or(0, |parent| bits >> parent & 1) << at
+        })
+    }
+
+    /// Removes the hidden rows from the tables that were packed.
+    #[cold]
+    pub(super) fn hide(&self, packer: &mut Packer) {
+        // For each row of each table: the tables that it hides, and its position among the rows that stay.
+        let mut fates: Vec<Vec<(u64, u32)>> = Vec::new();
+        for (number, (table, rows)) in self.tables.iter().zip(&mut packer.tables).enumerate() {
+            let mut own = vec![(0, 0); rows.count as usize];
+            for spoilt in packer.spoilt.iter().filter(|spoilt| spoilt.table == number) {
+                own[spoilt.row as usize].0 |= spoilt.hides;
+            }
+            let (bytes, mut from) = (&mut rows.buffer, 4);
+            (rows.len, rows.count) = (4, 0);
+            for (hides, position) in &mut own {
+                let end = table.row_end(bytes, from);
+                match table.parent {
+                    None => {}
+                    Some(0) => *hides |= fates[0][0].0,
+                    Some(parent) => {
+                        let (above, moved_to) = fates[parent][word(bytes, from)];
+                        *hides |= above;
+                        set_word(bytes, from, moved_to);
+                    }
+                }
+                let is_hidden = *hides >> number & 1 == 1;
+                if is_hidden && table.is_viewers {
+                    (1..)
+                        .zip(BLIND)
+                        .for_each(|(at, blind)| set_word(bytes, from + 4 * at, blind));
+                }
+                if !is_hidden || table.is_viewers {
+                    bytes.copy_within(from..end, rows.len);
+                    *position = rows.count;
+                    (rows.len, rows.count) = (rows.len + end - from, rows.count + 1);
+                }
+                from = end;
+            }
+            fates.push(own);
+        }
+    }
+}
+
+impl Table {
+    /// The column with this name, if it can be a coordinate.
+    fn number(&self, name: &str) -> Option<usize> {
+        let is_number = |at: &usize| matches!(self.columns[*at].kind(), "int" | "fixed" | "float" | "double");
+        self.column(name).filter(is_number)
+    }
+
+    /// Whether a seat may look from its row in this table.
+    fn has_eyes(&self) -> bool {
+        self.parent == Some(0) && self.key == "seat" && !self.is_viewers
+    }
+
+    fn row_end(&self, bytes: &[u8], start: usize) -> usize {
+        let after = |at: usize, kind: &str| match kind {
+            "none" => at,
+            "text" | "bytes" => at + 4 + word(bytes, at),
+            "double" => at + 8,
+            _ => at + 4,
+        };
+        let key = start + 4 * usize::from(self.parent > Some(0));
+        (self.columns.iter()).fold(after(key, self.key), |at, column| {
+            after(at + 4 * usize::from(column.is_optional), column.kind())
+        })
+    }
+}
+
+fn word(bytes: &[u8], at: usize) -> usize {
+    bytes[at..]
+        .first_chunk()
+        .map_or(0, |word| u32::from_le_bytes(*word) as usize)
+}
+
+fn set_word(bytes: &mut [u8], at: usize, word: u32) {
+    bytes[at..at + 4].copy_from_slice(&word.to_le_bytes());
+}
