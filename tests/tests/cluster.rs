@@ -41,6 +41,7 @@ mod cluster {
     mod saying;
     mod seats;
     mod seeing;
+    mod senders;
     mod settings;
     mod shortcuts;
     mod slow;

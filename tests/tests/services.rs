@@ -6,6 +6,7 @@ mod services {
     mod chat;
     mod content;
     mod cross_cutting;
+    mod integers;
     mod issuer;
     mod jobs;
     mod leaderboards;

@@ -20,4 +20,5 @@ mod upgrade {
     mod rolling_back;
     mod scripts;
     mod secrets;
+    mod senders;
 }

@@ -1,4 +1,5 @@
-/* Near the top of quickjs.c: the functions of shortcuts.h, which `build` has its built-in functions try first. */
+/* Near the top of quickjs.c: the functions of shortcuts.h, which `build` has its built-in functions try first, and what
+ * its parser of JSON reports. */
 
 static inline JSValue call_borrowing(JSContext *ctx, JSValueConst function, JSValueConst this, int argc, JSValueConst *argv);
 static inline int append_quickly(JSValueConst array, JSValueConst key, JSValueConst value);
@@ -13,3 +14,10 @@ static JSValue array_of_length(JSValueConst length);
 #define ROOKERY_ELEMENT(list, index, element) \
     if (JS_IsObject(list) && JS_VALUE_GET_OBJ(list)->class_id == JS_CLASS_ARRAY && (uint64_t)index < JS_VALUE_GET_OBJ(list)->u.array.count) \
         return *(element) = js_dup(JS_VALUE_GET_OBJ(list)->u.array.u.values[index]), true;
+
+/* Tells the SDK of a number in JSON that may have lost digits (exports.c), with the reviver if the parser keeps a `record` for one. */
+static JSValueConst rookery_reviver;
+void rookery_large_number(const char *text, size_t len, JSValueConst reviver);
+#define ROOKERY_NUMBER(parser, value, record) \
+    if (unlikely(fabs(JS_VALUE_GET_FLOAT64(value)) >= 0x1p53)) \
+        rookery_large_number((const char *)(parser)->token.ptr, (parser)->buf_ptr - (parser)->token.ptr, (record) ? rookery_reviver : JS_UNDEFINED);

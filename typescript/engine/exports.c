@@ -89,6 +89,15 @@ static JSValue setup_of(const rookery_setup *setup) {
     return list(VALUES(text(setup->match_id), optional_text(setup->name), payload(setup->params), invited, pairs(setup->extra)));
 }
 
+/* See declarations.h. Only an integer promises its digits, and the parser goes on whatever becomes of the warning. */
+void rookery_large_number(const char *at, size_t len, JSValueConst reviver) {
+    if (strspn(at, "-0123456789") < len) return;
+    JSValue tell = JS_GetPropertyStr(js, engine, "largeInteger"), digits = JS_NewStringLen(js, at, len);
+    if (JS_IsException(digits) || JS_IsException(JS_Call(js, tell, JS_UNDEFINED, VALUES(digits, reviver)))) JS_FreeValue(js, JS_GetException(js));
+    JS_FreeValue(js, digits);
+    JS_FreeValue(js, tell);
+}
+
 /* ---- Promises ---- */
 
 static void track(JSContext *ctx, JSValueConst promise, JSValueConst reason, bool is_handled, void *opaque) {

@@ -1,7 +1,8 @@
 /* The walk: writes the objects of a match's state as the rows of docs/state-tables.md. It is compiled as part of quickjs.c, whose types it
  * reads. sdk/walk.ts lays out its plan, and puts its faults into words.
  *
- * Invariants: no value makes it fail, and it runs no JavaScript while it reads. So it needs no references, and shapes stay as they are. */
+ * Invariants: no value makes it fail, and it runs no JavaScript while it reads. So it needs no references, and shapes stay as they are.
+ * No default and no limit decides who sees a row: where such a field is wrong, the rows that depend on it are left out. */
 
 #define STATE_ROWS_MAX 65536u
 #define STATE_BYTES_MAX (1u << 20)
@@ -14,24 +15,29 @@
 /* These enums and the three structs of a plan are those of sdk/walk.ts. `path`, `fields` and `values` count words from the plan's start. */
 enum { STATE_BOOL, STATE_INT, STATE_ENUM, STATE_FIXED, STATE_ANGLE, STATE_FLOAT, STATE_DOUBLE, STATE_TEXT, STATE_BYTES };
 enum { KEY_NONE, KEY_INDEX, KEY_INT, KEY_SEAT, KEY_TEXT };
-enum { IS_OPTIONAL = 1, IS_MANUAL = 2, IS_GROUPS = 4, HAS_CHILDREN = 8 };
+enum { IS_OPTIONAL = 1, IS_MANUAL = 2, IS_GROUPS = 4, HAS_CHILDREN = 8, IS_VIEWERS = 16 };
 enum { FAULT_TYPE, FAULT_GETTER, FAULT_RANGE, FAULT_KEY, FAULT_NUMBER_KEY, FAULT_ROWS, FAULT_BYTES, FAULT_GROUPS };
 
 /* A property, and where the last object had it. */
 typedef struct { JSAtom atom; JSShape *shape; uint32_t place; } StateStep;
 
+/* `hides` has a bit for each table that loses rows by a wrong value. A label names a seat or a group, so it is never rounded. */
 typedef struct __attribute__((packed, aligned(4))) {
-    uint32_t type, is_optional, path, path_len, values, values_len, mask, told;
+    uint32_t type, is_optional, path, path_len, values, values_len, mask, told, is_label;
     double scale;
+    uint64_t hides;
 } StateField;
 
-/* `rows` and `bytes` are those of the last put. `told` has a bit for each kind of fault. */
-typedef struct { uint32_t is_touched, parent, key, flags, path, path_len, fields, fields_len, row_bytes, rows, bytes, told; } StateTable;
+/* `rows`, `bytes` and what its fields `hid` are those of the last put. `told` has a bit for each kind of fault. */
+typedef struct __attribute__((packed, aligned(4))) {
+    uint32_t is_touched, parent, key, flags, path, path_len, fields, fields_len, row_bytes, rows, bytes, told;
+    uint64_t hid;
+} StateTable;
 
 typedef struct { uint32_t len; StateTable tables[]; } StatePlan;
 
-/* A row that may have children, or that is being written. */
-typedef struct { JSValue key, value; uint32_t parent; } StateRow;
+/* A row that may have children, or that is being written. `hides` are the tables that its wrong values and its ancestors' hide. */
+typedef struct { JSValue key, value; uint32_t parent; uint64_t hides; } StateRow;
 
 static struct {
     StatePlan *plan;
@@ -59,6 +65,7 @@ static struct {
 /* Notes a fault, unless its kind was told before. It lies `depth` steps along the path of the field, or without one of the table. */
 static no_inline void state_fault(JSContext *ctx, StateField *field, uint32_t depth, int kind, JSValueConst value) {
     if (JS_IsUninitialized(value)) kind = FAULT_GETTER, value = JS_UNDEFINED;
+    if (field) walk.row.hides |= field->hides, walk.table->hid |= field->hides;
     if ((field ? field->told : walk.table->told) >> kind & 1 || walk.faults_len == STATE_FAULTS_MAX) return;
     if (field) field->told |= 1 << kind;
     else walk.table->told |= 1 << kind;
@@ -166,6 +173,8 @@ static inline bool state_value(JSContext *ctx, StateField *field, JSValueConst v
     switch (field->type) {
     case STATE_INT:
         if (likely(JS_VALUE_GET_TAG(value) == JS_TAG_INT)) return state_word(JS_VALUE_GET_INT(value)), true;
+        if (field->is_label && !(state_finite(value, &number) && number == floor(number) && number >= INT32_MIN && number <= INT32_MAX))
+            return false;
         /* fall through */
     case STATE_FIXED:
         if (!state_finite(value, &number)) return false;
@@ -234,7 +243,13 @@ static bool state_key(JSContext *ctx, JSValueConst key, uint32_t *room) {
     }
 }
 
-/* Writes a row, leaves it out for its key, or cuts the table before it. `position` is that of its parent among the parent table's rows. */
+/* Replaces the `x`, `y` and `radius` of a viewer by an eye that no row is near. Without them it would look from its own row. */
+static no_inline void state_blind(uint8_t *columns) {
+    static const struct { uint32_t is_there; float value; } eye[] = {{1, __FLT_MAX__}, {1, __FLT_MAX__}, {1, 0}};
+    memcpy(columns, eye, sizeof(eye));
+}
+
+/* Writes a row, leaves it out, or cuts the table before it. `position` is that of its parent among the parent table's rows. */
 static void state_row(JSContext *ctx, JSValueConst key, JSValueConst row, uint32_t position) {
     StateTable *table = walk.table;
     uint32_t before = walk.len, room = walk.end - before - table->row_bytes;
@@ -242,7 +257,7 @@ static void state_row(JSContext *ctx, JSValueConst key, JSValueConst row, uint32
         walk.is_cut = true;
         return;
     }
-    walk.row.key = key, walk.row.value = row;
+    walk.row.key = key, walk.row.value = row, walk.row.hides = walk.kept[walk.row.parent].hides;
     state_reserve(table->row_bytes);
     if (table->parent) state_word(position);
     if (unlikely(!state_key(ctx, key, &room))) {
@@ -259,7 +274,9 @@ static void state_row(JSContext *ctx, JSValueConst key, JSValueConst row, uint32
         walk.len = columns;
         for (int words = 1 + field->is_optional + (field->type == STATE_DOUBLE); words--;) state_word(0);
     }
-    if (unlikely(walk.is_cut)) {
+    bool is_hidden = unlikely(walk.row.hides) && walk.row.hides >> (table - walk.plan->tables) & 1;
+    if (is_hidden && table->flags & IS_VIEWERS) state_blind(walk.out + before + 4), is_hidden = false;
+    if (unlikely(walk.is_cut || is_hidden)) {
         walk.len = before;
         return;
     }
@@ -280,15 +297,17 @@ static void state_list(JSContext *ctx, JSObject *array, uint32_t position) {
     double len = 0;
     state_finite(array->prop[0].u.value, &len);
     bool is_groups = walk.table->flags & IS_GROUPS;
-    for (uint32_t at = 0, index = 0; at < len && at <= STATE_ROWS_MAX && !walk.is_cut; at++) {
+    double number;
+    for (uint32_t at = 0, first = walk.rows; at < len && at <= STATE_ROWS_MAX && !walk.is_cut; at++) {
         JSValue item = state_item(array, at);
+        uint32_t index = walk.rows - first;
         if (is_groups && state_is_absent(item)) continue;
         if (is_groups && index == STATE_GROUPS_MAX) return state_fault(ctx, NULL, walk.table->path_len, FAULT_GROUPS, JS_UNDEFINED);
         /* As an empty text it would be a group that all such viewers share. */
-        if (is_groups && !JS_IsString(item) && !JS_IsNumber(item)) {
+        if (is_groups && !JS_IsString(item) && !state_finite(item, &number)) {
             walk.row.key = js_int32(at);
             state_fault(ctx, STATE_AT(StateField, walk.table->fields), 0, FAULT_TYPE, item);
-        } else state_row(ctx, js_int32(index++), item, position);
+        } else state_row(ctx, js_int32(index), item, position);
     }
 }
 
@@ -328,9 +347,11 @@ static void state_table(JSContext *ctx, StateTable *table, uint32_t first, uint3
     for (uint32_t at = 0; at < table->fields_len; at++) state_forget(fields[at].path, fields[at].path_len);
     uint32_t start = walk.len;
     walk.table = table, walk.end = start + bytes_max, walk.rows_max = rows_max, walk.rows = 0, walk.is_cut = false;
+    table->hid = 0;
     state_reserve(4);
     walk.len += 4;
     for (uint32_t parent = first; parent < last && !walk.is_cut; parent++) {
+        if (unlikely(walk.kept[parent].hides) && walk.kept[parent].hides >> (table - walk.plan->tables) & 1) continue;
         walk.row = (StateRow){JS_UNDEFINED, JS_UNDEFINED, parent};
         state_collection(ctx, walk.kept[parent].value, parent - first);
     }
@@ -378,6 +399,20 @@ static bool state_tables(JSContext *ctx, uint64_t due, uint32_t rows_max, uint32
     return fits;
 }
 
+/* The tables that are read with these. The node keeps a manual table while the field that decides on it changes. So one is read when a
+ * wrong value hides its rows, and again when that may be mended. */
+static uint64_t state_due(uint64_t due) {
+    for (uint64_t before = 0; due != before;) {
+        before = due;
+        for (uint32_t at = 0; at < walk.plan->len; at++) {
+            StateTable *table = &walk.plan->tables[at];
+            if (!(table->flags & IS_MANUAL) && due >> table->parent & 1) due |= 1ull << at;
+            if (due >> at & 1) due |= 1ull << table->parent | table->hid;
+        }
+    }
+    return due;
+}
+
 /* walk(plan, state, put): puts the tables that are due, to the node if `put` is undefined. Returns the new faults, if there are any. */
 JSValue state_walk(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) {
     if (!state_is(argv[0], JS_CLASS_UINT32_ARRAY)) return JS_ThrowTypeError(ctx, "not a plan");
@@ -386,13 +421,11 @@ JSValue state_walk(JSContext *ctx, JSValueConst self, int argc, JSValueConst *ar
     walk.kept[0] = (StateRow){JS_UNDEFINED, argv[1]};
     walk.faults = JS_UNDEFINED, walk.faults_len = 0;
     uint64_t due = 1;
-    for (uint32_t at = 1; at < plan->len; at++) {
-        StateTable *table = &plan->tables[at];
-        if (table->is_touched || (!(table->flags & IS_MANUAL) && due >> table->parent & 1)) due |= 1ull << at;
-        table->is_touched = false;
+    for (uint32_t at = 1; at < plan->len; at++) due |= (uint64_t)plan->tables[at].is_touched << at, plan->tables[at].is_touched = false;
+    for (uint64_t read = 0; (due = state_due(due)) != read; read = due) {
+        if (!state_tables(ctx, due, STATE_ROWS_MAX, state_bytes_max(), false))
+            state_tables(ctx, due, state_share(due, true, STATE_ROWS_MAX), state_share(due, false, state_bytes_max()), true);
     }
-    if (!state_tables(ctx, due, STATE_ROWS_MAX, state_bytes_max(), false))
-        state_tables(ctx, due, state_share(due, true, STATE_ROWS_MAX), state_share(due, false, state_bytes_max()), true);
 
     JSValue faults = walk.faults;
     const uint8_t *rows = walk.out;

@@ -7,6 +7,7 @@ import { engine, type Host, LEVELS } from "./host.ts";
 import { inspect } from "./inspect.ts";
 import { installLocale } from "./locale.ts";
 import { Refusal } from "./refusal.ts";
+import { Rounding } from "./rounding.ts";
 import { taped } from "./tape.ts";
 import { delayOf, type Timeouts } from "./timeouts.ts";
 import { usedEarly } from "./top-level.ts";
@@ -16,6 +17,7 @@ export type Timers = Pick<Timeouts, "set" | "clear">;
 interface Current {
   host: Pick<Host, "log" | "now" | "unit">;
   timeouts: Timers;
+  rounding: Rounding;
 }
 
 /** None while the script is evaluated. */
@@ -105,6 +107,9 @@ const { publish } = engine.host;
 engine.host.publish = (seat, key, data) => publish(seat, whole(key), data);
 
 installLocale((line) => log(LEVELS.warn, line));
+
+const roundingAtTheTop = new Rounding(engine.host);
+engine.largeInteger = (digits, reviver) => (current?.rounding ?? roundingAtTheTop).note(digits, reviver);
 
 engine.explain = (thrown) => `uncaught ${inspect(thrown)}`.toWellFormed();
 

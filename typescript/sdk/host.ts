@@ -66,6 +66,8 @@ interface Engine {
   unpackTree(bytes: Uint8Array, objects: object[], holes: [holder: object, key: unknown][]): unknown;
   /** Set by the SDK: the log line for what a call has thrown. */
   explain(thrown: unknown): string;
+  /** Set by the SDK: `JSON.parse` has met an integer of at least 2^53. */
+  largeInteger(digits: string, reviver?: { length: number }): void;
 }
 
 export const engine: Engine = Reflect.get(globalThis, "rookeryEngine");

@@ -12,6 +12,7 @@ import { inspect } from "./inspect.ts";
 import { Refusal } from "./refusal.ts";
 import { Requests } from "./requests.ts";
 import type { CallContext, Identity, Values } from "./rookery.d.ts";
+import { Rounding } from "./rounding.ts";
 import { LIST, LIST_LIMIT } from "./storage.ts";
 
 /** The JSON of the signal `rookery.call`. */
@@ -25,6 +26,7 @@ export interface Call {
   attempt?: number;
   due?: number;
   headers?: Record<string, string>;
+  body?: string;
 }
 
 /** The part of a host that a function has. */
@@ -44,8 +46,9 @@ const { parse, stringify } = JSON;
 export class Invocation {
   /** With `host`, for the globals. */
   readonly timeouts = NO_TIMERS;
+  readonly rounding: Rounding;
   readonly #commit: Operations;
-  readonly #ctx: CallContext & Pick<Call, "player" | "attempt" | "due" | "headers">;
+  readonly #ctx: CallContext & Pick<Call, "player" | "attempt" | "due" | "headers" | "body">;
   #call: Call | undefined;
   /** The request that ends the run. */
   #last: string | undefined;
@@ -57,6 +60,11 @@ export class Invocation {
   ) {
     const requests = new Requests(host, awaited, declared);
     this.#commit = new Operations(requests);
+    this.rounding = new Rounding(host);
+    const body = (): string | undefined => {
+      if (this.#call?.body !== undefined) this.rounding.forget();
+      return this.#call?.body;
+    };
     this.#ctx = {
       caller: "operator",
       player: undefined,
@@ -64,6 +72,13 @@ export class Invocation {
       attempt: undefined,
       due: undefined,
       headers: undefined,
+      get body() {
+        return body();
+      },
+      // Scripts keep values of their own in the context.
+      set body(value) {
+        Object.defineProperty(this, "body", { value, writable: true });
+      },
       commit: this.#commit,
       get unixMs() {
         return host.unix();
@@ -79,7 +94,8 @@ export class Invocation {
 
   /** What the function throws is a rejection without a handler, which fails the call. */
   async begin(json: string): Promise<void> {
-    const call: Call = parse(json);
+    enter(this);
+    const call: Call = this.rounding.hold(() => parse(json));
     const ctx = this.#ctx;
     this.#call = call;
     ctx.caller = call.caller;
@@ -88,7 +104,6 @@ export class Invocation {
     ctx.attempt = call.attempt;
     ctx.due = call.due;
     ctx.headers = call.headers;
-    enter(this);
     const table = this.declared[CALLED[call.kind]] as Record<string, (ctx: CallContext, data: unknown) => unknown>;
     try {
       const data = this.#dataOf(call, await table[call.name](ctx, call.data));
@@ -96,6 +111,8 @@ export class Invocation {
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       this.#last = `{"op":"refuse","reason":${stringify(error.message.toWellFormed())}}`;
+    } finally {
+      this.rounding.release();
     }
   }
 

@@ -18,11 +18,16 @@ const DEFAULTS: Required<Manifest> = {
   cpuMs: 0,
   stateCpuMs: 0,
   backend: false,
+  accepts: "any",
   extra: {},
 };
 
 /** In the order of match.wit. */
-const CHOICES: Record<string, unknown[]> = { codec: ["json", "binary"], durability: ["memory", "replicated", "stored"] };
+const CHOICES: Record<string, unknown[]> = {
+  codec: ["json", "binary"],
+  durability: ["memory", "replicated", "stored"],
+  accepts: ["any", "namespace"],
+};
 
 export function manifestOf(logic: MatchClass): Required<Manifest> {
   if (typeof logic !== "function" || typeof logic.manifest?.name !== "string") {
@@ -54,8 +59,9 @@ function refusePrivateFields(kind: unknown): void {
 }
 
 /** The values as engine/exports.c reads them: in the order of `DEFAULTS`, then the number of extras, then these. */
-export function manifestRow({ extra: own, cpuMs, stateCpuMs, backend: _, ...manifest }: Required<Manifest>): unknown[] {
-  const extra = { ...own, ...(cpuMs > 0 && { "cpu-ms": cpuMs }), ...(stateCpuMs > 0 && { "state-cpu-ms": stateCpuMs }) };
+export function manifestRow({ extra: own, cpuMs, stateCpuMs, backend: _, accepts, ...manifest }: Required<Manifest>): unknown[] {
+  const budgets = { ...(cpuMs > 0 && { "cpu-ms": cpuMs }), ...(stateCpuMs > 0 && { "state-cpu-ms": stateCpuMs }) };
+  const extra = { ...own, ...budgets, ...(accepts !== "any" && { accepts }) };
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);
   return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)].map((value) =>
     typeof value === "string" ? value.toWellFormed() : value,

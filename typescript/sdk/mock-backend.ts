@@ -28,6 +28,8 @@ export interface CallOptions {
   key?: string;
   /** For a hook. */
   headers?: Record<string, string>;
+  /** For a hook: the request's text, in place of the data. Default: the data as JSON. */
+  body?: string;
   /** Runs once, after the function has read and before it commits: for a conflict, change what it has read. */
   meanwhile?: () => void;
 }
@@ -81,8 +83,10 @@ export class MockBackend<S extends Script = Script> {
     const kind = kinds.find((kind) => Object.hasOwn(this.declared[CALLED[kind]] ?? {}, name));
     if (!kind) throw new Error(`the script has no function ${name}${options.player === undefined ? "" : " that players may call"}`);
     if (kind === "job") this.#order({ hold: name });
-    const caller = options.player !== undefined ? "player" : kind === "hook" && options.headers ? "hook" : "operator";
-    const own = kind === "job" ? { attempt: 1, due: this.unixMs } : kind === "hook" ? { headers: options.headers ?? {} } : {};
+    const isRequest = kind === "hook" && (options.headers !== undefined || options.body !== undefined);
+    const caller = options.player !== undefined ? "player" : isRequest ? "hook" : "operator";
+    const request = kind === "hook" && { headers: options.headers ?? {}, body: options.body ?? JSON.stringify(data) ?? "" };
+    const own = kind === "job" ? { attempt: 1, due: this.unixMs } : request || {};
     return this.#call({ kind, name, data, caller, ...own }, options) as AnswerOf<Named<S>[K]>;
   }
 
@@ -198,7 +202,7 @@ export class MockBackend<S extends Script = Script> {
 
   #call(call: Call, { player, key, meanwhile }: CallOptions): unknown {
     const { store } = this;
-    const json = JSON.stringify({ ...call, key, player: player === undefined ? undefined : { id: player, name: player } });
+    const json = jsonOf({ ...call, key, player: player === undefined ? undefined : { id: player, name: player } });
     const scoped = [call.caller, JSON.stringify([this.module, call.name, player]), key];
     const made = new Map<string, string>();
     let receipt = this.#order<Receipt | null>({ receipt: scoped });
@@ -250,5 +254,20 @@ export class MockBackend<S extends Script = Script> {
     const match = `created-${this.created.length + 1}`;
     this.store.created.push({ match, ...fields });
     return { match };
+  }
+}
+
+/** A call as a node writes it. The data of a hook is its body, digit for digit, or that as a string if it is no JSON. */
+function jsonOf(call: Call): string {
+  if (call.body === undefined) return JSON.stringify(call);
+  const text = call.body.replace(/^\uFEFF/, "");
+  const rest = JSON.stringify({ ...call, data: undefined });
+  if (text === "") return rest;
+  try {
+    // With a reviver that takes the source, the warning of a large integer is left to the run.
+    JSON.parse(text, (_key, value, _source?: unknown) => value);
+    return `{"data":${text},${rest.slice(1)}`;
+  } catch {
+    return JSON.stringify({ ...call, data: text });
   }
 }

@@ -31,6 +31,8 @@ export interface MockOptions {
    * empty one, which answers only what is awaited.
    */
   backend?: MockBackend<Script>;
+  /** The other modules of the match's namespace or world, which `accepts: "namespace"` lets in. */
+  kin?: readonly string[];
 }
 
 export interface JoinOptions {
@@ -38,6 +40,8 @@ export interface JoinOptions {
   role?: "player" | "spectator";
   team?: number;
   transferredFrom?: string;
+  /** The module of the match in `transferredFrom`. Default: this one. */
+  transferredFromModule?: string;
 }
 
 export interface MessageOptions {
@@ -51,6 +55,7 @@ export class MockHost<M extends object, V = unknown> {
   readonly id: string;
   readonly backend: MockBackend<Script>;
   readonly #answersNumbered: boolean;
+  readonly #kin: readonly string[];
   readonly #codec: Codec;
   readonly #node: Recorder;
   readonly #budgets: Budgets;
@@ -68,10 +73,11 @@ export class MockHost<M extends object, V = unknown> {
 
   constructor(
     private readonly logic: MatchClass<M> & { schema?: { readonly seen?: V } },
-    { params, name, invited = [], seed = 1, backend, unixMs = backend?.unixMs ?? Date.UTC(2030, 0) }: MockOptions = {},
+    { params, name, invited = [], seed = 1, backend, kin = [], unixMs = backend?.unixMs ?? Date.UTC(2030, 0) }: MockOptions = {},
   ) {
     this.backend = backend ?? new MockBackend({}, { unixMs });
     this.#answersNumbered = backend !== undefined;
+    this.#kin = kin;
     const { matches } = this.backend.store;
     this.id = matches.size === 0 ? "mock" : `mock-${matches.size + 1}`;
     matches.set(this.id, (data) => {
@@ -104,11 +110,12 @@ export class MockHost<M extends object, V = unknown> {
   }
 
   /** Seats a player, whose id is their name. */
-  join(name: string, { data, role = "player", team, transferredFrom }: JoinOptions = {}): Seat {
+  join(name: string, { data, role = "player", team, transferredFrom, transferredFromModule }: JoinOptions = {}): Seat {
+    const from = transferredFrom === undefined ? {} : { from: transferredFrom, "from-module": this.#accepted(transferredFromModule) };
     if (!this.#node.isJoinable && role === "player") throw new Refusal("the match is closed");
     const seat = this.#node.seat(role);
     if (seat === undefined) throw new Refusal("the match is full");
-    const extra: Pairs = transferredFrom === undefined ? [] : [["from", transferredFrom]];
+    const extra: Pairs = Object.entries(from);
     const refusal = this.#call((runner) => runner.join([seat, name, name, ROLES.indexOf(role), team, extra], this.#payload(data)));
     if (refusal !== undefined) this.#node.seats.delete(seat);
     refuse(refusal);
@@ -208,8 +215,10 @@ export class MockHost<M extends object, V = unknown> {
     });
   }
 
-  receive(sender: string, data: unknown): void {
-    this.#call((runner) => runner.receive(sender, this.#payload(data)));
+  /** Delivers mail from a match of this `module`, by default the match's own. Throws a `Refusal` if the manifest does not accept it. */
+  receive(sender: string, data: unknown, module?: string): void {
+    const accepted = this.#accepted(module);
+    this.#call((runner) => runner.receive(sender, this.#payload(data), accepted));
   }
 
   signal({ topic, ...data }: Signal): void {
@@ -254,6 +263,12 @@ export class MockHost<M extends object, V = unknown> {
     const sight = this.#sights.get(seat) ?? new Sight(synced.tables, replica, seat);
     this.#sights.set(seat, sight);
     return sight;
+  }
+
+  #accepted(module = this.#runner.manifest.name): string {
+    const { name, accepts } = this.#runner.manifest;
+    if (accepts === "any" || module === name || this.#kin.includes(module)) return module;
+    throw new Refusal(`the match accepts only its namespace, and ${module} is not among the option \`kin\``);
   }
 
   #payload(value: unknown): Payload {

@@ -61,6 +61,11 @@ export interface Manifest {
    * `ctx.commit`, `ctx.counter` or their kin.
    */
   backend?: boolean;
+  /**
+   * Whose mail and transfers its matches take: those of any module, or only those of its own namespace and of the zones of its own world.
+   * Default: any.
+   */
+  accepts?: "any" | "namespace";
   extra?: Record<string, string>;
 }
 
@@ -85,8 +90,8 @@ export interface Match<T extends MatchTypes = MatchTypes> {
   tick?(ctx: Context<T>, elapsedMs: number): void;
   /** Called when a timer of `ctx.setTimer` fires. */
   timer?(ctx: Context<T>, id: number): void;
-  /** Called with mail from another match. */
-  receive?(ctx: Context<T>, sender: string, data: unknown): void;
+  /** Called with mail from another match. `sender` is its id. Its `module` is unknown only during an upgrade from 0.2.0. */
+  receive?(ctx: Context<T>, sender: string, data: unknown, module?: string): void;
   /** Called with the result of a numbered request. */
   answer?(ctx: Context<T>, request: number, outcome: Outcome): void;
   /** Called for other notifications, such as disconnects. Ignore unknown topics. `match.ending` is the last call of a match. */
@@ -167,6 +172,8 @@ export interface Player {
   team: number | undefined;
   /** The id of the match that transferred the player. Without it, the `data` of `join` comes from the client and must not be trusted. */
   transferredFrom: string | undefined;
+  /** The module of that match. It is unknown only during an upgrade from 0.2.0. */
+  transferredFromModule?: string | undefined;
   extra: Record<string, string>;
 }
 
@@ -282,7 +289,7 @@ export interface Random {
 
 /** Sends messages and players to other matches, on any node. A target is a match's id or a registered name. */
 export interface Mail {
-  /** Sends mail, which the target gets in `receive`, once and in order. Only a failure is answered. */
+  /** Sends mail, which the target gets in `receive`, once and in order. Only a failure is answered, such as `refused`. */
   tell(request: number, target: string, data: unknown): void;
   /** Moves a player to the target. If that fails, the player returns through `join` with the same `data`, and cannot be refused. */
   transfer(request: number, seat: Seat, target: string, data: unknown): void;

@@ -14,6 +14,7 @@ import { engine, type Host, LEAVE_REASONS, LEVELS, type Pairs, type Payload, ROL
 import { manifestOf, manifestRow } from "./manifest.ts";
 import { Refusal } from "./refusal.ts";
 import type { Context, Manifest, Match, MatchClass, Setup } from "./rookery.d.ts";
+import { Rounding } from "./rounding.ts";
 import type { Type } from "./schema.ts";
 import { takeCursor } from "./storage.ts";
 import { Synced } from "./synced.ts";
@@ -29,6 +30,7 @@ export type BackendOf = (host: Host, awaited: Awaited) => Backend;
 export class Runner {
   readonly manifest: Required<Manifest>;
   readonly timeouts: Timeouts;
+  readonly rounding: Rounding;
   /** None without a schema. The engine and the mock host tell it when a call has settled. */
   readonly synced: Synced | undefined;
   readonly awaited: Awaited;
@@ -38,6 +40,7 @@ export class Runner {
   private readonly ctx: Context;
   /** Made when the match begins, so that initial values of fields may draw random numbers. */
   game: Match = {};
+  private matchId = "";
   private constructed: Constructed | undefined;
   /** Made by the first `save` or by `load`. */
   private object: GameObject | undefined;
@@ -56,6 +59,7 @@ export class Runner {
     if (logic.schema !== undefined) this.synced = new Synced(new Tables(logic.schema as unknown as Type), host, this.manifest.tickHz > 0);
     this.synced?.equip(this.ctx);
     this.timeouts = new Timeouts(host);
+    this.rounding = new Rounding(host);
     // The class itself may have no variable.
     declare("", () => ({ default: logic }));
     listTopLevel();
@@ -65,10 +69,11 @@ export class Runner {
   describe(): unknown[] {
     const schema = this.synced && { state: JSON.stringify({ tables: this.synced.tables.tables }) };
     const backend = this.backend && { backend: this.backend.describe(this.logic) };
-    return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, scan: "cursor", ...schema, ...backend } });
+    return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, scan: "cursor", sender: "module", ...schema, ...backend } });
   }
 
   start(setup: SetupRow): string | undefined {
+    this.matchId = setup[0];
     this.constructed = construct(this.logic);
     this.game = this.constructed.game;
     return this.begin(() => this.game.start?.(this.ctx, this.setupOf(setup)));
@@ -76,7 +81,8 @@ export class Runner {
 
   join([seat, id, name, role, team, pairs]: PlayerRow, data: Payload): string | undefined {
     const extra = Object.fromEntries(pairs);
-    const player = { seat, id, name, role: ROLES[role] ?? "player", team, transferredFrom: extra.from, extra };
+    const transferredFromModule = extra.from === this.matchId ? this.manifest.name : extra["from-module"];
+    const player = { seat, id, name, role: ROLES[role] ?? "player", team, transferredFrom: extra.from, transferredFromModule, extra };
     return this.refusalOf(() => this.game.join?.(this.ctx, player, this.decodeForeign(data)), seat);
   }
 
@@ -105,8 +111,10 @@ export class Runner {
     else this.game.timer?.(this.ctx, id);
   }
 
-  receive(sender: string, data: Payload): void {
-    this.game.receive?.(this.ctx, sender, this.decodeForeign(data));
+  /** A node gives the module in `sender`, after a space. */
+  receive(sender: string, data: Payload, mocked?: string): void {
+    const [matchId, module] = mocked === undefined ? sender.split(" ") : [sender, mocked];
+    this.game.receive?.(this.ctx, matchId, this.decodeForeign(data), module);
   }
 
   answer(request: number, rows: Answer): void {
@@ -149,6 +157,7 @@ export class Runner {
   }
 
   load(setup: SetupRow, by: string, saved: Payload): string | undefined {
+    this.matchId = setup[0];
     const text = typeof saved === "string" ? saved : engine.decode(saved);
     let state: unknown;
     if (text.startsWith(FIELDS)) {

@@ -120,6 +120,8 @@ export interface JobContext extends CallContext {
 export interface HookContext extends CallContext {
   /** The request's headers, with names in lower case. */
   readonly headers: Record<string, string>;
+  /** The request's body as it was sent, with all digits of large integers. */
+  readonly body: string;
 }
 
 /** A value. `version` changes with every write. */

@@ -1,6 +1,7 @@
 // The SDK's side of engine/state.c: the plan by which it walks a match's state, and its faults in words.
 
 import { isProxy } from "./contents.ts";
+import { bitsOf, decidesOf } from "./deciding.ts";
 import { engine } from "./host.ts";
 import { inspect } from "./inspect.ts";
 import type { Field, Table, Tables } from "./tables.ts";
@@ -8,9 +9,9 @@ import type { Field, Table, Tables } from "./tables.ts";
 // The enums and structs of engine/state.c.
 const TYPES = ["bool", "int", "enum", "fixed", "angle", "float", "double", "text", "bytes"];
 const KEYS = ["none", "index", "int", "seat", "text"];
-const [IS_OPTIONAL, IS_MANUAL, IS_GROUPS, HAS_CHILDREN] = [1, 2, 4, 8];
+const [IS_OPTIONAL, IS_MANUAL, IS_GROUPS, HAS_CHILDREN, IS_VIEWERS] = [1, 2, 4, 8, 16];
 const FAULTS = ["type", "getter", "range", "key", "number key", "rows", "bytes", "groups"] as const;
-const TABLE_WORDS = 12;
+const TABLE_WORDS = 14;
 
 /** `field` is -1 for a fault of the map or list itself. `keys` are those of the row and of its ancestors, the innermost first. */
 export type Fault = [kind: number, value: unknown, table: number, field: number, depth: number, ...keys: unknown[]];
@@ -18,25 +19,31 @@ export type Fault = [kind: number, value: unknown, table: number, field: number,
 const TEXT_SHOWN_MAX = 40;
 
 /** A plan also remembers which manual tables are touched, and which faults were told. */
-export function planOf({ tables, types }: Tables): Uint32Array {
+export function planOf(schema: Tables): Uint32Array {
+  const { tables, types } = schema;
   const rest: number[] = [];
   const append = (words: number[]): number => 1 + tables.length * TABLE_WORDS + rest.push(...words) - words.length;
   const pathOf = (path: string[] = []): number[] => [append(path.flatMap((name) => [engine.atom(name), 0, 0])), path.length];
-  const fieldOf = ({ type, optional, path, values = [], bits = 0, scale = bits ? 2 ** bits / (2 * Math.PI) : 1 }: Field): number[] => {
+  const fieldOf = (index: number, place: number): number[] => {
+    const { type, optional, path, values = [], bits = 0, scale = bits ? 2 ** bits / (2 * Math.PI) : 1 } = tables[index].fields[place];
+    const decides = decidesOf(schema, index, place);
     const atoms = append(values.map((value) => engine.atom(value)));
     const halves = new Uint32Array(Float64Array.of(scale).buffer);
-    return [TYPES.indexOf(type), optional ? 1 : 0, ...pathOf(path), atoms, values.length, 2 ** bits - 1, 0, ...halves];
+    const words = [TYPES.indexOf(type), optional ? 1 : 0, ...pathOf(path), atoms, values.length, 2 ** bits - 1, 0];
+    return [...words, decides.isLabel ? 1 : 0, ...halves, ...bitsOf(schema, decides.tables)];
   };
-  const heads = tables.flatMap(({ parent = 0, key, path, fields }, index) => {
+  const heads = tables.flatMap(({ parent = 0, key, path, fields, viewers }, index) => {
     const { kind, isOptional, isManual } = types[index].parts;
     const flags =
       (kind === "struct" && isOptional ? IS_OPTIONAL : 0) |
       (isManual ? IS_MANUAL : 0) |
+      (viewers ? IS_VIEWERS : 0) |
       (tables[parent].viewers ? IS_GROUPS : 0) |
       (tables.some((other) => other.parent === index) ? HAS_CHILDREN : 0);
     const columns = fields.reduce((sum, { type, optional }) => sum + (type === "double" ? 2 : 1) + (optional ? 1 : 0), 0);
     const rowBytes = 4 * ((parent > 0 ? 1 : 0) + (key === "none" ? 0 : 1) + columns);
-    return [0, parent, KEYS.indexOf(key), flags, ...pathOf(path), append(fields.flatMap(fieldOf)), fields.length, rowBytes, 0, 0, 0];
+    const first = append(fields.flatMap((_, place) => fieldOf(index, place)));
+    return [0, parent, KEYS.indexOf(key), flags, ...pathOf(path), first, fields.length, rowBytes, 0, 0, 0, 0, 0];
   });
   return Uint32Array.from([tables.length, ...heads, ...rest]);
 }
@@ -47,7 +54,8 @@ export function touch(plan: Uint32Array, table: number): void {
 }
 
 /** A fault as a line for the log. */
-export function explain({ tables }: Tables, [kind, value, index, place, depth, ...keys]: Fault): string {
+export function explain(schema: Tables, [kind, value, index, place, depth, ...keys]: Fault): string {
+  const { tables } = schema;
   const table = tables[index];
   const field: Field | undefined = table.fields[place];
   const chain: Table[] = [];
@@ -58,26 +66,38 @@ export function explain({ tables }: Tables, [kind, value, index, place, depth, .
   });
   const path = `state${steps.reverse().join("")}${dotted(field?.path.slice(0, depth) ?? [])}`;
   const isStruct = depth < (field?.path ?? table.path ?? []).length;
-  const instead = `clients get ${isStruct ? "defaults" : field ? "the default" : "an empty one"}`;
+  const decides = field && decidesOf(schema, index, place);
+  const hidden = decides && hiddenBy(schema, index, decides.tables);
+  const instead = hidden ?? `clients get ${isStruct ? "defaults" : field ? "the default" : "an empty one"}`;
   const limit = "all tables together have 65,536 rows and 1 MiB at most";
   const words = {
-    type: `is ${shown(value)}, not ${isStruct ? "an object" : wanted(table, field)}: ${instead}`,
+    type: `is ${shown(value)}, not ${isStruct ? "an object" : wanted(table, field, decides?.isLabel)}: ${instead}`,
     getter: `has a getter, which a sync does not run: ${instead}. Keep the value in a plain property`,
-    range: `is ${shown(value)}, which is too large for its t.${field?.type}: clients get the limit`,
+    range: `is ${shown(value)}, which is too large for its t.${field?.type}: ${hidden ?? "clients get the limit"}`,
     key: `has the key ${shown(value)}, not ${WANTED_KEYS[table.key]}: clients do not get that row`,
     "number key": `has the key ${shown(value)}, which clients get as a text. For numbers as keys write t.map(t.int(), …)`,
     rows: `has too many rows: clients get the first ${shown(value)}, since ${limit}`,
-    bytes: `is too large: clients get ${field ? "an empty one" : `the first ${shown(value)} rows`}, since ${limit}`,
+    bytes: `is too large: ${hidden ?? `clients get ${field ? "an empty one" : `the first ${shown(value)} rows`}`}, since ${limit}`,
     groups: "has more than 64 groups: the others do not count",
   };
   return `${path} ${words[FAULTS[kind]]}`.toWellFormed();
 }
 
+/** What a wrong value in a table does to the tables that it decides on; none if there are none. */
+function hiddenBy({ tables, names }: Tables, index: number, hidden: number[]): string | undefined {
+  if (tables[index].viewers) return hidden.length > 0 ? "no row is near that seat" : "it does not count";
+  if (hidden.length === 0) return undefined;
+  if (tables[tables[index].parent ?? 0].viewers) return "it is no group";
+  const what = hidden.includes(index) ? "that row" : `its ${hidden.map((at) => `state.${names[at]}`).join(" and ")}`;
+  return `it decides who sees what, so nobody gets ${what}`;
+}
+
 const WANTED_KEYS: Record<string, string> = { int: "a whole number of 32 bits", seat: "a seat", text: "a text of up to 256 bytes" };
 const WANTED_VALUES: Record<string, string> = { bool: "true or false", text: "a text", bytes: "a Uint8Array" };
 
-function wanted({ key }: Table, field: Field | undefined): string {
+function wanted({ key }: Table, field: Field | undefined, isLabel = false): string {
   if (!field) return key === "index" ? "an array" : "a Map";
+  if (isLabel && field.type === "int") return WANTED_KEYS.int;
   return field.values ? `one of ${field.values.map(shown).join(", ")}` : (WANTED_VALUES[field.type] ?? "a finite number");
 }
 

@@ -33,7 +33,7 @@ const CATCH_UP_MS = 1000;
 const NAMES = ["Vega", "Lyra", "Orion", "Nova", "Rigel", "Mira", "Altair", "Draco", "Sirius", "Atlas"];
 
 export default class Arena implements Match<Types> {
-  static manifest: Manifest = { name: "template-game", tickHz: STEP_HZ, maxPlayers: 64, durability: "replicated" };
+  static manifest: Manifest = { name: "template-game", tickHz: STEP_HZ, maxPlayers: 64, durability: "replicated", accepts: "namespace" };
   static schema = State;
 
   state = State.create();

@@ -12,7 +12,7 @@ const COUNTDOWN_MS = 3000;
 const CATCH_UP_MS = 1000;
 
 export default class Race implements Match<Types> {
-  static manifest: Manifest = { name: "template-game", tickHz: 20, maxPlayers: 8, durability: "replicated" };
+  static manifest: Manifest = { name: "template-game", tickHz: 20, maxPlayers: 8, durability: "replicated", accepts: "namespace" };
   static schema = State;
 
   /** Every client has a live copy of this. The other fields stay on the server. */

@@ -11,7 +11,7 @@ const BETWEEN_ROUNDS_MS = 4000;
 const CLOCK = 1;
 
 export default class Boxes implements Match<Types> {
-  static manifest: Manifest = { name: "template-game", minPlayers: 2, maxPlayers: 4, durability: "stored" };
+  static manifest: Manifest = { name: "template-game", minPlayers: 2, maxPlayers: 4, durability: "stored", accepts: "namespace" };
   static schema = State;
 
   /** Every client has a live copy of this. */

@@ -20,7 +20,7 @@ interface Luggage {
 }
 
 export default class Zone implements Match<Types> {
-  static manifest: Manifest = { name: "template-game", maxPlayers: 32, quickPlay: false, durability: "stored" };
+  static manifest: Manifest = { name: "template-game", maxPlayers: 32, quickPlay: false, durability: "stored", accepts: "namespace" };
   static schema = State;
 
   /** Every client in the zone has a live copy of this. */
@@ -32,7 +32,7 @@ export default class Zone implements Match<Types> {
   }
 
   join(ctx: Context<Types>, { seat, id, name, transferredFrom }: Player, data: unknown): void {
-    // Only another zone is believed: a client can pass anything.
+    // Only another zone is believed: a client can pass anything. `accepts` keeps the matches of other games out.
     const { gems, x } = transferredFrom ? (data as Luggage) : { gems: 0, x: 5 + (seat % 3) };
     const place = { x: isWall(PLACES[this.state.zone], { x, y: 4 }) ? 6 : x, y: 4 };
     this.state.walkers.set(seat, Walker.create({ id, name, gems, ...place, hasPurse: Boolean(transferredFrom) }));

@@ -80,6 +80,10 @@ fn the_node_reads_what_a_script_puts_through_a_failed_call_and_a_new_schema() {
         ["state.cars[1].x is NaN, not a finite number: clients get the default"]
     );
     assert_eq!(stage.synced(""), [""; 0]);
+    let told =
+        stage.synced("this.state.plans.get('left').team = 'Blue'; this.state.viewers.set(1, { groups: ['red'] })");
+    assert!(told[0].starts_with(r#"state.plans["left"].team is "Blue""#), "{told:?}");
+    assert_eq!([&stage.view(1)["plans"], &stage.view(2)["plans"]], [&json!({}); 2]);
 
     let mut stage = upgraded(&first, fill, &module(&race("fuel: t.int()"))).unwrap();
     assert_eq!(stage.view(1)["cars"]["1"]["fuel"], 0);
