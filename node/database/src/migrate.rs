@@ -28,7 +28,7 @@ use super::sql::{Database, Sql, Transaction, args, transact};
 use super::{StoreError, StoreOptions, deadline, timed};
 
 /// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
-pub const BUILD: u64 = 7;
+pub const BUILD: u64 = 8;
 
 /// One migration. Its number is its position in the list, counted from 1.
 pub struct Migration {

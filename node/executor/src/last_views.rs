@@ -97,6 +97,7 @@ mod tests {
                 codec: PayloadCodec::Json,
                 tick_hz: 0,
                 synced: false,
+                public: false,
             },
             part: vec![0; bytes].into(),
             grace_ms,

@@ -37,7 +37,7 @@ pub enum ChannelRequest {
         channel: String,
         /// Only messages below this number. Default: the newest.
         before: Option<u64>,
-        /// How many messages, at most 200. Default: 50.
+        /// How many messages, at most 200 and 256 KiB: only an empty page is the last. Default: 50.
         limit: Option<u32>,
     },
     /// Leaves a channel. Leaving twice is no error.

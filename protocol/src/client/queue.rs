@@ -115,8 +115,8 @@ pub enum QueueMessage {
         /// The players who were matched.
         players: Vec<MatchedPlayer>,
     },
-    /// The ticket expired: no match was found in time, the seat was not taken in time, the match ended first, or a
-    /// member left the party.
+    /// The ticket expired: no match was found in time, the seat was not taken in time, the match ended first, a player
+    /// joined or left the party, or the party was matched in another queue.
     Expired {
         /// The ticket.
         ticket: TicketId,

@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use rookery_protocol::MatchId;
-use rookery_protocol::client::{PayloadOut, ResumedMatch, ServerMessage};
+use rookery_protocol::client::{LastCommits, PayloadOut, ResumedMatch, ServerMessage};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
 use rookery_store::MatchStatus;
 
 use super::Hub;
 use crate::Session;
 use crate::link::last_view;
+use crate::listener::Listener;
 
 /// The owner answers from memory. The session's other matches wait meanwhile.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
@@ -49,7 +50,12 @@ impl Hub {
             MatchStatus::Ended => {
                 let (codec, bytes) = (view.head.codec, row.outcome.unwrap_or_default());
                 let result = PayloadOut { codec, bytes };
-                ServerMessage::MatchEnded { target, result }
+                let commits = row.commit_refused.map(|_| LastCommits::Refused);
+                ServerMessage::MatchEnded {
+                    target,
+                    result,
+                    commits,
+                }
             }
             MatchStatus::Failed => {
                 let reason = row.reason.unwrap_or_default();
