@@ -16,7 +16,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use prometheus::core::Desc;
 use prometheus::{
-    Encoder, Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry, TextEncoder,
+    Counter, Encoder, Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry, TextEncoder,
 };
 use rookery_config::ProviderKind;
 use rookery_gossip::DirectoryStats;
@@ -193,6 +193,10 @@ metrics! {
     pub connections_max: IntGauge = gauge(
         "rookery_connections_max",
         "Connections of clients that this node takes at once: limits.connections, or fewer when it may not open so many files.",
+    );
+    pub connections_configured: IntGauge = gauge(
+        "rookery_connections_configured",
+        "The value of limits.connections. Where rookery_connections_max is lower, the limit of open files binds.",
     );
     pub connections_refused: IntCounter = counter(
         "rookery_connections_refused_total",
@@ -391,6 +395,8 @@ metrics! {
         "Matches that this node took over and keeps as copies, because no node has room to run them.",
     );
     pub cut_off: IntGauge = gauge("rookery_cut_off", "1 while this node hears none of the nodes that the database shows alive, and takes no players.");
+    cpu_seconds: Counter = seconds("rookery_cpu_seconds_total", "Processor time that this node's process has used, in all threads.");
+    pub processors: IntGauge = gauge("rookery_processors", "Processors that this node may use. A quota of its cgroup counts in whole ones.");
     pub memory_limit: IntGauge = gauge("rookery_memory_limit_bytes", "The memory that this node plans with (limits.memory); 0 if none is known.");
     pub memory_planned: IntGauge = gauge(
         "rookery_memory_planned_bytes",
@@ -856,6 +862,12 @@ impl Metrics {
         raise_to(&self.directory_refused, stats.refused_total);
         raise_to(&self.directory_expired, stats.expired_total);
         self.directory_repairs(DirectoryKind::Matches, stats);
+    }
+
+    /// Copies the processor time that the process has used.
+    pub fn cpu_used(&self, used: Duration) {
+        let more = used.as_secs_f64() - self.cpu_seconds.get();
+        self.cpu_seconds.inc_by(more.max(0.0));
     }
 
     /// Copies how many batches of spans the collector did not accept.

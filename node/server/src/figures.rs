@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rookery_base::metrics::{MeshFigures, MeshLimit, Metrics};
 use rookery_cluster::roll::Standing;
 use rookery_gossip::MemberState;
+use rustix::time::{ClockId, clock_gettime};
 
 use super::parts::Parts;
 
@@ -13,7 +14,10 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
     // The metrics outlive the node, so they hold only weak references to it.
     let (hub, services) = (Arc::downgrade(&parts.hub), Arc::downgrade(&parts.services));
     let (directory, leader) = (Arc::downgrade(&parts.directory), Arc::downgrade(&parts.leader));
+    let processors = std::thread::available_parallelism().map_or(1, |count| count.get());
+    metrics.processors.set(processors as i64);
     metrics.on_collect(move |metrics| {
+        metrics.cpu_used(clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default());
         let (Some(hub), Some(services)) = (hub.upgrade(), services.upgrade()) else {
             return;
         };

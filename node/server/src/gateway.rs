@@ -47,6 +47,7 @@ pub(super) fn settings(config: &Config, metrics: &Metrics, certificate: Option<&
     let connections_max = open_files::clients(config.limits.connections);
     let tls = certificate.map(|certificate| tls::server_config(certificate.resolver()));
     metrics.connections_max.set(connections_max as i64);
+    metrics.connections_configured.set(config.limits.connections.into());
     Ok(Settings {
         origins: Origins::of(config.listen.origins.clone()),
         proxies: Proxies {

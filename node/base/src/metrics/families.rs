@@ -2,7 +2,7 @@
 
 use prometheus::core::{Collector, Desc};
 use prometheus::{
-    Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
+    Counter, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
 };
 
 /// For calls of match logic: from one microsecond, an empty tick, to 100 ms, ten times the default budget.
@@ -59,6 +59,11 @@ impl Families {
 
     pub(super) fn counter(&mut self, name: &str, help: &str) -> IntCounter {
         self.add(IntCounter::new(name, help), "counter")
+    }
+
+    /// A counter with fractions.
+    pub(super) fn seconds(&mut self, name: &str, help: &str) -> Counter {
+        self.add(Counter::new(name, help), "counter")
     }
 
     pub(super) fn counters(&mut self, name: &str, help: &str, labels: &[&str]) -> IntCounterVec {
