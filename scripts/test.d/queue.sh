@@ -53,7 +53,7 @@ build_guests() {
 # the needs that this run does not meet. PostgreSQL is always met, by scripts/with-postgres.
 unmet_needs() {
     local program
-    for program in promtool nginx haproxy pgbouncer; do command -v $program > /dev/null || echo $program; done
+    for program in promtool nginx haproxy pgbouncer node; do command -v $program > /dev/null || echo $program; done
     { command -v ip > /dev/null && unshare --net true 2> /dev/null; } || echo namespaces
     grep -qs '^0\{31\}1 ' /proc/net/if_inet6 || echo ipv6
     [ "$(id -u)" = 0 ] || echo root

@@ -33,7 +33,7 @@ install_tools() {
     local wanted=()
     ! asked unit cluster || wanted+=(promtool:prometheus)
     ! asked cluster measured || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer ip:iproute2)
-    ! asked client csharp scripts browser packages || wanted+=(npm:npm)
+    ! asked cluster client csharp scripts browser packages || wanted+=(npm:npm)
     ! asked csharp browser packages || wanted+=(chromium:chromium)
     ! asked browser || wanted+=(nginx:nginx-light)
     ! asked packages || wanted+=(systemd-analyze:systemd)

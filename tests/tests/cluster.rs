@@ -22,6 +22,7 @@ mod cluster {
     mod intruders;
     mod leaving;
     mod lives;
+    mod load_game;
     mod metrics;
     mod open_files;
     mod operators;

@@ -1,8 +1,10 @@
 //! `rookery load`: the command line of the load generator.
 
+mod game;
+
 use std::process::ExitCode;
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use rookery_load::{self as load, Scenario};
 
 /// Put a server under load, verify order and loss meanwhile, and report rates, latencies and cost.
@@ -10,11 +12,21 @@ use rookery_load::{self as load, Scenario};
 #[command(after_help = "Example:\n  rookery load echo --connections 100 --seconds 5")]
 pub(super) struct Load {
     #[command(subcommand)]
-    scenario: Scenario,
+    kind: Kind,
+}
+
+#[derive(Debug, Subcommand)]
+enum Kind {
+    Game(game::Game),
+    #[command(flatten)]
+    Scenario(Scenario),
 }
 
 impl Load {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        load::run(&self.scenario)
+        match self.kind {
+            Kind::Game(game) => game.run(),
+            Kind::Scenario(scenario) => load::run(&scenario),
+        }
     }
 }

@@ -2,13 +2,14 @@
 //! is the bottleneck and not the generator. It shares no code with the node: it is an independent client that checks
 //! for lost, duplicate and reordered messages while it measures, and fails (exit code 1) if it finds any. With
 //! `--baseline` it measures the bare relay of the benchmarks instead, which has no protocol, and with `--colyseus` the
-//! server that they compare with.
+//! server that they compare with. [`game`] is of another kind: it has an author's bots play, in processes of Node.js.
 
 mod accounts;
 mod colyseus;
 mod create;
 mod echo;
 mod fanout;
+pub mod game;
 mod http;
 mod idle;
 mod options;

@@ -31,7 +31,7 @@ const SCRATCH_BYTES: usize = 256 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{url} is not an http:// or https:// URL")]
 pub struct BadUrl {
-    url: String,
+    pub(crate) url: String,
 }
 
 /// The address of a node.

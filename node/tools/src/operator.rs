@@ -3,7 +3,7 @@
 
 mod json;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
@@ -47,16 +47,22 @@ pub struct OpsOptions {
 
 impl OpsOptions {
     pub fn client(&self) -> anyhow::Result<OpsClient> {
-        let in_file = self.token_file.as_ref().map(|path| {
-            let token = text::read(path);
-            token.with_context(|| format!("{} (--token-file)", path.display()))
-        });
-        let variable = || std::env::var("ROOKERY_OPS_TOKEN").ok();
-        let token = self.token.clone().or(in_file.transpose()?).or_else(variable);
-        // `$(cat FILE)` or a file may leave the end of a line in the token.
-        let token = token.map(|token| text::secret(&token).to_owned());
-        Ok(OpsClient::new(&self.ops, token.filter(|token| !token.is_empty()))?)
+        let token = token(self.token.clone(), self.token_file.as_deref())?;
+        Ok(OpsClient::new(&self.ops, token)?)
     }
+}
+
+/// The operators' token: that of `--token`, of `--token-file` or of the environment.
+pub fn token(given: Option<String>, file: Option<&Path>) -> anyhow::Result<Option<String>> {
+    let in_file = file.map(|path| {
+        let token = text::read(path);
+        token.with_context(|| format!("{} (--token-file)", path.display()))
+    });
+    let variable = || std::env::var("ROOKERY_OPS_TOKEN").ok();
+    let token = given.or(in_file.transpose()?).or_else(variable);
+    // `$(cat FILE)` or a file may leave the end of a line in the token.
+    let token = token.map(|token| text::secret(&token).to_owned());
+    Ok(token.filter(|token| !token.is_empty()))
 }
 
 /// The URL cannot be that of an operators' listener.

@@ -1,6 +1,7 @@
-//! A project in TypeScript or JavaScript, as the commands see it: its match logic as a component, its tests, its web page (`site`), and the
-//! types for its editor (`types`).
+//! A project in TypeScript or JavaScript, as the commands see it: its match logic as a component, its tests, its web page (`site`), its
+//! bot for `rookery load game` (`bots`), and the types for its editor (`types`).
 
+pub mod bots;
 mod mock_backends;
 pub mod site;
 pub mod types;

@@ -36,6 +36,7 @@ const COMMON: Files = files!("common", "README.md", "client/page.ts", "client/st
 const CARDS: Files = files!(
     "cards",
     "README.md",
+    "client/bot.ts",
     "dev.js",
     "index.html",
     "match.test.ts",

@@ -16,7 +16,7 @@ use dist::Sources;
 
 pub const CLIENT_JS: &str = include_str!("../../../assets/client.js");
 pub const STATE_JS: &str = include_str!("../../../assets/state.js");
-const BACKEND_JS: &str = include_str!("../../../assets/backend.js");
+pub(super) const BACKEND_JS: &str = include_str!("../../../assets/backend.js");
 pub const INDEX: &str = "index.html";
 
 /// The scripts that a page begins with, by their names without an extension.

@@ -1,6 +1,8 @@
 //! What an editor needs to know a project's imports, without anything installed: the sources of both SDKs in `.rookery`, and a
 //! `tsconfig.json` that names them. A bundler of the author's uses them too; the builds of `rookery` use those in this binary.
 
+use std::path::Path;
+
 use serde_json::json;
 
 use super::{Script, write};
@@ -75,6 +77,15 @@ pub fn game_values(name: &str, server: &str) -> String {
         "export const name = {};\nexport const server = {server};\n",
         json!(name)
     )
+}
+
+/// The name of a project's module, as [`write_for`] has last written it.
+pub(super) fn written_name(root: &Path) -> Option<String> {
+    let text = std::fs::read_to_string(root.join(DIR).join("game.ts")).ok()?;
+    let name = text
+        .lines()
+        .find_map(|line| line.strip_prefix("export const name = "))?;
+    serde_json::from_str(name.strip_suffix(';')?).ok()
 }
 
 /// The expression for a page's server during development. The view of `rookery dev` gives each of its players a node.

@@ -1,0 +1,121 @@
+//! `rookery load game`: has an author's bots play, and finds how many players the nodes carry, or whether they carry a given number.
+//!
+//! A *trial* brings the bots to a number, lets them warm up, and measures ([`trials`]). The nodes' metrics and the bots' own counts make
+//! its [`figures`], the [`verdict`] says whether they hold, and the [`search`] chooses the next number. The bots are the author's
+//! TypeScript, so they run in processes of Node.js ([`crowd`]).
+//!
+//! Invariant: a number at which the generator ran out is never reported as a capacity.
+
+mod crowd;
+mod figures;
+mod machine;
+mod ramp;
+mod report;
+mod samples;
+mod search;
+mod trials;
+mod verdict;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use self::report::Report;
+use self::search::{Length, Next, Search};
+use self::trials::Trials;
+pub use self::verdict::Bounds;
+use crate::BadUrl;
+
+/// A step of the search is measured for a part of the time of a steady run.
+const STEPS_IN_A_RUN: u32 = 3;
+
+/// What to play, where, and for how long.
+pub struct Plan {
+    pub module: String,
+    pub goal: Goal,
+    /// The length of a steady run, and of each confirmation.
+    pub measure: Duration,
+    pub warmup: Duration,
+    pub bounds: Bounds,
+    /// The program Node.js, the file that it starts, and the number of its processes.
+    pub nodejs: PathBuf,
+    pub main: PathBuf,
+    pub processes: u32,
+    /// The addresses for players.
+    pub urls: Vec<String>,
+    /// The nodes whose metrics are read, and the number of all nodes.
+    pub watched: Vec<Watched>,
+    pub nodes: usize,
+    /// PostgreSQL's first process, if it runs on this machine.
+    pub database_pid: Option<u32>,
+    pub is_json: bool,
+    /// Ends the run when it is set.
+    pub interrupted: Arc<AtomicBool>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum Goal {
+    /// Finds the capacity, beginning with `first` players and trying no more than `most`.
+    Search {
+        first: u32,
+        most: u32,
+    },
+    Steady {
+        players: u32,
+    },
+}
+
+/// A node whose metrics are read.
+pub struct Watched {
+    pub name: String,
+    /// Returns the text of `/metrics`.
+    pub scrape: Box<dyn Fn() -> anyhow::Result<String>>,
+}
+
+/// Checks an address for players. It may have a path.
+pub fn client_url(url: &str) -> Result<String, BadUrl> {
+    let (scheme, rest) = url.trim().split_once("://").unwrap_or_default();
+    let scheme = scheme.to_ascii_lowercase();
+    let is_good = ["http", "https", "ws", "wss"].contains(&scheme.as_str()) && !rest.is_empty();
+    let checked = is_good.then(|| format!("{scheme}://{rest}"));
+    checked.ok_or_else(|| BadUrl { url: url.into() })
+}
+
+/// Plays, with progress on stderr, and prints the report. The exit code is 0 if a steady run holds, or a search finds a number that does.
+pub fn run(plan: &Plan) -> anyhow::Result<ExitCode> {
+    let mut trials = Trials::start(plan)?;
+    let report = match plan.goal {
+        Goal::Steady { players } => {
+            trials.play(players, plan.measure, "steady")?;
+            Report::steady(plan, trials.finish())
+        }
+        Goal::Search { first, most } => {
+            let mut search = Search::new(first, most);
+            let found = loop {
+                let (players, length) = match search.next() {
+                    Next::Try { players, length } => (players, length),
+                    Next::Done(found) => break found,
+                };
+                let trial = match length {
+                    Length::Step => trials.play(players, plan.measure / STEPS_IN_A_RUN, "step")?,
+                    Length::LongStep => trials.play(players, plan.measure, "step")?,
+                    Length::Confirmation => trials.play(players, plan.measure, "confirm")?,
+                };
+                search.hear(trial.outcome());
+            };
+            Report::searched(plan, found, trials.finish())
+        }
+    };
+    if plan.is_json {
+        println!("{}", serde_json::to_string(&report)?);
+    } else {
+        print!("{report}");
+    }
+    Ok(if report.holds() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
+}

@@ -1,0 +1,165 @@
+//! The processes of Node.js that run the bots (`typescript/load/crowd.ts`). Each is told its number of bots in a line, and answers with its
+//! counts. They end when this is dropped, or when the generator dies.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, ErrorKind, Write};
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail, ensure};
+use serde::{Deserialize, Serialize};
+
+use super::Plan;
+use super::samples::Histogram;
+
+/// The oldest version that the program was tried with.
+const NODEJS_MIN: u32 = 20;
+
+/// The first gives each bot its own modules (`typescript/load/bot.ts`). The others spare the collector its helper threads and its first,
+/// small young generation: each process has one processor, and bots make mostly short-lived objects.
+const OPTIONS: [&str; 3] = [
+    "--preserve-symlinks",
+    "--single-threaded-gc",
+    "--min-semi-space-size=16",
+];
+
+/// A process that is overloaded answers within seconds.
+const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+const LEAVE_WITHIN: Duration = Duration::from_secs(5);
+const CHECK_EVERY: Duration = Duration::from_millis(50);
+
+/// What the bots of one process have met since its start; `typescript/load/tally.ts` explains the fields.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(super) struct Tally {
+    pub(super) online: u32,
+    pub(super) seated: u32,
+    pub(super) throttled: u64,
+    pub(super) closed: u64,
+    pub(super) answers: Histogram,
+    pub(super) lag: Histogram,
+    pub(super) bytes_in: f64,
+    pub(super) bytes_out: f64,
+    pub(super) cpu_s: f64,
+    pub(super) busy_s: f64,
+    pub(super) failures: Errors,
+    pub(super) refusals: Errors,
+    pub(super) shortages: Errors,
+    pub(super) fault: Option<String>,
+}
+
+/// Errors by their codes.
+pub(super) type Errors = BTreeMap<String, Counted>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Counted {
+    pub(super) count: u64,
+    /// That of the last one.
+    pub(super) message: String,
+}
+
+pub(super) struct Crowd<'p> {
+    plan: &'p Plan,
+    processes: Vec<(Child, Receiver<String>)>,
+}
+
+impl<'p> Crowd<'p> {
+    pub(super) fn start(plan: &'p Plan) -> anyhow::Result<Self> {
+        check_version(plan)?;
+        let mut crowd = Self {
+            plan,
+            processes: Vec::new(),
+        };
+        for index in 0..plan.processes as usize {
+            // Each process begins with another node, so that few bots are spread evenly too.
+            let urls = plan.urls.iter().cycle().skip(index).take(plan.urls.len());
+            let mut command = Command::new(&plan.nodejs);
+            command.args(OPTIONS).arg(&plan.main).args(urls);
+            // Ctrl-C reaches only the generator, which lets the bots leave their seats.
+            command.process_group(0).env_remove("ROOKERY_OPS_TOKEN");
+            let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+            let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
+            let (sender, answers) = sync_channel(1);
+            std::thread::spawn(move || lines.try_for_each(|line| sender.send(line.ok()?).ok()));
+            crowd.processes.push((child, answers));
+        }
+        Ok(crowd)
+    }
+
+    /// Orders so many bots in all, and returns each process's counts. Fails if a bot has a fault.
+    pub(super) fn order(&mut self, bots: u32) -> anyhow::Result<Vec<Tally>> {
+        let count = self.processes.len() as u32;
+        for ((child, _), index) in self.processes.iter_mut().zip(0..) {
+            let share = bots / count + u32::from(index < bots % count);
+            let input = child.stdin.as_mut().expect("it is piped");
+            // A process that has ended is noticed below.
+            let _ = input.write_all(format!("{share}\n").as_bytes());
+        }
+        let until = Instant::now() + ANSWER_WITHIN;
+        let answer = |(child, answers): &mut (Child, Receiver<String>)| loop {
+            ensure!(!self.plan.interrupted.load(Ordering::Relaxed), "interrupted");
+            match answers.recv_timeout(CHECK_EVERY) {
+                Ok(line) => {
+                    let tally: Tally =
+                        serde_json::from_str(&line).context("a bot has written to the standard output")?;
+                    return match &tally.fault {
+                        Some(fault) => bail!("{}", printable(fault)),
+                        None => Ok(tally),
+                    };
+                }
+                Err(RecvTimeoutError::Timeout) if Instant::now() < until => {}
+                Err(RecvTimeoutError::Timeout) => {
+                    bail!(
+                        "a process of the generator has not answered for {ANSWER_WITHIN:?}: does the bot loop without end?"
+                    )
+                }
+                Err(RecvTimeoutError::Disconnected) => {
+                    bail!("a process of the generator has ended ({})", child.wait()?)
+                }
+            }
+        };
+        self.processes.iter_mut().map(answer).collect()
+    }
+}
+
+impl Drop for Crowd<'_> {
+    fn drop(&mut self) {
+        for (child, _) in &mut self.processes {
+            child.stdin = None;
+        }
+        let until = Instant::now() + LEAVE_WITHIN;
+        for (child, _) in &mut self.processes {
+            while matches!(child.try_wait(), Ok(None)) && Instant::now() < until {
+                std::thread::sleep(CHECK_EVERY);
+            }
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+fn check_version(plan: &Plan) -> anyhow::Result<()> {
+    let needed = format!("the bots run in Node.js {NODEJS_MIN} or newer");
+    let (program, remedy) = (plan.nodejs.display(), "install it, or name it with --nodejs");
+    let said = match Command::new(&plan.nodejs).arg("--version").output() {
+        Ok(output) => String::from_utf8_lossy(&output.stdout).trim().to_owned(),
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            bail!("{needed}, and there is no program {program}: {remedy}")
+        }
+        Err(error) => bail!("{needed}, and {program} cannot be started ({error}): {remedy}"),
+    };
+    let major = said.strip_prefix('v').and_then(|rest| rest.split('.').next());
+    let major = major.and_then(|major| major.parse::<u32>().ok());
+    ensure!(
+        major.is_some_and(|major| major >= NODEJS_MIN),
+        "{needed}, and {program} has the version {said:?}: {remedy}"
+    );
+    Ok(())
+}
+
+/// A text of a bot or a module, without what would control a terminal.
+pub(super) fn printable(text: &str) -> String {
+    text.replace(|letter: char| letter.is_control() && letter != '\n', " ")
+}

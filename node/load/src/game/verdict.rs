@@ -1,0 +1,298 @@
+//! Judges the figures of a trial: whether the players were served, and if not, what ran out.
+//!
+//! Pure. An overload has many symptoms at once, so causes are looked for in an order: what is certain first, then the generator, and
+//! then what a starved generator or a full machine could have brought about.
+
+#![deny(clippy::disallowed_methods)]
+
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use serde::Serialize;
+
+use super::crowd::{Errors, printable};
+use super::figures::{Figures, NodeFigures};
+
+/// A node is full at this share of its processors. Above it, it pauses between reads all the time, and has no reserve.
+const CPU_FULL: f64 = 0.9;
+
+/// The node's own rule (`node/executor/src/capacity.rs`): it takes no new matches above a share of what it plans with.
+const MEMORY_FULL: f64 = 0.8;
+const UNPLANNED_BYTES: u64 = 32 << 20;
+
+/// From this share of its processors or its memory on, the generator's machine holds up whatever runs on it.
+const MACHINE_FULL: f64 = 0.85;
+const MACHINE_MEMORY_FULL: f64 = 0.95;
+
+/// The share of the players who may be offline or have a request fail, and that of the ticks that may be left out.
+const FAILED_MAX: f64 = 0.01;
+const SKIPPED_MAX: f64 = 0.02;
+
+/// Refusals that come of a limit in the configuration or the manifest, with its name.
+const LIMITS: [(&str, &str); 4] = [
+    ("match.full", "the manifest's maxPlayers"),
+    (
+        "match.too_many",
+        "limits.matches_per_session or limits.created_per_player",
+    ),
+    ("queue.full", "the queue's max_waiting"),
+    ("rate_limited", "a rate in [limits]"),
+];
+
+/// What 99 % of all times must stay within.
+#[derive(Debug, Clone, Copy)]
+pub struct Bounds {
+    /// The lateness of ticks, and of the bots' timers.
+    pub late: Duration,
+    /// Answers to bots, and operations of the database.
+    pub slow: Duration,
+}
+
+/// What has run out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Resource {
+    Processors,
+    Ticks,
+    Memory,
+    Database,
+    Limit,
+    OpenFiles,
+    Answers,
+    Failures,
+    Generator,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(super) struct Shortage {
+    pub(super) ran_out: Resource,
+    /// The evidence, and what to do.
+    pub(super) why: String,
+    /// Whether players were turned away at a number that another trial would meet again.
+    #[serde(skip)]
+    pub(super) is_hard: bool,
+}
+
+impl Resource {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Processors => "a node's processors",
+            Self::Ticks => "time for ticks",
+            Self::Memory => "a node's memory",
+            Self::Database => "the database",
+            Self::Limit => "a configured limit",
+            Self::OpenFiles => "a node's open files",
+            Self::Answers => "time for answers",
+            Self::Failures => "the tolerance for failures",
+            Self::Generator => "the load generator",
+        }
+    }
+
+    fn because(self, why: String) -> Shortage {
+        Shortage {
+            ran_out: self,
+            why,
+            is_hard: false,
+        }
+    }
+}
+
+/// Returns what ran out with so many players, or none if they were served.
+pub(super) fn judge(players: u32, figures: &Figures, bounds: Bounds) -> Option<Shortage> {
+    let tolerated = FAILED_MAX * f64::from(players);
+    let are_missing = f64::from(players) - figures.online > tolerated;
+    let turned_away = turned_away(figures, tolerated, are_missing).map(|shortage| Shortage {
+        is_hard: are_missing,
+        ..shortage
+    });
+    turned_away
+        .or_else(|| full_node(figures))
+        .or_else(|| starved_generator(figures, bounds))
+        .or_else(|| rate_limit(figures, tolerated))
+        .or_else(|| {
+            let symptom = slow_database(figures, bounds)
+                .or_else(|| late_ticks(figures, bounds))
+                .or_else(|| slow_answers(figures, bounds))
+                .or_else(|| failures(players, figures, tolerated, are_missing))?;
+            Some(on_full_machine(figures, &symptom).unwrap_or(symptom))
+        })
+}
+
+/// How much of the fullest resource that grows with the players is used, where 1 fails.
+pub(super) fn fullness(figures: &Figures) -> f64 {
+    let nodes = figures.nodes.iter();
+    let shares = nodes.flat_map(|node| [cpu_share(node) / CPU_FULL, memory_fullness(node)]);
+    shares.fold(figures.generator.busy, f64::max)
+}
+
+pub(super) fn cpu_share(node: &NodeFigures) -> f64 {
+    node.cpu / node.processors.max(1) as f64
+}
+
+fn memory_fullness(node: &NodeFigures) -> f64 {
+    match node.memory_limit_bytes {
+        0 => 0.0,
+        limit => node.memory_bytes as f64 / (MEMORY_FULL * (limit - UNPLANNED_BYTES.min(limit / 5)) as f64),
+    }
+}
+
+fn turned_away(figures: &Figures, tolerated: f64, are_missing: bool) -> Option<Shortage> {
+    if let Some(code) = figures.generator.shortages.keys().next() {
+        let lack = match code.as_str() {
+            "EADDRNOTAVAIL" => "its machine has no more ports: widen net.ipv4.ip_local_port_range",
+            _ => "it may open no more files: raise `ulimit -Hn`, or --processes",
+        };
+        return Some(Resource::Generator.because(format!("{lack} ({code})")));
+    }
+    let has_failed = are_missing || count(&figures.failures) > tolerated;
+    let of_node = |node: &NodeFigures| {
+        let (name, max) = (&node.name, node.connections_max);
+        if node.connections_refused > 0 && max < node.connections_configured {
+            let why =
+                format!("{name} has files for {max} connections: raise its hard limit (`ulimit -Hn`, LimitNOFILE)");
+            Some(Resource::OpenFiles.because(why))
+        } else if node.connections_refused > 0 {
+            Some(Resource::Limit.because(format!("{name} takes {max} connections (limits.connections)")))
+        } else if node.matches_max > 0 && node.matches >= node.matches_max {
+            let max = node.matches_max;
+            Some(Resource::Limit.because(format!(
+                "{name} takes {max} matches (limits.matches, or vm.max_map_count)"
+            )))
+        } else {
+            None
+        }
+    };
+    let of_bots = || {
+        let mut limits = LIMITS.iter();
+        let (code, limit, counted) =
+            limits.find_map(|(code, limit)| Some((code, limit, figures.failures.get(*code)?)))?;
+        let message = printable(&counted.message);
+        Some(Resource::Limit.because(format!("bots were refused with {code} ({message}): see {limit}")))
+    };
+    has_failed.then(|| figures.nodes.iter().find_map(of_node).or_else(of_bots))?
+}
+
+fn full_node(figures: &Figures) -> Option<Shortage> {
+    figures.nodes.iter().find_map(|node| {
+        let name = &node.name;
+        if memory_fullness(node) >= 1.0 {
+            let (used, limit) = (node.memory_bytes >> 20, node.memory_limit_bytes >> 20);
+            let why = format!("{name} planned with {used} of {limit} MiB, and took no new matches (limits.memory)");
+            return Some(Resource::Memory.because(why));
+        }
+        let (share, all) = (cpu_share(node), node.processors);
+        let why = format!("{name} used {} of its {all}", percent(share));
+        (share >= CPU_FULL).then(|| Resource::Processors.because(why))
+    })
+}
+
+fn starved_generator(figures: &Figures, bounds: Bounds) -> Option<Shortage> {
+    let generator = &figures.generator;
+    let why = if generator.lag_p99_ms > millis(bounds.late) {
+        let (lag, cpu, busy) = (generator.lag_p99_ms, generator.cpu, percent(generator.machine_busy));
+        format!(
+            "its bots acted {lag:.0} ms late; it used {cpu:.2} processors, and all programs {busy} of those it may use"
+        )
+    } else if generator.machine_memory >= MACHINE_MEMORY_FULL {
+        format!(
+            "{} of its machine's memory was in use",
+            percent(generator.machine_memory)
+        )
+    } else {
+        return None;
+    };
+    Some(Resource::Generator.because(why))
+}
+
+fn rate_limit(figures: &Figures, tolerated: f64) -> Option<Shortage> {
+    figures.nodes.iter().find_map(|node| {
+        let (class, count) = node.rate_limited.iter().find(|(_, count)| **count > tolerated)?;
+        let why = format!("{} refused {count} requests for their rate (limits.{class})", node.name);
+        Some(Resource::Limit.because(why))
+    })
+}
+
+fn slow_database(figures: &Figures, bounds: Bounds) -> Option<Shortage> {
+    let database = &figures.database;
+    let why = match database.p99_ms {
+        _ if database.is_down => "it did not answer".to_owned(),
+        _ if database.refused > 0 => format!("the nodes' queues for it refused {} operations", database.refused),
+        Some(ms) if ms > millis(bounds.slow) => {
+            format!(
+                "its operations took {ms:.0} ms at the 99th percentile; if it has time to spare, raise store.connections"
+            )
+        }
+        Some(_) | None => return None,
+    };
+    Some(Resource::Database.because(why))
+}
+
+fn late_ticks(figures: &Figures, bounds: Bounds) -> Option<Shortage> {
+    figures.nodes.iter().find_map(|node| {
+        let skipped = node.ticks_skipped as f64 / (node.ticks + node.ticks_skipped).max(1) as f64;
+        let what = match node.tick_late_p99_ms {
+            Some(ms) if ms > millis(bounds.late) => format!("began ticks {ms:.0} ms late at the 99th percentile"),
+            _ if skipped > SKIPPED_MAX => format!("left out {} of its ticks", percent(skipped)),
+            Some(_) | None => return None,
+        };
+        let why = format!(
+            "{} {what}, at {} of its processors",
+            node.name,
+            percent(cpu_share(node))
+        );
+        Some(Resource::Ticks.because(why))
+    })
+}
+
+fn slow_answers(figures: &Figures, bounds: Bounds) -> Option<Shortage> {
+    let ms = figures.answer_p99_ms.filter(|ms| *ms > millis(bounds.slow))?;
+    Some(Resource::Answers.because(format!("inputs and pings took {ms:.0} ms at the 99th percentile")))
+}
+
+fn failures(players: u32, figures: &Figures, tolerated: f64, are_missing: bool) -> Option<Shortage> {
+    let mut what = Vec::new();
+    if are_missing {
+        what.push(format!("{:.1} of {players} bots were online", figures.online));
+    }
+    if count(&figures.failures) > tolerated {
+        what.push(format!("requests failed: {}", listed(&figures.failures)));
+    }
+    match figures.nodes.iter().map(|node| node.matches_failed).sum() {
+        0_u64 => {}
+        failed => what.push(format!("{failed} matches failed or were lost (`rookery records`)")),
+    }
+    (!what.is_empty()).then(|| Resource::Failures.because(what.join("; ")))
+}
+
+/// A node or a database on the generator's machine may be slow only because the bots take its processors.
+fn on_full_machine(figures: &Figures, symptom: &Shortage) -> Option<Shortage> {
+    let generator = &figures.generator;
+    let (busy, cpu) = (percent(generator.machine_busy), generator.cpu);
+    let (what, why) = (symptom.ran_out.name(), &symptom.why);
+    let why = format!(
+        "all programs used {busy} of its processors, it alone {cpu:.2}. That may be why {what} ran out too: {why}"
+    );
+    let is_timing = symptom.ran_out != Resource::Failures;
+    (is_timing && generator.machine_busy >= MACHINE_FULL).then(|| Resource::Generator.because(why))
+}
+
+fn count(errors: &Errors) -> f64 {
+    errors.values().map(|counted| counted.count).sum::<u64>() as f64
+}
+
+fn millis(time: Duration) -> f64 {
+    1e3 * time.as_secs_f64()
+}
+
+pub(super) fn percent(share: f64) -> String {
+    format!("{:.0} %", 100.0 * share)
+}
+
+pub(super) fn listed(errors: &Errors) -> String {
+    let each = errors
+        .iter()
+        .map(|(code, counted)| format!("{} × {code} ({})", counted.count, counted.message));
+    printable(&each.collect::<Vec<_>>().join(", "))
+}

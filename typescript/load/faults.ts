@@ -1,0 +1,45 @@
+// Sorts what bots throw: the cluster's failures and the game's refusals are counted, and a fault of the bot ends the run.
+
+import { readFileSync } from "node:fs";
+import { SourceMap } from "node:module";
+import { RookeryError } from "../../clients/typescript/src/index.ts";
+import { count, fail, tally } from "./tally.ts";
+
+/** What a player meets when a match or a wait ends. */
+const ORDINARY = ["match.closed", "match.not_joined", "queue.expired", "offline", "aborted"];
+/** Lasting refusals that depend on the number of players. */
+const CROWDED = ["match.full", "match.too_many"];
+
+export function isOrdinary(error: unknown): boolean {
+  return error instanceof RookeryError && ORDINARY.includes(error.code);
+}
+
+/** `from` is `play` if the error has ended that function. */
+export function sort(error: unknown, from: "play" | "elsewhere"): void {
+  if (!(error instanceof RookeryError)) fail(`the bot threw ${describe(error)}`);
+  else if (isOrdinary(error)) return;
+  else if (error.retry || CROWDED.includes(error.code)) count(tally.failures, error);
+  else if (from === "elsewhere") count(tally.refusals, error);
+  else fail(`the bot's play ended with ${error.code}: ${[error.message, error.details.reason].filter(Boolean).join(": ")}`);
+}
+
+/** Returns the error with the places in the author's files. */
+function describe(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const frames = [...(error.stack ?? "").matchAll(/^ +at .*\/([^/]+\.js):(\d+):(\d+)\)?$/gm)];
+  const places = frames.flatMap(([, file, line, column]) => placeOf(file, Number(line), Number(column)));
+  const lacksPage = /^(document|location|localStorage|sessionStorage) is not defined/.test(error.message);
+  return [`${error.name}: ${error.message}`, ...places, ...(lacksPage ? ["Bots run in Node.js here, without a page."] : [])].join("\n");
+}
+
+function placeOf(file: string, line: number, column: number): string[] {
+  try {
+    const url = readFileSync(new URL(`maps/${file}`, import.meta.url), "utf8");
+    const map = new SourceMap(JSON.parse(Buffer.from(url.slice(url.indexOf(",") + 1), "base64").toString()));
+    const entry = map.findEntry(line - 1, column - 1);
+    return "originalSource" in entry ? [`  at ${entry.originalSource}:${entry.originalLine + 1}:${entry.originalColumn + 1}`] : [];
+  } catch {
+    // The client and the generator have no maps.
+    return [];
+  }
+}

@@ -1,0 +1,63 @@
+// What the bots of this process have met since its start. `node/load/src/game/crowd.rs` reads it, and takes the differences.
+
+/** Upper bounds in seconds. */
+const BOUNDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.15, 0.25, 0.5, 1, 2.5, 5];
+
+export class Histogram {
+  readonly #counts = new Array<number>(BOUNDS.length + 1).fill(0);
+
+  add(ms: number): void {
+    let at = 0;
+    while (at < BOUNDS.length && ms > 1000 * BOUNDS[at]) at++;
+    this.#counts[at] += 1;
+  }
+
+  /** As in Prometheus, each bucket includes those below it. */
+  toJSON() {
+    let count = 0;
+    const buckets = BOUNDS.map((bound, at) => {
+      count += this.#counts[at];
+      return [bound, count];
+    });
+    return { buckets, count: count + this.#counts[BOUNDS.length] };
+  }
+}
+
+/** How often each code came, with its last message. */
+type Errors = Record<string, { count: number; message: string }>;
+
+export const tally = {
+  /** The time until an input or a ping was answered. */
+  answers: new Histogram(),
+  /** How late this process runs its timers. */
+  lag: new Histogram(),
+  bytes_in: 0,
+  bytes_out: 0,
+  /** Sockets that a node or the network has closed. */
+  closed: 0,
+  /** Requests that the cluster could not serve. */
+  failures: {} as Errors,
+  /** Requests that the game refused, and that no bot has caught. */
+  refusals: {} as Errors,
+  /** Sockets that this machine had no file or no port for. */
+  shortages: {} as Errors,
+  /** How often a sign-in had to wait for the node's rate limit. */
+  throttled: 0,
+  /** What ends the run. */
+  fault: null as string | null,
+};
+
+export function count(errors: Errors, { code, message }: { code: string; message: string }): void {
+  errors[code] = { count: (errors[code]?.count ?? 0) + 1, message };
+}
+
+export function fail(fault: string): void {
+  tally.fault ??= fault;
+}
+
+/** Counts the error of a socket if this machine is its cause, and returns whether it is. */
+export function countShortage({ code = "", message }: NodeJS.ErrnoException): boolean {
+  const isShortage = ["EMFILE", "ENFILE", "EADDRNOTAVAIL"].includes(code);
+  if (isShortage) count(tally.shortages, { code, message });
+  return isShortage;
+}
