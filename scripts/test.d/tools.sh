@@ -33,7 +33,7 @@ install_tools() {
     local wanted=()
     ! asked unit cluster || wanted+=(promtool:prometheus)
     ! asked cluster measured || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer ip:iproute2)
-    ! asked cluster client csharp scripts browser packages || wanted+=(npm:npm)
+    ! asked cluster upgrade client csharp scripts browser packages || wanted+=(npm:npm)
     ! asked csharp browser packages || wanted+=(chromium:chromium)
     ! asked browser || wanted+=(nginx:nginx-light)
     ! asked packages || wanted+=(systemd-analyze:systemd)
@@ -44,7 +44,7 @@ install_tools() {
     ! asked csharp || { install_dotnet && install_mono; } || return
     ! asked licences || for_cargo cargo-deny 0.19.0 || return
     # Once for all steps, some of which run side by side.
-    if asked client csharp scripts browser packages && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
+    if asked upgrade client csharp scripts browser packages && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
         npm --prefix clients/typescript ci --no-audit --no-fund
     fi
 }

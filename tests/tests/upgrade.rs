@@ -14,6 +14,7 @@ mod upgrade {
     mod directory;
     mod frames;
     mod kept;
+    mod launch;
     mod metrics;
     mod recordings;
     mod released;

@@ -1,0 +1,26 @@
+// The TypeScript client of this checkout, bundled in memory: `dist` may be stale, or being written by another step of the tests.
+
+import { createRequire } from "node:module";
+import { fileURLToPath } from "node:url";
+
+const root = fileURLToPath(new URL("../../clients/typescript/", import.meta.url));
+const require = createRequire(root);
+const { WebSocket } = require("ws");
+const contents = 'export * from "./src/index.ts"; export { sync } from "./src/state.ts";';
+const { outputFiles } = require("esbuild").buildSync({ stdin: { contents, resolveDir: root }, bundle: true, format: "esm", write: false });
+const client = await import(`data:text/javascript;base64,${Buffer.from(outputFiles[0].contents).toString("base64")}`);
+
+export const { CallRefused, sync } = client;
+
+/** `guest` resolves with the tokens. The sign-in is over when the session answers, and only then does the client know the other nodes. */
+export async function signIn(game, device) {
+  await game.guest(undefined, { device });
+  await game.ping();
+}
+
+export function connect(url) {
+  const game = new client.Rookery(url, { WebSocket });
+  // Every request has a promise, and its failure is counted there.
+  game.on("error", () => {});
+  return game;
+}

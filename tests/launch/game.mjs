@@ -1,0 +1,40 @@
+// Builds the template `cards` with extras.ts, in two editions: the one that is live, and the one that is published during the run.
+
+import { execFile } from "node:child_process";
+import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { environment } from "./nodes.mjs";
+
+export const MODULE = "cards";
+/** Amounts of gold, as the template and extras.ts have them. */
+export const GOLD = { won: 10, welcome: 50, pack: 100, backs: { blue: 10, plum: 30, night: 100 } };
+
+const PLAIN = "export const checked = (back) => back;";
+const WITH_ZOD = `import { z } from "zod";
+const Back = z.enum(["red", "blue", "plum", "night"]);
+export const checked = (back) => Back.parse(back);`;
+
+export async function buildGame(dir, { released, binary, hasZod }) {
+  const project = join(dir, MODULE);
+  const run = (program, ...words) => promisify(execFile)(program, words, { cwd: dir, env: environment() });
+  const build = async (program, edition, source) => {
+    writeFileSync(join(project, "edition.ts"), `${source}\nexport const EDITION = ${edition};\n`);
+    await run(program, "build", join(project, "match.ts"), "--out", "edition.wasm");
+    return readFileSync(join(dir, "edition.wasm"));
+  };
+
+  await run(released, "new", MODULE, "--lang", "ts", "--template", "cards");
+  cpSync(new URL("extras.ts", import.meta.url), join(project, "extras.ts"));
+  const rules = readFileSync(join(project, "match.ts"), "utf8");
+  const exported = 'export { functions } from "./shop.ts";';
+  if (!rules.includes(exported)) throw new Error(`the template's match.ts lacks the line: ${exported}`);
+  writeFileSync(join(project, "match.ts"), rules.replace(exported, 'export { functions, gates } from "./extras.ts";'));
+  if (hasZod) {
+    const zod = new URL("../games/node_modules/zod", import.meta.url);
+    if (!existsSync(zod)) throw new Error("zod is not installed: scripts/chaos launch installs it in tests/games");
+    cpSync(zod, join(project, "node_modules/zod"), { recursive: true });
+  }
+  const first = await build(released, 1, PLAIN);
+  return { config: join(project, "world.toml"), first, second: await build(binary, 2, hasZod ? WITH_ZOD : PLAIN) };
+}

@@ -1,0 +1,60 @@
+// `scripts/chaos launch`: fills one database, and plays each seed on a copy of it. docs/chaos.md says what happens, and what is checked.
+
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Database } from "./database.mjs";
+import { buildGame } from "./game.mjs";
+import { Cluster } from "./nodes.mjs";
+import { readOptions } from "./options.mjs";
+import { SUMMARY, seedReport, summary, summaryRow, writePage } from "./report.mjs";
+
+const options = readOptions();
+// It loads the client, whose tools a mere check of the options does not need.
+const { playSeed } = await import("./seed.mjs");
+const dir = mkdtempSync(join(tmpdir(), "rookery-launch."));
+process.on("exit", () => rmSync(dir, { recursive: true, force: true, maxRetries: 3 }));
+process.on("SIGINT", () => process.exit(130)).on("SIGTERM", () => process.exit(143));
+const logs = options.logs ?? mkdtempSync(join(tmpdir(), "rookery-launch-logs."));
+const say = (text) => console.error(`${(performance.now() / 1000).toFixed(0).padStart(5)} s  ${text}`);
+
+/** A released node makes the tables and takes the first edition, and fill.sql adds the players. */
+async function fill(template, game) {
+  const place = { dir: join(dir, "fill"), logs: join(logs, "fill"), config: game.config, sharesEngines: true };
+  // Nothing is played, so no webhook is sent.
+  const [node] = new Cluster({ ...place, database: template, webhooks: "http://127.0.0.1:7790/webhooks" }).nodes;
+  Object.assign(node.cluster.settings, { "cluster.seeds": node.peer });
+  await node.start(options.released);
+  await node.ask("PUT", "modules", game.first, 300_000);
+  await node.drain();
+  await template.fill(options.players);
+}
+
+say(`building the game; the logs are in ${logs}`);
+const game = await buildGame(dir, options);
+const template = await Database.create();
+const rows = [];
+try {
+  say(`filling a database with ${options.players.toLocaleString("en")} players`);
+  await fill(template, game);
+  for (let seed = options.first; seed <= options.last; seed++) {
+    say(`playing seed ${seed}`);
+    const own = join(logs, `seed-${seed}`);
+    mkdirSync(own, { recursive: true });
+    const result = await playSeed(seed, { template, game, options, dir, logs: own });
+    const report = seedReport(result);
+    console.log(`\n${report}\n`);
+    writeFileSync(join(own, "report.txt"), `${report}\n`);
+    writeFileSync(join(own, "record.json"), JSON.stringify(result));
+    rows.push(summaryRow(result));
+  }
+} finally {
+  await template.drop();
+}
+
+const text = summary(rows, options);
+console.log(text);
+if (options.writes) writePage(text);
+const passed = rows.filter((row) => row[SUMMARY.indexOf("verdict")] === "ok").length;
+say(`${passed} of ${rows.length} seeds passed; the logs are in ${logs}`);
+process.exit(passed === rows.length ? 0 : 1);

@@ -1,0 +1,80 @@
+// The options of `scripts/chaos launch`, which scripts/chaos.d/launch.sh describes.
+
+import { accessSync, constants, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+
+/** Each number's default, its value in the short form, and its range. */
+const NUMBERS = {
+  scale: [1, 0.002, 0.001, 10],
+  seconds: [60, 1, 1, 3000],
+  "quiet-seconds": [60, 1, 1, 3000],
+  tables: [40, 2, 1, 2000],
+  visits: [4, 1, 0.1, 200],
+  sessions: [300, 3, 1, 5000],
+};
+
+function refuse(why) {
+  console.error(`scripts/chaos launch: ${why}`);
+  process.exit(64);
+}
+
+function program(option, path) {
+  if (!path) refuse(`say --${option} PATH`);
+  try {
+    accessSync(path, constants.X_OK);
+    if (statSync(path).isFile()) return resolve(path);
+  } catch {
+    // The refusal below says it.
+  }
+  return refuse(`--${option}: ${path} is no program`);
+}
+
+/** With `--check` it only refuses wrong options, before anything is built. */
+export function readOptions() {
+  const typed = (type, names) => names.map((name) => [name, { type }]);
+  const texts = typed("string", ["seed", "seeds", "binary", "released", "logs", ...Object.keys(NUMBERS)]);
+  let given;
+  try {
+    given = parseArgs({
+      options: Object.fromEntries([...texts, ...typed("boolean", ["short", "only-released", "write", "check"])]),
+    }).values;
+  } catch (error) {
+    refuse(`${error.message}; see --help`);
+  }
+  const number = (name) => {
+    const [full, short, low, high] = NUMBERS[name];
+    const value = Number(given[name] ?? (given.short ? short : full));
+    return value >= low && value <= high ? value : refuse(`--${name} is a number from ${low} to ${high}`);
+  };
+  const [, first, last = first] =
+    /^(\d{1,9})(?:\.\.(\d{1,9}))?$/.exec(given.seeds ?? given.seed ?? "") ?? refuse("say --seed N, or --seeds A..B");
+  if (Number(first) > Number(last)) refuse(`--seeds ${given.seeds}: the first seed is above the last`);
+  if (given.write && (given.short || given["only-released"])) refuse("--write goes with neither --short nor --only-released");
+  const options = {
+    first: Number(first),
+    last: Number(last),
+    isShort: !!given.short,
+    hasZod: !given.short,
+    writes: !!given.write,
+    logs: given.logs,
+    players: Math.round(number("scale") * 10_000) * 100,
+    seconds: number("seconds"),
+    quietSeconds: number("quiet-seconds"),
+    tables: Math.round(number("tables")),
+    visitsPerSecond: number("visits"),
+    sessions: Math.round(number("sessions")),
+    // The requests that each greedy session has under way.
+    lanes: given.short ? 8 : 32,
+    thinkMs: given.short ? 50 : 300,
+    // Cold caches would make the quiet time slow, and its limit lenient.
+    warmUpMs: given.short ? 0 : 5000,
+    // The longer stops outlast a node's lease of 10 s.
+    stopMs: given.short ? [0, 0] : [5000, 13_000],
+  };
+  if (given.check) process.exit();
+  const { ROOKERY_BIN, ROOKERY_RELEASED, ROOKERY_TEST_POSTGRES } = process.env;
+  if (!ROOKERY_TEST_POSTGRES) refuse("there is no PostgreSQL: run it under scripts/with-postgres");
+  const released = program("released", given.released ?? (ROOKERY_RELEASED && join(ROOKERY_RELEASED, "rookery")));
+  return { ...options, released, binary: given["only-released"] ? released : program("binary", given.binary ?? ROOKERY_BIN) };
+}

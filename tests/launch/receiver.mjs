@@ -1,0 +1,32 @@
+// The studio's receiver of webhooks. It fails some first attempts, so that there are repeats to compare.
+
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { text } from "node:stream/consumers";
+
+const FAILS_EVERY = 10;
+
+export class Receiver {
+  /** The bodies of all attempts, by `webhook-id`. */
+  bodies = {};
+  isFlaky = true;
+  #count = 0;
+
+  #server = createServer(async (request, response) => {
+    const body = await text(request).catch(() => undefined);
+    if (body === undefined) return;
+    const id = request.headers["webhook-id"];
+    const isFirst = !this.bodies[id];
+    this.bodies[id] = [...(this.bodies[id] ?? []), body];
+    response.writeHead(isFirst && this.#count++ % FAILS_EVERY === 0 && this.isFlaky ? 500 : 200).end();
+  });
+
+  async listen() {
+    await once(this.#server.listen(0, "127.0.0.1"), "listening");
+    return `http://127.0.0.1:${this.#server.address().port}/webhooks`;
+  }
+
+  close() {
+    this.#server.close().closeAllConnections();
+  }
+}
