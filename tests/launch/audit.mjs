@@ -14,6 +14,10 @@ const PERSONAL = {
   relations: "player",
 };
 
+/** The place of a rating as fill.sql makes it. If the nodes make another, they do not rank the stored players as their own. */
+const sorting = (number) => `int8send((${number})::bigint # (1::bigint << 63))`;
+const PLACE = `'cards\\000rating\\000'::bytea || ${sorting(0)} || '\\x00'::bytea || ${sorting("~score")} || ${sorting("at")} || convert_to(owner, 'utf8')`;
+
 export async function audit(database, players) {
   const remains = Object.entries(PERSONAL).map(([table, column]) => {
     const where = table === "ledger" ? `namespace = '${MODULE}' and ` : "";
@@ -24,6 +28,7 @@ export async function audit(database, players) {
     totals: `select (select sum(value) from counters) as gold,
                     (select sum(amount) from ledger where reason = 'start') as start,
                     (select count(*) from board_scores where place is not null) as scores,
+                    (select count(*) from board_scores where board = 'rating' and place <> ${PLACE}) as misplaced,
                     (select sum(size) from board_marks) + (select coalesce(sum(change), 0) from board_moves) as counted`,
     uneven: `select owner, c.value, l.sum from counters c
              full join (select namespace, owner, name, sum(amount), count(*) from ledger group by 1, 2, 3) l using (namespace, owner, name)

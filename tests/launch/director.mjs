@@ -55,13 +55,12 @@ export class Director {
   }
 
   #startGreedy() {
-    const { sessions, lanes, isShort } = this.options;
+    const { sessions, greed } = this.options;
     const orders = {
       urls: this.cluster.nodes.map(({ url }) => url),
       device: this.stored.next().value?.device,
       sessions,
-      lanes,
-      nice: isShort ? 0 : 10,
+      ...greed,
     };
     this.#greedy = adopt(fork(new URL("greedy.mjs", import.meta.url), [JSON.stringify(orders)]));
     this.#greedy.on("message", (counts) => Object.assign(this.greed, counts));

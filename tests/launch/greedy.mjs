@@ -7,7 +7,7 @@ import { sleep } from "./waiting.mjs";
 
 const AFTER_REFUSAL_MS = 2000;
 
-const { urls, device, sessions, lanes, nice } = JSON.parse(process.argv[2]);
+const { urls, device, sessions, lanes, restMs, nice } = JSON.parse(process.argv[2]);
 const counts = { answered: 0, refused: 0, sessions: 0 };
 const games = [];
 const value = "x".repeat(8000);
@@ -39,6 +39,7 @@ async function keepAsking(game, lane) {
     try {
       await ASKS[lane % ASKS.length](game, lane);
       counts.answered += 1;
+      if (restMs > 0) await sleep(restMs);
     } catch {
       counts.refused += 1;
       await sleep(AFTER_REFUSAL_MS * (0.5 + Math.random()));

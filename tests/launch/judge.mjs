@@ -64,6 +64,7 @@ function* totals(record, { totals, uneven, lines, erased, filledGold }) {
   if (totals.start !== start) yield ["books", `the players began with ${start} gold, and the ledger says ${totals.start}`];
   const expected = start + sum(lines.map(({ amount }) => amount));
   if (totals.gold !== expected) yield ["books", `the counters hold ${totals.gold} gold instead of ${expected}`];
+  if (totals.misplaced > 0) yield ["run", `the nodes have placed ${totals.misplaced} scores otherwise than fill.sql does`];
   if (totals.scores !== totals.counted) yield ["books", `the ranks count ${totals.counted} scores of ${totals.scores}`];
 }
 

@@ -91,6 +91,7 @@ const CASES = [
   ["a match that its players have lost", ["match"], ({ record }) => record.matches.m.losses.push("lost")],
   ["an erasure that leaves a row", ["erasure"], ({ books }) => books.remains.push({ player: "cy", table: "storage" })],
   ["an erasure of somebody else", ["erasure"], ({ books }) => books.erased.push({ player: "ana" })],
+  ["a filler that ranks otherwise", ["run"], ({ books }) => Object.assign(books.totals, { misplaced: 1 })],
   ["a bot that asks wrongly", ["run"], ({ record }) => record.requests.push({ kind: "join", from: 1, to: 2, error: "bad_message" })],
   ["a stop that met no purchase", ["run"], ({ record }) => Object.assign(record.purchases[1], { answer: "unknown" })],
 ];

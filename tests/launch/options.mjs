@@ -64,8 +64,8 @@ export function readOptions() {
     tables: Math.round(number("tables")),
     visitsPerSecond: number("visits"),
     sessions: Math.round(number("sessions")),
-    // The requests that each greedy session has under way.
-    lanes: given.short ? 8 : 32,
+    // The requests that each greedy session has under way, its rest after an answer, and how much lower its priority is.
+    greed: given.short ? { lanes: 8, restMs: 1000, nice: 0 } : { lanes: 32, restMs: 0, nice: 10 },
     thinkMs: given.short ? 50 : 300,
     // Cold caches would make the quiet time slow, and its limit lenient.
     warmUpMs: given.short ? 0 : 5000,
