@@ -15,12 +15,13 @@ const WITH_ZOD = `import { z } from "zod";
 const Back = z.enum(["red", "blue", "plum", "night"]);
 export const checked = (back) => Back.parse(back);`;
 
-export async function buildGame(dir, { released, binary, hasZod }) {
+/** The short form has no zod, and leaves its scripts to the interpreter: three nodes on busy cores compile one for half a minute. */
+export async function buildGame(dir, { released, binary, isShort }) {
   const project = join(dir, MODULE);
   const run = (program, ...words) => promisify(execFile)(program, words, { cwd: dir, env: environment() });
   const build = async (program, edition, source) => {
     writeFileSync(join(project, "edition.ts"), `${source}\nexport const EDITION = ${edition};\n`);
-    await run(program, "build", join(project, "match.ts"), "--out", "edition.wasm");
+    await run(program, "build", join(project, "match.ts"), "--out", "edition.wasm", ...(isShort ? ["--no-compile"] : []));
     return readFileSync(join(dir, "edition.wasm"));
   };
 
@@ -30,11 +31,11 @@ export async function buildGame(dir, { released, binary, hasZod }) {
   const exported = 'export { functions } from "./shop.ts";';
   if (!rules.includes(exported)) throw new Error(`the template's match.ts lacks the line: ${exported}`);
   writeFileSync(join(project, "match.ts"), rules.replace(exported, 'export { functions, gates } from "./extras.ts";'));
-  if (hasZod) {
+  if (!isShort) {
     const zod = new URL("../games/node_modules/zod", import.meta.url);
     if (!existsSync(zod)) throw new Error("zod is not installed: scripts/chaos launch installs it in tests/games");
     cpSync(zod, join(project, "node_modules/zod"), { recursive: true });
   }
   const first = await build(released, 1, PLAIN);
-  return { config: join(project, "world.toml"), first, second: await build(binary, 2, hasZod ? WITH_ZOD : PLAIN) };
+  return { config: join(project, "world.toml"), first, second: await build(binary, 2, isShort ? PLAIN : WITH_ZOD) };
 }

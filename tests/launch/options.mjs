@@ -55,7 +55,6 @@ export function readOptions() {
     first: Number(first),
     last: Number(last),
     isShort: !!given.short,
-    hasZod: !given.short,
     writes: !!given.write,
     logs: given.logs,
     players: Math.round(number("scale") * 10_000) * 100,
