@@ -16,7 +16,7 @@ export type ErrorCode =
   | "unauthenticated"
   /** The player is not allowed to do this. For example: the module does not allow `match.create` or `match.quick`, a module's storage is read-only for players, only the party's leader may do it, or a newer connection of the player has the seat. If one of the game's gates refused, `details.reason` has its explanation. Do not retry. */
   | "forbidden"
-  /** The session (for account calls: the IP address) exceeded a rate in `limits.*`. A limited chat message always gets this answer. Limited inputs without `id` may be dropped without one; `match.resend` then asks again for the numbered ones. Wait for `details.retry_ms`, then retry. */
+  /** The session (for account calls: the IP address) exceeded a rate in `limits.*`, or the player exceeded their share of the node, whose key is in `details.setting`. A limited chat message always gets this answer. Limited inputs without `id` may be dropped without one; `match.resend` then asks again for the numbered ones. Wait for `details.retry_ms`, then retry. */
   | "rate_limited"
   /** The node has not joined its cluster yet, or the cluster refuses it. A database outage does not cause this code. Open the session on another node, or retry shortly. */
   | "not_ready"
@@ -119,6 +119,8 @@ export interface Resume {
   matches?: Record<string, number>;
   /** The channels that the client was in, each with the number of the last message that it has received. They are joined as by `channel.join` with that number as `since`. The answers arrive as pushes without `id`, errors with `details.channel`. Default: none. */
   channels?: Record<string, number>;
+  /** 1 asks for the last state of a match that has ended meanwhile. It is then reported under `matches`, and what was missed follows with its end. A session with `state` gets that for matches with synced state in any case. Default: 0. */
+  last?: number;
 }
 
 /** A match in which a resumed session still has its seat. */
@@ -199,7 +201,7 @@ export interface MatchedPlayer {
 export interface ChatLine {
   /** The message's number in the channel, from 1 without gaps. */
   message: number;
-  /** The sender: a player's id, or `match:<id>` for a match. */
+  /** The sender: a player's id, or `match:<id>` for a match. Outside of its own channel a private match is `match:private`. */
   from: string;
   /** The text. */
   text: string;
@@ -215,7 +217,7 @@ export interface PlayerPresence {
   online: boolean;
   /** What the player set by `presence.set`. */
   status: string | null;
-  /** The match that the player joined last and is still in. Its changes are not pushed. */
+  /** The match that the player joined last and is still in, leaving out private ones. Its changes are not pushed. */
   match?: string;
 }
 
@@ -355,7 +357,7 @@ export interface Requests {
     module: string;
     /** Parameters that are passed to the match logic's `start`. Default: nothing. */
     params?: Payload;
-    /** Whether the match is left out of `match.list` and is not found by `match.quick`. Default: `false`. */
+    /** Whether the match is left out of `match.list`, `match.quick` and presence. Anybody who is given its id or name can join it. Default: `false`. */
     private?: boolean;
     /** A name by which the match can be joined while it lives, 1 to 64 of a-z, 0-9, `-` and `_`. No other live match may have it. Default: none. */
     name?: string;
@@ -466,7 +468,7 @@ export interface Requests {
     channel: string;
     /** Only messages below this number. Default: the newest. */
     before?: number;
-    /** How many messages, at most 200. Default: 50. */
+    /** How many messages, at most 200 and 256 KiB: only an empty page is the last. Default: 50. */
     limit?: number;
   };
   /** Leaves a channel. Leaving twice is no error. Refused with `channel.invalid`. */
@@ -546,7 +548,7 @@ export interface Requests {
     /** As in `match.join`. Default: nothing. */
     ctx?: Payload;
   };
-  /** Calls one of a module's functions as this player. Its writes are committed together with its answer. A call with a `key` counts once: a repeat, on any node, gets the first answer. So draw a random key for each call and send it with `fresh`. After a reconnect or `unavailable`, send the call again with the same key and without `fresh`. A refusal is an answer too. A call that failed, or whose commit was refused, leaves its key free. Refused with `function.not_found`, `function.refused`, `function.failed`, `module.not_found`, `module.unsigned`, `module.invalid`, `too_large`, `unavailable`. */
+  /** Calls one of a module's functions as this player. Its writes are committed together with its answer. A call with a `key` counts once: a repeat, on any node, gets the first answer. So draw a random key for each call and send it with `fresh`. After a reconnect or `unavailable`, send the call again with the same key and without `fresh`. A refusal is an answer too, also that of the commit. After an error `function.*` no earlier attempt commits. Other errors speak only of their own attempt. Refused with `function.not_found`, `function.refused`, `function.failed`, `module.not_found`, `module.unsigned`, `module.invalid`, `too_large`, `rate_limited`, `unavailable`. */
   "function.call": {
     /** The module's name. */
     module: string;
@@ -556,7 +558,7 @@ export interface Requests {
     data?: Payload;
     /** The key under which the call counts once, for this player and function, for 7 days. At most 256 bytes. Default: none, and every request is a call of its own. */
     key?: string;
-    /** Whether this key was never sent before. The node then keeps no receipt of a call that wrote nothing. Default: `false`. */
+    /** Whether this key was never sent before. The node then keeps no receipt of a call that has nothing to write. Default: `false`. */
     fresh?: boolean;
   };
   /** Lists the player's own counters, such as currencies. Refused with `module.not_found`. */
@@ -1133,6 +1135,8 @@ export interface Pushes {
     match: string;
     /** The outcome, as the match logic gave it. */
     result: Payload;
+    /** Absent if the match's last commits are written, or if it has none. `refused`: one of them was refused. `unconfirmed`: the database has not taken them or the end yet. */
+    commits?: "refused" | "unconfirmed";
   };
   /** Push. The match was lost with its node. */
   "match.lost": {
@@ -1170,7 +1174,7 @@ export interface Pushes {
     /** The players who were matched. */
     players: MatchedPlayer[];
   };
-  /** Push. The ticket expired: no match was found in time, the seat was not taken in time, the match ended first, or a member left the party. */
+  /** Push. The ticket expired: no match was found in time, the seat was not taken in time, the match ended first, a player joined or left the party, or the party was matched in another queue. */
   "queue.expired": {
     /** The ticket. */
     ticket: string;
@@ -1197,7 +1201,7 @@ export interface Pushes {
     channel: string;
     /** The message's number in the channel, from 1 without gaps. */
     message: number;
-    /** The sender: a player's id, or `match:<id>` for a match. */
+    /** The sender: a player's id, or `match:<id>` for a match. Outside of its own channel a private match is `match:private`. */
     from: string;
     /** The text. */
     text: string;
