@@ -9,6 +9,7 @@
 
 mod answer;
 mod call;
+pub(crate) mod calls;
 mod loaded;
 mod locking;
 pub(crate) mod opening;
@@ -24,28 +25,21 @@ use rookery_base::metrics::CallOutcome;
 use rookery_base::share::{Backlog, Lane, Queued, in_lane};
 use rookery_boxed::boxed;
 use rookery_cluster::retry;
-use rookery_config::Config;
 use rookery_hosting::commits::count;
 use rookery_protocol::SessionId;
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_runtime::wasm::Limits;
 use rookery_store::{Commit, CommitKey, Committed, Seen};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::SemaphorePermit;
 use tokio::time::{Instant, timeout_at};
 
 use self::answer::{CallKey, Outcome};
 pub use self::call::{Call, CallError, Caller, Log, Player};
-use self::loaded::{Loaded, LoadedModules};
-use self::locking::{Conflicts, Locker};
+use self::calls::{CALLS_MAX, GATE_CALLS_MAX};
+use self::loaded::Loaded;
+use self::locking::Conflicts;
 use self::run::{Runs, Verdict};
-use self::turns::{Turn, Turns};
+use self::turns::Turn;
 use crate::Backend;
-
-/// The calls that may wait or run on a node; further ones are answered `unavailable`.
-const CALLS_MAX: usize = 16_384;
-
-/// The calls of gates that may wait or run on a node, beside those.
-const GATE_CALLS_MAX: usize = 16_384;
 
 /// How long a call may take, with all its waiting and all its runs.
 const CALL_WITHIN: Duration = Duration::from_secs(30);
@@ -55,29 +49,6 @@ const COMMIT_WITHIN: Duration = Duration::from_secs(8);
 
 /// How long the key of a call that has none is kept. Only this node repeats it.
 const DRAWN_KEY_FOR_MS: u64 = 10 * 60_000;
-
-/// The calls of a node.
-pub(crate) struct Calls {
-    places: Semaphore,
-    gate_places: Semaphore,
-    turns: Arc<Turns>,
-    modules: LoadedModules,
-    locker: Locker,
-    limits: Limits,
-}
-
-impl Calls {
-    pub(crate) fn new(config: &Config) -> Self {
-        Self {
-            places: Semaphore::new(CALLS_MAX),
-            gate_places: Semaphore::new(GATE_CALLS_MAX),
-            turns: Arc::default(),
-            modules: LoadedModules::default(),
-            locker: Locker::default(),
-            limits: rookery_hosting::start_record::limits(config),
-        }
-    }
-}
 
 #[boxed]
 impl Backend {

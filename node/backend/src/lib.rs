@@ -21,7 +21,7 @@ use rookery_hosting::matches::Matches;
 use rookery_protocol::error::Refusal;
 
 use self::endpoints::Endpoints;
-use self::functions::Calls;
+use self::functions::calls::Calls;
 pub use self::functions::{Call, CallError, Caller, Player};
 use self::jobs::Backlog;
 use self::leaderboards::Leaderboards;

@@ -8,6 +8,7 @@
 
 mod backfill;
 mod link;
+mod pending;
 mod postgres;
 mod runner;
 mod sqlite;
@@ -19,13 +20,13 @@ mod work;
 
 use rookery_boxed::boxed;
 
+pub use self::pending::{Applied, apply, run};
 pub use self::runner::Runner;
 pub use self::status::Status;
 pub(crate) use self::turn::is_unfinished;
 pub use self::work::Shortcuts;
-use super::connect::{self, Schema};
+use super::StoreError;
 use super::sql::{Database, Sql, Transaction, args, transact};
-use super::{StoreError, StoreOptions, deadline, timed};
 
 /// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
 pub const BUILD: u64 = 8;
@@ -183,27 +184,6 @@ struct Meta {
     min_build: u64,
 }
 
-/// What [`apply`] has found.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Applied {
-    /// The number of migrations that the database had.
-    pub from: usize,
-    /// The number that this build knows. The database has at least these.
-    pub to: usize,
-}
-
-/// Opens a database, applies what is pending, and closes it.
-#[boxed]
-pub async fn apply(url: &str, options: &StoreOptions) -> Result<Applied, StoreError> {
-    let database = connect::open(url, options, Schema::Leave).await?;
-    let from = timed(None, "migrating", deadline(&database), version(&database)).await?;
-    create(&database).await?;
-    run(&database, options, &Status::default()).await?;
-    database.close().await;
-    let to = MIGRATIONS.len();
-    Ok(Applied { from, to })
-}
-
 /// Gives an empty database this build's schema, and refuses one that needs a newer build. An older schema is left to [`run`].
 pub(crate) async fn create(database: &Database) -> Result<(), StoreError> {
     let is_older = |version| (1..MIGRATIONS.len()).contains(&version);
@@ -219,16 +199,6 @@ pub(crate) async fn create(database: &Database) -> Result<(), StoreError> {
         }
     })
     .await
-}
-
-/// Brings the schema of a database that has tables up to this build's, however long that takes.
-#[boxed]
-pub async fn run(database: &Database, options: &StoreOptions, status: &Status) -> Result<(), StoreError> {
-    match timed(None, "migrating", deadline(database), version(database)).await {
-        Ok(version) if version >= MIGRATIONS.len() => Ok(()),
-        // The runner waits for a database that is away.
-        Ok(_) | Err(_) => Runner::new(status, options.reach_within).run(database).await,
-    }
 }
 
 /// Applies the missing migrations as they are written, in one transaction. For a database on which no node runs.

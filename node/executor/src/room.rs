@@ -40,7 +40,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{DownFrame, MatchHead, MatchView};
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
 
-pub use self::config::{BackupRule, Resumption, RoomConfig};
+pub use self::config::{BackupRule, Kin, Resumption, RoomConfig};
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState};
 pub(crate) use self::last_commits::is_commit;
@@ -49,7 +49,6 @@ use self::mail::Mailbox;
 use self::repeats::Repeats;
 pub use self::saving::SaveHealth;
 use self::saving::SaveMode;
-pub use self::senders::Kin;
 use self::tick_pace::TickPace;
 use self::watch::Upgraded;
 use super::last_views::EndedMatch;

@@ -304,7 +304,8 @@ impl<H: SessionHost> Intake<H> {
         }
         let pause = self.session.as_ref().and_then(|session| session.frame_refused());
         self.paused_until = pause.map(|pause| Instant::now() + pause);
-        refused.retry_ms
+        // Inputs are not asked for again while the socket has a backlog: the repeats would add to it faster than it is read.
+        (refused.retry_ms).max(pause.map_or(0, |pause| 2 * pause.as_millis() as u64))
     }
 
     pub(super) fn refuse(&self, id: Option<i64>, refusal: Refusal) {

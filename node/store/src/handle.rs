@@ -19,7 +19,7 @@ use tokio_util::task::TaskTracker;
 use crate::News;
 use crate::grouped::{Key, Kind, Rank};
 use crate::lanes::lane_of;
-use crate::pulse::Waiters;
+use crate::pulse::sign::Waiters;
 
 /// The timeout of the few operations that transfer a whole component.
 pub(crate) const LARGE_DEADLINE: Duration = Duration::from_secs(30);

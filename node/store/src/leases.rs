@@ -3,33 +3,18 @@
 //! A lease expires by the database's clock. The holder counts it from when it *sent* the request and stops before the
 //! end. Its writes carry the epoch, so that late ones are refused.
 
+pub(crate) mod row;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
-use rookery_protocol::{NodeLife, NodeName};
+use rookery_protocol::NodeLife;
 
-use super::sql::{Arg, Row, Sql, args};
+use self::row::{LeaseRow, lease_row};
+use super::sql::{Arg, Sql, args};
 use super::{Store, StoreError};
-
-/// The state of a lease in the database.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LeaseRow {
-    /// None if nobody holds the lease now.
-    pub holder: Option<NodeLife>,
-    /// The epoch of the current or last holder.
-    pub epoch: u64,
-    /// The remaining time of the holder's lease, by the database's clock.
-    pub left_ms: u64,
-}
-
-impl LeaseRow {
-    /// Whether this life of a node holds the lease.
-    pub fn is_held_by(&self, life: &NodeLife) -> bool {
-        self.holder.as_ref() == Some(life)
-    }
-}
 
 /// Acquires a lease that is free, expired, or already ours. The epoch rises if the holder changes or had let the lease expire.
 const ACQUIRE: Sql = Sql {
@@ -148,18 +133,4 @@ impl Store {
         })
         .await
     }
-}
-
-pub(super) fn lease_row(row: &Row) -> Result<LeaseRow, StoreError> {
-    let left_ms = row.get::<i64>("left_ms")?.max(0) as u64;
-    let name: NodeName = row.parse("holder")?;
-    let holder = (left_ms > 0).then_some(NodeLife {
-        name,
-        generation: row.unsigned("holder_generation")?,
-    });
-    Ok(LeaseRow {
-        holder,
-        epoch: row.unsigned("epoch")?,
-        left_ms,
-    })
 }

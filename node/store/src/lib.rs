@@ -23,6 +23,8 @@ mod handle;
 mod health;
 mod images;
 mod inboxes;
+#[doc(hidden)]
+pub mod internals;
 mod jobs;
 mod lanes;
 mod leases;
@@ -81,7 +83,7 @@ pub use self::inboxes::{Inbox, Inboxes, Notify, Unsent};
 pub use self::jobs::{
     JobLane, JobQuery, JobReport, JobRow, JobTarget, JobTurn, JobVerdict, MATCH_ENDED, NewJob, webhook_lane,
 };
-pub use self::leases::LeaseRow;
+pub use self::leases::row::LeaseRow;
 pub use self::ledger::LedgerLine;
 pub use self::links::{HeldCredential, Linking, Unlink, Unlinking, provider_key, split_provider_key};
 pub use self::matches::{
@@ -102,7 +104,8 @@ pub use self::players::{
     Revocations, Rotation, ShownToken,
 };
 pub use self::provider_tokens::{DueToken, ProviderToken};
-pub use self::pulse::{PULSE_EVERY, Pulse, Sign};
+pub use self::pulse::PULSE_EVERY;
+pub use self::pulse::sign::{Pulse, Sign};
 pub use self::records::{RECORD_PLAYERS_MAX, RecordQuery, RecordRow};
 pub use self::relations::{
     BadGroup, GroupRow, Limit, Paging, Relate, RelateRefusal, Related, RelationChange, Shown, SocialLimits, Target,
@@ -125,14 +128,3 @@ use rookery_database::sql::{self, transact};
 use rookery_database::{job_bell, text};
 
 use self::handle::LARGE_DEADLINE;
-
-/// The parts that the suite in `tests/store` calls by itself, to overlap transactions or to compare them with a model.
-#[doc(hidden)]
-pub mod internals {
-    pub use crate::commits::apply as apply_commits;
-    pub use crate::jobs::{Entry, insert};
-    pub use crate::personal::tables::TABLES;
-    pub use crate::relations::draft::SocialDraft;
-    pub use crate::relations::rows;
-    pub use crate::succession::take_over;
-}

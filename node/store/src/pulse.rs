@@ -6,8 +6,10 @@
 //!
 //! Nothing is decided by a pulse. Invariant: if one fails or is late, the tasks get no answer and read for themselves.
 
+pub(crate) mod sign;
+
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_base::clock::boot_ms;
@@ -16,7 +18,8 @@ use rookery_protocol::NodeLife;
 use tokio::sync::oneshot;
 use tokio::time::{MissedTickBehavior, sleep, timeout};
 
-use super::leases::{LeaseRow, lease_row};
+use self::sign::{Pulse, Sign};
+use super::leases::row::lease_row;
 use super::sql::{Arg, Sql, args};
 use super::{Store, StoreError};
 
@@ -25,79 +28,6 @@ pub const PULSE_EVERY: Duration = Duration::from_millis(900);
 
 /// How long the tasks wait for a pulse that is due.
 const LATE_AFTER: Duration = Duration::from_millis(600);
-
-/// What a task waits for, and what its mark is. A mark is 0 if there is nothing.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Sign {
-    /// No mark: the leases alone.
-    Leases,
-    /// How many matches this node has to start.
-    Starting,
-    /// How many matches run on this node by their rows.
-    Running,
-    /// When a token was last revoked, or a player banned, unbanned or erased.
-    Access,
-    /// The sum of [`OperatorRow::mark`](crate::OperatorRow::mark).
-    Operators,
-    /// Changes whenever a name gets another version, or is removed.
-    Publications,
-    /// Changes with the publications, and whenever a schedule is declared or takes a step.
-    Schedules,
-    /// The last version of shared content.
-    Content,
-    /// A millisecond after the next job is due.
-    Jobs,
-    /// 1 if any ticket waits or is matched.
-    Tickets,
-    /// 1 if an erasure may be due, or a player's name lacks its key.
-    Players,
-    /// The sum of [`ZoneRow::mark`](crate::ZoneRow::mark) of the live zones among these names. For one task at a time.
-    Zones(Vec<String>),
-}
-
-impl Sign {
-    /// Its bit in the statement's third argument, and its column.
-    fn place(&self) -> (u32, &'static str) {
-        match self {
-            Self::Leases => (0, "no_mark"),
-            Self::Starting => (1, "starting"),
-            Self::Access => (2, "access"),
-            Self::Operators => (4, "operators"),
-            Self::Publications => (8, "publications"),
-            Self::Schedules => (16, "schedules"),
-            Self::Content => (32, "content"),
-            Self::Jobs => (64, "jobs"),
-            Self::Tickets => (128, "tickets"),
-            Self::Players => (256, "players"),
-            Self::Zones(_) => (512, "zones"),
-            Self::Running => (1024, "running"),
-        }
-    }
-}
-
-/// What one pulse has shown to one task.
-#[derive(Debug, Clone)]
-pub struct Pulse {
-    /// When it was requested, by [`boot_ms`].
-    pub asked_ms: u64,
-    /// The database's clock.
-    pub now_ms: u64,
-    pub mark: u64,
-    /// All leases that were ever acquired, by name.
-    pub leases: Arc<BTreeMap<String, LeaseRow>>,
-}
-
-type Waiter = (Sign, oneshot::Sender<Pulse>);
-
-/// The tasks that wait for the next pulse; each pulse takes all of them. None while there is no pulse.
-#[derive(Debug, Default)]
-pub(crate) struct Waiters(Mutex<Option<Vec<Waiter>>>);
-
-impl Waiters {
-    fn lock(&self) -> MutexGuard<'_, Option<Vec<Waiter>>> {
-        self.0.lock().expect("nobody panics with the lock")
-    }
-}
 
 macro_rules! sign {
     ($bit:literal, $column:literal, $($mark:expr),+) => {

@@ -13,7 +13,7 @@ use futures_util::future::BoxFuture;
 use rookery_base::share::{Lane, in_lane};
 use rookery_hosting::commits::count;
 use rookery_store::{Commit, CommitLocks, Committed};
-use tokio::sync::{Mutex, MutexGuard};
+use tokio::sync::MutexGuard;
 use tokio::time::{Instant, sleep};
 
 use super::run::{Runs, Verdict};
@@ -28,10 +28,6 @@ const LOCKED_FOR_MAX: Duration = Duration::from_millis(500);
 
 /// After a run under locks, the node takes none for so many times as long.
 const REST_FACTOR: u32 = 3;
-
-/// The right to lock, which calls get in their order. It holds the end of the rest.
-#[derive(Default)]
-pub(super) struct Locker(Mutex<Option<Instant>>);
 
 type Right<'a> = MutexGuard<'a, Option<Instant>>;
 

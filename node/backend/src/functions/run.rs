@@ -128,7 +128,7 @@ impl<'a> Runs<'a> {
                     self.backend.context.spawn(async move { run.retire() });
                     let commit = Box::new(self.verdict(&json, at_ms, spent.seen)?);
                     if self.call.due_ms().is_some() {
-                        self.backend.admit_jobs_of_job(&commit).await?;
+                        self.backend.backlog.admit(&self.backend.context, &commit).await?;
                     }
                     return Ok(Verdict::Commit(commit));
                 }

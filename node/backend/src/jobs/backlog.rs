@@ -7,10 +7,11 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
+use rookery_cluster::context::NodeContext;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_store::{Commit, JobTarget, Op};
 
-use crate::{Backend, CallError};
+use crate::CallError;
 
 const COUNT_FOR_MS: u64 = 1_000;
 const FORGET_AFTER_MS: u64 = 60_000;
@@ -46,15 +47,15 @@ fn growth(commit: &Commit) -> BTreeMap<String, u64> {
     lanes
 }
 
-impl Backend {
+impl Backlog {
     /// Checks that the jobs of a job's commit have room.
-    pub(crate) async fn admit_jobs_of_job(&self, commit: &Commit) -> Result<(), CallError> {
-        let (growth, counts) = (growth(commit), &self.backlog.0);
-        let (waiting_max, now_ms) = (self.context.config().jobs.waiting_max, self.context.now_ms());
+    pub(crate) async fn admit(&self, context: &NodeContext, commit: &Commit) -> Result<(), CallError> {
+        let (growth, counts) = (growth(commit), &self.0);
+        let (waiting_max, now_ms) = (context.config().jobs.waiting_max, context.now_ms());
         for lane in growth.keys() {
             if counts.lock().get(lane).is_none_or(|count| count.until_ms <= now_ms) {
-                let jobs = self.context.store().count_lane(lane, waiting_max).await?;
-                let (mut counts, until_ms) = (counts.lock(), self.context.now_ms() + COUNT_FOR_MS);
+                let jobs = context.store().count_lane(lane, waiting_max).await?;
+                let (mut counts, until_ms) = (counts.lock(), context.now_ms() + COUNT_FOR_MS);
                 // The lanes of another admission that is under way stay.
                 counts.retain(|_, count| count.until_ms + FORGET_AFTER_MS > now_ms);
                 if counts.get(lane).is_none_or(|count| count.until_ms <= now_ms) {
@@ -65,7 +66,7 @@ impl Backend {
         let mut counts = counts.lock();
         let waiting: u64 = growth.keys().filter_map(|lane| Some(counts.get(lane)?.jobs)).sum();
         if waiting >= waiting_max.into() && !growth.is_empty() {
-            self.context.metrics().jobs_held.inc();
+            context.metrics().jobs_held.inc();
             let message = format!("it makes several jobs, and {waiting_max} of them wait already (jobs.waiting_max)");
             return Err(CallError::Unavailable(Refusal::new(ErrorCode::Unavailable, message)));
         }

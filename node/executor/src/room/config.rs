@@ -4,7 +4,14 @@ use std::sync::Arc;
 
 use rookery_protocol::NodeName;
 
-use super::Kin;
+/// The matches that belong with a match, besides those of its own module.
+#[derive(Debug, Clone, Default)]
+pub struct Kin {
+    /// The other modules of its namespace.
+    pub modules: Vec<String>,
+    /// Its world, if it is a zone.
+    pub world: Option<String>,
+}
 
 /// What a room knows besides its match.
 #[derive(Debug, Clone)]

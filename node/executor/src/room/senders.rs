@@ -10,15 +10,6 @@ use rookery_runtime::matches::event::{Amendment, Event, Stamp};
 
 use super::{Room, RoomEffect};
 
-/// The matches that belong with a match, besides those of its own module.
-#[derive(Debug, Clone, Default)]
-pub struct Kin {
-    /// The other modules of its namespace.
-    pub modules: Vec<String>,
-    /// Its world, if it is a zone.
-    pub world: Option<String>,
-}
-
 impl Room {
     /// What the receivers of this match's mail are told of it.
     pub(super) fn as_sender(&self) -> MailSender {

@@ -182,13 +182,17 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    /// A numbered input was refused for its rate. The client is asked to resend it after `retry_ms`.
+    /// A numbered input was refused for its rate. The client is asked to resend it after `retry_ms`. A request that is not due yet
+    /// waits for that too.
     pub fn input_refused(&mut self, now_ms: u64, session: &Arc<L>, retry_ms: u64) {
         if let Some((number, _)) = self.seat_of(session)
             && let Some(seat) = self.seats.get_mut(&number)
         {
             seat.inputs.set_resend_requested();
-            seat.resend_at_ms.get_or_insert(now_ms + retry_ms);
+            let at_ms = seat.resend_at_ms.get_or_insert(now_ms + retry_ms);
+            if *at_ms > now_ms {
+                *at_ms = (*at_ms).max(now_ms + retry_ms);
+            }
         }
     }
 

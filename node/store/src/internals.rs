@@ -1,0 +1,8 @@
+//! The parts that the suite in `tests/store` calls by itself, to overlap transactions or to compare them with a model.
+
+pub use crate::commits::apply as apply_commits;
+pub use crate::jobs::{Entry, insert};
+pub use crate::personal::tables::TABLES;
+pub use crate::relations::draft::SocialDraft;
+pub use crate::relations::rows;
+pub use crate::succession::take_over;

@@ -1,0 +1,81 @@
+//! What tasks ask of the pulse, and what it shows them.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use tokio::sync::oneshot;
+
+use crate::leases::row::LeaseRow;
+
+/// What a task waits for, and what its mark is. A mark is 0 if there is nothing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Sign {
+    /// No mark: the leases alone.
+    Leases,
+    /// How many matches this node has to start.
+    Starting,
+    /// How many matches run on this node by their rows.
+    Running,
+    /// When a token was last revoked, or a player banned, unbanned or erased.
+    Access,
+    /// The sum of [`OperatorRow::mark`](crate::OperatorRow::mark).
+    Operators,
+    /// Changes whenever a name gets another version, or is removed.
+    Publications,
+    /// Changes with the publications, and whenever a schedule is declared or takes a step.
+    Schedules,
+    /// The last version of shared content.
+    Content,
+    /// A millisecond after the next job is due.
+    Jobs,
+    /// 1 if any ticket waits or is matched.
+    Tickets,
+    /// 1 if an erasure may be due, or a player's name lacks its key.
+    Players,
+    /// The sum of [`ZoneRow::mark`](crate::ZoneRow::mark) of the live zones among these names. For one task at a time.
+    Zones(Vec<String>),
+}
+
+impl Sign {
+    /// Its bit in the statement's third argument, and its column.
+    pub(super) fn place(&self) -> (u32, &'static str) {
+        match self {
+            Self::Leases => (0, "no_mark"),
+            Self::Starting => (1, "starting"),
+            Self::Access => (2, "access"),
+            Self::Operators => (4, "operators"),
+            Self::Publications => (8, "publications"),
+            Self::Schedules => (16, "schedules"),
+            Self::Content => (32, "content"),
+            Self::Jobs => (64, "jobs"),
+            Self::Tickets => (128, "tickets"),
+            Self::Players => (256, "players"),
+            Self::Zones(_) => (512, "zones"),
+            Self::Running => (1024, "running"),
+        }
+    }
+}
+
+/// What one pulse has shown to one task.
+#[derive(Debug, Clone)]
+pub struct Pulse {
+    /// When it was requested, by [`boot_ms`].
+    pub asked_ms: u64,
+    /// The database's clock.
+    pub now_ms: u64,
+    pub mark: u64,
+    /// All leases that were ever acquired, by name.
+    pub leases: Arc<BTreeMap<String, LeaseRow>>,
+}
+
+type Waiter = (Sign, oneshot::Sender<Pulse>);
+
+/// The tasks that wait for the next pulse; each pulse takes all of them. None while there is no pulse.
+#[derive(Debug, Default)]
+pub(crate) struct Waiters(Mutex<Option<Vec<Waiter>>>);
+
+impl Waiters {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Option<Vec<Waiter>>> {
+        self.0.lock().expect("nobody panics with the lock")
+    }
+}
