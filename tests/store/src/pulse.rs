@@ -54,7 +54,7 @@ async fn each_change_moves_its_own_sign_and_no_other(place: &Place) {
     assert_eq!(moved().await, [Starting, Running, zones.clone()]);
     let changes: [(&str, &[Sign]); 16] = [
         ("insert into revocations values ('f', 5)", &[Access]),
-        ("insert into sanctions (player, kind, reason, author, until, at, changed_at) values ('p', 'ban', '', '', 1, null, 6)", &[Access]),
+        ("insert into sanctions (player, kind, reason, author, at, until, changed_at) values ('p', 'ban', '', '', 1, null, 6)", &[Access]),
         ("insert into erased_players values ('p', 'player', 7, null, 7)", &[Access, Players]),
         ("update erased_players set due_at = null", &[Players]),
         ("insert into erased_matches select id, 0 from matches", &[Players]),
