@@ -365,6 +365,9 @@ async fn what_became_of_a_ticket_is_told_on_the_next_connection_until_it_is_used
 async fn a_seat_is_kept_for_a_while_and_then_free_for_others() {
     let cluster = duels(2).set("queues.reserve", "2s").start().await;
     cluster.publish("duel").await;
+    // On a busy machine, compiling takes longer than this reservation lasts.
+    let compiled = async || cluster.ops(1).metric("rookery_modules_compiled").await == Some(1.0);
+    eventually("the other node has compiled the module", compiled).await;
     let ana = cluster.node(0).guest(Encoding::Json).await;
     let ben = cluster.node(1).guest(Encoding::MsgPack).await;
     let cleo = cluster.node(1).guest(Encoding::Json).await;
