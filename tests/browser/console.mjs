@@ -193,6 +193,11 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
     expect(!/Erase|Export|Operators/.test(await moderator.text("#console")), "it is offered what it may not do");
   });
 
+  await check("a board shows its scores", async () => {
+    await tab.go("boards/table/winnings");
+    await inspect("board", `Jay ${MARKUP}`);
+  });
+
   await check("a player is found by name, read, and banned, and loses their session on another node", async () => {
     await moderator.go("players");
     await moderator.page.getByRole("searchbox").fill("jay");
@@ -243,7 +248,7 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
       ["content", "content", "items"],
       ["content-keys", "content/items", "sword"],
       ["boards", "boards", "winnings"],
-      ["board", "boards/table/winnings", `Jay ${MARKUP}`],
+      ["board-after-ban", "boards/table/winnings", "No scores."],
       ["jobs", "jobs", MARKUP],
       ["job", `jobs/${(await two.ask("/v1/jobs?state=failed")).jobs[0].id}`, `"${MARKUP}"`],
       ["schedules", "jobs?tab=schedules", "0 3 * * *"],

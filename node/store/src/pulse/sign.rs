@@ -59,7 +59,7 @@ impl Sign {
 /// What one pulse has shown to one task.
 #[derive(Debug, Clone)]
 pub struct Pulse {
-    /// When it was requested, by [`boot_ms`].
+    /// When it was requested, by [`boot_ms`](rookery_base::clock::boot_ms).
     pub asked_ms: u64,
     /// The database's clock.
     pub now_ms: u64,
