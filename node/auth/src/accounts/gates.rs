@@ -25,7 +25,7 @@ pub struct Applicant {
     pub is_name_chosen: bool,
 }
 
-/// What the gates have made of an [`Applicant`].
+/// The gates' decision on an [`Applicant`].
 #[derive(Debug)]
 pub enum Admitted {
     /// They allow the account, and have written nothing.

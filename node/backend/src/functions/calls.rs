@@ -1,4 +1,4 @@
-//! What the calls of a node share.
+//! The state that all function calls on a node share: their places, turns, modules and the right to lock rows.
 
 use std::sync::Arc;
 

@@ -36,7 +36,7 @@ pub enum Lane {
     Node,
     /// A change of who owns a match or leads the cluster. It is the node's work, and has a head start.
     Ownership,
-    /// What the node's lease depends on. It goes first, and has a connection of its own.
+    /// The lane of statements that keep the node's lease. It goes first, and has a connection of its own.
     Lease,
 }
 

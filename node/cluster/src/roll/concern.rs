@@ -23,7 +23,7 @@ pub(super) enum Concern {
     Failing,
 }
 
-/// What the last reading has shown of one life.
+/// A node's row in the database, as it was last read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Registered {
     pub(super) is_overdue: bool,

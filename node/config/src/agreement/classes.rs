@@ -5,7 +5,7 @@ use self::Class::{MayDiffer, MustAgree};
 /// Whether the nodes of a cluster need the same value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Class {
-    /// What is stored, paid, sent, let in or deleted would depend on which node happens to do it.
+    /// The key must have one value on all nodes. Otherwise what is stored, paid, sent, let in or deleted depends on the node.
     MustAgree,
     /// The key describes one node or limits its own load, or names a file whose content has a key of its own. Also a key by which
     /// the mesh refuses a node that differs.

@@ -14,7 +14,7 @@ use super::work::{Change, Shortcuts, Work};
 use crate::sql::{Database, Sql, args};
 use crate::{StoreError, deadline, timed};
 
-/// What the process does that builds an index of a table, or has the same lock on it. An autovacuum has no user, and gives way.
+/// Describes the process that builds an index of a table, or has the same lock on it. An autovacuum has no user, and gives way.
 const BUILDER: Sql = Sql::both(
     "select case
          when p.phase is null then 'waiting for process ' || l.pid || ' of PostgreSQL, which works on ' || $1
