@@ -577,10 +577,10 @@ async fn hash(component: Bytes) -> Result<Digest, Refusal> {
 }
 
 /// The error that a client gets when the store fails: `unavailable`, or `internal` if a retry would fail too.
+///
+/// It is `unavailable` also when the player's share has refused the statement, because callers take other codes for lasting. Whoever
+/// answers the client names that cause, with `share::explain`.
 pub fn unavailable(error: &StoreError) -> Refusal {
-    if let (StoreError::Busy, Some(refusal)) = (error, rookery_base::share::refusal()) {
-        return refusal;
-    }
     if error.is_lasting() {
         tracing::error!(
             error = error as &dyn std::error::Error,
@@ -588,7 +588,8 @@ pub fn unavailable(error: &StoreError) -> Refusal {
         );
         return Refusal::new(ErrorCode::Internal, "the store cannot do this; the node's log says why");
     }
-    if !error.is_unavailable() {
+    let is_over_share = matches!(error, StoreError::Busy) && rookery_base::share::refusal().is_some();
+    if !error.is_unavailable() && !is_over_share {
         tracing::warn!(error = error as &dyn std::error::Error, "the store refused");
     }
     Refusal::new(ErrorCode::Unavailable, "the store does not answer")

@@ -43,7 +43,7 @@ impl Modules {
             Ok(older) if declares(&older) || !declares(&newest) => Ok(older),
             Ok(_) => Ok(newest),
             Err(refusal) if refusal.code == ErrorCode::Unavailable => Err(refusal),
-            // It was removed.
+            // It was removed, or may not run.
             Err(_) => {
                 self.serve_newest(reference);
                 Ok(newest)

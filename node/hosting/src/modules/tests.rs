@@ -1,6 +1,9 @@
 //! Which modules may be published, and which may run: with a real store and a real engine.
 
+use rookery_base::share::{self, Shares};
+use rookery_config::LimitsSection;
 use rookery_config::signature::SigningKey;
+use rookery_protocol::PlayerId;
 use rookery_runtime::wasm::EngineConfig;
 use rookery_store::StoreOptions;
 use rookery_test_guest::Guest;
@@ -360,6 +363,33 @@ async fn what_is_published_is_compiled_ahead_of_its_use_and_what_nothing_needs_i
     }
     assert_eq!(count(&reader, "rookery_modules_waiting"), 0);
     assert_eq!(count(&reader, "rookery_module_faults_total{reason=\"unsigned\"}"), 0);
+}
+
+#[tokio::test]
+async fn a_player_who_is_over_their_share_does_not_end_the_old_version_for_the_others() {
+    let world = World::new();
+    let (writer, reader) = (
+        world.node("a", world.rules(&[])).await,
+        world.node("b", world.rules(&[])).await,
+    );
+    let old = publish(&writer, &component("duel", "1.0.0"), None).await.unwrap();
+    reader.resolve("duel").await.unwrap();
+    reader.load(old, Purpose::NewMatch).await.unwrap();
+    tokio::time::sleep(Duration::from_millis(5)).await;
+    publish(&writer, &component("duel", "1.1.0"), None).await.unwrap();
+    reader.forget("duel");
+    reader.resolve_newest("duel").await.unwrap();
+
+    let shares = Shares::new(&LimitsSection::default(), Metrics::new());
+    let payer = |player| shares.of(PlayerId::from_u128(player)).request().unwrap();
+    payer(2).run(share::begin()).await.unwrap();
+    (0..5).for_each(|_| payer(1).charge(Duration::from_secs(1)));
+    let refused = payer(1).run(async {
+        let refusal = reader.resolve("duel").await.unwrap_err();
+        (refusal.code, share::explain(refusal).code)
+    });
+    assert_eq!(refused.await, (ErrorCode::Unavailable, ErrorCode::RateLimited));
+    assert_eq!(reader.resolve("duel").await.unwrap().row.digest, old);
 }
 
 #[tokio::test]

@@ -109,7 +109,7 @@ impl Chat {
         match answer {
             Ok(Some(answer)) => session.send(id, &answer),
             Ok(None) => {}
-            Err(refusal) => session.refuse(id, refusal.with("channel", channel)),
+            Err(refusal) => session.refuse(id, share::explain(refusal).with("channel", channel)),
         }
     }
 
