@@ -150,6 +150,8 @@ impl<'a> Work<'a> {
                 tokio::time::sleep(rest).await;
             }
         }
+        // SQLite's thread may have answered every statement before it was awaited. A run can be ended after each batch.
+        tokio::task::yield_now().await;
         Ok(took)
     }
 
