@@ -33,6 +33,7 @@ async function farAway(address) {
 
 /** In the page: flies in changing directions with a turning gun, until the match has confirmed so many more predictions. */
 async function roam(count) {
+  const [FRAME_MS_MAX, ECHO_MS_MAX] = [100, 330];
   const key = (type, code) => dispatchEvent(new KeyboardEvent(type, { code }));
   const [predictions, mispredictions] = [me.predictions, me.mispredictions];
   const places = new Set();
@@ -50,7 +51,8 @@ async function roam(count) {
 
 /**
  * In the page: points the mouse at the middle of a bot as it is drawn, and clicks while that bot crosses the line of fire. Returns for each
- * shot whether the match says that it hit that bot. A shot does not count if somebody else has wrecked either ship before it arrived.
+ * shot whether the match says that it hit that bot. A shot does not count if somebody else has wrecked either ship before it arrived,
+ * or if the machine has held it up: the match keeps 500 ms of history, and a stalled page fires by an old aim.
  */
 async function hunt([count, withinMs]) {
   // Units a second. In the round trip alone such a bot flies further than its radius of 20.
@@ -61,10 +63,11 @@ async function hunt([count, withinMs]) {
   let aimed;
   let fired;
   let reload = 0;
+  let frames = [];
   const off = synced.on("shots", {
     add({ by, hit }) {
       if (by !== match.seat || !fired) return;
-      if (fired.seat && (hit === fired.seat || synced.state.ships.get(fired.seat)?.hp > 0)) results.push(hit === fired.seat);
+      if (fired.seat && performance.now() - fired.atMs < ECHO_MS_MAX && (hit === fired.seat || synced.state.ships.get(fired.seat)?.hp > 0)) results.push(hit === fired.seat);
       fired = undefined;
     },
   });
@@ -72,7 +75,9 @@ async function hunt([count, withinMs]) {
     await new Promise(requestAnimationFrame);
     const { ships } = shown();
     const own = ships.get(match.seat);
-    if (me.row.reload > reload) fired = { seat: aimed?.seat };
+    frames = [performance.now(), ...frames.slice(0, 2)];
+    const isSteady = frames[0] - frames[2] < 2 * FRAME_MS_MAX;
+    if (me.row.reload > reload) fired = { seat: isSteady ? aimed?.seat : undefined, atMs: frames[0] };
     reload = me.row.reload;
     if (own.hp === 0) fired = undefined;
     const others = [...ships].filter(([seat, { hp }]) => seat !== match.seat && hp > 0).map(([seat, { x, y }]) => {
