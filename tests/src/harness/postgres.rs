@@ -29,9 +29,18 @@ impl Database {
         Self::create(&server()).await
     }
 
+    /// A copy of this database, to which nobody may be connected.
+    pub async fn copy(&self) -> Self {
+        Self::create_with(&self.server, &format!("template {}", self.name)).await
+    }
+
     pub(super) async fn create(server: &str) -> Self {
+        Self::create_with(server, "").await
+    }
+
+    async fn create_with(server: &str, options: &str) -> Self {
         let name = format!("t{:032x}", rand::random::<u128>());
-        run(server, format!("create database {name}")).await;
+        run(server, format!("create database {name} {options}")).await;
         let (place, _) = server.rsplit_once('/').expect("the server's address names a database");
         Self {
             server: server.into(),

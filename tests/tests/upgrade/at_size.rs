@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rookery_tests::harness::{Database, NodeProcess, NodeSpec, SqlConnection, until_within};
+use tempfile::TempDir;
 
 use self::older::{Older, Waits};
 use super::released::Released;
@@ -20,6 +21,11 @@ const ROWS_IN_CI: u64 = 4_000;
 
 /// The binary of 8de8104, if there is one.
 const FIRST_BINARY: &str = "ROOKERY_BIN_8DE8104";
+
+const FILE: &str = "rookery.db";
+
+/// Longer than the period of the older node's sweeps, except those that it makes only at its start.
+const ALONE_FOR: Duration = Duration::from_secs(65);
 
 const WAIT_MAX: Duration = Duration::from_secs(1);
 const MIGRATES_WITHIN: Duration = Duration::from_secs(2 * 3_600);
@@ -86,30 +92,86 @@ async fn a_postgres_database_of_e33e6ba_is_upgraded_under_its_node() {
     upgrade(Release::second(), Kind::Postgres).await;
 }
 
-async fn upgrade(release: Release, kind: Kind) {
-    let Ok(values) = std::env::var(ROWS) else {
-        run(&release, kind, ROWS_IN_CI, Kill::Early).await;
-        return;
-    };
-    let values = values.parse().expect("a number of rows");
-    let (took, whole) = run(&release, kind, values, Kill::Never).await;
-    let (_, killed) = run(&release, kind, values, Kill::After(took / 2)).await;
-    assert!(
-        whole.is_within(WAIT_MAX) && killed.is_within(WAIT_MAX),
-        "the older node waited too long"
-    );
+/// A database and the directory of its nodes.
+struct Place {
+    dir: TempDir,
+    server: Option<Database>,
 }
 
-/// Returns how long the migration took, and how long the older node waited.
-async fn run(release: &Release, kind: Kind, values: u64, kill: Kill) -> (Duration, Waits) {
-    let dir = tempfile::tempdir().unwrap();
-    let server = match kind {
-        Kind::Sqlite => None,
-        Kind::Postgres => Some(Database::empty().await),
+impl Place {
+    async fn empty(kind: Kind) -> Self {
+        let server = match kind {
+            Kind::Sqlite => None,
+            Kind::Postgres => Some(Database::empty().await),
+        };
+        let dir = tempfile::tempdir().unwrap();
+        Self { dir, server }
+    }
+
+    async fn copy(&self) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let Some(server) = &self.server else {
+            let mut connection = SqlConnection::open(&self.url()).await;
+            connection.run("pragma wal_checkpoint(truncate)").await;
+            std::fs::copy(self.dir.path().join(FILE), dir.path().join(FILE)).unwrap();
+            return Self { dir, server: None };
+        };
+        let server = Some(server.copy().await);
+        Self { dir, server }
+    }
+
+    fn url(&self) -> String {
+        match &self.server {
+            Some(server) => server.url().to_owned(),
+            None => format!("sqlite://{}", self.dir.path().join(FILE).display()),
+        }
+    }
+}
+
+async fn upgrade(release: Release, kind: Kind) {
+    let at_size = std::env::var(ROWS).ok();
+    let values = (at_size.as_ref()).map_or(ROWS_IN_CI, |values| values.parse().expect("a number of rows"));
+    let filled = Place::empty(kind).await;
+    let rows = rows::fill(&filled.url(), release.migrations, values).await;
+    if at_size.is_none() {
+        run(&release, filled, values, Kill::Early).await;
+        return;
+    }
+    let slow = slow_alone(&release, &filled).await;
+    let judge = |Outcome { killed, took, waits }| {
+        let (commit, waits) = (release.commit, waits.without(&slow));
+        println!(
+            "| {commit} | {kind:?} | {rows} | {killed} | {:.1} s | {waits} |",
+            took.as_secs_f64()
+        );
+        waits.is_within(WAIT_MAX)
     };
-    let file = format!("sqlite://{}/rookery.db", dir.path().display());
-    let url = server.as_ref().map_or(file.as_str(), Database::url);
-    let rows = rows::fill(url, release.migrations, values).await;
+    let whole = run(&release, filled.copy().await, values, Kill::Never).await;
+    let halfway = Kill::After(whole.took / 2);
+    let is_within = judge(whole) & judge(run(&release, filled, values, halfway).await);
+    assert!(is_within, "the older node waited too long");
+}
+
+/// The operations of the older binary that are slow on this database without a migration. Their time is work, and no wait.
+async fn slow_alone(release: &Release, place: &Place) -> Vec<String> {
+    if release.program.is_none() {
+        return Vec::new();
+    }
+    let older = Older::start(release, place.dir.path(), &place.url()).await;
+    tokio::time::sleep(ALONE_FOR).await;
+    let slow = older.stop().await.operations_over(WAIT_MAX / 4);
+    println!("slow without a migration: {slow:?}");
+    slow
+}
+
+struct Outcome {
+    killed: String,
+    took: Duration,
+    waits: Waits,
+}
+
+async fn run(release: &Release, place: Place, values: u64, kill: Kill) -> Outcome {
+    let (dir, url) = (&place.dir, &place.url());
     let mut connection = SqlConnection::open(url).await;
 
     let mut older = Older::start(release, dir.path(), url).await;
@@ -137,14 +199,14 @@ async fn run(release: &Release, kind: Kind, values: u64, kill: Kill) -> (Duratio
     // The two nodes are not one cluster.
     node.kill();
     waits.add(older.stop().await);
-    println!(
-        "| {} | {kind:?} | {rows} | {killed} | {:.1} s | {waits} |",
-        release.commit,
-        took.as_secs_f64()
-    );
+    if !waits.is_within(WAIT_MAX) {
+        eprintln!("{waits}\n{}", node.log());
+    }
 
     let kept = "select count(*) from storage where collection = 'bag'";
     assert_eq!(connection.number(kept).await as u64, values);
+    let roomy = connection.either("pragma cache_size = -4000000", "set jit = off");
+    connection.run(roomy).await;
     let faults = connection.either(
         "select count(*) from (select 1 from pragma_integrity_check where integrity_check <> 'ok'
                                union all select 1 from sqlite_schema where name like 'migrating%')",
@@ -153,7 +215,7 @@ async fn run(release: &Release, kind: Kind, values: u64, kill: Kill) -> (Duratio
     assert_eq!(connection.number(faults).await, 0);
     connection.run("update nodes set renewed_at = 0").await;
     spec(dir.path(), url).spawn().ready().await;
-    (took, waits)
+    Outcome { killed, took, waits }
 }
 
 fn spec(dir: &Path, url: &str) -> NodeSpec {

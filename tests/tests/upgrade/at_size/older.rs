@@ -3,16 +3,17 @@
 //! A prober issues that release's statements one after the other and times each. Where there is the release's binary, that renews its own
 //! lease, runs a match and takes a player's writes besides, and its metrics say how long its own operations took.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use rookery_tests::harness::{Encoding, NodeProcess, NodeSpec, PATIENCE, SqlConnection, counter};
 use serde_json::json;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::Release;
+use super::{Release, WAIT_MAX};
 
 /// What the releases do to `meta` when they start.
 const START_SQLITE: &str = "begin immediate; select schema_version, min_build from meta; commit";
@@ -49,25 +50,42 @@ const PLAY_EVERY: Duration = Duration::from_millis(250);
 pub(super) struct Waits {
     statements: u64,
     longest: Duration,
-    /// The bucket of the binary's longest operation, by its upper bound in seconds.
-    operation_s: Option<f64>,
+    /// The highest bucket of each of the binary's operations, by its upper bound in seconds.
+    operations: BTreeMap<String, f64>,
 }
 
 impl Waits {
     pub(super) fn add(&mut self, more: Self) {
         self.statements += more.statements;
         self.longest = self.longest.max(more.longest);
-        self.operation_s = self.operation_s.into_iter().chain(more.operation_s).reduce(f64::max);
+        for (name, bound) in more.operations {
+            let known = self.operations.entry(name).or_default();
+            *known = known.max(bound);
+        }
+    }
+
+    pub(super) fn operations_over(&self, limit: Duration) -> Vec<String> {
+        let over = (self.operations.iter()).filter(|(_, bound)| **bound > limit.as_secs_f64());
+        over.map(|(name, _)| name.clone()).collect()
+    }
+
+    pub(super) fn without(mut self, operations: &[String]) -> Self {
+        self.operations.retain(|name, _| !operations.contains(name));
+        self
     }
 
     pub(super) fn is_within(&self, limit: Duration) -> bool {
-        self.longest < limit && self.operation_s.is_none_or(|bound| bound <= limit.as_secs_f64())
+        self.longest < limit && self.operations_over(limit).is_empty()
     }
 
     async fn time(&mut self, connection: &mut SqlConnection, sql: &str) {
         let asked = Instant::now();
         connection.run(sql).await;
-        self.longest = self.longest.max(asked.elapsed());
+        let took = asked.elapsed();
+        if took > WAIT_MAX / 2 {
+            eprintln!("{:?}: waited {took:?} for: {sql}", SystemTime::now());
+        }
+        self.longest = self.longest.max(took);
         self.statements += 1;
     }
 }
@@ -75,8 +93,8 @@ impl Waits {
 impl fmt::Display for Waits {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} | {} ms | ", self.statements, self.longest.as_millis())?;
-        match self.operation_s {
-            Some(bound) => write!(f, "up to {} ms", bound * 1e3),
+        match self.operations.iter().max_by(|one, other| one.1.total_cmp(other.1)) {
+            Some((name, bound)) => write!(f, "`{name}`, up to {} ms", bound * 1e3),
             None => write!(f, "no binary"),
         }
     }
@@ -136,7 +154,7 @@ impl Older {
         let mut waits = self.prober.await.expect("no statement fails");
         if let Some((mut node, player)) = self.binary {
             player.await.expect("no request fails");
-            waits.operation_s = Some(longest_operation(&node.ops().metrics().await));
+            waits.operations = operations(&node.ops().metrics().await);
             node.terminate();
             node.exited(PATIENCE).await;
         }
@@ -173,21 +191,24 @@ async fn play(node: &NodeProcess, stop: CancellationToken) -> JoinHandle<()> {
     })
 }
 
-/// Returns the upper bound of the highest bucket of `rookery_store_seconds` that has an operation.
-fn longest_operation(metrics: &str) -> f64 {
-    let (mut longest, mut below) = (0.0, 0);
+/// Returns for each operation the upper bound of its highest bucket of `rookery_store_seconds` that is not empty.
+fn operations(metrics: &str) -> BTreeMap<String, f64> {
+    let (mut longest, mut below) = (BTreeMap::new(), 0);
     for line in metrics
         .lines()
         .filter(|line| line.starts_with("rookery_store_seconds_bucket"))
     {
-        let bound = line.split_once("le=\"").and_then(|(_, rest)| rest.split('"').next());
-        let bound: f64 = bound.unwrap().parse().unwrap();
-        let count: u64 = line.rsplit(' ').next().unwrap().parse().unwrap();
+        // The labels are the operation and `le`.
+        let [_, name, _, bound, count] = line.split('"').collect::<Vec<_>>()[..] else {
+            panic!("{line}");
+        };
+        let bound: f64 = bound.parse().unwrap();
+        let count: u64 = count.trim_start_matches(['}', ' ']).parse().unwrap();
         if count > below {
-            longest = bound.max(longest);
+            longest.insert(name.to_owned(), bound);
         }
         below = if bound.is_infinite() { 0 } else { count };
     }
-    assert!(longest > 0.0, "the node has timed no operation");
+    assert!(!longest.is_empty(), "the node has timed no operation");
     longest
 }

@@ -1,4 +1,4 @@
-//! Makes a database of a release with many rows. The keys are scattered, as the ids of players are.
+//! Makes a database of a release with many rows. The players' ids are scattered, and each writes their ten values in a row.
 
 use rookery_tests::harness::SqlConnection;
 
@@ -81,7 +81,7 @@ pub(super) async fn fill(url: &str, version: usize, values: u64) -> u64 {
     connection.run(roomy).await;
     let id = |number: &str| format!("'0' || (1000000000000 + {number}) || '000000000000'");
     let (owner, now) = (
-        id(&format!("i * 7919 % {}", (values / 10).max(1))),
+        id(&format!("i / 10 * 7919 % {}", (values / 10).max(1))),
         "(select now_ms from clock)",
     );
     let bytes = connection.either("cast('{\"count\":1}' as blob)", "'{\"count\":1}'");

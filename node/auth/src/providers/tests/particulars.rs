@@ -96,6 +96,7 @@ async fn a_player_of_a_transferred_app_keeps_their_account() {
     let node = Node::start(Setup::default()).await;
     for (provider, is_kept) in [("apple", true), ("openid", false)] {
         let before = node.sign_in(node.good(provider, "transfer")).await["player"].take();
+        assert!(!before.is_null(), "{provider}");
         let after = node.mock.id_token(provider, "new", json!({"transfer_sub": "transfer"}));
         // Apple leaves the claim out after 60 days.
         for proof in [after.clone(), after, node.good(provider, "new")] {
