@@ -173,6 +173,10 @@ struct Outcome {
 async fn run(release: &Release, place: Place, values: u64, kill: Kill) -> Outcome {
     let (dir, url) = (&place.dir, &place.url());
     let mut connection = SqlConnection::open(url).await;
+    // The first write waits for the disk, which is busy with the gigabytes that were just copied or deleted.
+    connection
+        .run("update meta set min_build = min_build + 1; update meta set min_build = min_build - 1")
+        .await;
 
     let mut older = Older::start(release, dir.path(), url).await;
     let (began, mut waits) = (Instant::now(), Waits::default());
