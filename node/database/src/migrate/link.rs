@@ -36,6 +36,8 @@ impl Link {
                 if server.sessions == Sessions::Dedicated {
                     // For indexes, which are built outside of transactions. The role may have limits of its own.
                     link.rows("set statement_timeout = 0; set lock_timeout = 0").await?;
+                    // Parallel workers would take three processors from the nodes' statements, and end little sooner.
+                    link.rows("set max_parallel_maintenance_workers = 0").await?;
                 }
                 Ok(link)
             }
