@@ -33,7 +33,6 @@ async function farAway(address) {
 
 /** In the page: flies in changing directions with a turning gun, until the match has confirmed so many more predictions. */
 async function roam(count) {
-  const [FRAME_MS_MAX, ECHO_MS_MAX] = [100, 330];
   const key = (type, code) => dispatchEvent(new KeyboardEvent(type, { code }));
   const [predictions, mispredictions] = [me.predictions, me.mispredictions];
   const places = new Set();
@@ -57,6 +56,7 @@ async function roam(count) {
 async function hunt([count, withinMs]) {
   // Units a second. In the round trip alone such a bot flies further than its radius of 20.
   const CROSSING = 160;
+  const [FRAME_MS_MAX, ECHO_MS_MAX] = [100, 330];
   const key = (type, code) => dispatchEvent(new KeyboardEvent(type, { code }));
   const results = [];
   const before = new Map();
