@@ -50,7 +50,7 @@ async function roam(count) {
 
 /**
  * In the page: points the mouse at the middle of a bot as it is drawn, and clicks while that bot crosses the line of fire. Returns for each
- * shot whether the match says that it hit that bot. A shot does not count if somebody else has wrecked either ship before it arrived,
+ * shot whether the match says that it hit that bot. A miss does not count if somebody else has wrecked either ship before it arrived,
  * or if the machine has held it up: the match keeps 500 ms of history, and a stalled page fires by an old aim.
  */
 async function hunt([count, withinMs]) {
@@ -67,7 +67,8 @@ async function hunt([count, withinMs]) {
   const off = synced.on("shots", {
     add({ by, hit }) {
       if (by !== match.seat || !fired) return;
-      if (fired.seat && performance.now() - fired.atMs < ECHO_MS_MAX && (hit === fired.seat || synced.state.ships.get(fired.seat)?.hp > 0)) results.push(hit === fired.seat);
+      const isTimely = fired.isSteady && performance.now() - fired.atMs < ECHO_MS_MAX;
+      if (fired.seat && (hit === fired.seat || (isTimely && synced.state.ships.get(fired.seat)?.hp > 0))) results.push(hit === fired.seat);
       fired = undefined;
     },
   });
@@ -77,7 +78,7 @@ async function hunt([count, withinMs]) {
     const own = ships.get(match.seat);
     frames = [performance.now(), ...frames.slice(0, 2)];
     const isSteady = frames[0] - frames[2] < 2 * FRAME_MS_MAX;
-    if (me.row.reload > reload) fired = { seat: isSteady ? aimed?.seat : undefined, atMs: frames[0] };
+    if (me.row.reload > reload) fired = { seat: aimed?.seat, isSteady, atMs: frames[0] };
     reload = me.row.reload;
     if (own.hp === 0) fired = undefined;
     const others = [...ships].filter(([seat, { hp }]) => seat !== match.seat && hp > 0).map(([seat, { x, y }]) => {
