@@ -3,10 +3,13 @@
 #nullable enable
 
 using System;
+using System.Globalization;
 using System.IO;
+using System.Linq;
 using System.Net;
 using System.Net.Sockets;
 using System.Net.WebSockets;
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 using System.Threading;
@@ -60,6 +63,30 @@ namespace Rookery.Tests.Client
             Check.Equal(SocketEventKind.Closed, pair.Next().Kind);
         }
 
+        // No runtime shows the socket under its WebSocket, so the test asks Linux about the descriptor with the client's port.
+        [Test]
+        public static void AnInputDoesNotWaitForTheAcknowledgementOfTheLast()
+        {
+            const int Tcp = 6, NoDelay = 1;
+            using var pair = new Pair(1000);
+            bool IsClient(int descriptor)
+            {
+                var (address, size) = (new byte[28], 28);
+                var isInternet = getsockname(descriptor, address, ref size) == 0 && (address[0] == 2 || address[0] == 10);
+                return isInternet && address[2] * 256 + address[3] == pair.ClientPort;
+            }
+            var descriptors = Directory.GetFileSystemEntries("/proc/self/fd").Select(path => int.Parse(Path.GetFileName(path), CultureInfo.InvariantCulture));
+            var length = sizeof(int);
+            Check.Equal(0, getsockopt(descriptors.First(IsClient), Tcp, NoDelay, out var isOn, ref length));
+            Check.That(isOn != 0, "Nagle's algorithm is off");
+        }
+
+        [DllImport("libc")]
+        private static extern int getsockname(int descriptor, byte[] address, ref int size);
+
+        [DllImport("libc")]
+        private static extern int getsockopt(int descriptor, int level, int name, out int value, ref int size);
+
         private sealed class Pair : IDisposable
         {
             private readonly TcpClient accepted;
@@ -79,6 +106,7 @@ namespace Rookery.Tests.Client
 
             public ISocket Client { get; }
             public WebSocket Server { get; }
+            public int ClientPort => ((IPEndPoint)accepted.Client.RemoteEndPoint!).Port;
 
             public void Send(byte[] bytes, WebSocketMessageType type) => Server.SendAsync(new ArraySegment<byte>(bytes), type, true, default).Wait(WaitMs);
 
