@@ -2,8 +2,8 @@
 # The costs and the plan of docs/capacity.md: three nodes on the server's core, a private PostgreSQL, and scripts/peers/capacity.ts on the
 # other core. The scenario `search` checks what `rookery load game` finds.
 
-# The process that holds PostgreSQL, and the one that takes webhooks.
-database='' receiver=''
+# The process that holds PostgreSQL, and the one that takes webhooks; the cgroup of the search's node.
+database='' receiver='' cgroup=''
 
 stop_capacity() {
     stop_server
@@ -113,34 +113,48 @@ plan_table() {
         }'
 }
 
-# on_new_node PROJECT ARGUMENT...: leaves the report of `rookery load game` in `line`, and fails as that does.
+# limit_node PERCENT: the node that is up may use this part of one core, in periods short enough not to delay a tick by themselves.
+limit_node() {
+    local root=/sys/fs/cgroup
+    [[ -e $root/cgroup.controllers ]] || root+=/cpu
+    mkdir -p "$root/rookery-bench-$$" || die "the search needs a cgroup for the node: run it as root"
+    cgroup=$root/rookery-bench-$$
+    if [[ -e $cgroup/cpu.max ]]; then
+        echo "$(($1 * 100)) 10000" >"$cgroup/cpu.max"
+    else
+        echo 10000 >"$cgroup/cpu.cfs_period_us"
+        echo $(($1 * 100)) >"$cgroup/cpu.cfs_quota_us"
+    fi
+    echo "$server" >"$cgroup/cgroup.procs"
+}
+
+# on_new_node PERCENT ARGUMENT...: leaves the report of `rookery load game` for `arena` in `line`, and fails as that does.
 on_new_node() {
     stop_server
     start_node "$rookery" 5s
-    "$rookery" module publish "$1/match.ts" --ops "$ops" >/dev/null 2>&1 || die "$1 cannot be published"
-    line=$(taskset -c "$client_cores" "$rookery" load game --bot "$1/client/bot.ts" --ops "$ops" --nodejs "$nodejs" --json \
-        --seconds $((3 * seconds)) --warmup "$warmup" "${@:2}")
+    "$rookery" module publish "$scratch/arena/match.ts" --ops "$ops" >/dev/null 2>&1 || die "arena cannot be published"
+    [[ -n $short ]] || limit_node "$1"
+    line=$(taskset -c "$client_cores" "$rookery" load game --bot "$scratch/arena/client/bot.ts" --ops "$ops" --nodejs "$nodejs" --json \
+        --seconds $((3 * seconds)) --warmup "$warmup" ${short:+--late 1h --slow 1h} "${@:2}")
 }
 # The first text of this name in the report.
 reported() { grep -o "\"$1\":\"\?[a-z0-9_]*" <<<"$line" | sed -n '1s/.*[:"]//p'; }
 
-# A steady run must hold what a search has found, and not a fifth more. A bot of `arena` costs more than its share of a full match, so on
-# equal cores the generator runs out first. In `solo` each player has a match with its 30 ships, and the node does.
+# A steady run must hold what a search has found, and not a fifth more. A bot of `arena` costs about twice what the node spends on it, so
+# the node gets a part of its core: with all of it, the generator would run out first.
 check_search() {
-    local name players verdict ran_out same more
-    "$rookery" new "$scratch/solo" --template arena >/dev/null
-    sed -i 's/maxPlayers: 64/maxPlayers: 31/' "$scratch/solo/match.ts"
-    printf '| one node, one core | verdict | players | ran out | a steady run of them | of a fifth more |\n| --- | --- | --- | --- | --- | --- |\n'
-    for name in arena solo; do
-        on_new_node "$scratch/$name" ${short:+--first 2 --most 4 --late 1h --slow 1h} || die "no number of players holds: $line"
-        players=$(reported players) verdict=$(reported verdict) ran_out=$(reported ran_out) more=—
-        on_new_node "$scratch/$name" --players "$players" ${short:+--late 1h --slow 1h} || failed=$((failed + 1))
+    local percent players verdict ran_out same
+    printf '| the node'"'"'s part of a core | verdict | players | ran out | a steady run of them | of a fifth more |\n'
+    printf '| --- | --- | --- | --- | --- | --- |\n'
+    for percent in 15 20; do
+        on_new_node $percent ${short:+--first 2 --most 4} || die "no number of players holds: $line"
+        players=$(reported players) verdict=$(reported verdict) ran_out=$(reported ran_out)
+        [[ -n $short || $verdict == capacity ]] || failed=$((failed + 1))
+        on_new_node $percent --players "$players" || failed=$((failed + 1))
         same=$(reported verdict)
-        if [[ $verdict == capacity ]]; then
-            ! on_new_node "$scratch/$name" --players $((players * 6 / 5 + 1)) || failed=$((failed + 1))
-            more=$(reported verdict)
-        fi
-        echo "| \`$name\` | $verdict | $players | $ran_out | $same | $more |"
+        on_new_node $percent --players $((players * 6 / 5 + 1)) || true
+        [[ -n $short || $(reported verdict) == fails ]] || failed=$((failed + 1))
+        echo "| $percent % | $verdict | $players | $ran_out | $same | $(reported verdict) |"
     done
 }
 
@@ -149,7 +163,7 @@ bench_capacity() {
     : "${rounds:=3}" "${seconds:=10}" "${warmup:=5}" "${write:=yes}"
     [[ -z $only || $write != yes ]] || die "the plan needs all costs: leave out --only or --write"
     install_peers node
-    trap 'stop_capacity; [[ -z $receiver ]] || kill "$receiver"; rm -rf "$scratch"' EXIT
+    trap 'stop_capacity; [[ -z $receiver ]] || kill "$receiver"; [[ -z $cgroup ]] || rmdir "$cgroup"; rm -rf "$scratch"' EXIT
     for name in cards arena; do "$rookery" new "$scratch/$name" --template $name >/dev/null; done
     [[ $only != search ]] || { check_search; return; }
     echo 'export function play() {}' >"$scratch/idle.ts"
@@ -165,7 +179,7 @@ bench_capacity() {
                     ;;
                 lobby) start_capacity examples/echo/echo.wasm; cost_of_players lobby 3000 "$scratch/idle.ts" ;;
                 cards) start_capacity "$scratch/cards/match.ts"; cost_of_players cards 1000 "$scratch/cards/client/bot.ts" ;;
-                arena) start_capacity "$scratch/arena/match.ts"; cost_of_players arena 68 "$scratch/arena/client/bot.ts" ;;
+                arena) start_capacity "$scratch/arena/match.ts"; cost_of_players arena 34 "$scratch/arena/client/bot.ts" ;;
                 *) die "capacity has the scenarios requests, lobby, cards and arena, or search alone" ;;
             esac
         done
