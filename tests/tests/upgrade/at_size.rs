@@ -7,6 +7,7 @@ mod older;
 mod rows;
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use rookery_tests::harness::{Database, NodeProcess, NodeSpec, SqlConnection, until_within};
@@ -134,7 +135,7 @@ async fn upgrade(release: Release, kind: Kind) {
     let filled = Place::empty(kind).await;
     let rows = rows::fill(&filled.url(), release.migrations, values).await;
     if at_size.is_none() {
-        run(&release, filled, values, Kill::Early).await;
+        run(&release, &filled, values, Kill::Early).await;
         return;
     }
     let slow = slow_alone(&release, &filled).await;
@@ -146,10 +147,22 @@ async fn upgrade(release: Release, kind: Kind) {
         );
         waits.is_within(WAIT_MAX)
     };
-    let whole = run(&release, filled.copy().await, values, Kill::Never).await;
+    // A checkpoint of SQLite syncs the file, and would wait for gigabytes that this test has just copied or deleted. So the copy is
+    // written out first, and stays to the end.
+    let copy = filled.copy().await;
+    sync_disk(&copy);
+    let whole = run(&release, &copy, values, Kill::Never).await;
     let halfway = Kill::After(whole.took / 2);
-    let is_within = judge(whole) & judge(run(&release, filled, values, halfway).await);
+    sync_disk(&filled);
+    let is_within = judge(whole) & judge(run(&release, &filled, values, halfway).await);
     assert!(is_within, "the older node waited too long");
+}
+
+fn sync_disk(place: &Place) {
+    let began = Instant::now();
+    let status = Command::new("sync").arg("--file-system").arg(place.dir.path()).status();
+    assert!(status.expect("`sync` runs").success());
+    println!("the disk was synced in {:.1?}", began.elapsed());
 }
 
 /// The operations of the older binary that are slow on this database without a migration. Their time is work, and no wait.
@@ -170,14 +183,9 @@ struct Outcome {
     waits: Waits,
 }
 
-async fn run(release: &Release, place: Place, values: u64, kill: Kill) -> Outcome {
+async fn run(release: &Release, place: &Place, values: u64, kill: Kill) -> Outcome {
     let (dir, url) = (&place.dir, &place.url());
     let mut connection = SqlConnection::open(url).await;
-    // The first write waits for the disk, which is busy with the gigabytes that were just copied or deleted.
-    connection
-        .run("update meta set min_build = min_build + 1; update meta set min_build = min_build - 1")
-        .await;
-
     let mut older = Older::start(release, dir.path(), url).await;
     let (began, mut waits) = (Instant::now(), Waits::default());
     let mut node = spec(dir.path(), url).spawn();
