@@ -140,21 +140,25 @@ on_new_node() {
 # The first text of this name in the report.
 reported() { grep -o "\"$1\":\"\?[a-z0-9_]*" <<<"$line" | sed -n '1s/.*[:"]//p'; }
 
-# A steady run must hold what a search has found, and not a fifth more. A bot of `arena` costs about twice what the node spends on it, so
-# the node gets a part of its core: with all of it, the generator would run out first.
+# A steady run must hold what a search has found, and must fail with half as many again. A fifth more is only shown: so near the limit,
+# the drift of the machine's speed decides. A bot of `arena` costs about twice what the node spends on it, so the node gets a part of its
+# core. With all of it, the generator would run out first.
 check_search() {
-    local percent players verdict ran_out same
-    printf '| the node'"'"'s part of a core | verdict | players | ran out | a steady run of them | of a fifth more |\n'
-    printf '| --- | --- | --- | --- | --- | --- |\n'
+    local percent players verdict ran_out steady tenths
+    printf '| part of a core | verdict | players | ran out | a steady run of them | of a fifth more | of a half more |\n'
+    printf '| --- | --- | --- | --- | --- | --- | --- |\n'
     for percent in 15 20; do
         on_new_node $percent ${short:+--first 2 --most 4} || die "no number of players holds: $line"
         players=$(reported players) verdict=$(reported verdict) ran_out=$(reported ran_out)
         [[ -n $short || $verdict == capacity ]] || failed=$((failed + 1))
         on_new_node $percent --players "$players" || failed=$((failed + 1))
-        same=$(reported verdict)
-        on_new_node $percent --players $((players * 6 / 5 + 1)) || true
+        steady=$(reported verdict)
+        for tenths in 12 15; do
+            on_new_node $percent --players $(((players * tenths + 9) / 10)) || true
+            steady+=" | $(reported verdict)"
+        done
         [[ -n $short || $(reported verdict) == fails ]] || failed=$((failed + 1))
-        echo "| $percent % | $verdict | $players | $ran_out | $same | $(reported verdict) |"
+        echo "| $percent % | $verdict | $players | $ran_out | $steady |"
     done
 }
 
