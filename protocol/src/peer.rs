@@ -263,6 +263,9 @@ pub struct DownFrame {
     /// one.
     #[serde(rename = "w", default, skip_serializing_if = "Option::is_none")]
     pub waits: Option<String>,
+    /// How fast the clients of these seats are to make their paced inputs, in thousandths.
+    #[serde(rename = "r", default, skip_serializing_if = "Vec::is_empty")]
+    pub paces: Vec<(Seat, u16)>,
 }
 
 /// What a gateway needs to know of a match to encode its outputs for clients.

@@ -19,6 +19,7 @@ mod pace;
 mod replica;
 mod rows;
 pub mod schema;
+pub mod steps;
 mod table;
 mod values;
 mod viewer;

@@ -14,6 +14,12 @@ pub const CONFIRM_BYTES: usize = 64 << 10;
 /// The length of a match's id as text.
 const MATCH_ID_BYTES: usize = 26;
 
+/// The kind of a frame with a pace. It has no rows, and is not counted among the frames that a client has received.
+const PACE: u64 = 5;
+
+/// A pace holds until the frames' match time is this much further.
+pub const PACE_HOLDS_MS: u64 = 1_000;
+
 const HAS_INPUT: u64 = 1;
 const HAS_SEEN: u64 = 2;
 
@@ -32,7 +38,7 @@ pub enum Kind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Frame<'a> {
     pub channel: u64,
-    /// None for a kind of a later version, which a client ignores.
+    /// None for a [pace](read_pace), and for a kind of a later version, which a client ignores.
     pub kind: Option<Kind>,
     pub body: &'a [u8],
 }
@@ -78,6 +84,24 @@ pub fn schema_frame(channel: u64, match_id: &str, schema: &str) -> Vec<u8> {
     let mut out = Writer::default();
     write_header(&mut out, channel, Kind::Schema as u64);
     [out.finish(), match_id.as_bytes(), schema.as_bytes()].concat()
+}
+
+/// Returns the frame that tells a client how fast to make its paced inputs, in thousandths.
+pub fn pace_frame(channel: u64, pace: u16) -> Vec<u8> {
+    let mut out = Writer::default();
+    write_header(&mut out, channel, PACE);
+    out.varint(pace.into());
+    out.finish().to_vec()
+}
+
+/// Reads the pace of such a frame, as a factor from a quarter to 2; none for any other frame.
+///
+/// # Errors
+/// The bytes are no frame, or end too early.
+pub fn read_pace(bytes: &[u8]) -> Result<Option<f64>, Damaged> {
+    let (_, kind, mut bits) = read_header(bytes)?;
+    let pace = (kind == PACE).then(|| bits.varint()).transpose()?;
+    Ok(pace.map(|pace| pace.clamp(250, 2_000) as f64 / 1_000.0))
 }
 
 /// A frame from a client: a confirmation, and maybe an input.

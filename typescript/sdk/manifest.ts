@@ -19,6 +19,7 @@ const DEFAULTS: Required<Manifest> = {
   stateCpuMs: 0,
   backend: false,
   accepts: "any",
+  pace: false,
   extra: {},
 };
 
@@ -37,6 +38,7 @@ export function manifestOf(logic: MatchClass): Required<Manifest> {
   const given = Object.entries(logic.manifest).filter(([, value]) => value !== undefined);
   for (const [key, value] of given) {
     if (!Object.hasOwn(DEFAULTS, key)) throw new TypeError(`a manifest has no \`${key}\`, only ${Object.keys(DEFAULTS).join(", ")}`);
+    if (key === "pace") continue;
     const kind = typeof DEFAULTS[key as keyof Manifest];
     const fits = CHOICES[key]?.includes(value) ?? (kind === "number" ? value === value >>> 0 : typeof value === kind);
     const wanted = CHOICES[key]?.join(" or ") ?? (kind === "number" ? "a whole number" : `of type ${kind}`);
@@ -45,9 +47,24 @@ export function manifestOf(logic: MatchClass): Required<Manifest> {
   if (logic.prototype.tick && logic.manifest.tickHz === undefined) {
     throw new TypeError("`tick` would never be called: the manifest needs `tickHz`");
   }
+  checkPace(logic.manifest);
   if (logic.prototype.save && !logic.prototype.load) throw new TypeError("a match with `save` needs `load`");
   if (!logic.prototype.save) [logic, ...Object.values(logic.classes ?? {})].forEach(refusePrivateFields);
   return { ...DEFAULTS, ...Object.fromEntries(given) };
+}
+
+/** The node checks the rate too, but a test on the mock host should fail first. */
+function checkPace({ pace = false, tickHz = 0 }: Manifest): void {
+  if (pace === false) return;
+  const { hz = tickHz, except = [], ...rest } = pace === true ? {} : { ...pace };
+  const areNames = Array.isArray(except) && except.every((name) => typeof name === "string");
+  if ((pace !== true && typeof pace !== "object") || Array.isArray(pace) || Object.keys(rest).length > 0 || !areNames) {
+    throw new TypeError(`\`pace\` of the manifest must be true or like { hz: 60, except: ["chat"] }, not ${inspect(pace)}`);
+  }
+  if (tickHz === 0) throw new TypeError("paced inputs are applied before each tick, so the manifest needs `tickHz`");
+  if (!(typeof hz === "number" && hz > 0 && hz <= 240 && hz % tickHz === 0)) {
+    throw new TypeError(`\`pace.hz\` must be a multiple of \`tickHz\`, which is ${tickHz}, up to 240, not ${inspect(hz)}`);
+  }
 }
 
 /** Nothing outside of a class can read them, so they would be lost without a word. The bundler writes each field on a line of its own. */
@@ -59,9 +76,11 @@ function refusePrivateFields(kind: unknown): void {
 }
 
 /** The values as engine/exports.c reads them: in the order of `DEFAULTS`, then the number of extras, then these. */
-export function manifestRow({ extra: own, cpuMs, stateCpuMs, backend: _, accepts, ...manifest }: Required<Manifest>): unknown[] {
+export function manifestRow({ extra: own, cpuMs, stateCpuMs, backend: _, accepts, pace, ...manifest }: Required<Manifest>): unknown[] {
   const budgets = { ...(cpuMs > 0 && { "cpu-ms": cpuMs }), ...(stateCpuMs > 0 && { "state-cpu-ms": stateCpuMs }) };
-  const extra = { ...own, ...budgets, ...(accepts !== "any" && { accepts }) };
+  const { hz = manifest.tickHz, except = [] } = typeof pace === "object" ? { ...pace } : {};
+  const paced = pace !== false && { "paced-hz": hz, "paced-except": JSON.stringify(except) };
+  const extra = { ...own, ...budgets, ...paced, ...(accepts !== "any" && { accepts }) };
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);
   return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)].map((value) =>
     typeof value === "string" ? value.toWellFormed() : value,

@@ -10,6 +10,7 @@ import { engine, LEAVE_REASONS, type Pairs, type Payload, ROLES, SCAN } from "./
 import { manifestOf } from "./manifest.ts";
 import { MockBackend } from "./mock-backend.ts";
 import { perform } from "./mock-outbox.ts";
+import { MockPace } from "./mock-pace.ts";
 import { scanned } from "./mock-store.ts";
 import { type Asked, Recorder, type Request } from "./recorder.ts";
 import { Refusal } from "./refusal.ts";
@@ -61,6 +62,7 @@ export class MockHost<M extends object, V = unknown> {
   readonly #budgets: Budgets;
   readonly #setup: SetupRow;
   readonly #inputs = new Map<Seat, number>();
+  readonly #pace = new MockPace();
   readonly #sights = new Map<Seat, Sight>();
   #runner: Runner;
   #tickedMs = 0;
@@ -126,11 +128,13 @@ export class MockHost<M extends object, V = unknown> {
     if (this.#node.seats.delete(seat)) this.#call((runner) => runner.leave(seat, LEAVE_REASONS.indexOf(reason)));
   }
 
+  /** Sends an input. With a `pace` in the manifest, a step waits for its tick: `advance` to it. */
   message(from: Seat, input: TypesOf<M>["input"], { seenAtMs }: MessageOptions = {}): void {
     if (!this.#node.seats.has(from)) throw new Error(`nobody has seat ${from}`);
     const n = (this.#inputs.get(from) ?? 0) + 1;
     this.#inputs.set(from, n);
-    this.#call((runner) => runner.message(from, n, this.#payload(input)), seenAtMs);
+    const data = this.#payload(input);
+    this.#pace.offer(this.#runner.manifest, from, input, () => this.#call((runner) => runner.message(from, n, data), seenAtMs));
   }
 
   /** Lets time pass, with each timer and tick at its moment. */
@@ -148,7 +152,8 @@ export class MockHost<M extends object, V = unknown> {
       } else if (tickMs <= node.nowMs) {
         const elapsedMs = node.nowMs - this.#tickedMs;
         this.#tickedMs = node.nowMs;
-        this.#call((runner) => runner.tick(elapsedMs));
+        this.#pace.tick(this.#runner.manifest, (seat) => !this.#isOver && node.seats.has(seat));
+        if (!this.#isOver) this.#call((runner) => runner.tick(elapsedMs));
       } else return;
     }
   }

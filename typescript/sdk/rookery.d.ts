@@ -40,6 +40,11 @@ export interface Manifest {
   durability?: "memory" | "replicated" | "stored";
   /** Calls of `tick` a second, up to 128. Default: 0. */
   tickHz?: number;
+  /**
+   * Applies each seat's inputs evenly, one before each tick, so that the others see its row move smoothly and nobody is faster for sending
+   * more. `hz` makes it several a tick, and is a multiple of `tickHz`. Inputs whose `type` is in `except` take no step. Default: false.
+   */
+  pace?: boolean | { hz?: number; except?: readonly string[] };
   /** Default: 1. */
   minPlayers?: number;
   /** Default: 8. */

@@ -36,6 +36,7 @@ pub static SDK: &[(&str, &str)] = files!(
     "manifest.ts",
     "mock-backend.ts",
     "mock-outbox.ts",
+    "mock-pace.ts",
     "mock-store.ts",
     "mock.ts",
     "origins.ts",

@@ -137,6 +137,14 @@ impl Manifest {
         }
     }
 
+    /// Applies each seat's inputs evenly, `hz` a second, which is a multiple of the tick rate. They wait in a buffer and reach `message`
+    /// just before a tick, so the others see the seat's row move smoothly, and nobody is faster for sending more. JSON inputs whose `type`
+    /// is in `except` take no step.
+    pub fn pace(self, hz: u32, except: &[&str]) -> Self {
+        let except = serde_json::Value::from(except).to_string();
+        self.extra("paced-hz", &hz.to_string()).extra("paced-except", &except)
+    }
+
     /// Sets the CPU time at which a call is cut and undone, up to what the operator allows (5,000 by default). Without it that is 250.
     pub fn cpu_ms(self, ms: u32) -> Self {
         self.extra("cpu-ms", &ms.to_string())
@@ -172,6 +180,8 @@ impl Manifest {
                 self.min_players, self.max_players
             ));
         }
+        #[cfg(not(target_arch = "wasm32"))]
+        faults.extend(rookery_state::steps::StepRule::of_manifest(&self.extra, self.tick_hz).err());
         faults
     }
 }

@@ -48,6 +48,7 @@ mod budget;
 mod cluster;
 mod link;
 mod outputs;
+mod pace;
 mod recorder;
 mod tables;
 
@@ -66,6 +67,7 @@ use crate::synced::syncer::NOT_SYNCED;
 use crate::types::{Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, Saved, Seat, Setup, Signal};
 
 use link::Link;
+use pace::{Input, Pace};
 use recorder::{EPOCH_MS, FollowUp, Occupant, Unserved};
 use tables::{Tables, root_of};
 
@@ -102,6 +104,7 @@ pub struct Host<M: Match> {
     steps: Vec<Step>,
     last_tick_ms: u64,
     ticks: u64,
+    pace: Pace,
     link: Link,
     /// The players whom the matchmaker invited after the start.
     added: Vec<Invitee>,
@@ -286,6 +289,7 @@ impl<M: Match> Host<M> {
             steps: Vec::new(),
             last_tick_ms: 0,
             ticks: 0,
+            pace: Pace::new(&M::manifest()),
             link,
             added: Vec::new(),
         };
@@ -427,7 +431,7 @@ impl<M: Match> Host<M> {
         self.settle();
     }
 
-    /// Sends an input without a number.
+    /// Sends an input without a number. With a [pace](crate::Manifest::pace), a step waits for its tick.
     ///
     /// # Panics
     /// When the seat is empty, the match has ended, or the payload does not fit the codec. A node would not deliver
@@ -459,6 +463,12 @@ impl<M: Match> Host<M> {
         assert!(self.ctx.host.seats.contains_key(&from), "nobody sits on seat {from}");
         assert!(!self.ctx.host.is_over, "the match has ended");
         self.ctx.host.check("the input", &data);
+        if let Some(input) = self.pace.offer(from, Input { n, seen_at_ms, data }) {
+            self.apply_input(from, input);
+        }
+    }
+
+    fn apply_input(&mut self, from: Seat, Input { n, seen_at_ms, data }: Input) {
         self.ctx.input_number = n;
         self.ctx.host.seen_at_ms = seen_at_ms;
         self.ctx.host.begin(0);
@@ -488,6 +498,11 @@ impl<M: Match> Host<M> {
                 }
                 (_, Some(tick_ms)) if tick_ms <= until_ms => {
                     self.ctx.host.now_ms = tick_ms;
+                    self.apply_paced();
+                    if self.ctx.host.is_over {
+                        break;
+                    }
+                    self.ctx.host.begin(0);
                     self.ticks += 1;
                     let elapsed_ms = u32::try_from(tick_ms - self.last_tick_ms).unwrap_or(u32::MAX);
                     self.last_tick_ms = tick_ms;

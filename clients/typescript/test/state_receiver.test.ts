@@ -40,7 +40,7 @@ test("a new schema begins the count anew, and ends the match's old channel", ({ 
 
 test("a frame of an unknown kind or channel is passed over", ({ name }) => {
   const [encoder, frames] = begin();
-  const unknown = [8 + 5, 8 + 7, 16].map((head) => new Bits().bits(0xc1, 8).varint(head).varint(1).bytes);
+  const unknown = [8 + 6, 8 + 7, 16].map((head) => new Bits().bits(0xc1, 8).varint(head).varint(1).bytes);
   const steps = play(name, [...frames, ...unknown, encoder.frame("step", { round: 1 }, 100)]);
   assert.deepEqual(
     steps.slice(2).map(({ state, damaged }) => state ?? damaged),
@@ -48,10 +48,24 @@ test("a frame of an unknown kind or channel is passed over", ({ name }) => {
   );
 });
 
+test("a pace is bounded, is not counted, and holds for a second of the match or until a new schema", ({ name }) => {
+  const [encoder, frames] = begin();
+  const pace = (thousandths: number, channel = 1) => new Bits().bits(0xc1, 8).varint(channel * 8 + 5).varint(thousandths).bytes;
+  frames.push(pace(500, 2), pace(980), encoder.frame("step", { round: 1 }, 1050), encoder.frame("step", { round: 2 }, 1051));
+  frames.push(...Array.from({ length: 16 }, () => pace(0)), pace(1e6), encoder.schemaFrame(MATCH));
+  const steps = play(name, frames);
+  assert.deepEqual(
+    steps.slice(2).map(({ pace }) => pace ?? 1),
+    [1, 0.98, 0.98, 1, ...Array(16).fill(0.25), 2, 1],
+  );
+  assert.deepEqual(confirmations(steps), ["c10801"]);
+});
+
 const DAMAGED: Record<string, (encoder: Encoder, begun: Uint8Array[]) => Uint8Array[]> = {
   "has no head": (_, begun) => [...begun, Uint8Array.of(0xc1)],
   "is cut short": (encoder, begun) => [...begun, encoder.frame("step", { round: 2 ** 30 }, 100).slice(0, -2)],
   "goes on after its last table": (encoder, begun) => [...begun, Uint8Array.of(...encoder.frame("step", { round: 1 }, 100), 0)],
+  "lacks its pace": (_, begun) => [...begun, Uint8Array.of(0xc1, 8 + 5)],
   "comes before the view": (encoder) => [encoder.schemaFrame(MATCH), encoder.frame("step", { round: 0 }, 100)],
   "removes a row that is not there": (_, begun) => [
     ...begun,

@@ -37,6 +37,8 @@ export interface StateStep {
   at?: number;
   n?: number;
   state?: unknown;
+  /** Absent while it is 1. */
+  pace?: number;
   damaged?: true;
 }
 
@@ -155,6 +157,7 @@ export class Recorder {
 export class StateFollower {
   readonly #tree = new Tree(blanksOf(undefined, () => undefined));
   readonly #take: (frame: Uint8Array) => void;
+  readonly #pace: () => number;
   #outcome: Omit<StateStep, "in"> = {};
 
   constructor(match: string) {
@@ -167,6 +170,7 @@ export class StateFollower {
       this.#outcome.out = [...(this.#outcome.out ?? []), frame];
     };
     this.#take = receiver.connection(write, () => {});
+    this.#pace = () => receiver.paceOf(match);
     receiver.watchers.add(() => {
       const { copy } = receiver.channelOf(match) ?? assert.fail("a frame of another match");
       for (const change of mirror.read(copy, "same")) this.#tree.apply(change);
@@ -179,6 +183,7 @@ export class StateFollower {
     this.#outcome = {};
     try {
       this.#take(frame);
+      if (this.#pace() !== 1) this.#outcome.pace = this.#pace();
     } catch {
       this.#outcome = { damaged: true };
     }

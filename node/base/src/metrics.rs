@@ -321,6 +321,21 @@ metrics! {
         "Log lines of matches that were not written because the match writes too many.",
         &["module"],
     );
+    match_paced_inputs: IntCounterVec = counters(
+        "rookery_match_paced_inputs_total",
+        "Paced inputs that were applied, each as one step of its seat.",
+        &["module"],
+    );
+    match_paced_wait: IntCounterVec = counters(
+        "rookery_match_paced_wait_milliseconds_total",
+        "How long paced inputs waited for their tick, summed.",
+        &["module"],
+    );
+    match_paced_missed: IntCounterVec = counters(
+        "rookery_match_paced_steps_missed_total",
+        "Steps in which a seat stood still because its paced input came up to 300 ms late.",
+        &["module"],
+    );
     match_mail_refused: IntCounterVec = counters(
         "rookery_match_mail_refused_total",
         "Mail and transfers that matches of the module did not take, because its manifest accepts only its namespace.",
@@ -654,6 +669,9 @@ pub struct ModuleMetrics {
     pub tick_late_seconds: Histogram,
     pub rest_seconds: Histogram,
     pub log_dropped: IntCounter,
+    pub paced_inputs: IntCounter,
+    pub paced_wait_ms: IntCounter,
+    pub paced_missed: IntCounter,
     pub mail_refused: IntCounter,
     traps: [IntCounter; TrapKind::ALL.len()],
 }
@@ -710,6 +728,9 @@ impl Metrics {
             ticks_skipped: self.match_ticks_skipped.with_label_values(&[module]),
             tick_late_seconds: self.match_tick_late_seconds.with_label_values(&[module]),
             rest_seconds: self.match_rest_seconds.with_label_values(&[module]),
+            paced_inputs: self.match_paced_inputs.with_label_values(&[module]),
+            paced_wait_ms: self.match_paced_wait.with_label_values(&[module]),
+            paced_missed: self.match_paced_missed.with_label_values(&[module]),
             mail_refused: self.match_mail_refused.with_label_values(&[module]),
             log_dropped: self.match_log_dropped.with_label_values(&[module]),
             traps: TrapKind::ALL.map(|kind| self.match_traps.with_label_values(&[module, kind.as_str()])),

@@ -6,7 +6,7 @@
 //! seat last may act for it; nothing is sent before the match's row says `running`; every wait has a wake-up.
 //!
 //! Here are the parts of a room and its requests. The files of `room/` have its other methods: `apply` (one event and
-//! its results), `schedule` (what is due when), `gateways` (messages of gateways), `mail` (messages of other matches),
+//! its results), `schedule` (what is due when), `gateways` (messages of gateways), `inputs` and `pacing`, `mail` (messages of other matches),
 //! `saving` and `resume` (saved states and images), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store
 //! may forget), `signals` (an operator's, and the last call), `retries` (timers whose call failed), `watch` (the time after an upgrade).
 
@@ -18,9 +18,11 @@ mod config;
 mod copy;
 mod effect;
 mod gateways;
+mod inputs;
 mod last_commits;
 mod mail;
 mod missed;
+mod pacing;
 mod repeats;
 mod resume;
 mod retries;
@@ -46,6 +48,7 @@ pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState}
 pub(crate) use self::last_commits::is_commit;
 pub use self::mail::Absence;
 use self::mail::Mailbox;
+use self::pacing::Pacing;
 use self::repeats::Repeats;
 pub use self::saving::SaveHealth;
 use self::saving::SaveMode;
@@ -99,6 +102,10 @@ pub struct Counts {
     pub log_dropped: u64,
     /// Mail and transfers from senders that the manifest does not accept.
     pub mail_refused: u64,
+    /// Paced inputs that were applied, how long they had waited in all, and steps for which one came too late.
+    pub paced: u64,
+    pub paced_wait_ms: u64,
+    pub paced_missed: u64,
     /// Processor time of calls that were cut off and of undoing them, if they cost more than is free.
     pub cut_cost: Duration,
 }
@@ -123,6 +130,10 @@ pub struct Room {
     grace_ms: u64,
     tick_ms: u64,
     tick_pace: TickPace,
+    /// None unless the module paces its inputs.
+    pacing: Option<Box<Pacing>>,
+    /// Steps whose input came too late. They are counted with the next event.
+    missed_steps: u64,
     /// Since when no player has been seated, present or away.
     empty_since_ms: Option<u64>,
     saving: Option<SaveSchedule>,
@@ -179,7 +190,7 @@ impl Room {
         let (head, grace_ms, tick_ms) = (head_of(&game, &config), u64::from(start.grace_ms), tick_ms_of(start));
         let now_ms = game.part().now_ms();
         let saving = config.save_every_ms.map(|every_ms| SaveSchedule::new(every_ms, 0));
-        Self {
+        let mut room = Self {
             game,
             config,
             head,
@@ -194,6 +205,8 @@ impl Room {
             grace_ms,
             tick_ms,
             tick_pace: TickPace::default(),
+            pacing: None,
+            missed_steps: 0,
             empty_since_ms: Some(now_ms),
             saving,
             save_mode: None,
@@ -215,7 +228,9 @@ impl Room {
             failed_timers: BTreeMap::new(),
             has_older_copy: false,
             has_copy_before_0_3: false,
-        }
+        };
+        room.follow_pace();
+        room
     }
 
     pub fn id(&self) -> MatchId {

@@ -57,6 +57,8 @@ pub struct Stream {
     acks: Vec<(Seat, u64, u64)>,
     /// Results of single inputs, which must come before the acknowledgement that covers them.
     before_acks: Vec<Item>,
+    /// Paces for clients, which go with the next frame.
+    paces: Vec<(Seat, u16)>,
     head_due: bool,
     /// A frame is due even if it is empty, so that the gateway can compare `prev` with what it has.
     check_due: bool,
@@ -83,6 +85,7 @@ impl Stream {
             items: Vec::new(),
             acks: Vec::new(),
             before_acks: Vec::new(),
+            paces: Vec::new(),
             head_due: true,
             check_due: false,
             stalled: false,
@@ -384,6 +387,12 @@ impl Stream {
         }
     }
 
+    /// Adds the pace at which a seat's client is to make its inputs. Only the newest of each seat is kept.
+    pub fn advise(&mut self, seat: Seat, pace: u16) {
+        self.paces.retain(|(advised, _)| *advised != seat);
+        self.paces.push((seat, pace));
+    }
+
     /// The connection broke: the gateway must compare what it has with what was sent.
     pub fn check(&mut self) {
         self.state_seq = None;
@@ -466,6 +475,7 @@ impl Stream {
             head: std::mem::take(&mut self.head_due).then(|| Arc::clone(head)),
             items,
             waits: None,
+            paces: std::mem::take(&mut self.paces),
         };
         self.sent = self.collected;
         self.check_due = false;

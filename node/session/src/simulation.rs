@@ -510,6 +510,7 @@ fn a_question_for_what_was_missed_is_asked_again_over_the_next_connection() {
         served: None,
         items: vec![],
         waits: None,
+        paces: Vec::new(),
     };
     link.receive_frame(now_ms, &owner, ahead.clone(), uplink);
     link.receive_frame(now_ms, &owner, ahead, uplink);

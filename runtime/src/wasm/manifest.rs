@@ -1,6 +1,7 @@
 //! The manifest of a module (match.wit, `manifest`), and the check of its values. It is constant for a digest.
 
 use rookery_protocol::client::PayloadCodec;
+use rookery_state::steps::StepRule;
 use serde::{Deserialize, Serialize};
 
 /// The answer of `describe`.
@@ -86,6 +87,11 @@ impl Manifest {
         accepts.is_none_or(|(_, value)| value.trim().eq_ignore_ascii_case("any"))
     }
 
+    /// The pace of its inputs; none if they are applied as they come.
+    pub fn pace(&self) -> Option<StepRule> {
+        StepRule::of_manifest(&self.extra, self.tick_hz).ok().flatten()
+    }
+
     /// The declarations of its backend, as JSON.
     pub fn backend(&self) -> Option<&str> {
         let (_, json) = self.extra.iter().rfind(|(key, _)| key == "backend")?;
@@ -133,6 +139,9 @@ impl Manifest {
             hz => format!("{hz} ticks a second"),
         };
         let mut parts = vec![codec.to_owned(), players, ticks];
+        if let Some(pace) = self.pace() {
+            parts.push(format!("{} paced inputs a second", pace.per_tick() * self.tick_hz));
+        }
         if self.max_spectators > 0 {
             parts.push(format!("{} spectators", self.max_spectators));
         }
@@ -183,6 +192,7 @@ impl Manifest {
             self.grace_ms <= GRACE_MS_MAX,
             format!("grace-ms {} must be 0 to {GRACE_MS_MAX} (a day)", self.grace_ms),
         );
+        faults.extend(StepRule::of_manifest(&self.extra, self.tick_hz).err());
         faults
     }
 }

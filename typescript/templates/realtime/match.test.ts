@@ -21,6 +21,7 @@ test("a flood of inputs makes nobody faster", () => {
   const rook = host.join("Rook");
   host.advance(3100);
   for (let step = 1; step <= 500; step++) host.message(rook, { turn: 0, gas: true });
+  host.advance(100);
   assertEqual(host.game.state.racers.get(rook)?.passed, 0);
 });
 

@@ -8,17 +8,21 @@ import type { Types } from "./shared/types.ts";
 // Change this while you play.
 const LAPS = 3;
 const COUNTDOWN_MS = 3000;
-/** Inputs that were held up may come at once, but no more than those of this time. */
-const CATCH_UP_MS = 1000;
 
 export default class Race implements Match<Types> {
-  static manifest: Manifest = { name: "template-game", tickHz: 20, maxPlayers: 8, durability: "replicated", accepts: "namespace" };
+  static manifest: Manifest = {
+    name: "template-game",
+    tickHz: STEP_HZ,
+    // Each car makes one step in each tick, however unevenly its inputs arrive. Sending more of them makes nobody faster.
+    pace: true,
+    maxPlayers: 8,
+    durability: "replicated",
+    accepts: "namespace",
+  };
   static schema = State;
 
   /** Every client has a live copy of this. The other fields stay on the server. */
   state = State.create();
-  /** Up to when each car has driven. Sending more inputs makes nobody faster. */
-  drivenMs = new Map<Seat, number>();
   startsAtMs = COUNTDOWN_MS;
 
   join(_ctx: Context<Types>, { seat, name }: Player): void {
@@ -27,15 +31,12 @@ export default class Race implements Match<Types> {
 
   leave(_ctx: Context<Types>, seat: Seat): void {
     this.state.racers.delete(seat);
-    this.drivenMs.delete(seat);
   }
 
   message(ctx: Context<Types>, from: Seat, input: Types["input"]): void {
     const racer = this.state.racers.get(from);
     if (!racer || typeof input?.turn !== "number" || Math.abs(input.turn) > 1) return;
-    const drivenMs = Math.max(this.drivenMs.get(from) ?? 0, this.startsAtMs, ctx.nowMs - CATCH_UP_MS);
-    if (drivenMs > ctx.nowMs) return;
-    this.drivenMs.set(from, drivenMs + 1000 / STEP_HZ);
+    if (ctx.nowMs < this.startsAtMs) return;
     // This drives and then rounds to the schema, as the client's prediction does.
     Racer.step(racer, input, drive);
     if (lapsOf(racer) >= LAPS) this.win(ctx, racer);

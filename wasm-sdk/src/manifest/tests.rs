@@ -17,6 +17,8 @@ fn a_manifest_that_the_node_would_refuse_says_why() {
     check(Manifest::json("Duel"), &["name"]);
     check(Manifest::json(&"d".repeat(65)), &["name"]);
     check(Manifest::json("duel").tick_hz(129), &["129 ticks"]);
+    check(Manifest::json("duel").pace(60, &["chat"]).tick_hz(20), &[]);
+    check(Manifest::json("duel").tick_hz(20).pace(30, &[]), &["multiple"]);
     check(Manifest::json("duel").players(0..=0), &["without players"]);
     #[allow(clippy::reversed_empty_ranges, reason = "the fault that is to be found")]
     check(Manifest::json("a b").players(3..=2), &["name", "at least 3"]);

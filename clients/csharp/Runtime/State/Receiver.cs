@@ -30,10 +30,15 @@ namespace Rookery.State
 
         /// <summary>The last input of which the seat has heard that it is shown; none if it has written one since.</summary>
         public long? Told { get; set; }
+
+        /// <summary>How fast the node wants paced inputs to be made, and up to which match time.</summary>
+        public (double Factor, double Until)? Pace { get; set; }
     }
 
     internal sealed class Receiver
     {
+        private const FrameKind PaceKind = (FrameKind)5;
+        private const int PaceHoldsMs = 1000;
         private const int IsInput = 1;
         private const int HasTime = 2;
         private const int MatchIdLength = 26;
@@ -92,6 +97,10 @@ namespace Rookery.State
             var kind = (FrameKind)(number & 7);
             number >>= 3;
             if (kind == FrameKind.Schema) Open(number, frame.Span.Slice((int)(reader.At / 8)));
+            if (kind == PaceKind && channels.TryGetValue(number, out var paced))
+            {
+                paced.Pace = (Math.Clamp(reader.Varint(), 250, 2000) / 1000.0, paced.Copy.Time + PaceHoldsMs);
+            }
             if (kind >= FrameKind.Schema || !channels.TryGetValue(number, out var channel)) return;
             var copy = channel.Copy;
             try
@@ -121,6 +130,9 @@ namespace Rookery.State
 
         /// <summary>Returns the match's channel, once it has a view.</summary>
         public StateChannel? ChannelOf(string match) => Find(match) is { IsStale: false } channel && channel.Copy.Frames > 0 ? channel : null;
+
+        /// <summary>Returns how much faster than usual the seat is to make its inputs, so that they reach a paced match just in time.</summary>
+        public double PaceOf(string match) => Find(match) is { Pace: { } pace } channel && channel.Copy.Time <= pace.Until ? pace.Factor : 1;
 
         /// <summary>Returns an input for the seat. <paramref name="shown"/> is the match time on the player's screen.</summary>
         public SeatInput Input(string match, Json data, double? shown)

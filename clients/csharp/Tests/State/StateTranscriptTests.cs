@@ -25,6 +25,7 @@ namespace Rookery.Tests.Synced
                     if (step["damaged"].AsBool()) Check.That(IsRefused(stage, Bytes(step["in"])), $"{where}: the frame is refused");
                     else Check.That(!IsRefused(stage, Bytes(step["in"])), $"{where}: the frame is taken");
                     Check.Equal(Hex(step["out"].Items.Select(Bytes)), Hex(stage.Written), $"{where}: what is written");
+                    if (!step["damaged"].AsBool()) Check.Equal(step["pace"].IsAbsent ? 1 : step["pace"].AsDouble(), stage.Receiver.PaceOf(stage.Id), $"{where}: the pace");
                     if (step["state"].IsAbsent) continue;
                     Check.Equal((step["at"].AsDouble(), step["n"].AsLong()), (world.Time, stage.Heard.Last()["n"].AsLong()), $"{where}: time and input");
                     if (!IsLike(step["state"], world.Root.ToJson())) Check.Equal(step["state"].ToString(), world.Root.ToString(), where);

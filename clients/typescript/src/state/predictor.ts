@@ -25,6 +25,8 @@ export interface PredictorHost {
   truth(): { row: Struct; table: Table; n: number } | undefined;
   /** Sends an input, unless the match is over. `settled` hears whether it was applied. */
   send(input: unknown, settled: (isApplied: boolean) => void): SeatInput | undefined;
+  /** Returns how much faster than `hz` the inputs are to be made. */
+  pace(): number;
   stopped(): void;
 }
 
@@ -65,6 +67,7 @@ export class Predictor<Row, Input> implements Prediction<Row, Input> {
   readonly #stepMs: number;
   readonly #aheadMax: number;
   #steppedAt: number | undefined;
+  #advancedAt = 0;
   #drawnAt: number | undefined;
   #isStopped = false;
 
@@ -88,6 +91,8 @@ export class Predictor<Row, Input> implements Prediction<Row, Input> {
 
   advance(now: number, readControls: (row: Row) => Input | undefined): void {
     if (!Number.isFinite(now)) throw new TypeError("advance takes the time first, such as performance.now()");
+    if (this.#steppedAt !== undefined) this.#steppedAt += (now - this.#advancedAt) * (1 - this.host.pace());
+    this.#advancedAt = now;
     this.#steppedAt = Math.max(this.#steppedAt ?? now - this.#stepMs, now - Math.max(BEHIND_MS, 2 * this.#stepMs));
     while (this.#steppedAt + this.#stepMs <= now) {
       this.#steppedAt += this.#stepMs;

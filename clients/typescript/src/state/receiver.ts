@@ -11,6 +11,8 @@ import { Copy, SCHEMA, textOf, VIEW } from "./copy.js";
 import { layOut } from "./schema.js";
 
 const MARK = 0xc1;
+const PACE = 5;
+const PACE_HOLDS_MS = 1000;
 const INPUT = 1;
 const WITH_TIME = 2;
 const MATCH_ID_LENGTH = 26;
@@ -31,6 +33,8 @@ export interface Channel {
   bytes: number;
   /** The frames and bytes that the node knows to have arrived. */
   confirmed: { frames: number; bytes: number };
+  /** How fast the node wants paced inputs to be made, and up to which match time. */
+  pace?: { factor: number; until: number };
 }
 
 export class Receiver implements FrameReceiver {
@@ -66,6 +70,12 @@ export class Receiver implements FrameReceiver {
     return channel?.copy.frames && !channel.isStale ? channel : undefined;
   }
 
+  /** Returns how much faster than usual the seat is to make its inputs, so that they reach a paced match just in time. */
+  paceOf(match: string): number {
+    const channel = this.#find(match);
+    return channel?.pace && channel.copy.time <= channel.pace.until ? channel.pace.factor : 1;
+  }
+
   /** Returns an input for the seat. `data` is bytes or a JSON value, and `shown` the match time on the player's screen. */
   input(match: string, data: unknown, shown: number | undefined): SeatInput {
     const channel = this.channelOf(match);
@@ -89,6 +99,9 @@ export class Receiver implements FrameReceiver {
     const [number, kind] = [Math.floor(head / 8), head % 8];
     if (kind === SCHEMA) return this.#open(number, frame.subarray(reader.at / 8));
     const channel = this.#channels.get(number);
+    if (channel && kind === PACE) {
+      channel.pace = { factor: Math.min(Math.max(reader.varint(), 250), 2000) / 1000, until: channel.copy.time + PACE_HOLDS_MS };
+    }
     if (!channel || kind > SCHEMA) return;
     const { copy, match, confirmed } = channel;
     try {

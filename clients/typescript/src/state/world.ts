@@ -168,6 +168,7 @@ export class World<V, Input = unknown> {
         return { row: this.#tree.slots.get(entity)?.value as Struct, table: entity.table, n: this.#n };
       },
       send: (input, settled) => this.#send(input, settled),
+      pace: () => this.#receiver.paceOf(this.#match.id),
       stopped: () => {
         this.#release(predicted);
         this.#predicted.delete(predicted);

@@ -69,6 +69,9 @@ impl Room {
             self.streams
                 .iter_mut()
                 .for_each(|stream| stream.mark_left(seat, seq, last_n));
+            if let Some(pacing) = &mut self.pacing {
+                pacing.remove(seat);
+            }
         }
         let record = &self.applied.record;
         let came = match &record.event {

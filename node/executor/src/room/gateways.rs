@@ -1,15 +1,13 @@
-//! The messages of gateways: players who join and leave, inputs in their order, connections that break and come back,
-//! and how a gateway catches up on what it missed.
+//! The messages of gateways: players who join and leave, connections that break and come back, and how a gateway catches up
+//! on what it missed. Their inputs are in `inputs`.
 //!
-//! Pure, as the room is. Invariants: input `n` of a seat is applied only after `n - 1`, and once; only the connection
-//! that took the seat last may act for it (`claims`); a message that a gateway resends is answered again, but applied
-//! once.
+//! Pure, as the room is. Invariants: only the connection that took the seat last may act for it (`claims`); a message that a
+//! gateway resends is answered again, but applied once.
 
 mod claims;
 
 use std::cmp::Ordering;
 
-use bytes::Bytes;
 use rookery_protocol::client::{JoinRole, LeaveReason, Payload, Role};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
@@ -17,9 +15,10 @@ use rookery_protocol::peer::{Item, JoinRequest, Up, UpBody};
 use rookery_protocol::{NodeLife, NodeName, PlayerId, Seat, SessionId};
 
 use self::claims::{Claim, Holder};
+use super::inputs::Input;
 use super::{Phase, Room, RoomEffect, mail, missed};
 use crate::stream::Stream;
-use rookery_runtime::matches::event::{Event, Occupant, Outcome, Topic};
+use rookery_runtime::matches::event::{Event, Occupant, Topic};
 use rookery_runtime::matches::part::Admission;
 
 /// Streams of one match at once: one for each node of the cluster, and some that are ending.
@@ -51,7 +50,10 @@ impl Room {
             return;
         }
         match up.body {
-            UpBody::Join(request) => self.join(now_ms, from, up.stream, *request, out),
+            UpBody::Join(request) => {
+                self.leave_before_join(now_ms, request.player, out);
+                self.join(now_ms, from, up.stream, *request, out);
+            }
             UpBody::Leave { req, seat, attachment } => self.leave(now_ms, from, up.stream, req, seat, attachment, out),
             UpBody::Input {
                 seat,
@@ -70,7 +72,8 @@ impl Room {
                         n,
                         id,
                         data,
-                        in_frame: None,
+                        is_in_frame: false,
+                        seen_ms: None,
                     },
                     out,
                 );
@@ -88,7 +91,8 @@ impl Room {
                     n,
                     id: None,
                     data,
-                    in_frame: Some(InFrame { seen_ms }),
+                    is_in_frame: true,
+                    seen_ms,
                 };
                 self.input(now_ms, from, up.stream, input, out);
             }
@@ -257,6 +261,7 @@ impl Room {
         }
         let asked_ms = claims::asked_ms(now_ms, &request);
         self.mail.claimed(seat, request.player);
+        self.drop_waiting_inputs(seat);
         self.unseat_from_streams(seat, &held, &request);
         let since = self.game.part().last_seq();
         let resumed_from = missed::resumes_from(self.game.part(), seat, &request);
@@ -311,6 +316,9 @@ impl Room {
         attachment: u64,
         out: &mut Vec<RoomEffect>,
     ) {
+        if (self.pacing.as_mut()).is_some_and(|pacing| pacing.leave_later(seat, attachment, req)) {
+            return;
+        }
         if self.holds_seat(seat, attachment) {
             self.apply(
                 now_ms,
@@ -326,91 +334,6 @@ impl Room {
         if let Some(stream) = self.stream_mut(from, number) {
             stream.item(Item::Left { req, seat });
         }
-    }
-
-    fn input(&mut self, now_ms: u64, from: &NodeLife, number: u64, input: Input, out: &mut Vec<RoomEffect>) {
-        let Some(seated) = self.game.part().seat(input.seat) else {
-            return;
-        };
-        let Some(held) = seated.attachment.as_ref().map(|attachment| attachment.number) else {
-            return;
-        };
-        let expected = seated.last_n + 1;
-        if input.attachment != held {
-            if let Some(stream) = self.stream_mut(from, number).filter(|_| input.attachment < held) {
-                stream.item(Item::Replaced {
-                    seat: input.seat,
-                    attachment: input.attachment,
-                    is_resumed: false,
-                });
-            }
-            return;
-        }
-        let Some(index) = self.stream_index(from, number) else {
-            return;
-        };
-        let Input {
-            seat,
-            n,
-            id,
-            data,
-            in_frame,
-            ..
-        } = input;
-        if n > expected {
-            self.streams[index].item(Item::Resend { seat, n: expected });
-            return;
-        }
-        // The answer must come before the results of the input: one of them may be the end of the seat, which answers
-        // everything that is still open.
-        let place = self.streams[index].place();
-        // True for an input that was resent: it was applied before.
-        let mut is_applied = true;
-        if n == 0 || n == expected {
-            let event = match self.lag_ms(now_ms, in_frame.and_then(|frame| frame.seen_ms)) {
-                0 => Event::Message { seat, n, data },
-                lag_ms => Event::LaggedMessage { seat, n, lag_ms, data },
-            };
-            self.apply(now_ms, event, out);
-            is_applied = self.applied.record.outcome == Outcome::Applied;
-            let failed = self
-                .applied
-                .failure
-                .as_ref()
-                .filter(|_| self.applied.given_up.is_none());
-            if let Some(failure) = failed {
-                let reason = failure.kind.as_str().to_owned();
-                // The number of a failed input is used up, and acknowledged like any other.
-                is_applied = n > 0;
-                if n > 0 || id.is_some() {
-                    let id = id.filter(|_| n == 0);
-                    self.streams[index].input_failed(Item::Failed { seat, n, id, reason });
-                }
-            }
-            self.begin_follow_ups(now_ms, out);
-        } else {
-            self.resend_failures(index, seat);
-        }
-        if in_frame.is_some() && n == expected && self.head.synced {
-            // The step that shows it acknowledges it.
-            return;
-        }
-        let seq = self.game.part().last_seq();
-        // An input that ends the match is not acknowledged: the end is its answer.
-        if n > 0 && is_applied {
-            let acked = self.game.part().seat(seat).map_or(n, |seated| seated.last_n);
-            self.streams[index].acknowledge(seat, acked, seq);
-        } else if let Some(id) = id.filter(|_| is_applied && n == 0) {
-            self.streams[index].item_at(place, Item::Applied { seat, id });
-        }
-    }
-
-    /// How far in the past a client was showing the match, as far as the state's history reaches. The time is the client's word.
-    fn lag_ms(&self, now_ms: u64, seen_ms: Option<u64>) -> u32 {
-        let part = self.game.part();
-        let lag_ms = seen_ms.map_or(0, |seen_ms| now_ms.max(part.now_ms()).saturating_sub(seen_ms));
-        let history_ms = part.state().map_or(0, |state| state.schema().history_ms());
-        lag_ms.min(history_ms.into()) as u32
     }
 
     /// A gateway reports its seats. That is news if the room had given the gateway up and closed its streams, or if the
@@ -661,18 +584,6 @@ impl Room {
         }
     }
 
-    /// Resends the failures of a seat's inputs. They must come before the acknowledgement of these inputs.
-    fn resend_failures(&mut self, index: usize, seat: Seat) {
-        for failed in self.failed_inputs.iter().filter(|failed| failed.seat == seat) {
-            self.streams[index].input_failed(Item::Failed {
-                seat,
-                n: failed.n,
-                id: None,
-                reason: failed.kind.as_str().to_owned(),
-            });
-        }
-    }
-
     /// Returns whether the ring had everything after `last`.
     fn serve_from_ring(&mut self, index: usize, last: u64) -> bool {
         self.streams[index].rewind(last);
@@ -701,7 +612,7 @@ impl Room {
             .is_some_and(|seated| seated.attachment.as_ref().is_some_and(|held| held.number == attachment))
     }
 
-    fn stream_index(&self, from: &NodeLife, number: u64) -> Option<usize> {
+    pub(super) fn stream_index(&self, from: &NodeLife, number: u64) -> Option<usize> {
         self.streams
             .iter()
             .position(|stream| stream.gateway() == from && stream.number() == number)
@@ -746,20 +657,4 @@ enum SeatClaim {
     Replaced,
     /// There is no such seat, or another player has it.
     Unknown,
-}
-
-/// One input of a seat, as the gateway sent it.
-struct Input {
-    seat: Seat,
-    attachment: u64,
-    n: u64,
-    id: Option<i64>,
-    data: Bytes,
-    in_frame: Option<InFrame>,
-}
-
-/// The further fields of an input that came in a frame of synced state.
-#[derive(Clone, Copy)]
-struct InFrame {
-    seen_ms: Option<u64>,
 }

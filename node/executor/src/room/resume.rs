@@ -122,6 +122,7 @@ impl Room {
         if self.head.synced != was_synced {
             self.streams.iter_mut().for_each(Stream::renew_head);
         }
+        self.follow_pace();
         Ok(())
     }
 

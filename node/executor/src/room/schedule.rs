@@ -135,7 +135,7 @@ impl Room {
         }
     }
 
-    /// Timers and the tick.
+    /// Timers, paced inputs and the tick.
     fn play_due(&mut self, now_ms: u64, has_time: &impl Fn() -> bool, out: &mut Vec<RoomEffect>) {
         if self.phase != Phase::Running || !self.drain_follow_ups(now_ms, has_time, out) {
             return;
@@ -155,6 +155,7 @@ impl Room {
         if !self.game.part().is_finishing()
             && let Some(due) = self.game.part().due_tick(now_ms)
             && now_ms >= self.tick_pace.not_before(due.due_ms)
+            && self.apply_paced(now_ms, due.due_ms, has_time, out)
         {
             if self.tick_ms > 0 && now_ms >= due.due_ms + self.tick_ms {
                 self.counts.ticks_late += 1;

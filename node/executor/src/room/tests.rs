@@ -5,6 +5,7 @@ mod backfill;
 mod effects;
 mod ending;
 mod images;
+mod paced;
 mod replicated;
 mod returning;
 mod senders;

@@ -83,6 +83,9 @@ impl<L: Listener> MatchLink<L> {
             let index = served.binary_search_by_key(seat, |(seat, _)| *seat);
             local.is_unserved = index.map_or(true, |index| served[index].1 >= self.last);
         }
+        for (seat, pace) in frame.paces {
+            self.advise(seat, pace);
+        }
         for item in frame.items {
             self.confirmation.note(&item);
             self.handle_item(now_ms, item, from, uplink);

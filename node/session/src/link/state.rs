@@ -200,6 +200,15 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
+    /// Tells a seat's client how fast to make its paced inputs.
+    pub(super) fn advise(&self, seat: Seat, pace: u16) {
+        if let Some(local) = self.seats.get(&seat)
+            && let Some(feed) = &local.feed
+        {
+            feed.advise(&*local.session, pace);
+        }
+    }
+
     /// Serves the clients that waited for room in their sockets, or for their turn.
     pub(super) fn feed_waiting(&mut self, now_ms: u64) {
         if self.state.copy.is_some() {

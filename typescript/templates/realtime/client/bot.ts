@@ -8,7 +8,7 @@ import { State } from "../shared/state.ts";
 export async function play(game: Rookery): Promise<void> {
   const match = await game.quick<Types>(name);
   const synced = await sync(match, State);
-  const me = synced.predict("racers", match.seat, drive, { hz: STEP_HZ });
+  const me = synced.predict("racers", match.seat, drive);
   const skill = 0.7 + 0.25 * Math.random();
   setInterval(() => {
     me.advance(performance.now(), (car) => (synced.state.countdown ? undefined : { ...autopilot(car), gas: Math.random() < skill }));

@@ -1,5 +1,5 @@
 import { sync } from "@rookery/client/state";
-import { type Controls, drive, lapsOf, STEP_HZ } from "../shared/driving.ts";
+import { type Controls, drive, lapsOf } from "../shared/driving.ts";
 import { State } from "../shared/state.ts";
 import { draw } from "./draw.ts";
 import { findMatch, showScores, showStatus, signIn } from "./page.ts";
@@ -8,7 +8,7 @@ const game = await signIn();
 const match = await findMatch(game);
 const synced = await sync(match, State);
 // The player's own car answers at once: each input moves it here, as it will in the match.
-const me = synced.predict("racers", match.seat, drive, { hz: STEP_HZ });
+const me = synced.predict("racers", match.seat, drive);
 
 let news = "";
 match.on("data", ({ winner }) => {

@@ -5,7 +5,7 @@
 
 use rookery_protocol::ErrorCode;
 use rookery_state::Damaged;
-use rookery_state::wire::{Frame, Kind, MARK};
+use rookery_state::wire::{Frame, Kind, MARK, read_pace};
 
 use super::super::seat::Channel;
 use super::super::{CompactInput, Effect, Message, SeatId, SocketId, Time};
@@ -67,8 +67,14 @@ impl Session {
     fn route(&mut self, bytes: &[u8]) -> Result<Option<SeatId>, Damaged> {
         self.wire.link.heard(self.wire.now);
         let frame = Frame::read(bytes)?;
-        let Some(kind) = frame.kind else { return Ok(None) };
         let is_its = |channel: &Channel| channel.number == frame.channel;
+        let Some(kind) = frame.kind else {
+            let seat = self
+                .seats
+                .values()
+                .find(|seat| seat.channel.as_ref().is_some_and(is_its));
+            return Ok(read_pace(bytes)?.and(seat).map(|seat| seat.id));
+        };
         if kind == Kind::Schema {
             let (target, _) = frame.schema()?;
             for seat in self.seats.values_mut() {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rookery_state::schema::KeyKind;
-use rookery_state::wire::{Frame, Kind};
+use rookery_state::wire::{Frame, Kind, PACE_HOLDS_MS, read_pace};
 use rookery_state::{Damaged, Key, Mirror, Schema};
 use serde_json::Value;
 
@@ -47,6 +47,8 @@ pub struct SyncedCopy {
     clock: Clock,
     past: Option<Past>,
     shown_ms: Option<u64>,
+    /// How fast the node wants paced inputs to be made, and up to which match time.
+    pace: Option<(f64, u64)>,
     events: BTreeMap<Subscription, Events>,
     overlays: BTreeMap<u64, Overlay>,
     open: BTreeSet<Ticket>,
@@ -96,6 +98,10 @@ impl SyncedCopy {
     /// # Errors
     /// The frame is damaged. Close the socket: the next connection brings a new view.
     pub fn apply(&mut self, now: Time, frame: &[u8], shown: &[Ticket]) -> Result<(), Damaged> {
+        if let Some(factor) = read_pace(frame)? {
+            self.pace = Some((factor, self.time_ms() + PACE_HOLDS_MS));
+            return Ok(());
+        }
         self.version += 1;
         for ticket in shown {
             self.open.remove(ticket);
@@ -107,6 +113,7 @@ impl SyncedCopy {
                 let (target, schema) = frame.schema()?;
                 let schema = Schema::parse(schema).map_err(|_| Damaged("its schema is not valid"))?;
                 self.announced = Some((target.to_owned(), Arc::new(schema)));
+                self.pace = None;
                 Ok(())
             }
             Some(kind) => self.apply_rows(now, kind, frame.body),
@@ -163,6 +170,12 @@ impl SyncedCopy {
     /// Returns the match time of the newest frame, in milliseconds.
     pub fn time_ms(&self) -> u64 {
         self.mirror.as_ref().map_or(0, Mirror::at_ms)
+    }
+
+    /// Returns how much faster than usual the seat is to make its inputs, so that they reach a paced match just in time.
+    pub fn pace(&self) -> f64 {
+        let pace = self.pace.filter(|(_, until_ms)| self.time_ms() <= *until_ms);
+        pace.map_or(1.0, |(factor, _)| factor)
     }
 
     /// Returns the match time that [`SyncedCopy::at`] showed last, in milliseconds.

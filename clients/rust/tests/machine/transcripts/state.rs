@@ -84,6 +84,8 @@ impl Replay {
         compare("the confirmations", &written.into(), &list(&step["out"]).into())?;
         let settled = step["n"].as_u64().unwrap_or_default().max(settled_before);
         compare("the settled inputs", &self.settled.into(), &settled.into())?;
+        let pace = step["pace"].as_f64().unwrap_or(1.0);
+        compare("the pace", &self.copy.pace().into(), &pace.into())?;
         let Some(state) = step.get("state") else { return Ok(()) };
         compare("the time", &self.copy.time_ms().into(), &step["at"])?;
         let got = self.copy.value();

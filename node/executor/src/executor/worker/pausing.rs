@@ -88,6 +88,7 @@ impl Worker {
                 served: None,
                 items: Vec::new(),
                 waits: paused_for.map(str::to_owned),
+                paces: Vec::new(),
             };
             self.callbacks.down(lane, gateway, Down::Frame(frame));
         }

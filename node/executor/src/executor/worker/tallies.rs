@@ -69,6 +69,11 @@ impl Tallies {
             // The delay is in whole milliseconds. With one more, no tick looks earlier than it was.
             tally.tick_late_seconds.observe((late_ms + 1) as f64 / 1_000.0);
         }
+        if counts.paced > 0 {
+            tally.metrics.paced_inputs.inc_by(counts.paced);
+            tally.metrics.paced_wait_ms.inc_by(counts.paced_wait_ms);
+            tally.metrics.paced_missed.inc_by(counts.paced_missed);
+        }
         // The rest is rare.
         (0..counts.undone).for_each(|_| tally.metrics.undo_seconds.observe(seconds));
         if counts.ticks_late > 0 {

@@ -80,6 +80,13 @@ impl Feed {
         matches!(self.held, Some(Hold::BackedUp | Hold::Busy))
     }
 
+    /// A client that is behind gets no pace: the next one follows soon.
+    pub(super) fn advise(&self, session: &impl Listener, pace: u16) {
+        if let (Receiver::Frames { channel, .. }, Some(_), None) = (&self.receiver, &self.viewer, self.held) {
+            session.push_state(wire::pace_frame(*channel, pace).into());
+        }
+    }
+
     pub(super) fn confirm(&mut self, received: u64) {
         if let Receiver::Frames { pace, .. } = &mut self.receiver {
             pace.confirm(received);

@@ -1,0 +1,236 @@
+//! The inputs of seats: their order, their answers, and in a paced match their way through the buffers of `pacing`.
+//!
+//! Pure, as the room is. Invariants: input `n` of a seat is applied only after `n - 1`, and once; an input that is resent is answered
+//! again; an input is acknowledged only when it is applied.
+
+#![deny(clippy::disallowed_methods)]
+
+use bytes::Bytes;
+use rookery_protocol::client::LeaveReason;
+use rookery_protocol::peer::Item;
+use rookery_protocol::{NodeLife, PlayerId, Seat};
+use rookery_runtime::matches::event::{Event, Outcome};
+
+use super::pacing::{Due, Offered, Pacing};
+use super::{Phase, Room, RoomEffect};
+
+/// One input of a seat, as the gateway sent it.
+#[derive(Debug)]
+pub(super) struct Input {
+    pub(super) seat: Seat,
+    pub(super) attachment: u64,
+    pub(super) n: u64,
+    pub(super) id: Option<i64>,
+    pub(super) data: Bytes,
+    /// It came in a frame of synced state, so the step that shows it acknowledges it.
+    pub(super) is_in_frame: bool,
+    /// The match time that its client was showing.
+    pub(super) seen_ms: Option<u64>,
+}
+
+impl Room {
+    pub(super) fn input(&mut self, now_ms: u64, from: &NodeLife, number: u64, input: Input, out: &mut Vec<RoomEffect>) {
+        let Input {
+            seat, attachment, n, ..
+        } = input;
+        let Some(seated) = self.game.part().seat(seat) else {
+            return;
+        };
+        let Some(held) = seated.attachment.as_ref().map(|attachment| attachment.number) else {
+            return;
+        };
+        let applied = seated.last_n;
+        if attachment != held {
+            if let Some(stream) = self.stream_mut(from, number).filter(|_| attachment < held) {
+                stream.item(Item::Replaced {
+                    seat,
+                    attachment,
+                    is_resumed: false,
+                });
+            }
+            return;
+        }
+        let Some(index) = self.stream_index(from, number) else {
+            return;
+        };
+        let waiting = self.pacing.as_ref().map_or(0, |pacing| pacing.last_n(seat, attachment));
+        let expected = applied.max(waiting) + 1;
+        if n > expected {
+            self.streams[index].item(Item::Resend { seat, n: expected });
+        } else if n == 0 || n == expected {
+            if let Some(input) = self.pace(now_ms, input, out) {
+                self.apply_input(now_ms, Some(index), input, out);
+            }
+        } else if n <= applied {
+            self.resend_failures(index, seat);
+            let seq = self.game.part().last_seq();
+            self.streams[index].acknowledge(seat, applied, seq);
+        } else if let Some(pacing) = &mut self.pacing {
+            pacing.repeated(seat, n);
+        }
+    }
+
+    /// Returns the input if it is to be applied now.
+    fn pace(&mut self, now_ms: u64, input: Input, out: &mut Vec<RoomEffect>) -> Option<Input> {
+        let Some(pacing) = &mut self.pacing else {
+            return Some(input);
+        };
+        let seat = input.seat;
+        match pacing.offer(now_ms, self.game.part().next_tick_ms().unwrap_or(now_ms), input) {
+            Offered::Passes(input) => return Some(input),
+            Offered::Waits { missed } => self.missed_steps += missed,
+            Offered::Overruns => {
+                let line = format!(
+                    "the inputs of seat {seat} wait for over 2 s: it sends more than the manifest's pace. Send steps by a \
+                     prediction, and name other inputs as exceptions of the pace"
+                );
+                self.warn(now_ms, line, out);
+            }
+            Offered::Dropped => {}
+        }
+        None
+    }
+
+    /// Applies the next input of its seat, and answers it in the stream at `index`.
+    fn apply_input(&mut self, now_ms: u64, index: Option<usize>, input: Input, out: &mut Vec<RoomEffect>) {
+        let Input { seat, n, id, data, .. } = input;
+        // The answer must come before the results of the input: one of them may be the end of the seat, which answers
+        // everything that is still open.
+        let place = index.map(|index| (index, self.streams[index].place()));
+        let event = match self.lag_ms(now_ms, input.seen_ms) {
+            0 => Event::Message { seat, n, data },
+            lag_ms => Event::LaggedMessage { seat, n, lag_ms, data },
+        };
+        self.apply(now_ms, event, out);
+        let mut is_applied = self.applied.record.outcome == Outcome::Applied;
+        if let Some(failure) = (self.applied.failure.as_ref()).filter(|_| self.applied.given_up.is_none()) {
+            let reason = failure.kind.as_str().to_owned();
+            // The number of a failed input is used up, and acknowledged like any other.
+            is_applied = n > 0;
+            if let Some(index) = index.filter(|_| n > 0 || id.is_some()) {
+                let id = id.filter(|_| n == 0);
+                self.streams[index].input_failed(Item::Failed { seat, n, id, reason });
+            }
+        }
+        self.begin_follow_ups(now_ms, out);
+        // An input that ends the match is not acknowledged: the end is its answer.
+        let is_shown = input.is_in_frame && n > 0 && self.head.synced;
+        let Some((index, place)) = place.filter(|_| is_applied && !is_shown) else {
+            return;
+        };
+        if n > 0 {
+            let acked = self.game.part().seat(seat).map_or(n, |seated| seated.last_n);
+            self.streams[index].acknowledge(seat, acked, self.game.part().last_seq());
+        } else if let Some(id) = id {
+            self.streams[index].item_at(place, Item::Applied { seat, id });
+        }
+    }
+
+    /// Applies the paced inputs of the tick that is due, while there is time and at least one. Returns whether the tick may begin.
+    pub(super) fn apply_paced(
+        &mut self,
+        now_ms: u64,
+        due_ms: u64,
+        has_time: &impl Fn() -> bool,
+        out: &mut Vec<RoomEffect>,
+    ) -> bool {
+        while let Some(due) = self.pacing.as_mut().and_then(|pacing| pacing.next(now_ms, due_ms)) {
+            self.apply_due(now_ms, due, out);
+            if !self.drain_follow_ups(now_ms, has_time, out)
+                || self.phase != Phase::Running
+                || self.game.part().is_finishing()
+                || !has_time()
+            {
+                return false;
+            }
+        }
+        for (seat, pace) in self.pacing.iter_mut().flat_map(|pacing| pacing.advice(now_ms)) {
+            if let Some(stream) = self.streams.iter_mut().find(|stream| stream.has(seat)) {
+                stream.advise(seat, pace);
+            }
+        }
+        true
+    }
+
+    fn apply_due(&mut self, now_ms: u64, due: Due, out: &mut Vec<RoomEffect>) {
+        let (Due::Input {
+            input: Input { seat, attachment, .. },
+            ..
+        }
+        | Due::Leave { seat, attachment, .. }) = due;
+        if !self.holds_seat(seat, attachment) {
+            return self.drop_waiting_inputs(seat);
+        }
+        // The inputs of a player whose socket has closed still count.
+        let index = self.streams.iter().position(|stream| stream.has(seat));
+        match due {
+            Due::Input { input, waited_ms } => {
+                self.counts.paced += u64::from(waited_ms.is_some());
+                self.counts.paced_wait_ms += waited_ms.unwrap_or(0);
+                self.counts.paced_missed += std::mem::take(&mut self.missed_steps);
+                self.apply_input(now_ms, index, input, out);
+            }
+            Due::Leave { req, .. } => {
+                let reason = LeaveReason::Left;
+                self.apply(now_ms, Event::Leave { seat, reason }, out);
+                self.begin_follow_ups(now_ms, out);
+                if let Some(index) = index {
+                    self.streams[index].item(Item::Left { req, seat });
+                }
+            }
+        }
+    }
+
+    /// A player who has left and joins again gets a new seat, although the leave still waited behind inputs.
+    pub(super) fn leave_before_join(&mut self, now_ms: u64, player: PlayerId, out: &mut Vec<RoomEffect>) {
+        if let Some(pacing) = &mut self.pacing
+            && let Some(leave) = (self.game.part().seat_of(player)).and_then(|seat| pacing.take_leave(seat))
+        {
+            self.apply_due(now_ms, leave, out);
+            self.run_follow_ups(now_ms, out);
+        }
+    }
+
+    /// The seat's client is told which input was applied last, and may give the next numbers to other inputs.
+    pub(super) fn drop_waiting_inputs(&mut self, seat: Seat) {
+        if let Some(pacing) = &mut self.pacing {
+            pacing.clear(seat);
+        }
+    }
+
+    /// Follows the pace of the match's module. If that has changed, the gateways are asked for the inputs that waited.
+    pub(super) fn follow_pace(&mut self) {
+        let (rule, tick_hz) = (self.game.module().manifest().pace(), self.game.part().start().tick_hz);
+        if (self.pacing.as_ref().zip(rule.as_ref())).is_some_and(|(pacing, rule)| pacing.has_rule(rule, tick_hz)) {
+            return;
+        }
+        let pacing = rule.map(|rule| Box::new(Pacing::new(rule, tick_hz)));
+        let before = std::mem::replace(&mut self.pacing, pacing);
+        for seat in before.iter().flat_map(|before| before.waiting_seats()) {
+            let n = self.game.part().seat(seat).map_or(0, |seated| seated.last_n) + 1;
+            if let Some(stream) = self.streams.iter_mut().find(|stream| stream.has(seat)) {
+                stream.item(Item::Resend { seat, n });
+            }
+        }
+    }
+
+    /// How far in the past a client was showing the match, as far as the state's history reaches. The time is the client's word.
+    fn lag_ms(&self, now_ms: u64, seen_ms: Option<u64>) -> u32 {
+        let part = self.game.part();
+        let lag_ms = seen_ms.map_or(0, |seen_ms| now_ms.max(part.now_ms()).saturating_sub(seen_ms));
+        let history_ms = part.state().map_or(0, |state| state.schema().history_ms());
+        lag_ms.min(history_ms.into()) as u32
+    }
+
+    /// Resends the failures of a seat's inputs. They must come before the acknowledgement of these inputs.
+    pub(super) fn resend_failures(&mut self, index: usize, seat: Seat) {
+        for failed in self.failed_inputs.iter().filter(|failed| failed.seat == seat) {
+            self.streams[index].input_failed(Item::Failed {
+                seat,
+                n: failed.n,
+                id: None,
+                reason: failed.kind.as_str().to_owned(),
+            });
+        }
+    }
+}

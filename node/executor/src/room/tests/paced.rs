@@ -1,0 +1,130 @@
+//! A room whose module paces its inputs: what is applied and acknowledged when, and what becomes of inputs that wait.
+
+use super::*;
+
+/// Fails on an input that begins with `!`.
+fn module(paced_hz: Option<&'static str>, version: &str) -> Module {
+    let mut guest = Guest::new("paced").ticking(20).on("load", "(call $ok)").on(
+        "message",
+        "(if (i32.eq (i32.load8_u (local.get $ptr)) (i32.const 33)) (then unreachable))",
+    );
+    guest.version = version.into();
+    if let Some(hz) = paced_hz {
+        guest = guest.extra("paced-hz", hz);
+    }
+    let engine = Engine::new(EngineConfig::default()).unwrap();
+    engine.compile(&guest.component()).unwrap()
+}
+
+/// A room with one player, of whom these inputs wait.
+fn waiting(inputs: &[&'static str]) -> (Room, Seat) {
+    static PACED: OnceLock<Module> = OnceLock::new();
+    let mut room = room_of(PACED.get_or_init(|| module(Some("20"), "1")));
+    let seat = join(&mut room, "a", 1);
+    frames(&mut room);
+    for (n, data) in (1..).zip(inputs) {
+        send(&mut room, seat, (1, n), data);
+    }
+    (room, seat)
+}
+
+fn send(room: &mut Room, seat: Seat, (attachment, n): (u64, u64), data: &'static str) {
+    let body = UpBody::Input {
+        seat,
+        attachment,
+        n,
+        id: None,
+        data: data.into(),
+    };
+    say(room, 1, "a", body);
+}
+
+/// What the gateway hears at this time, without outputs.
+fn tick(room: &mut Room, now_ms: u64) -> Vec<Item> {
+    room.wake(now_ms, || true, &mut Vec::new());
+    let items = frames(room).into_iter().flat_map(|(_, frame)| frame.items);
+    items.filter(|item| !matches!(item, Item::Output(_))).collect()
+}
+
+fn applied(room: &Room, seat: Seat) -> u64 {
+    room.game().part().seat(seat).unwrap().last_n
+}
+
+#[test]
+fn an_input_is_acknowledged_only_with_its_tick_and_a_failed_one_uses_up_its_step() {
+    let (mut room, seat) = waiting(&["a", "!", "c"]);
+    send(&mut room, seat, (1, 2), "!");
+    assert_eq!(tick(&mut room, 49), []);
+    assert!(matches!(tick(&mut room, 50)[..], [Item::Ack { n: 1, .. }]));
+    assert!(matches!(
+        tick(&mut room, 100)[..],
+        [Item::Failed { n: 2, .. }, Item::Ack { n: 2, .. }]
+    ));
+    // Ticks that were left out bring no steps.
+    send(&mut room, seat, (1, 4), "d");
+    assert!(matches!(tick(&mut room, 1_000)[..], [Item::Ack { n: 3, .. }]));
+    send(&mut room, seat, (1, 6), "f");
+    assert_eq!(tick(&mut room, 1_001), [Item::Resend { seat, n: 5 }]);
+}
+
+#[test]
+fn a_tick_that_runs_out_of_time_goes_on_without_further_steps() {
+    let (mut room, seat) = waiting(&["a", "b"]);
+    for _ in 0..5 {
+        room.wake(50, || false, &mut Vec::new());
+    }
+    assert_eq!(applied(&room, seat), 1);
+    assert_eq!(room.game().part().next_tick_ms(), Some(100));
+}
+
+#[test]
+fn a_leave_waits_for_the_inputs_before_it_unless_the_player_joins_again() {
+    let leave = |seat| UpBody::Leave {
+        req: 7,
+        seat,
+        attachment: 1,
+    };
+    let (mut room, seat) = waiting(&["a", "b"]);
+    say(&mut room, 2, "a", leave(seat));
+    assert!(matches!(tick(&mut room, 50)[..], [Item::Ack { n: 1, .. }]));
+    assert!(matches!(
+        tick(&mut room, 100)[..],
+        [Item::Ack { n: 2, .. }, Item::Left { req: 7, .. }]
+    ));
+    assert!(room.game().part().seat(seat).is_none());
+
+    let (mut room, seat) = waiting(&["a", "b"]);
+    say(&mut room, 2, "a", leave(seat));
+    assert_ne!(join(&mut room, "a", 1), seat);
+    assert_eq!(tick(&mut room, 50), [Item::Left { req: 7, seat }]);
+}
+
+#[test]
+fn a_client_that_joins_again_may_give_the_open_numbers_to_other_inputs() {
+    let (mut room, seat) = waiting(&["!", "!"]);
+    let body = UpBody::Detach {
+        req: 7,
+        seat,
+        attachment: 1,
+    };
+    say(&mut room, 2, "a", body);
+    assert_eq!(join(&mut room, "a", 1), seat);
+    frames(&mut room);
+    let attachment = room.game().part().seat(seat).unwrap().attachment.as_ref().unwrap();
+    let attachment = attachment.number;
+    send(&mut room, seat, (attachment, 1), "a");
+    assert!(matches!(tick(&mut room, 50)[..], [Item::Ack { n: 1, .. }]));
+    assert_eq!(tick(&mut room, 100), []);
+}
+
+#[test]
+fn inputs_wait_on_through_an_upgrade_and_are_asked_for_again_if_the_pace_ends() {
+    let (mut room, seat) = waiting(&["a", "b"]);
+    let same_pace = module(Some("20"), "2");
+    room.upgrade(10, &same_pace, &mut Vec::new()).unwrap();
+    assert!(matches!(tick(&mut room, 50)[..], [Item::Ack { n: 1, .. }]));
+    room.upgrade(60, &module(None, "3"), &mut Vec::new()).unwrap();
+    assert_eq!(tick(&mut room, 60), [Item::Resend { seat, n: 2 }]);
+    send(&mut room, seat, (1, 2), "b");
+    assert_eq!(applied(&room, seat), 2);
+}
