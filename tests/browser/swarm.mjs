@@ -2,11 +2,10 @@
 // Usage: node swarm.mjs BINARY EMPTY_DIR OUT_DIR
 // With LONG set it checks 3,000 predictions and 30 shots, and then the same shots in a version without lag compensation.
 
-import { once } from "node:events";
 import { appendFileSync } from "node:fs";
-import { connect, createServer } from "node:net";
 import path from "node:path";
 import { Cluster } from "../games/cluster.mjs";
+import { delayLine } from "../games/delay-line.mjs";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
 import { Workshop } from "./workshop.mjs";
 
@@ -15,21 +14,6 @@ const [PREDICTIONS, SHOTS] = process.env.LONG ? [3000, 30] : [240, 5];
 const TSC = path.resolve("clients/typescript/node_modules/.bin/tsc");
 /** The only change to the template. */
 const EXPOSE = "Object.assign(globalThis, { game, match, synced, me, shown: () => scene });\n";
-
-/** Listens on loopback, and passes bytes to an address and back, each way half a round trip late. Returns its URL. */
-async function farAway(address) {
-  const [host, port] = address.split(":");
-  const server = createServer({ noDelay: true }, (near) => {
-    const far = connect({ host, port, noDelay: true });
-    for (const [from, to] of [[near, far], [far, near]]) {
-      from.on("data", (bytes) => setTimeout(() => to.write(bytes), ROUND_TRIP_MS / 2));
-      from.on("close", () => setTimeout(() => to.end(), ROUND_TRIP_MS / 2));
-      from.on("error", () => {});
-    }
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return `http://127.0.0.1:${server.address().port}/`;
-}
 
 /** In the page: flies in changing directions with a turning gun, until the match has confirmed so many more predictions. */
 async function roam(count) {
@@ -120,7 +104,7 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
   const [gateway, other] = nodes;
   await shop.run(`rookery module publish swarm/swarm.wasm --ops ${gateway.ops}`);
 
-  const url = await farAway(gateway.client);
+  const url = await delayLine(gateway.client, ROUND_TRIP_MS / 2);
   const { page } = await stage.tab("Rook", { viewport: { width: 800, height: 450 }, hasTouch: true });
   const sockets = [];
   page.on("websocket", (socket) => sockets.push(socket.url()));
