@@ -410,6 +410,11 @@ export interface StructSchema<V, S> extends Schema<V, S>, Rules<StructSchema<V, 
   create(given?: Given<V>): V;
   /** Calls `change(row, input)`, and then rounds the row as it is sent. A client that predicts the row gets the same result. */
   step<Row extends V, I, R>(row: Row, input: I, change: (row: Row, input: I) => R): R;
+  /**
+   * For the state's own schema: calls `change(state, ...rest)`, and rounds the rows that it uses, changes or spawns as they are sent. A client
+   * that runs the function in `predictRows` gets the same result. Do not keep the state or the maps that `change` gets.
+   */
+  stepRows<State extends V, A extends unknown[], R>(state: State, change: (state: State, ...rest: A) => R, ...rest: A): R;
 }
 
 export interface ListSchema<V, S> extends Schema<V[], readonly S[]>, Rules<ListSchema<V, S>> {}

@@ -3,6 +3,7 @@
 
 import type { Types } from "./rookery.d.ts";
 import { type Table, Tables } from "./tables.ts";
+import { stepRows } from "./used-rows.ts";
 
 export type Scalar = "bool" | "int" | "enum" | "fixed" | "angle" | "float" | "double" | "text" | "bytes";
 export type Rule =
@@ -44,6 +45,8 @@ export class Type {
   private readonly names: string[] = [];
   /** The other fields of a struct. */
   private readonly made: [string, Type][] = [];
+  /** The fields of a struct that have numbers to round. */
+  private readonly rounded = new Map<string, Type>();
 
   constructor(parts: Parts) {
     this.parts = parts;
@@ -55,6 +58,7 @@ export class Type {
       if (isShared) this.names.push(name);
       else this.made.push([name, type]);
     }
+    for (const [name, type] of parts.fields ?? []) if (type.round) this.rounded.set(name, type);
   }
 
   create(given?: unknown): unknown {
@@ -87,6 +91,11 @@ export class Type {
     const result = change(row, input);
     this.round?.(row);
     return result;
+  }
+
+  stepRows(state: Row, change: (state: Row, ...rest: unknown[]) => unknown, ...rest: unknown[]): unknown {
+    need(typeof change === "function", "stepRows takes the state, the step function, and then that function's arguments");
+    return stepRows(this.rounded, state, (watched) => change(watched, ...rest));
   }
 
   /** The schema as nodes and clients get it. */

@@ -61,5 +61,6 @@ pub static SDK: &[(&str, &str)] = files!(
     "timeouts.ts",
     "top-level.ts",
     "unpack.ts",
+    "used-rows.ts",
     "walk.ts"
 );

@@ -167,7 +167,8 @@ fn a_page_gets_schemas_from_rookery_and_nothing_of_the_engine() {
             "refusal.ts.js",
             "request-error.ts.js",
             "schema.ts.js",
-            "tables.ts.js"
+            "tables.ts.js",
+            "used-rows.ts.js"
         ]
     );
 }

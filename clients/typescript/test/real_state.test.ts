@@ -47,6 +47,41 @@ export default class {
   tick() {}
 }`;
 
+interface Range {
+  ships: Map<number, { x: number; fired: number }>;
+  shots: Map<string, { by: number; x: number; life: number }>;
+}
+
+function act({ ships, shots }: Range, { dx, fire }: { dx: number; fire: boolean }, seat: number): void {
+  const ship = ships.get(seat);
+  if (!ship) return;
+  ship.x += dx;
+  if (fire) shots.set(`${seat}:${++ship.fired}`, { by: seat, x: ship.x + 0.34, life: 6 });
+}
+
+function glide({ shots }: Range): void {
+  for (const [key, shot] of shots) {
+    shot.x += 7.71;
+    if (--shot.life === 0) shots.delete(key);
+  }
+}
+
+// The shots glide with each input and not with the ticks, so that the outcome does not depend on when inputs arrive.
+const RANGE_SCRIPT = `
+import { t } from "rookery";
+const x = t.fixed(1 / 16).smooth();
+const State = t.struct({ ships: t.bySeat(t.struct({ x, fired: t.int() })), shots: t.map(t.struct({ by: t.int(), x, life: t.int() })) });
+${act}
+${glide}
+export default class {
+  static manifest = { name: "range", tickHz: 20 };
+  static schema = State;
+  state = State.create();
+  join(ctx, { seat }) { this.state.ships.set(seat, { x: 0.03, fired: 0 }); }
+  message(ctx, seat, input) { State.stepRows(this.state, act, input, seat); State.stepRows(this.state, glide); }
+  tick() {}
+}`;
+
 async function eventually(isTrue: () => boolean | Promise<boolean>, what: string): Promise<void> {
   for (const until = Date.now() + 40_000; !(await isTrue()); await sleep(10)) assert.ok(Date.now() < until, `not within 40 s: ${what}`);
 }
@@ -62,6 +97,8 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
     await Promise.all([first.knows(nodes[1] as RealNode), nodes[1]?.knows(first)]);
     writeFileSync(join(folder, "match.js"), SCRIPT);
     first.publish(BINARY, join(folder, "match.js"));
+    writeFileSync(join(folder, "range.js"), RANGE_SCRIPT);
+    first.publish(BINARY, join(folder, "range.js"));
   });
   after(() => {
     for (const game of games) game.close();
@@ -133,6 +170,28 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
     }, "the player has moved, and every input has its effect once");
     assert.deepEqual([me.row, me.mispredictions], [world.state.cars.get(match.seat), 0]);
     assert.deepEqual([heard, errors], [[`online on ${owner}`], []]);
+  });
+
+  test("shots are predicted exactly, and each has one sprite from its input until it is gone", async () => {
+    const { game, sync, errors } = await guest(nodes[0], "json");
+    const match = await game.join(await game.create("range"));
+    const world = await sync<Range>(match);
+    await eventually(() => world.state.ships.has(match.seat), "the ship is there");
+    const me = world.predictRows(["ships", "shots.by"], act, { tick: glide, hz: 60 });
+    const [sprites, added] = [new Set<unknown>(), [] as string[]];
+    world.onShown("shots", { add: (shot, key) => sprites.add(shot) && added.push(key), remove: (shot) => sprites.delete(shot) });
+    let made = 0;
+    await eventually(() => {
+      // One step at most, so that every shot is drawn however slow the machine is.
+      const last = Math.min(made + 1, 60);
+      me.advance(performance.now(), () => (made < last ? { dx: Math.sin(++made), fire: made % 5 === 0 && made <= 50 } : undefined));
+      const { shots } = world.at();
+      assert.ok(sprites.size === shots.size && [...shots.values()].every((shot) => sprites.has(shot)));
+      assert.equal(added.length, Math.min(Math.floor(made / 5), 10));
+      return made === 60 && world.shownTime === world.time && isDeepStrictEqual({ ...me.state }, world.state);
+    }, "the server has applied every input, and its last frame is shown");
+    assert.deepEqual([sprites.size, me.mispredictions, errors], [0, 0, []]);
+    assert.ok(me.predictions > 0);
   });
 
   // The last one: it kills a node.

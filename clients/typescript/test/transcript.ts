@@ -15,6 +15,8 @@ const FIRST_URL = "http://one.test";
 // A transcript ends before a longer input, to keep the files small.
 const INPUT_MAX = 4000;
 
+type Folder = "session" | "state" | "drawing";
+
 export interface SessionStep {
   at: number;
   in: unknown;
@@ -48,8 +50,27 @@ export interface StateTranscript {
   steps: StateStep[];
 }
 
+export interface DrawingStep {
+  at: number;
+  in?: unknown;
+  n?: number;
+  moved?: string;
+  seat?: number;
+  input?: unknown;
+  events?: string[];
+  shown?: Record<string, number>;
+  wrong?: number;
+}
+
+export interface DrawingTranscript {
+  name: string;
+  match: string;
+  slack: number;
+  steps: DrawingStep[];
+}
+
 /** Returns a copy of a value as a transcript has it. */
-function toJson<T>(value: unknown): T {
+export function toJson<T>(value: unknown): T {
   function plain(this: Record<string, unknown>, key: string, field: unknown): unknown {
     const given = this[key];
     if (given instanceof Uint8Array) return { $bytes: Buffer.from(given).toString("hex") };
@@ -65,12 +86,12 @@ export function fromJson<T>(value: unknown): T {
   );
 }
 
-export function readTranscripts<T>(kind: "session" | "state"): [file: string, transcripts: T[]][] {
+export function readTranscripts<T>(kind: Folder): [file: string, transcripts: T[]][] {
   return readdirSync(`${FOLDER}/${kind}`).map((file) => [file, JSON.parse(readFileSync(`${FOLDER}/${kind}/${file}`, "utf8"))]);
 }
 
 /** Writes a file of transcripts, a step a line, if `ROOKERY_WRITE_GOLDEN` is set. */
-export function writeTranscripts(kind: "session" | "state", file: string, transcripts: (SessionTranscript | StateTranscript)[]): void {
+export function writeTranscripts(kind: Folder, file: string, transcripts: { steps: unknown[] }[]): void {
   if (!process.env.ROOKERY_WRITE_GOLDEN) return;
   const texts = transcripts.map(
     ({ steps, ...head }) => `${JSON.stringify(head).slice(0, -1)},"steps":[\n${steps.map((step) => JSON.stringify(step)).join(",\n")}\n]}`,

@@ -1,9 +1,11 @@
-// One row ahead of the server: each input moves it here at once, and is kept until a frame shows it. Each frame replays the others on the
-// server's row. Pure: it is told the time, and its world sends the inputs.
+// Rows ahead of the server: each input moves them here at once, and is kept until a frame shows it. Each frame replays the others on the
+// server's rows. Pure: it is told the time, and its world sends the inputs. Its scope says whether `#row` is one row or the whole state.
 
 import type { SeatInput } from "../port.js";
-import { distance, type Field, moved, type Path, roundField, type Table } from "./schema.js";
-import { assignStructs, isSame, isStruct, readPath, type Struct, snapshot, writePath } from "./values.js";
+import { fadeOf, Motion } from "./motion.js";
+import type { Scope } from "./scope.js";
+import type { Drawing } from "./screen.js";
+import { isSame, readPath, type Struct } from "./values.js";
 
 /** A predicted row, from `world.predict`. */
 export interface Prediction<Row, Input = unknown> {
@@ -19,10 +21,16 @@ export interface Prediction<Row, Input = unknown> {
   stop(): void;
 }
 
+/** Predicted rows, from `world.predictRows`. */
+export interface RowsPrediction<State, Input = unknown> extends Omit<Prediction<State, Input>, "row"> {
+  /** The state after all inputs so far. It is undefined between a transfer and the new match's first view. */
+  readonly state: State | undefined;
+}
+
 /** The calls that a predictor makes on its world. */
 export interface PredictorHost {
   /** Returns the server's row, and the last input that it shows. */
-  truth(): { row: Struct; table: Table; n: number } | undefined;
+  truth(): { row: Struct; scope: Scope; n: number } | undefined;
   /** Sends an input, unless the match is over. `settled` hears whether it was applied. */
   send(input: unknown, settled: (isApplied: boolean) => void): SeatInput | undefined;
   /** Returns how much faster than `hz` the inputs are to be made. */
@@ -30,22 +38,13 @@ export interface PredictorHost {
   stopped(): void;
 }
 
-/** A field of the row, or of a struct in it. */
-interface Leaf {
-  readonly field: Field;
-  readonly path: Path;
-  /** Whether the step function has ever changed it. */
-  isStepped: boolean;
-  /** The movement of a smooth field in the last step. */
-  stride: number;
-  /** How far from the prediction a smooth field is still drawn. */
-  error: number;
-}
+/** The leaves of the predicted rows, by the rows' ids. */
+type Values = Map<string, unknown[]>;
 
 interface Pending {
   readonly input: SeatInput;
   /** The leaves after this input. */
-  expected: unknown[];
+  expected: Values;
   isApplied: boolean;
 }
 
@@ -54,16 +53,16 @@ const AHEAD_MS = 1000;
 const AHEAD_MAX = 120;
 // A page that was busy for longer makes up for only so much.
 const BEHIND_MS = 250;
-const FADE_MS = 100;
 
-export class Predictor<Row, Input> implements Prediction<Row, Input> {
+export class Predictor<Row, Input> implements Prediction<Row, Input>, RowsPrediction<Row, Input> {
   predictions = 0;
   mispredictions = 0;
   #row: Struct | undefined;
-  #table: Table | undefined;
-  #leaves: Leaf[] = [];
+  #scope: Scope | undefined;
+  #motions = new Map<string, Motion>();
+  /** The predicted rows as the last frame had them. */
+  #known: Values = new Map();
   #pending: Pending[] = [];
-  readonly #drawn: Struct = {};
   readonly #stepMs: number;
   readonly #aheadMax: number;
   #steppedAt: number | undefined;
@@ -75,6 +74,7 @@ export class Predictor<Row, Input> implements Prediction<Row, Input> {
     private readonly host: PredictorHost,
     private readonly step: (row: Row, input: Input) => unknown,
     hz: number,
+    private readonly tick?: (row: Row) => unknown,
   ) {
     this.#stepMs = 1000 / hz;
     this.#aheadMax = Math.min(Math.max(AHEAD_MS / this.#stepMs, 4), AHEAD_MAX);
@@ -89,6 +89,10 @@ export class Predictor<Row, Input> implements Prediction<Row, Input> {
     return this.#row as Row | undefined;
   }
 
+  get state(): Row | undefined {
+    return this.row;
+  }
+
   advance(now: number, readControls: (row: Row) => Input | undefined): void {
     if (!Number.isFinite(now)) throw new TypeError("advance takes the time first, such as performance.now()");
     if (this.#steppedAt !== undefined) this.#steppedAt += (now - this.#advancedAt) * (1 - this.host.pace());
@@ -96,7 +100,7 @@ export class Predictor<Row, Input> implements Prediction<Row, Input> {
     this.#steppedAt = Math.max(this.#steppedAt ?? now - this.#stepMs, now - Math.max(BEHIND_MS, 2 * this.#stepMs));
     while (this.#steppedAt + this.#stepMs <= now) {
       this.#steppedAt += this.#stepMs;
-      for (const leaf of this.#leaves) leaf.stride = 0;
+      for (const motion of this.#motions.values()) motion.strides = [];
       if (!this.#row || this.#pending.length >= this.#aheadMax) continue;
       const controls = readControls(this.#row as Row);
       if (controls !== undefined) this.#predict(controls);
@@ -113,6 +117,7 @@ export class Predictor<Row, Input> implements Prediction<Row, Input> {
   clear(): void {
     this.#row = undefined;
     this.#pending = [];
+    this.#motions.clear();
   }
 
   /** The match may have gone back to a save, so no frame may ever count the inputs that it had acknowledged. */
@@ -127,51 +132,43 @@ export class Predictor<Row, Input> implements Prediction<Row, Input> {
       this.#row = undefined;
       return;
     }
-    const { row, table, n } = truth;
-    const before = table === this.#table && this.#row ? this.#read(this.#row) : undefined;
-    if (table !== this.#table) this.#leaves = leavesOf(table, []);
-    this.#table = table;
+    const { row, scope, n } = truth;
+    const before = scope === this.#scope && this.#row ? this.#read() : undefined;
+    const known = this.#known;
+    this.#scope = scope;
+    this.#row = scope.copy(row, this.#row);
+    this.#known = this.#read();
     let shown: Pending | undefined;
     while ((this.#pending[0]?.input.n ?? n + 1) <= n) shown = this.#pending.shift();
-    if (shown && before) this.#check(shown.expected, row);
-    this.#row = assignStructs(this.#row ?? {}, snapshot(row));
+    if (shown && before) this.#check(shown.expected, known);
     for (const pending of this.#pending) pending.expected = this.#apply(pending.input.data);
-    const after = this.#read(this.#row);
-    for (const [at, leaf] of this.#leaves.entries()) {
-      const error = before ? wayOf(leaf.field, after[at], before[at]) : undefined;
-      if (error === undefined) leaf.error = leaf.stride = 0;
-      else leaf.error += error;
-    }
+    const motions = this.#motions;
+    for (const [id, motion] of this.#follow()) motion.correct(motions.get(id) === motion ? before?.get(id) : undefined);
   }
 
-  /** Returns the row to draw: between its last two steps, and with what is left of the corrections. It is always the same object. */
-  draw(now: number): Struct {
-    if (!this.#row) return this.#drawn;
-    const fade = Math.exp(Math.min(0, (this.#drawnAt ?? now) - now) / FADE_MS);
+  /** Returns the rows to draw, if there is a prediction. */
+  draw(now: number): Drawing | undefined {
+    if (!this.#row) return undefined;
+    const fade = fadeOf(this.#drawnAt, now);
     const ahead = 1 - Math.max(0, Math.min((now - (this.#steppedAt ?? now)) / this.#stepMs, 1));
     this.#drawnAt = now;
-    assignStructs(this.#drawn, this.#row);
-    for (const leaf of this.#leaves) {
-      const value = leaf.field.isSmooth && readPath(this.#row, leaf.path);
-      if (typeof value !== "number") continue;
-      // An error of a hundredth of the field's step is gone.
-      leaf.error = Math.abs(leaf.error * fade * leaf.field.scale) < 0.01 && leaf.field.type !== "float" ? 0 : leaf.error * fade;
-      writePath(this.#drawn, leaf.path, moved(leaf.field, value, leaf.error - leaf.stride * ahead));
-    }
-    return this.#drawn;
+    const motions = Array.from(this.#motions.values());
+    for (const motion of motions) motion.draw(fade, ahead);
+    return { parts: (this.#scope as Scope).parts, state: this.#row, motions };
   }
 
   #predict(controls: Input): void {
     const input = this.host.send(controls, (isApplied) => this.#settled(input, isApplied));
     if (!input || !this.#row) return;
-    const before = this.#read(this.#row);
-    const pending: Pending = { input, expected: before, isApplied: false };
-    pending.expected = this.#apply(input.data);
+    // The step may make any row a predicted one.
+    const before = this.#read("all");
+    const expected = this.#apply(input.data, before);
     // An input on which the step function throws is not replayed: it has no effect on the server either.
-    this.#pending.push(pending);
-    for (const [at, leaf] of this.#leaves.entries()) {
-      leaf.isStepped ||= !isSame(before[at], pending.expected[at]);
-      leaf.stride = wayOf(leaf.field, before[at], pending.expected[at]) ?? 0;
+    this.#pending.push({ input, expected, isApplied: false });
+    for (const [id, motion] of this.#follow()) {
+      const [from, to] = [before.get(id), expected.get(id)];
+      for (const [at, leaf] of motion.body.part.leaves.entries()) leaf.isStepped ||= !!from && !isSame(from[at], to?.[at]);
+      motion.step(from);
     }
   }
 
@@ -185,53 +182,50 @@ export class Predictor<Row, Input> implements Prediction<Row, Input> {
     }
   }
 
-  #apply(input: unknown): unknown[] {
-    const row = this.#row as Struct;
+  /** Makes a step. `starts` gets the rows that the input spawns as they are before the tick, so that they are drawn from there on. */
+  #apply(input: unknown, starts?: Values): Values {
+    const [row, scope] = [this.#row as Struct, this.#scope as Scope];
     this.step(row as Row, input as Input);
-    roundRow(this.#table as Table, row);
-    return this.#read(row);
+    scope.round(row);
+    if (this.tick) {
+      if (starts) for (const [id, values] of this.#read()) if (!starts.has(id)) starts.set(id, values);
+      this.tick(row as Row);
+      scope.round(row);
+    }
+    return this.#read();
   }
 
-  #check(expected: readonly unknown[], row: Struct): void {
-    const values = this.#read(row);
+  /** Compares the server's rows, which are not replayed on yet. A row that it had `before` may be removed, and one that it never had is wrong. */
+  #check(expected: Values, before: Values): void {
+    const bodies = (this.#scope as Scope).bodies(this.#row as Struct);
+    const isWrong = ([id, values]: [string, unknown[]]) =>
+      bodies.get(id)?.part.leaves.some(({ isStepped }, at) => isStepped && !isSame(values[at], this.#known.get(id)?.[at])) ??
+      !before.has(id);
     this.predictions += 1;
-    if (this.#leaves.some(({ isStepped }, at) => isStepped && !isSame(values[at], expected[at]))) this.mispredictions += 1;
+    if (Array.from(expected).some(isWrong)) this.mispredictions += 1;
   }
 
-  #read(row: Struct): unknown[] {
-    return this.#leaves.map(({ path }) => readPath(row, path));
+  /** Gives each predicted row its motion. A key that the server has given to another row gets a new one. */
+  #follow(): Map<string, Motion> {
+    const motions = new Map<string, Motion>();
+    for (const [id, body] of (this.#scope as Scope).bodies(this.#row as Struct)) {
+      const last = this.#motions.get(id);
+      const motion = last && (last.body.entity ?? body.entity) === body.entity ? last : new Motion(body);
+      motion.body = body;
+      motions.set(id, motion);
+    }
+    this.#motions = motions;
+    return motions;
   }
-}
 
-/** A field with a rule of its own is a table with at most one row. */
-function leavesOf({ fields, children }: Table, prefix: Path): Leaf[] {
-  return [
-    ...fields.map((field) => ({ field, path: [...prefix, ...field.path], isStepped: false, stride: 0, error: 0 })),
-    ...children.flatMap((child) => (child.key === "none" ? leavesOf(child, [...prefix, ...child.path]) : [])),
-  ];
-}
-
-/** Returns the movement between two values, if it is one that is blended. */
-function wayOf(field: Field, from: unknown, to: unknown): number | undefined {
-  if (!field.isSmooth || typeof from !== "number" || typeof to !== "number") return undefined;
-  const way = distance(field, from, to);
-  return Math.abs(way) <= field.jump ? way : undefined;
-}
-
-/** Rounds a row with all that is in it, in place if it is an object. */
-function roundRow({ fields, children }: Table, row: unknown): unknown {
-  const round = (path: Path, how: (value: unknown) => unknown) => {
-    if (!path.length) row = how(row);
-    else if (isStruct(row)) writePath(row, path, how(readPath(row, path)));
-  };
-  for (const field of fields) round(field.path, (value) => roundField(field, value));
-  for (const child of children) round(child.path, (rows) => roundRows(child, rows));
-  return row;
-}
-
-function roundRows(table: Table, rows: unknown): unknown {
-  if (table.key === "none") return rows === undefined ? rows : roundRow(table, rows);
-  if (rows instanceof Map) for (const [key, row] of rows) rows.set(key, roundRow(table, row));
-  else if (Array.isArray(rows)) for (const [index, row] of rows.entries()) rows[index] = roundRow(table, row);
-  return rows;
+  #read(which?: "all"): Values {
+    const values: Values = new Map();
+    for (const [id, { part, row }] of (this.#scope as Scope).bodies(this.#row as Struct, which)) {
+      values.set(
+        id,
+        part.leaves.map(({ path }) => readPath(row, path)),
+      );
+    }
+    return values;
+  }
 }

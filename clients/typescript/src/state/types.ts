@@ -73,3 +73,18 @@ export type KeyOf<V, Name> =
 
 /** A row that a step function may change. */
 export type Writable<Row> = { -readonly [N in keyof Row]: Row[N] };
+
+/** A state that a step function may change, with all that is in it. */
+export type Draft<V> = V extends Leaf | undefined | null
+  ? V
+  : V extends ReadonlyMap<infer K, infer Row>
+    ? Map<K, Draft<Row>>
+    : V extends ReadonlySet<infer K>
+      ? Set<K>
+      : { -readonly [N in keyof V]: Draft<V[N]> };
+
+/** The names that `world.predictRows` takes: `ships`, `shots.by`, or a field of the root. */
+export type PredictedName<V> =
+  IsAny<V> extends true
+    ? string
+    : { [N in keyof V & string]: N | (NonNullable<V[N]> extends Leaf ? never : `${N}.${string}`) }[keyof V & string];

@@ -51,6 +51,33 @@ export function assignStructs(into: Struct, from: Struct): Struct {
   return into;
 }
 
+/** Makes `into` equal to `from` in place, with structs, maps and lists of its own. Returns it, or a new value if the two are not of a kind. */
+export function assignAll<T>(into: T, from: unknown): T {
+  if (from instanceof Map) {
+    const map = into instanceof Map ? into : new Map();
+    for (const key of map.keys()) if (!from.has(key)) map.delete(key);
+    for (const [key, row] of from) map.set(key, assignAll(map.get(key), row));
+    return map as T;
+  }
+  if (from instanceof Set) {
+    const set = into instanceof Set ? into : new Set();
+    for (const key of set) if (!from.has(key)) set.delete(key);
+    for (const key of from) set.add(key);
+    return set as T;
+  }
+  if (Array.isArray(from)) {
+    const list: unknown[] = Array.isArray(into) ? into : [];
+    list.length = from.length;
+    for (let at = 0; at < from.length; at++) list[at] = assignAll(list[at], from[at]);
+    return list as T;
+  }
+  if (!isStruct(from)) return from as T;
+  const struct: Struct = isStruct(into) ? into : {};
+  for (const name in struct) if (!has(from, name)) delete struct[name];
+  for (const name in from) put(struct, name, assignAll(has(struct, name) ? struct[name] : undefined, from[name]));
+  return struct as T;
+}
+
 /** Compares structs and bytes by their contents, and maps and lists by their identity. */
 export function isSame(one: unknown, other: unknown): boolean {
   if (Object.is(one, other)) return true;

@@ -9,11 +9,14 @@ import { Clock } from "./clock.js";
 import { guarded, Listeners } from "./listeners.js";
 import { type Change, type Entity, Mirror } from "./mirror.js";
 import { Past } from "./past.js";
-import { type Prediction, Predictor, type PredictorHost } from "./predictor.js";
+import { type Prediction, Predictor, type PredictorHost, type RowsPrediction } from "./predictor.js";
 import type { Channel, Receiver } from "./receiver.js";
 import type { SchemaJson } from "./schema.js";
-import { type Blanks, blanksOf, isStructRow, show, Tree } from "./tree.js";
-import type { AnyState, Key, KeyOf, NameOf, RowOf, Schema, TableHandlers, Traffic, Writable } from "./types.js";
+import { needKey, partOf, rowScope, type Scope, stateScope } from "./scope.js";
+import { type Drawing, Screen } from "./screen.js";
+import { ShownListeners } from "./shown.js";
+import { type Blanks, blanksOf, isStructRow, Tree } from "./tree.js";
+import type { AnyState, Draft, Key, KeyOf, NameOf, PredictedName, RowOf, Schema, TableHandlers, Traffic, Writable } from "./types.js";
 import { has, type Struct } from "./values.js";
 
 // A match without ticks is interpolated as if it had these.
@@ -25,8 +28,8 @@ const EXPECTED = /^(match\.closed|match\.not_joined|connection_lost|offline)$/;
 
 interface Predicted {
   readonly predictor: Predictor<unknown, unknown>;
-  /** The row that is predicted, or was last. */
-  entity: Entity | undefined;
+  /** Puts its rows on the screen. */
+  draw(screen: Screen, now: number): void;
 }
 
 export class World<V, Input = unknown> {
@@ -42,6 +45,7 @@ export class World<V, Input = unknown> {
   readonly #mirror = new Mirror();
   readonly #tree: Tree;
   readonly #listeners: Listeners;
+  readonly #shownListeners = new ShownListeners();
   readonly #subscribers = new Set<() => void>();
   readonly #predicted = new Set<Predicted>();
   readonly #ends: (() => void)[];
@@ -49,6 +53,7 @@ export class World<V, Input = unknown> {
   #n = 0;
   #clock = new Clock();
   #past: Past | undefined;
+  #screen: Screen | undefined;
 
   /** Use `sync`. */
   constructor(match: Match<AnyState>, receiver: Receiver, schema: Schema<V> | undefined) {
@@ -99,12 +104,17 @@ export class World<V, Input = unknown> {
    * itself. Returns a function that unsubscribes them.
    */
   on<Name extends NameOf<V>>(name: Name, handlers: TableHandlers<RowOf<V, Name>, KeyOf<V, Name>>): () => void {
-    const { root } = this.#tree;
-    if (name !== "" && !has(root, name.split(".")[0] as string)) {
-      throw new TypeError(`the state has no "${name}": it has ${Object.keys(root).join(", ")}`);
-    }
-    if (typeof handlers !== "object") throw new TypeError("on takes an object of handlers: { add, change, remove }");
+    this.#checkHandlers(name, handlers);
     return this.#listeners.add(name, handlers as TableHandlers<unknown>);
+  }
+
+  /**
+   * Like `on`, but for the state that `at` returns: the handlers get its objects, and run within `at`, for what differs from the call before.
+   * So a sprite that is made in `add` and destroyed in `remove` exists exactly while its row is drawn.
+   */
+  onShown<Name extends NameOf<V>>(name: Name, handlers: TableHandlers<RowOf<V, Name>, KeyOf<V, Name>>): () => void {
+    this.#checkHandlers(name, handlers);
+    return this.#shownListeners.add(name, handlers as TableHandlers<unknown>, this.#past?.tree.root);
   }
 
   /** Calls `changed` after each frame that has changed something, and after the handlers. Returns a function that unsubscribes it. */
@@ -130,12 +140,15 @@ export class World<V, Input = unknown> {
     if (!Number.isFinite(now)) throw new TypeError("at takes a time, such as performance.now()");
     this.#past ??= new Past(this.#blanks, this.#mirror.all());
     const { tree } = this.#past;
+    // A handler gets the drawing that it is being told of.
+    if (this.#shownListeners.isTelling) return tree.root as V;
+    this.#screen ??= new Screen(tree);
     this.shownTime = Math.max(0, this.#clock.read(now));
+    this.#screen.begin(now, this.#predicted);
     this.#past.show(this.shownTime, this.#tickMs);
-    for (const { predictor, entity } of this.#predicted) {
-      const slot = entity && tree.slots.get(entity);
-      if (slot) show(slot, predictor.draw(now));
-    }
+    for (const predicted of this.#predicted) predicted.draw(this.#screen, now);
+    this.#screen.end();
+    this.#shownListeners.tell(tree.root);
     return tree.root as V;
   }
 
@@ -152,36 +165,57 @@ export class World<V, Input = unknown> {
     const find = () => this.#mirror.root?.table.children.find((table) => table.name === name && isStructRow(table));
     const table = find();
     if (!table) throw new TypeError(`predict takes a top-level table of structs, and "${name}" is none`);
-    if (table.key !== "none" && typeof key !== (table.key === "text" ? "string" : "number")) {
-      throw new TypeError(`the keys of "${name}" are ${table.key === "text" ? "texts" : "numbers"}, not ${JSON.stringify(key)}`);
-    }
+    needKey(table, key);
     if (typeof step !== "function") throw new TypeError("predict takes the step function: (row, input) => { … }");
-    if (!(hz > 0 && hz <= HZ_MAX)) throw new RangeError(`hz is above 0 and at most ${HZ_MAX}, not ${hz}`);
     const isOwn = table.key !== "index" && key === this.#match.seat;
-    const host: PredictorHost = {
-      truth: () => {
-        const rows = this.#channel?.match === this.#match.id ? this.#mirror.root?.children?.get(find()?.id ?? "") : undefined;
-        const entity = rows?.get(isOwn ? this.#match.seat : (key as Key));
-        if (!entity) return undefined;
-        if (entity !== predicted.entity) this.#release(predicted);
-        predicted.entity = entity;
-        return { row: this.#tree.slots.get(entity)?.value as Struct, table: entity.table, n: this.#n };
-      },
-      send: (input, settled) => this.#send(input, settled),
-      pace: () => this.#receiver.paceOf(this.#match.id),
-      stopped: () => {
-        this.#release(predicted);
-        this.#predicted.delete(predicted);
-      },
+    // The row that is predicted, or was last.
+    let entity: Entity | undefined;
+    let scope: Scope | undefined;
+    const truth = (root: Entity) => {
+      const found = root.children?.get(find()?.id ?? "")?.get(isOwn ? this.#match.seat : (key as Key));
+      if (!found) return undefined;
+      entity = found;
+      if (scope?.parts[0]?.table !== found.table) scope = rowScope(found.table);
+      return { row: this.#tree.slots.get(found)?.value as Struct, scope };
     };
-    const predictor = new Predictor(host, step, hz);
-    const predicted: Predicted = { predictor: predictor as Predictor<unknown, unknown>, entity: undefined };
-    this.#predicted.add(predicted);
-    predictor.reconcile();
-    return predictor;
+    return this.#predict(truth, { step, hz }, (screen, _, drawing) => entity && screen.coverRow(entity, drawing?.motions[0]?.drawn));
   }
 
-  /** Stops following the match; the state stays as it is. It happens by itself when the match is over or left. */
+  /**
+   * Predicts several rows, and those that the player spawns. `step` is the function by which the match logic applies an input to the state,
+   * and `tick` is what each tick then does to these rows.
+   *
+   * `names` says which rows are drawn as predicted. `"ships"` is the player's row of a `t.bySeat`, all rows of another map, or a struct or
+   * field of the root. `"shots.by"` is the rows whose field `by` is the player's seat. A spawned row is the server's row with the same key.
+   */
+  predictRows<I extends Input = Input, State = Draft<V>>(
+    names: readonly PredictedName<V>[],
+    step: (state: State, input: I, seat: number) => unknown,
+    { tick, hz = 1000 / this.#tickMs }: { tick?: (state: State) => unknown; hz?: number } = {},
+  ): RowsPrediction<State, I> {
+    if (!Array.isArray(names) || !names.length) throw new TypeError('predictRows takes a list of names, such as ["ships", "shots.by"]');
+    const tables = new Set<unknown>();
+    for (const name of names) {
+      const table = partOf((this.#mirror.root as Entity).table, name, 0)?.table;
+      if (!table)
+        throw new TypeError(`predictRows takes top-level maps of structs, their int fields and fields of the root, and "${name}" is none`);
+      if (table.parent && tables.has(table))
+        throw new TypeError(`predictRows takes one name for each table, and has two for "${table.name}"`);
+      tables.add(table);
+    }
+    if (typeof step !== "function") throw new TypeError("predictRows takes the step function: (state, input, seat) => { … }");
+    if (tick !== undefined && typeof tick !== "function") throw new TypeError("the tick of predictRows is a function: (state) => { … }");
+    let last: { table: unknown; seat: number; scope: Scope } | undefined;
+    const truth = (root: Entity) => {
+      const { seat } = this.#match;
+      if (last?.table !== root.table || last.seat !== seat) last = { table: root.table, seat, scope: stateScope(root, names, seat) };
+      return { row: this.#tree.root, scope: last.scope };
+    };
+    const rules = { step: (state: State, input: I) => step(state, input, this.#match.seat), tick, hz };
+    return this.#predict(truth, rules, (screen, predicted, drawing) => screen.cover(predicted, drawing));
+  }
+
+  /** Stops following the match; the state stays as it is, and `at` and `onShown` go on to it. It happens by itself when the match is over or left. */
   close(): void {
     for (const end of this.#ends) end();
     this.#listeners.clear();
@@ -191,6 +225,39 @@ export class World<V, Input = unknown> {
 
   get #tickMs(): number {
     return this.#match.tickHz > 0 ? 1000 / this.#match.tickHz : TICK_MS;
+  }
+
+  #checkHandlers(name: string, handlers: unknown): void {
+    const { root } = this.#tree;
+    if (name !== "" && !has(root, name.split(".")[0] as string)) {
+      throw new TypeError(`the state has no "${name}": it has ${Object.keys(root).join(", ")}`);
+    }
+    if (typeof handlers !== "object") throw new TypeError("on takes an object of handlers: { add, change, remove }");
+  }
+
+  #predict<Row, I>(
+    truth: (root: Entity) => { row: Struct; scope: Scope } | undefined,
+    { step, tick, hz }: { step: (row: Row, input: I) => unknown; tick?: ((row: Row) => unknown) | undefined; hz: number },
+    draw: (screen: Screen, predicted: Predicted, drawing: Drawing | undefined) => void,
+  ): Predictor<Row, I> {
+    if (!(hz > 0 && hz <= HZ_MAX)) throw new RangeError(`hz is above 0 and at most ${HZ_MAX}, not ${hz}`);
+    const host: PredictorHost = {
+      truth: () => {
+        const found = this.#channel?.match === this.#match.id && truth(this.#mirror.root as Entity);
+        return found ? { ...found, n: this.#n } : undefined;
+      },
+      send: (input, settled) => this.#send(input, settled),
+      pace: () => this.#receiver.paceOf(this.#match.id),
+      stopped: () => this.#predicted.delete(predicted),
+    };
+    const predictor = new Predictor(host, step, hz, tick);
+    const predicted: Predicted = {
+      predictor: predictor as Predictor<unknown, unknown>,
+      draw: (screen, now) => draw(screen, predicted, predictor.draw(now)),
+    };
+    this.#predicted.add(predicted);
+    predictor.reconcile();
+    return predictor;
   }
 
   #moved(): void {
@@ -242,11 +309,5 @@ export class World<V, Input = unknown> {
     };
     this.#match.submit(input).then(() => settled(true), refused);
     return input;
-  }
-
-  /** The past shows its own object again in the place of a predicted row. */
-  #release({ entity }: Predicted): void {
-    const slot = entity && this.#past?.tree.slots.get(entity);
-    if (slot) show(slot, slot.value);
   }
 }

@@ -1,0 +1,175 @@
+// What a prediction covers: one row, or the player's rows of several tables. Pure. A scope copies and rounds what the step function gets, and
+// lists the rows in it that are drawn ahead of the server. It is made for one schema.
+
+import type { Entity } from "./mirror.js";
+import { defaultOf, type Field, type Path, roundField, type Table } from "./schema.js";
+import { isStructRow } from "./tree.js";
+import type { Key } from "./types.js";
+import { assignStructs, isStruct, put, readPath, type Struct, snapshot, writePath } from "./values.js";
+
+/** A field of a row, or of a struct in it. */
+export interface Leaf {
+  readonly field: Field;
+  readonly path: Path;
+  /** Whether the step function has ever changed it. */
+  isStepped: boolean;
+}
+
+/** The predicted rows of one table. Those of the root are some of its fields. */
+export interface Part {
+  readonly name: string;
+  readonly table: Table;
+  readonly leaves: readonly Leaf[];
+  /** Returns whether a row of the table is one of them. */
+  owns(row: unknown, key: Key): boolean;
+}
+
+/** A predicted row. */
+export interface Body {
+  readonly part: Part;
+  readonly key: Key;
+  readonly row: Struct;
+  /** The server's row. A spawned row has none until a frame shows it. */
+  readonly entity: Entity | undefined;
+}
+
+export interface Scope {
+  readonly parts: readonly Part[];
+  /** Returns a copy of the server's value that the step function may change. `last` is the copy before. */
+  copy(truth: Struct, last: Struct | undefined): Struct;
+  round(value: Struct): void;
+  /** Returns the predicted rows in a value, by an id that outlasts the schema; or `all` rows of their tables. */
+  bodies(value: Struct, which?: "all"): Map<string, Body>;
+}
+
+/** Returns the scope of `predict`, whose value is the row. */
+export function rowScope(table: Table): Scope {
+  const part = { name: table.name, table, leaves: leavesOf(table, []), owns: () => true };
+  return {
+    parts: [part],
+    copy: (truth, last) => assignStructs(last ?? {}, snapshot(truth)),
+    round: (row) => roundRow(table, row),
+    bodies: (row) => new Map([["", { part, key: undefined, row, entity: undefined }]]),
+  };
+}
+
+/** Returns the scope of `predictRows`, whose value is the state. It leaves out the names that this schema lacks. */
+export function stateScope(root: Entity, names: readonly string[], seat: number): Scope {
+  const parts = names.flatMap((name) => partOf(root.table, name, seat) ?? []);
+  return {
+    parts,
+    copy: copyOnUse,
+    round(state) {
+      for (const part of parts) roundPart(part, state);
+    },
+    bodies(state, which) {
+      const bodies = new Map<string, Body>();
+      for (const part of parts) {
+        for (const [key, row] of rowsOf(part, state)) {
+          if (!which && !part.owns(row, key)) continue;
+          bodies.set(`${part.name}/${key}`, { part, key, row, entity: root.children?.get(part.table.id)?.get(key) });
+        }
+      }
+      return bodies;
+    },
+  };
+}
+
+/** Returns what a name of `predictRows` means, if the schema has it. */
+export function partOf(root: Table, name: string, seat: number): Part | undefined {
+  for (const table of root.children) {
+    if (table.key === "index" || !isStructRow(table) || !`${name}.`.startsWith(`${table.name}.`)) continue;
+    const leaves = leavesOf(table, []);
+    if (name === table.name) return { name, table, leaves, owns: (_, key) => table.key !== "seat" || key === seat };
+    const owner = leaves.find(({ field, path }) => field.type === "int" && `${table.name}.${path.join(".")}` === name);
+    return owner && { name, table, leaves, owns: (row) => readPath(row, owner.path) === seat };
+  }
+  const leaves = root.fields.filter(({ path }) => `${path.join(".")}.`.startsWith(`${name}.`)).map((field) => leafOf(field, []));
+  return leaves.length ? { name, table: root, leaves, owns: () => true } : undefined;
+}
+
+/** Returns all rows of a part's table in a state. */
+export function rowsOf({ table, leaves }: Part, state: Struct): Map<Key, Struct> {
+  if (!table.parent) {
+    const fields = {};
+    for (const { path } of leaves) writePath(fields, path, readPath(state, path));
+    return new Map([[undefined, fields]]);
+  }
+  const rows = readPath(state, table.path);
+  return rows instanceof Map ? rows : new Map(rows ? [[undefined, rows as Struct]] : []);
+}
+
+/** A field of the root is copied when it is first read, so a large table costs nothing unless the step function uses it. */
+function copyOnUse(state: Struct): Struct {
+  const copy: Struct = {};
+  for (const name in state) {
+    const set = (value: unknown) => {
+      Object.defineProperty(copy, name, { value, writable: true });
+      return value;
+    };
+    Object.defineProperty(copy, name, { get: () => set(snapshot(state[name])), set, enumerable: true, configurable: true });
+  }
+  return copy;
+}
+
+function roundPart(part: Part, state: Struct): void {
+  const { table, leaves } = part;
+  if (!table.parent) {
+    for (const { field, path } of leaves) writePath(state, path, roundField(field, readPath(state, path)));
+    return;
+  }
+  const rows = rowsOf(part, state);
+  for (const [key, given] of rows) {
+    needKey(table, key);
+    // A row that the step function has made may be of a class, and may lack fields. The server's will be a plain and whole one.
+    let row = given;
+    for (const field of table.fields) if (readPath(row, field.path) === undefined) row = filled(row, field.path, field) as Struct;
+    roundRow(table, row);
+    if (table.key === "none") writePath(state, table.path, row);
+    else rows.set(key, row);
+  }
+}
+
+/** Returns a value with plain structs along a path, and the field's value or default at its end. */
+function filled(value: unknown, [name, ...rest]: Path, field: Field): unknown {
+  if (name === undefined) return value ?? defaultOf(field);
+  const struct = isStruct(value) ? value : { ...(value as Struct) };
+  put(struct, name, filled(readPath(struct, [name]), rest, field));
+  return struct;
+}
+
+/** Throws a `TypeError` for a key of the wrong type. */
+export function needKey(table: Table, key: unknown): void {
+  if (table.key === "none" || typeof key === (table.key === "text" ? "string" : "number")) return;
+  throw new TypeError(`the keys of "${table.name}" are ${table.key === "text" ? "texts" : "numbers"}, not ${JSON.stringify(key)}`);
+}
+
+/** A field with a rule of its own is a table with at most one row. */
+function leavesOf({ fields, children }: Table, prefix: Path): Leaf[] {
+  return [
+    ...fields.map((field) => leafOf(field, prefix)),
+    ...children.flatMap((child) => (child.key === "none" ? leavesOf(child, [...prefix, ...child.path]) : [])),
+  ];
+}
+
+function leafOf(field: Field, prefix: Path): Leaf {
+  return { field, path: [...prefix, ...field.path], isStepped: false };
+}
+
+/** Rounds a row with all that is in it, in place if it is an object. */
+function roundRow({ fields, children }: Table, row: unknown): unknown {
+  const round = (path: Path, how: (value: unknown) => unknown) => {
+    if (!path.length) row = how(row);
+    else if (isStruct(row)) writePath(row, path, how(readPath(row, path)));
+  };
+  for (const field of fields) round(field.path, (value) => roundField(field, value));
+  for (const child of children) round(child.path, (rows) => roundRows(child, rows));
+  return row;
+}
+
+function roundRows(table: Table, rows: unknown): unknown {
+  if (table.key === "none") return rows === undefined ? rows : roundRow(table, rows);
+  if (rows instanceof Map) for (const [key, row] of rows) rows.set(key, roundRow(table, row));
+  else if (Array.isArray(rows)) for (const [index, row] of rows.entries()) rows[index] = roundRow(table, row);
+  return rows;
+}
