@@ -17,6 +17,7 @@ namespace Rookery.State
         private readonly Tree tree = new Tree(isPast: true);
         private readonly Queue<(double Time, int Count)> frames = new Queue<(double, int)>();
         private readonly Queue<Waiting> waiting = new Queue<Waiting>();
+        private Values rootValues;
 
         /// <summary>Begins with these entities, parents first.</summary>
         public Past(List<Entity> entities)
@@ -25,6 +26,12 @@ namespace Rookery.State
         }
 
         public Row Root => tree.Root;
+
+        /// <summary>The entities that have rows in the root's tables.</summary>
+        public HashSet<Entity> TopLevel { get; } = new HashSet<Entity>();
+
+        /// <summary>Gives the root its own values again, after a prediction has written to it.</summary>
+        public void RestoreRoot() => rootValues.CopyTo(Root.Values);
 
         public void Add(double time, List<Change> changes, double tickMs)
         {
@@ -74,7 +81,15 @@ namespace Rookery.State
 
         private void Apply(ChangeKind kind, Entity entity, Table table, in Values values)
         {
+            if (entity.Parent is null)
+            {
+                if (table != Root.Table) rootValues = new Values(table);
+                values.CopyTo(rootValues);
+            }
             var row = tree.Apply(kind, entity, table, values);
+            if (row != null) row.Entity = entity;
+            if (entity.Shown is null) TopLevel.Remove(entity);
+            else if (kind == ChangeKind.Add && entity.Shown.Parent == Root) TopLevel.Add(entity);
             if (row?.Table != table || table.Smooth.Count == 0) return;
             values.Numbers.CopyTo(row.Reached ??= new double[values.Numbers.Length], 0);
         }

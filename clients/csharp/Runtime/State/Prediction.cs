@@ -6,7 +6,7 @@ using System;
 
 namespace Rookery.State
 {
-    /// <summary>A predicted row, from <c>World.Predict</c>.</summary>
+    /// <summary>A predicted row, from <c>World.Predict</c>, or the predicted state, from <c>World.PredictRows</c>.</summary>
     public sealed class Prediction<TRow> : IDisposable
     {
         private readonly Predictor predictor;

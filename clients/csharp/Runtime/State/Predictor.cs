@@ -1,5 +1,5 @@
-// One row ahead of the server: each input moves it here at once, and is kept until a frame shows it. Each frame replays the others on the
-// server's row. It is told the time, and its world sends the inputs.
+// Rows ahead of the server: each input moves them here at once, and is kept until a frame shows it. Each frame replays the others on the
+// server's rows. It is told the time, and its world sends the inputs. For several rows, its row is the root.
 
 #nullable enable
 
@@ -7,6 +7,7 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using Rookery.Machine;
+using Copies = System.Collections.Generic.Dictionary<(string Part, Rookery.State.Key Key), Rookery.State.Row>;
 
 namespace Rookery.State
 {
@@ -17,7 +18,6 @@ namespace Rookery.State
         private const double AheadMax = 120;
         // A game that was busy for longer makes up for only so much.
         private const double BehindMs = 250;
-        private const double FadeMs = 100;
 
         private readonly World world;
         private readonly Func<Entity?> find;
@@ -42,6 +42,12 @@ namespace Rookery.State
             aheadMax = Math.Clamp(AheadMs / stepMs, 4, AheadMax);
         }
 
+        /// <summary>The predicted rows, if the row is the root.</summary>
+        public Bodies? Bodies { get; set; }
+
+        /// <summary>What each tick of the match does to those rows.</summary>
+        public Action<Row>? Tick { get; set; }
+
         public Row? Row { get; private set; }
         public long Predictions { get; private set; }
         public long Mispredictions { get; private set; }
@@ -54,6 +60,7 @@ namespace Rookery.State
             {
                 steppedAt += stepMs;
                 foreach (var leaf in leaves) leaf.Stride = 0;
+                Bodies?.Rest();
                 if (Row is null || pending.Count >= aheadMax) continue;
                 if (readControls(wrap(Row)) is { IsAbsent: false } controls) Predict(controls);
             }
@@ -63,7 +70,6 @@ namespace Rookery.State
         {
             isStopped = true;
             Clear();
-            Release();
             world.Forget(this);
         }
 
@@ -72,6 +78,7 @@ namespace Rookery.State
         {
             Row = null;
             pending.Clear();
+            Bodies?.Clear();
         }
 
         /// <summary>The match may have gone back to a save, so no frame may ever count the inputs that it had acknowledged.</summary>
@@ -86,43 +93,37 @@ namespace Rookery.State
                 Row = null;
                 return;
             }
-            if (found != entity) Release();
             entity = found;
             var earlier = truth.Table == table && Row != null ? before = Row.CopyInto(before) : null;
-            if (truth.Table != table) leaves = truth.Table.FieldsByName.Values.Select(field => new Leaf(field)).ToArray();
+            var earlierRows = earlier is null ? null : Bodies?.Read(Row!);
+            if (truth.Table != table && Bodies is null) leaves = truth.Table.FieldsByName.Values.Select(field => new Leaf(field)).ToArray();
             table = truth.Table;
             var shown = 0;
             while (shown < pending.Count && pending[shown].Input.N <= world.LastInput) shown++;
-            if (shown > 0 && earlier != null) Check(pending[shown - 1].Expected!, truth);
+            var last = shown > 0 && earlier != null ? pending[shown - 1] : null;
+            var areRowsWrong = Bodies?.Hear(found, last?.ExpectedRows) == true;
+            if (last != null) Check(last.Expected!, truth, areRowsWrong);
             pending.RemoveRange(0, shown);
             var row = Row = truth.CopyInto(Row, isPredicted: true);
             for (var at = 0; at < pending.Count; at++) Apply(row, pending[at]);
-            foreach (var leaf in leaves)
-            {
-                if (earlier != null && leaf.Way(row, earlier) is { } error) leaf.Error += error;
-                else leaf.Error = leaf.Stride = 0;
-            }
+            foreach (var leaf in leaves) leaf.Correct(earlier, row);
+            Bodies?.Correct(earlierRows, row);
         }
 
-        /// <summary>Puts the row into the past: between its last two steps, and with what is left of the corrections.</summary>
-        public void Draw(double now)
+        /// <summary>Puts the rows on the screen: between their last two steps, and with what is left of the corrections.</summary>
+        public void Draw(Screen screen, double now)
         {
-            if (!(entity?.Shown is { } shown)) return;
             if (Row != null)
             {
-                var fade = Math.Exp(Math.Min(0, (drawnAt ?? now) - now) / FadeMs);
+                var fade = Leaf.Fade(drawnAt, now);
                 var ahead = 1 - Math.Clamp((now - (steppedAt ?? now)) / stepMs, 0, 1);
                 drawnAt = now;
                 drawn = Row.CopyInto(drawn);
                 foreach (var leaf in leaves) leaf.Draw(drawn, fade, ahead);
+                Bodies?.Draw(fade, ahead);
+                if (Bodies != null) screen.Cover(this, Bodies, Row);
             }
-            shown.StandIn = drawn;
-        }
-
-        /// <summary>The past shows its own row again.</summary>
-        private void Release()
-        {
-            if (entity?.Shown is { } shown) shown.StandIn = null;
+            if (Bodies is null && entity != null) screen.CoverRow(entity, Row is null ? null : drawn);
         }
 
         private void Predict(Json controls)
@@ -131,9 +132,11 @@ namespace Rookery.State
             if (!(world.Submit(controls, isApplied => Settle(next, isApplied)) is { } input) || !(Row is { } row)) return;
             next.Input = input;
             var earlier = before = row.CopyInto(before);
-            Apply(row, next);
+            var starts = Bodies?.ReadAll(row);
+            Apply(row, next, starts);
             // An input on which the step function throws is not replayed: it has no effect on the server either.
             pending.Add(next);
+            Bodies?.Step(starts!, row);
             foreach (var leaf in leaves)
             {
                 leaf.IsStepped |= !leaf.IsSame(earlier, row);
@@ -147,17 +150,27 @@ namespace Rookery.State
             if (!isApplied && pending.Remove(input)) Reconcile();
         }
 
-        private void Apply(Row row, Pending input)
+        /// <summary>Makes a step. <paramref name="starts"/> gets the rows that the input spawns as they are before the tick.</summary>
+        private void Apply(Row row, Pending input, Copies? starts = null)
         {
             step(row, input.Input.Data);
-            row.Round();
-            input.Expected = row.CopyInto(input.Expected);
+            if (Bodies is null) row.Round();
+            else Bodies.Round(row);
+            if (Bodies != null && Tick != null)
+            {
+                if (starts != null)
+                {
+                    foreach (var (id, spawned) in Bodies.Read(row)) starts.TryAdd(id, spawned);
+                }
+                Tick(row);
+                Bodies.Round(row);
+            }
+            (input.Expected, input.ExpectedRows) = (row.CopyInto(input.Expected), Bodies?.Read(row));
         }
 
-        private void Check(Row expected, Row truth)
+        private void Check(Row expected, Row truth, bool isWrong)
         {
             Predictions++;
-            var isWrong = false;
             foreach (var leaf in leaves) isWrong |= leaf.IsStepped && !leaf.IsSame(expected, truth);
             if (isWrong) Mispredictions++;
         }
@@ -169,46 +182,8 @@ namespace Rookery.State
             /// <summary>The row after this input.</summary>
             public Row? Expected { get; set; }
 
+            public Copies? ExpectedRows { get; set; }
             public bool IsApplied { get; set; }
-        }
-
-        /// <summary>A field of the row, or of a struct in it.</summary>
-        private sealed class Leaf
-        {
-            private readonly Field field;
-
-            public Leaf(Field field) => this.field = field;
-
-            /// <summary>Whether the step function has ever changed it.</summary>
-            public bool IsStepped { get; set; }
-
-            /// <summary>The movement of a smooth field in the last step.</summary>
-            public double Stride { get; set; }
-
-            /// <summary>How far from the prediction a smooth field is still drawn.</summary>
-            public double Error { get; set; }
-
-            public bool IsSame(Row one, Row other)
-            {
-                var (first, second) = (one.Holder(field.Table), other.Holder(field.Table));
-                return first is null || second is null ? first == second : first.IsSame(field, second, field);
-            }
-
-            /// <summary>Returns the movement between two rows, if it is one that is blended.</summary>
-            public double? Way(Row from, Row to)
-            {
-                if (!field.IsSmooth || !(from.Holder(field.Table) is { } start) || !(to.Holder(field.Table) is { } end)) return null;
-                var way = field.Distance(start.Values.Numbers[field.Place], end.Values.Numbers[field.Place]);
-                return Math.Abs(way) <= field.Jump ? way : (double?)null;
-            }
-
-            public void Draw(Row row, double fade, double ahead)
-            {
-                if (!field.IsSmooth || !(row.Holder(field.Table)?.Values.Numbers is { } numbers)) return;
-                // An error of a hundredth of the field's step is gone.
-                Error = Math.Abs(Error * fade * field.Scale) < 0.01 && field.Type != FieldType.Float ? 0 : Error * fade;
-                numbers[field.Place] = field.Moved(numbers[field.Place], Error - Stride * ahead);
-            }
         }
     }
 }

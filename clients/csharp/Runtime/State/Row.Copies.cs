@@ -25,11 +25,6 @@ namespace Rookery.State
         /// <summary>Whether the application may write to it.</summary>
         internal bool IsPredicted { get; set; }
 
-        /// <summary>In the past: the prediction that is shown in the row's place.</summary>
-        internal Row? StandIn { get; set; }
-
-        internal Row Seen => StandIn ?? this;
-
         /// <summary>In the past: the numbers of the last frame that was reached, from which the row is blended.</summary>
         internal double[]? Reached { get; set; }
 

@@ -32,7 +32,7 @@ namespace Rookery.State
             if (set.Table.Key == KeyType.None) return set.Single is { } single && Of(single) is { HasValue: true } value ? value : Json.Absent;
             if (set.Table.Key == KeyType.Index) return Json.Array(Enumerable.Range(0, set.Length).Select(at => set.Find(at) is { } row ? Of(row) : Json.Null));
             var map = new Json();
-            foreach (var row in set.Rows) map[row.Key.ToString()] = Of(row.Value.Seen);
+            foreach (var row in set.Rows) map[row.Key.ToString()] = Of(row.Value);
             return map;
         }
 

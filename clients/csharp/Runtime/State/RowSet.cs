@@ -25,7 +25,7 @@ namespace Rookery.State
         /// <summary>What a gap in a list reads as.</summary>
         public Row Blank => blank?.Table == Table ? blank : blank = new Row(Table, null, default);
 
-        public Row? Find(Key key) => Rows.TryGetValue(key, out var row) ? row.Seen : null;
+        public Row? Find(Key key) => Rows.TryGetValue(key, out var row) ? row : null;
 
         public void Add(Row row)
         {

@@ -54,6 +54,14 @@ namespace Rookery.State
             return row != null;
         }
 
+        /// <summary>In a step function: returns the row with this key, which is added with defaults if it is not there.</summary>
+        /// <exception cref="InvalidOperationException">The map is not in a predicted row or state.</exception>
+        public TValue Add(TKey key) => Wrap(Collection.Owner!.Add(Collection.Name, ToKey(key)));
+
+        /// <summary>In a step function: removes the row with this key. Do not call it while you go through the map itself.</summary>
+        /// <exception cref="InvalidOperationException">The map is not in a predicted row or state.</exception>
+        public void Remove(TKey key) => Collection.Owner!.Remove(Collection.Name, ToKey(key));
+
         /// <summary>Returns the keys with their rows.</summary>
         public Enumerator GetEnumerator() => new Enumerator(this);
 
@@ -77,7 +85,7 @@ namespace Rookery.State
             }
 
             /// <inheritdoc/>
-            public KeyValuePair<TKey, TValue> Current => new KeyValuePair<TKey, TValue>(map.FromKey(rows.Current.Key), map.Wrap(rows.Current.Value.Seen));
+            public KeyValuePair<TKey, TValue> Current => new KeyValuePair<TKey, TValue>(map.FromKey(rows.Current.Key), map.Wrap(rows.Current.Value));
 
             object IEnumerator.Current => Current;
 

@@ -3,6 +3,7 @@
 #nullable enable
 
 using System;
+using System.Collections.Generic;
 
 namespace Rookery.State
 {
@@ -30,5 +31,9 @@ namespace Rookery.State
 
         /// <inheritdoc cref="World.At(double)"/>
         public new TState At(double now) => wrap(base.At(now));
+
+        /// <inheritdoc cref="World.PredictRows(IEnumerable{string}, Action{Row, Json, int}, Action{Row}, double?)"/>
+        public Prediction<TState> PredictRows(IEnumerable<string> names, Action<TState, Json, int> step, Action<TState>? tick = null, double? hz = null) =>
+            PredictRows(names, wrap, step, tick, hz);
     }
 }

@@ -3,6 +3,7 @@
 #nullable enable
 
 using System;
+using System.Collections.Generic;
 using System.Linq;
 
 namespace Rookery.State
@@ -23,11 +24,7 @@ namespace Rookery.State
         /// <exception cref="ArgumentException">The state has nothing of this name.</exception>
         public IDisposable On(string name, Action<Row>? add = null, Action<Row, Row>? change = null, Action<Row>? remove = null)
         {
-            var known = Root.Table.Fields.Select(field => field.Path[0]).Concat(Root.Table.Children.Select(table => table.Path[0])).Distinct().ToList();
-            if ((name ?? throw new ArgumentNullException(nameof(name))).Length > 0 && !known.Exists(first => Table.IsUnder(name, first)))
-            {
-                throw new ArgumentException($"the state has no \"{name}\": it has {string.Join(", ", known)}", nameof(name));
-            }
+            CheckName(name);
             return listeners.Add(new Listener { Name = name, Add = add, Change = change, Remove = remove }, mirror.All());
         }
 
@@ -40,6 +37,47 @@ namespace Rookery.State
         public IDisposable On<TValue>(
             StateList<TValue> list, Action<int, TValue>? add = null, Action<int, TValue, TValue>? change = null, Action<int, TValue>? remove = null) =>
             On(list.Collection, key => key.Number, list.Wrap, add, change, remove);
+
+        /// <summary>
+        /// Like <c>On</c>, but for the state that <c>At</c> returns: the handlers get its rows, and run within <c>At</c>, for what differs from
+        /// the call before. So a sprite that is made in <c>add</c> and destroyed in <c>remove</c> exists exactly while its row is drawn.
+        /// </summary>
+        /// <exception cref="ArgumentException">The state has nothing of this name.</exception>
+        public IDisposable OnShown(string name, Action<Row>? add = null, Action<Row, Row>? change = null, Action<Row>? remove = null)
+        {
+            CheckName(name);
+            return shownListeners.Add(name, (add, change, remove), past?.Root);
+        }
+
+        /// <summary>Calls the handlers for the rows of a top-level map as <c>At</c> draws it, with their keys.</summary>
+        /// <exception cref="ArgumentException">The map is in a row. Name its table instead.</exception>
+        public IDisposable OnShown<TKey, TValue>(
+            StateMap<TKey, TValue> map, Action<TKey, TValue>? add = null, Action<TKey, TValue, TValue>? change = null, Action<TKey, TValue>? remove = null)
+            where TKey : notnull
+        {
+            if (!(map.Collection.Owner is { Parent: null })) throw new ArgumentException("OnShown takes a top-level map, or a table's name", nameof(map));
+            var (key, wrap) = (map.FromKey, map.Wrap);
+            return shownListeners.Add(
+                map.Collection.Name,
+                (
+                    add is null ? null : new Action<Row>(row => add(key(row.Key), wrap(row))),
+                    change is null ? null : new Action<Row, Row>((row, before) => change(key(row.Key), wrap(row), wrap(before))),
+                    remove is null ? null : new Action<Row>(row => remove(key(row.Key), wrap(row)))
+                ),
+                past?.Root);
+        }
+
+        /// <summary>Predicts several rows, and those that the player spawns. A spawned row is the server's row with the same key.</summary>
+        /// <param name="names">
+        /// The rows that are drawn as predicted. <c>ships</c> is the player's row of a map by seat, all rows of another map, or a struct or
+        /// field of the root. <c>shots.by</c> is the rows whose field <c>by</c> is the player's seat.
+        /// </param>
+        /// <param name="step">Applies an input of the player's seat to the state, as the match logic does.</param>
+        /// <param name="tick">What each tick of the match does to these rows. It runs after each input.</param>
+        /// <param name="hz">How many inputs a second are made: by default as many as the match has ticks.</param>
+        /// <exception cref="ArgumentException">The schema lacks a name, or the rate is above 240.</exception>
+        public Prediction<Row> PredictRows(IEnumerable<string> names, Action<Row, Json, int> step, Action<Row>? tick = null, double? hz = null) =>
+            PredictRows(names, row => row, step, tick, hz);
 
         /// <summary>Predicts a row of a top-level table of structs.</summary>
         /// <param name="table">The table's name.</param>
@@ -55,6 +93,38 @@ namespace Rookery.State
         {
             if (map.Collection.Owner != Root) throw new ArgumentException("Predict takes a top-level map of this world's newest state", nameof(map));
             return Predict(map.Collection.Name, map.ToKey(key), map.Wrap, step, hz);
+        }
+
+        private protected Prediction<TState> PredictRows<TState>(
+            IEnumerable<string> names, Func<Row, TState> wrap, Action<TState, Json, int> step, Action<TState>? tick, double? hz)
+        {
+            var (all, tables) = ((names ?? throw new ArgumentNullException(nameof(names))).Distinct().ToArray(), new HashSet<Table>());
+            if (all.Length == 0) throw new ArgumentException("PredictRows takes at least one name", nameof(names));
+            foreach (var name in all)
+            {
+                var table = Part.Of(Root.Table, name, 0)?.Table ?? throw new ArgumentException(
+                    $"PredictRows takes top-level maps of structs, their int fields and fields of the root, and \"{name}\" is none", nameof(names));
+                if (!tables.Add(table) && table.Parent != null)
+                {
+                    throw new ArgumentException($"PredictRows takes one name for each table, and has two for \"{table.Name}\"", nameof(names));
+                }
+            }
+            if (step is null) throw new ArgumentNullException(nameof(step));
+            var predictor = new Predictor(this, () => channel?.Match == host.Id ? mirror.Root : null, (row, input) => step(wrap(row), input, host.Seat), Rate(hz))
+            {
+                Bodies = new Bodies(all, () => host.Seat),
+                Tick = tick is null ? null : new Action<Row>(row => tick(wrap(row))),
+            };
+            return Begin(predictor, wrap);
+        }
+
+        private void CheckName(string name)
+        {
+            var known = Root.Table.Fields.Select(field => field.Path[0]).Concat(Root.Table.Children.Select(table => table.Path[0])).Distinct().ToList();
+            if ((name ?? throw new ArgumentNullException(nameof(name))).Length > 0 && !known.Exists(first => Table.IsUnder(name, first)))
+            {
+                throw new ArgumentException($"the state has no \"{name}\": it has {string.Join(", ", known)}", nameof(name));
+            }
         }
 
         private IDisposable On<TKey, TValue>(
@@ -79,11 +149,20 @@ namespace Rookery.State
                 throw new ArgumentException($"the keys of \"{name}\" are {(table.Key == KeyType.Text ? "texts" : "numbers")}", nameof(key));
             }
             if (step is null) throw new ArgumentNullException(nameof(step));
-            var rate = hz ?? 1000 / TickMs;
-            if (!(rate > 0 && rate <= HzMax)) throw new ArgumentOutOfRangeException(nameof(hz), rate, "hz is above 0 and at most 240");
+            var rate = Rate(hz);
             var isOwn = table.Key is KeyType.Int or KeyType.Seat && key == host.Seat;
             Entity? Find() => channel?.Match == host.Id && TopLevel(name) is { } rows ? mirror.Root?.Child(rows, isOwn ? host.Seat : key) : null;
-            var predictor = new Predictor(this, Find, (row, input) => step(wrap(row), input), rate);
+            return Begin(new Predictor(this, Find, (row, input) => step(wrap(row), input), rate), wrap);
+        }
+
+        private double Rate(double? hz)
+        {
+            var rate = hz ?? 1000 / TickMs;
+            return rate > 0 && rate <= HzMax ? rate : throw new ArgumentOutOfRangeException(nameof(hz), rate, "hz is above 0 and at most 240");
+        }
+
+        private Prediction<TRow> Begin<TRow>(Predictor predictor, Func<Row, TRow> wrap)
+        {
             predictors = predictors.Append(predictor).ToArray();
             if (isDisposed) predictor.Stop();
             else predictor.Reconcile();

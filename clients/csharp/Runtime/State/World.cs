@@ -43,6 +43,7 @@ namespace Rookery.State
         private readonly Mirror mirror = new Mirror();
         private readonly Tree tree = new Tree(isPast: false);
         private readonly Listeners listeners;
+        private readonly ShownListeners shownListeners;
         private readonly Action unfollow;
         // These arrays are replaced and never changed, so a handler may add to them and remove from them.
         private Action[] subscribers = Array.Empty<Action>();
@@ -50,12 +51,14 @@ namespace Rookery.State
         private StateChannel? channel;
         private RenderClock clock = new RenderClock();
         private Past? past;
+        private Screen? screen;
         private bool isDisposed;
 
         internal World(IWorldHost host)
         {
             this.host = host;
             listeners = new Listeners(tree, host.Failed);
+            shownListeners = new ShownListeners(host.Failed);
             host.Receiver.Watch(OnFrame);
             unfollow = host.Follow(this);
             Read();
@@ -117,9 +120,15 @@ namespace Rookery.State
         {
             CheckTime(now);
             past ??= new Past(mirror.All());
+            // A handler gets the drawing that it is being told of.
+            if (shownListeners.IsTelling) return past.Root;
+            screen ??= new Screen(past);
             ShownTime = Math.Max(0, clock.Read(now));
+            screen.Begin(now);
             past.Show(ShownTime.Value, TickMs);
-            foreach (var predictor in predictors) predictor.Draw(now);
+            foreach (var predictor in predictors) predictor.Draw(screen, now);
+            screen.End();
+            shownListeners.Tell(past.Root);
             return past.Root;
         }
 

@@ -105,6 +105,7 @@ namespace Rookery.Tests.Synced
             world.On(world.State.Cars, change: (_, _, _) => changes++);
             world.On("round", change: (_, _) => changes++);
             world.Changed += () => changes++;
+            world.OnShown(world.State.Cars, change: (_, car, before) => sum += car.X - before.X);
             world.Predict(world.State.Cars, 1, (car, _) => car.X++);
             var allocated = 0L;
             for (var tick = 1; tick < frames.Count; tick++)

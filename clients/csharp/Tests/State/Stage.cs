@@ -96,6 +96,13 @@ namespace Rookery.Tests.Synced
 
         public void Tick() => Receiver.HearFrame(Next());
 
+        /// <summary>Transfers the player. The new seat counts its inputs from the start.</summary>
+        public void Move(World world, string match, int seat)
+        {
+            (Id, Seat, numbered) = (match, seat, 0);
+            world.OnMoved();
+        }
+
         public void Submit(SeatInput input, Action<RookeryException?> settled)
         {
             input.N = ++numbered;

@@ -1,0 +1,60 @@
+// A field of a predicted row, or of a struct in it, and how far from its predicted value it is drawn.
+
+#nullable enable
+
+using System;
+
+namespace Rookery.State
+{
+    internal sealed class Leaf
+    {
+        public Leaf(Field field) => Field = field;
+
+        public Field Field { get; }
+
+        /// <summary>Whether the step function has ever changed it.</summary>
+        public bool IsStepped { get; set; }
+
+        /// <summary>The movement of a smooth field in the last step.</summary>
+        public double Stride { get; set; }
+
+        /// <summary>How far from the prediction a smooth field is still drawn.</summary>
+        public double Error { get; set; }
+
+        /// <summary>Returns the share of a correction that is left after some time.</summary>
+        public static double Fade(double? since, double now)
+        {
+            const double FadeMs = 100;
+            return Math.Exp(Math.Min(0, (since ?? now) - now) / FadeMs);
+        }
+
+        public bool IsSame(Row one, Row other)
+        {
+            var (first, second) = (one.Holder(Field.Table), other.Holder(Field.Table));
+            return first is null || second is null ? first == second : first.IsSame(Field, second, Field);
+        }
+
+        /// <summary>Returns the movement between two rows, if it is one that is blended.</summary>
+        public double? Way(Row? from, Row? to)
+        {
+            if (!Field.IsSmooth || !(from?.Holder(Field.Table) is { } start) || !(to?.Holder(Field.Table) is { } end)) return null;
+            var way = Field.Distance(start.Values.Numbers[Field.Place], end.Values.Numbers[Field.Place]);
+            return Math.Abs(way) <= Field.Jump ? way : (double?)null;
+        }
+
+        /// <summary>A frame has changed the predicted row.</summary>
+        public void Correct(Row? before, Row after)
+        {
+            if (Way(after, before) is { } error) Error += error;
+            else Error = Stride = 0;
+        }
+
+        public void Draw(Row row, double fade, double ahead)
+        {
+            if (!Field.IsSmooth || !(row.Holder(Field.Table)?.Values.Numbers is { } numbers)) return;
+            // An error of a hundredth of the field's step is gone.
+            Error = Math.Abs(Error * fade * Field.Scale) < 0.01 && Field.Type != FieldType.Float ? 0 : Error * fade;
+            numbers[Field.Place] = Field.Moved(numbers[Field.Place], Error - Stride * ahead);
+        }
+    }
+}
