@@ -61,7 +61,7 @@ pub use rookery_protocol::client::{
 };
 pub use rookery_state::Key;
 pub use tap::{Tap, Tapped};
-pub use world::{Prediction, Rows, World, World as SyncedState};
+pub use world::{Prediction, Rows, ShownRows, World, World as SyncedState};
 
 /// The examples of the manual.
 #[cfg(doctest)]

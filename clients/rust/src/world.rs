@@ -115,6 +115,21 @@ impl<S: DeserializeOwned> World<S> {
         })
     }
 
+    /// Returns the events of a table as [`World::at`] draws it, from its next call on. Read them after each `at` and before drawing: a
+    /// sprite that is made for `Add` and destroyed for `Remove` then exists exactly while its row is drawn.
+    ///
+    /// # Errors
+    /// There is no such table.
+    pub fn on_shown<R: DeserializeOwned>(&self, table: &str) -> Result<ShownRows<R>, StateError> {
+        Ok(ShownRows(Rows {
+            subscription: self.copy.lock().subscribe_shown(table)?,
+            game_match: self.game_match.clone(),
+            copy: Arc::clone(&self.copy),
+            reader: Reader::default(),
+            row: PhantomData,
+        }))
+    }
+
     /// Queues an input for a compact frame, with the match time that [`World::at`] showed last. It is applied once, and in order with those
     /// of [`Match::send`]. A refusal is an `error` of [`Rookery::next_push`](crate::Rookery::next_push).
     ///
@@ -148,6 +163,43 @@ impl<S: DeserializeOwned> World<S> {
             copy: Arc::clone(&self.copy),
             encode: None,
         })
+    }
+
+    /// Predicts several rows, and those that the player spawns. `step` is the function by which the match logic applies an input to the
+    /// state, and also gets the player's seat. `R` needs only the parts of the state that it uses.
+    ///
+    /// `names` says which rows are drawn as predicted. `"ships"` is the player's row of a map by seat, all rows of another map, or a struct
+    /// or field of the root. `"shots.by"` is the rows whose field `by` is the player's seat. A spawned row is the server's row with the same
+    /// key.
+    ///
+    /// # Errors
+    /// The schema lacks a name, or the rate is not from 1 to 240.
+    pub fn predict_rows<R: Serialize + DeserializeOwned, I: Serialize>(
+        &self,
+        names: &[&str],
+        step: impl FnMut(&mut R, &I, u64) + Send + 'static,
+        hz: u32,
+    ) -> Result<Prediction<R, I>, StateError> {
+        Ok(Prediction {
+            predictor: Predictor::of_rows(&mut self.copy.lock(), names, step, hz)?,
+            game_match: self.game_match.clone(),
+            copy: Arc::clone(&self.copy),
+            encode: None,
+        })
+    }
+}
+
+/// The events of one table as it is drawn, from [`World::on_shown`].
+#[derive(Debug)]
+pub struct ShownRows<R>(Rows<R>);
+
+impl<R: DeserializeOwned> ShownRows<R> {
+    /// Returns the next event, or `None` when the events have led to what [`World::at`] returned last.
+    ///
+    /// # Errors
+    /// A value does not fit the type. The event is dropped.
+    pub fn try_next(&mut self) -> Result<Option<RowEvent<R>>, StateError> {
+        self.0.try_next()
     }
 }
 
@@ -188,7 +240,7 @@ impl<R> Drop for Rows<R> {
     }
 }
 
-/// One row ahead of the server, from [`World::predict`]. Dropping it ends the prediction.
+/// One row ahead of the server, from [`World::predict`], or the state, from [`World::predict_rows`]. Dropping it ends the prediction.
 pub struct Prediction<R, I> {
     predictor: Predictor<R, I>,
     game_match: Match,
@@ -201,6 +253,13 @@ impl<R: Serialize + DeserializeOwned, I: Serialize> Prediction<R, I> {
     #[must_use]
     pub fn encode_with(mut self, encode: fn(&I) -> Payload) -> Self {
         self.encode = Some(encode);
+        self
+    }
+
+    /// Sets what each tick of the match does to the predicted rows. It runs after each input, so `hz` must be the match's tick rate.
+    #[must_use]
+    pub fn with_tick(mut self, tick: impl FnMut(&mut R) + Send + 'static) -> Self {
+        self.predictor.set_tick(tick);
         self
     }
 

@@ -128,7 +128,7 @@ recorded("a hidden tab hears only of the difference, in which a key that was use
   assert.deepEqual(range.heard.sort(), ["+ships 1", "+ships 2", "-ships 1", "-ships 2"]);
 });
 
-recorded("rows outlast a resume and an upgrade, and after a transfer the new seat's rows are predicted", 8, (range) => {
+recorded("rows outlast a resume and an upgrade, and after a transfer the new seat's rows are predicted", 0.01, (range) => {
   range.press({ fire: 50 });
   range.resume();
   range.pass(300);

@@ -1,8 +1,9 @@
 //! The synced state of one match, as this client holds it.
 //!
 //! `copy` keeps the newest rows and `events` reports their changes. `clock` and `past` interpolate, and `predictor` predicts the
-//! player's own row. The rules are those of `clients/typescript/src/state`.
+//! player's own rows. `screen` draws several predicted rows, and `shown` reports the changes of what is drawn. The rules are those of `clients/typescript/src/state`.
 
+mod bodies;
 mod clock;
 mod copy;
 mod events;
@@ -10,6 +11,8 @@ mod overlay;
 mod past;
 mod paths;
 mod predictor;
+mod screen;
+mod shown;
 mod typed;
 
 pub use self::copy::{Subscription, SyncedCopy, Ticket};

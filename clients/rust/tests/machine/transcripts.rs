@@ -1,5 +1,6 @@
 //! The replay of `clients/transcripts`, which every client must pass. `docs/clients.md` has the format.
 
+mod drawing;
 mod session;
 mod state;
 

@@ -11,10 +11,13 @@ use rookery_state::{Damaged, Key, Mirror, Schema};
 use serde_json::Value;
 
 use super::super::{Joined, Time};
+use super::bodies::BodyId;
 use super::clock::Clock;
 use super::events::{Events, RowEvent};
 use super::overlay::Overlay;
 use super::past::Past;
+use super::screen::Screen;
+use super::shown::Shown;
 use super::{StateError, paths};
 
 /// A match without ticks is interpolated as if it had these.
@@ -51,6 +54,8 @@ pub struct SyncedCopy {
     pace: Option<(f64, u64)>,
     events: BTreeMap<Subscription, Events>,
     overlays: BTreeMap<u64, Overlay>,
+    screen: Screen,
+    shown: Shown,
     open: BTreeSet<Ticket>,
     /// The last predicted input that the rows show.
     last_shown: Option<Ticket>,
@@ -83,6 +88,7 @@ impl SyncedCopy {
         if self.mirror.take().is_some() {
             (self.announced, self.past) = (None, None);
             self.viewed.clear();
+            self.leave_screen();
             self.events.values_mut().for_each(Events::leave_match);
             self.changes += 1;
         }
@@ -148,7 +154,9 @@ impl SyncedCopy {
         self.clock.hear(now as f64, mirror.at_ms() as f64, self.tick_ms);
         if let Some(past) = &mut self.past {
             past.add(mirror, (kind, body), &changes, self.tick_ms);
+            self.shown.note_removed(past.removed.drain(..));
         }
+        self.screen.hear(&changes, self.version);
         for events in self.events.values_mut() {
             if is_another {
                 events.leave_match();
@@ -159,7 +167,17 @@ impl SyncedCopy {
             }
         }
         self.changes += u64::from(is_another || !changes.is_empty());
+        if is_another {
+            self.leave_screen();
+        }
         Ok(())
+    }
+
+    /// The rows of another match are other rows, whatever their keys.
+    fn leave_screen(&mut self) {
+        self.overlays.clear();
+        self.screen = Screen::default();
+        self.shown.leave_match();
     }
 
     /// Returns how many frames have changed something.
@@ -200,13 +218,17 @@ impl SyncedCopy {
 
     /// Returns the state to draw at `now`, in milliseconds: a moment in the past, with smooth fields blended and predicted rows as predicted.
     pub fn at(&mut self, now: f64) -> Value {
-        let Some(mirror) = &self.mirror else { return Value::Null };
+        let Some(mirror) = &self.mirror else {
+            self.shown.draw_nothing();
+            return Value::Null;
+        };
         let past = self.past.get_or_insert_with(|| Past::new(mirror));
         let time_ms = self.clock.read(now);
         let mut state = past.show(time_ms, self.tick_ms);
-        for overlay in self.overlays.values() {
-            overlay.draw(&mut state, past.schema(), now);
-        }
+        self.shown.note_removed(past.removed.drain(..));
+        let renewed = &mut self.shown.renewed;
+        self.screen.draw(&mut state, (past, &self.overlays), renewed, now);
+        self.shown.draw(past.schema(), &state);
         self.shown_ms = (self.viewed == self.target).then_some(time_ms.round() as u64);
         state
     }
@@ -221,14 +243,29 @@ impl SyncedCopy {
         Ok(subscription)
     }
 
+    /// Begins to follow a table as [`SyncedCopy::at`] draws it, from its next call on. The events lead to the last drawing.
+    ///
+    /// # Errors
+    /// There is no such table.
+    pub fn subscribe_shown(&mut self, table: &str) -> Result<Subscription, StateError> {
+        paths::table(self.mirror()?.schema(), table)?;
+        let subscription = Subscription(self.next_id());
+        self.shown.subscribe(subscription, table);
+        Ok(subscription)
+    }
+
     /// Returns the oldest event that waits.
     pub fn next_event(&mut self, subscription: Subscription) -> Option<RowEvent<Value>> {
-        self.events.get_mut(&subscription)?.next()
+        match self.events.get_mut(&subscription) {
+            Some(events) => events.next(),
+            None => self.shown.next(subscription),
+        }
     }
 
     /// Stops collecting events.
     pub fn unsubscribe(&mut self, subscription: Subscription) {
         self.events.remove(&subscription);
+        self.shown.unsubscribe(subscription);
     }
 
     /// Returns the ticket of a predicted input that is about to be sent.
@@ -272,12 +309,22 @@ impl SyncedCopy {
         };
     }
 
+    /// The shown rows of a predictor that the server has removed since this version.
+    pub(super) fn removed_since(&self, predictor: u64, version: u64) -> Vec<BodyId> {
+        self.screen.removed_since(predictor, version)
+    }
+
+    /// The id of the match in which the player sits.
+    pub(super) fn target(&self) -> &str {
+        &self.target
+    }
+
     /// The rows, unless they are those of a match that the player has left.
     pub(super) fn current(&self) -> Option<&Mirror> {
         self.mirror.as_ref().filter(|_| self.viewed == self.target)
     }
 
-    fn mirror(&self) -> Result<&Mirror, StateError> {
+    pub(super) fn mirror(&self) -> Result<&Mirror, StateError> {
         let early = || StateError::Table("there is no synced state just now".into());
         self.mirror.as_ref().ok_or_else(early)
     }

@@ -176,7 +176,7 @@ impl Events {
 }
 
 /// Whether two rows differ in their own fields. One of them may be of an earlier schema.
-fn differs(schema: &Schema, table: usize, one: &Value, other: &Value) -> bool {
+pub(super) fn differs(schema: &Schema, table: usize, one: &Value, other: &Value) -> bool {
     let own = |row: &Value| {
         let mut row = row.clone();
         drop_collections(schema, table, &mut row);

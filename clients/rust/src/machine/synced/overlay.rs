@@ -9,6 +9,7 @@ use rookery_state::schema::{Field, FieldKind, KeyKind};
 use rookery_state::{Key, Schema};
 use serde_json::Value;
 
+use super::bodies::Bodies;
 use super::paths;
 
 /// A correction shrinks to about a third in this time.
@@ -22,6 +23,10 @@ pub(super) struct Overlay {
     /// The row after all inputs.
     pub(super) row: Value,
     pub(super) leaves: Vec<Leaf>,
+    /// The predicted rows, if the row is the root.
+    pub(super) bodies: Bodies,
+    /// The copy's version that the row builds on.
+    pub(super) version: u64,
     pub(super) step_ms: f64,
     pub(super) stepped_at: f64,
     /// When the errors of the leaves were as they say.
@@ -44,7 +49,7 @@ pub(super) struct Leaf {
 impl Overlay {
     /// The share of the errors that is left at this time.
     pub(super) fn fade(&self, now: f64) -> f64 {
-        ((self.faded_at - now).min(0.0) / FADE_MS).exp()
+        fade(self.faded_at, now)
     }
 
     /// Puts the row in its place, if the state has one.
@@ -54,22 +59,19 @@ impl Overlay {
             return;
         };
         row.clone_from(&self.row);
-        let ahead = 1.0 - ((now - self.stepped_at) / self.step_ms).clamp(0.0, 1.0);
-        for Leaf {
-            field, stride, error, ..
-        } in self.leaves.iter().filter(|leaf| leaf.field.is_smooth)
-        {
-            if let Some(value) = paths::at_mut(row, &field.path)
-                && let Some(predicted) = value.as_f64()
-            {
-                let drawn = predicted + error * self.fade(now) - stride * ahead;
-                *value = match field.kind {
-                    FieldKind::Angle { .. } => drawn.rem_euclid(TAU).into(),
-                    _ => paths::number(field, drawn),
-                };
-            }
-        }
+        self.leaves.iter().for_each(|leaf| self.shift(row, leaf, now));
     }
+
+    /// Moves a leaf of a predicted row to where it is drawn.
+    pub(super) fn shift(&self, row: &mut Value, leaf: &Leaf, now: f64) {
+        let ahead = 1.0 - ((now - self.stepped_at) / self.step_ms).clamp(0.0, 1.0);
+        leaf.shift(row, leaf.error * self.fade(now) - leaf.stride * ahead);
+    }
+}
+
+/// The share of a correction that is left after some time.
+pub(super) fn fade(since: f64, now: f64) -> f64 {
+    ((since - now).min(0.0) / FADE_MS).exp()
 }
 
 impl Leaf {
@@ -94,6 +96,27 @@ impl Leaf {
             }
         }
         leaves
+    }
+
+    /// Moves a smooth field.
+    pub(super) fn shift(&self, row: &mut Value, by: f64) {
+        if self.field.is_smooth
+            && let Some(value) = paths::at_mut(row, &self.field.path)
+            && let Some(number) = value.as_f64()
+        {
+            *value = match self.field.kind {
+                FieldKind::Angle { .. } => (number + by).rem_euclid(TAU).into(),
+                _ => paths::number(&self.field, number + by),
+            };
+        }
+    }
+
+    /// A frame has changed the predicted row. `fade` is the share of the earlier corrections that is left.
+    pub(super) fn correct(&mut self, before: &Value, after: &Value, fade: f64) {
+        (self.error, self.stride) = match self.way(after, before) {
+            Some(error) => (self.error * fade + error, self.stride),
+            None => (0.0, 0.0),
+        };
     }
 
     pub(super) fn differs(&self, one: &Value, other: &Value) -> bool {

@@ -11,6 +11,7 @@ use rookery_state::{Change, ChangeKind, Key, Mirror, Schema};
 use serde_json::Value;
 
 use super::paths;
+use super::screen::{RowId, removals};
 
 // While nothing is drawn, frames wait no longer than this beyond the two ticks. The clock is never so far behind.
 const KEPT_MS: f64 = 1000.0;
@@ -22,6 +23,8 @@ pub(super) struct Past {
     frames: VecDeque<Waiting>,
     /// When each row with smooth fields last came or changed, by table and keys.
     changed_at: BTreeMap<(Arc<str>, Vec<Key>), f64>,
+    /// The rows that the frames reached have removed, until the copy takes them.
+    pub(super) removed: Vec<RowId>,
 }
 
 #[derive(Debug)]
@@ -31,6 +34,7 @@ struct Waiting {
     kind: Kind,
     body: Vec<u8>,
     moves: Vec<Move>,
+    removed: Vec<RowId>,
 }
 
 /// The change of a row with smooth fields.
@@ -48,6 +52,7 @@ impl Past {
             mirror: newest.clone(),
             frames: VecDeque::new(),
             changed_at: BTreeMap::new(),
+            removed: Vec::new(),
         }
     }
 
@@ -78,6 +83,7 @@ impl Past {
             kind,
             body: body.to_vec(),
             moves,
+            removed: removals(changes).collect(),
         });
         self.reach(match self.frames.len() > FRAMES_MAX {
             true => self.frames[0].time_ms,
@@ -92,7 +98,13 @@ impl Past {
             }
             // The newest mirror has taken the same bytes.
             let _ = self.mirror.apply(frame.kind, &frame.body);
+            self.removed.extend(frame.removed);
         }
+    }
+
+    /// Whether a frame that still waits removes this row.
+    pub(super) fn will_remove(&self, row: &RowId) -> bool {
+        self.frames.iter().any(|frame| frame.removed.contains(row))
     }
 
     /// The schema of the rows that are shown.

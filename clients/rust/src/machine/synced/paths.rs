@@ -31,6 +31,26 @@ pub(super) fn row_mut<'a>(state: &'a mut Value, schema: &Schema, table: usize, k
     }
 }
 
+/// The rows of a collection of this kind, with their keys.
+pub(super) fn rows(kind: KeyKind, rows: Option<&Value>) -> Vec<(Key, &Value)> {
+    let key = |text: &String| match kind {
+        KeyKind::Text => Some(Key::Text(text.as_str().into())),
+        _ => text.parse().ok().map(Key::Int),
+    };
+    match (kind, rows) {
+        (_, None | Some(Value::Null)) => Vec::new(),
+        (KeyKind::None, Some(row)) => vec![(Key::Int(0), row)],
+        (_, Some(Value::Array(rows))) => (0..).map(Key::Int).zip(rows).collect(),
+        (_, Some(Value::Object(rows))) => rows.iter().filter_map(|(text, row)| Some((key(text)?, row))).collect(),
+        (_, Some(_)) => Vec::new(),
+    }
+}
+
+/// Whether a name is `above`, or lies below it.
+pub(super) fn is_under(name: &str, above: &str) -> bool {
+    (name.strip_prefix(above)).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+}
+
 /// How many keys name a row of this table.
 pub(super) fn key_count(schema: &Schema, table: usize) -> usize {
     let table = &schema.tables()[table];

@@ -1,5 +1,5 @@
-//! One row ahead of the server: each input moves it here at once, and is kept until a frame shows it. After a frame the others are replayed on
-//! the server's row. The row is rounded to the schema after each input, as the match logic rounds it.
+//! Rows ahead of the server: each input moves them here at once, and is kept until a frame shows it. After a frame the others are replayed on
+//! the server's row. The row is rounded to the schema after each input, as the match logic rounds it. For several rows, the row is the root.
 //!
 //! It runs the application's code, so it borrows the [`SyncedCopy`] only in calls that run none.
 
@@ -14,6 +14,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use super::bodies::{Bodies, BodyId};
 use super::copy::{SyncedCopy, Ticket};
 use super::overlay::{Leaf, Overlay};
 use super::{Reader, StateError, paths};
@@ -26,9 +27,10 @@ const BEHIND_MS: f64 = 250.0;
 // A node takes 300 inputs a second.
 const HZ_MAX: u32 = 240;
 
-type Step<R, I> = Box<dyn FnMut(&mut R, &I) + Send>;
+type Step<R, I> = Box<dyn FnMut(&mut R, &I, u64) + Send>;
+type Tick<R> = Box<dyn FnMut(&mut R) + Send>;
 
-/// Predicts one row of a top-level table. For each drawn frame call [`Predictor::look`], [`Predictor::advance`] and
+/// Predicts one row of a top-level table, or several rows. For each drawn frame call [`Predictor::look`], [`Predictor::advance`] and
 /// [`Predictor::show`], in this order.
 pub struct Predictor<R, I> {
     /// Names this predictor's overlay.
@@ -36,6 +38,10 @@ pub struct Predictor<R, I> {
     table: String,
     /// None for the player's seat, whichever that is.
     key: Option<Key>,
+    /// The predicted rows, if the table is the root.
+    names: Vec<String>,
+    /// The match of the last look.
+    target: String,
     hz: u32,
     rules: Rules<R, I>,
     pending: VecDeque<Pending<I>>,
@@ -51,6 +57,8 @@ pub struct Predictor<R, I> {
 
 struct Rules<R, I> {
     step: Step<R, I>,
+    tick: Option<Tick<R>>,
+    seat: u64,
     reader: Reader,
 }
 
@@ -69,6 +77,8 @@ struct Found {
     row: Value,
     /// The row that was predicted for the last input that it shows.
     expected: Option<Value>,
+    /// The predicted rows that the server has removed since the last look. Their keys may have other rows.
+    removed: Vec<BodyId>,
 }
 
 impl<R, I> Predictor<R, I> {
@@ -89,8 +99,12 @@ impl<R, I> Predictor<R, I> {
 
     /// Takes what is new in the copy.
     pub fn look(&mut self, copy: &SyncedCopy) {
-        if std::mem::replace(&mut self.version, copy.version()) == self.version {
+        let looked_at = std::mem::replace(&mut self.version, copy.version());
+        if looked_at == self.version {
             return;
+        }
+        if self.target != copy.target() || self.rules.seat != copy.seat() {
+            (self.target, self.rules.seat, self.overlay) = (copy.target().to_owned(), copy.seat(), None);
         }
         let shown = self.pending.iter_mut().find(|pending| copy.shows_last(pending.ticket));
         let expected = shown.map(|pending| pending.expected.take());
@@ -108,11 +122,17 @@ impl<R, I> Predictor<R, I> {
                 keys,
                 row,
                 expected,
+                removed: copy.removed_since(self.id, looked_at),
             })
         });
         if self.found.is_none() {
             (self.overlay, self.row) = (None, None);
         }
+    }
+
+    /// Sets what each tick of the match does to the predicted rows. It runs after each input, so `hz` must be the match's tick rate.
+    pub fn set_tick(&mut self, tick: impl FnMut(&mut R) + Send + 'static) {
+        self.rules.tick = Some(Box::new(tick));
     }
 
     /// Makes [`SyncedCopy::at`] draw the row as it is predicted.
@@ -134,20 +154,50 @@ impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
     pub fn new(
         copy: &mut SyncedCopy,
         (table, key): (&str, Key),
-        step: impl FnMut(&mut R, &I) + Send + 'static,
+        mut step: impl FnMut(&mut R, &I) + Send + 'static,
         hz: u32,
     ) -> Result<Self, StateError> {
         let kind = copy.top_level(table, &key)?;
+        Ok(Self {
+            table: table.to_owned(),
+            key: Some(key).filter(|key| kind == KeyKind::Index || *key != copy.seat().into()),
+            ..Self::of_root(copy, Box::new(move |row, input, _| step(row, input)), hz)?
+        })
+    }
+
+    /// Creates a predictor of several rows, whose row is the state. `step` also gets the player's seat. The names are those of
+    /// [`World::predict_rows`](crate::World::predict_rows).
+    ///
+    /// # Errors
+    /// The schema lacks a name, or the rate is not from 1 to 240.
+    pub fn of_rows(
+        copy: &mut SyncedCopy,
+        names: &[&str],
+        step: impl FnMut(&mut R, &I, u64) + Send + 'static,
+        hz: u32,
+    ) -> Result<Self, StateError> {
+        Bodies::check(copy.mirror()?.schema(), names)?;
+        Ok(Self {
+            names: names.iter().map(ToString::to_string).collect(),
+            ..Self::of_root(copy, Box::new(step), hz)?
+        })
+    }
+
+    fn of_root(copy: &mut SyncedCopy, step: Step<R, I>, hz: u32) -> Result<Self, StateError> {
         if !(1..=HZ_MAX).contains(&hz) {
             return Err(StateError::Rate(hz));
         }
         Ok(Self {
             id: copy.next_id(),
-            table: table.to_owned(),
-            key: Some(key).filter(|key| kind == KeyKind::Index || *key != copy.seat().into()),
+            table: String::new(),
+            key: None,
+            names: Vec::new(),
+            target: String::new(),
             hz,
             rules: Rules {
-                step: Box::new(step),
+                step,
+                tick: None,
+                seat: 0,
                 reader: Reader::default(),
             },
             pending: VecDeque::new(),
@@ -185,13 +235,16 @@ impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
             };
             overlay.stepped_at = stepped_at;
             overlay.leaves.iter_mut().for_each(|leaf| leaf.stride = 0.0);
+            overlay.bodies.rest();
             if self.pending.len() >= (self.hz as usize).clamp(AHEAD_MIN, AHEAD_MAX) {
                 continue;
             }
             let Some((input, ticket)) = send(row)? else { continue };
             let before = overlay.row.clone();
-            self.rules
-                .apply(&overlay.schema, overlay.table, &mut overlay.row, Some(&input))?;
+            let before_tick = self
+                .rules
+                .step(&overlay.schema, overlay.table, &mut overlay.row, &input)?;
+            overlay.bodies.step(&before, before_tick.as_ref(), &overlay.row);
             for leaf in &mut overlay.leaves {
                 leaf.is_stepped |= leaf.differs(&before, &overlay.row);
                 leaf.stride = leaf.way(&before, &overlay.row).unwrap_or_default();
@@ -214,31 +267,43 @@ impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
             keys,
             mut row,
             expected,
+            removed,
         } = found;
-        self.rules.apply(&schema, table, &mut row, None)?;
+        apply(&self.rules.reader, (&schema, table), &mut row, |_: &mut R| {})?;
         let before = self.overlay.take();
-        let before = before.filter(|before| before.schema == schema && before.keys == keys);
+        let mut before = before.filter(|before| before.schema == schema && before.keys == keys);
         if let Some((before, expected)) = before.as_ref().zip(expected) {
             let mut stepped = before.leaves.iter().filter(|leaf| leaf.is_stepped);
+            let is_wrong = stepped.any(|leaf| leaf.differs(&expected, &row)) || before.bodies.is_wrong(&expected, &row);
             self.predictions += 1;
-            self.mispredictions += u64::from(stepped.any(|leaf| leaf.differs(&expected, &row)));
+            self.mispredictions += u64::from(is_wrong);
         }
+        let mut bodies = match &mut before {
+            Some(before) => std::mem::take(&mut before.bodies),
+            None => Bodies::new(&schema, &self.names, self.rules.seat),
+        };
+        bodies.hear(&row, &removed);
         for pending in &mut self.pending {
-            self.rules.apply(&schema, table, &mut row, Some(&pending.input))?;
+            self.rules.step(&schema, table, &mut row, &pending.input)?;
             pending.expected.clone_from(&row);
         }
         let leaves = match before {
             Some(mut before) => {
                 let fade = before.fade(now);
                 for leaf in &mut before.leaves {
-                    (leaf.error, leaf.stride) = match leaf.way(&row, &before.row) {
-                        Some(error) => (leaf.error * fade + error, leaf.stride),
-                        None => (0.0, 0.0),
-                    };
+                    leaf.correct(&before.row, &row, fade);
                 }
+                bodies.correct(&before.row, &row, fade);
                 before.leaves
             }
-            None => Leaf::all(&schema, table),
+            None => {
+                bodies.correct(&row, &row, 0.0);
+                if table == 0 {
+                    Vec::new()
+                } else {
+                    Leaf::all(&schema, table)
+                }
+            }
         };
         self.row = Some(self.rules.reader.read(&row)?);
         self.overlay = Some(Overlay {
@@ -247,6 +312,8 @@ impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
             keys,
             row,
             leaves,
+            bodies,
+            version: self.version,
             step_ms,
             stepped_at,
             faded_at: now,
@@ -256,20 +323,59 @@ impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
 }
 
 impl<R: Serialize + DeserializeOwned, I> Rules<R, I> {
-    /// Applies an input, and rounds. Without one the row only passes through its type, which makes it comparable with those that did.
-    fn apply(&mut self, schema: &Schema, table: usize, row: &mut Value, input: Option<&I>) -> Result<(), StateError> {
-        let mut typed: R = self.reader.read(row)?;
-        if let Some(input) = input {
-            (self.step)(&mut typed, input);
+    /// Applies an input, and then the tick if there is one. Returns the row as it was before that tick.
+    fn step(&mut self, schema: &Schema, table: usize, row: &mut Value, input: &I) -> Result<Option<Value>, StateError> {
+        apply(&self.reader, (schema, table), row, |row| {
+            (self.step)(row, input, self.seat)
+        })?;
+        let Some(tick) = &mut self.tick else { return Ok(None) };
+        let before = row.clone();
+        apply(&self.reader, (schema, table), row, tick)?;
+        Ok(Some(before))
+    }
+}
+
+/// Changes a row as its type, and rounds it. A row that has only passed through its type is comparable with those that were changed.
+fn apply<R: Serialize + DeserializeOwned>(
+    reader: &Reader,
+    (schema, table): (&Schema, usize),
+    row: &mut Value,
+    change: impl FnOnce(&mut R),
+) -> Result<(), StateError> {
+    let mut typed: R = reader.read(row)?;
+    change(&mut typed);
+    let mut stepped = serde_json::to_value(typed).map_err(|error| StateError::Type(error.to_string()))?;
+    round(schema, table, &mut stepped);
+    // The types may have fewer fields than the rows.
+    for table in schema
+        .tables()
+        .iter()
+        .filter(|child| table == 0 && child.parent == Some(0))
+    {
+        match (
+            paths::at_mut(row, &table.path),
+            paths::at_mut(&mut stepped, &table.path),
+        ) {
+            (Some(old), Some(new)) if table.key == KeyKind::None => keep_fields(old, new),
+            (Some(Value::Object(old)), Some(Value::Object(new))) => {
+                for (key, new) in new {
+                    old.get_mut(key).into_iter().for_each(|old| keep_fields(old, new));
+                }
+            }
+            _ => {}
         }
-        let mut stepped = serde_json::to_value(typed).map_err(|error| StateError::Type(error.to_string()))?;
-        round(schema, table, &mut stepped);
-        // The type may have fewer fields than the row.
-        match (row, stepped) {
-            (Value::Object(row), Value::Object(stepped)) => row.extend(stepped),
-            (row, stepped) => *row = stepped,
+    }
+    keep_fields(row, &mut stepped);
+    *row = stepped;
+    Ok(())
+}
+
+/// Moves the fields that `new` lacks there from `old`.
+fn keep_fields(old: &mut Value, new: &mut Value) {
+    if let (Value::Object(old), Value::Object(new)) = (old, new) {
+        for (name, value) in std::mem::take(old) {
+            new.entry(name).or_insert(value);
         }
-        Ok(())
     }
 }
 
