@@ -181,6 +181,7 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
     const [sprites, added] = [new Set<unknown>(), [] as string[]];
     world.onShown("shots", { add: (shot, key) => sprites.add(shot) && added.push(key), remove: (shot) => sprites.delete(shot) });
     let made = 0;
+    let doneAt: number | undefined;
     await eventually(() => {
       // One step at most, so that every shot is drawn however slow the machine is.
       const last = Math.min(made + 1, 60);
@@ -188,7 +189,8 @@ describe("synced state on real nodes", { skip: BINARY ? false : "ROOKERY_BIN doe
       const { shots } = world.at();
       assert.ok(sprites.size === shots.size && [...shots.values()].every((shot) => sprites.has(shot)));
       assert.equal(added.length, Math.min(Math.floor(made / 5), 10));
-      return made === 60 && world.shownTime === world.time && isDeepStrictEqual({ ...me.state }, world.state);
+      if (made === 60 && isDeepStrictEqual({ ...me.state }, world.state)) doneAt ??= world.time;
+      return doneAt !== undefined && (world.shownTime as number) >= doneAt;
     }, "the server has applied every input, and its last frame is shown");
     assert.deepEqual([sprites.size, me.mispredictions, errors], [0, 0, []]);
     assert.ok(me.predictions > 0);

@@ -129,6 +129,7 @@ recorded("a hidden tab hears only of the difference, in which a key that was use
 });
 
 recorded("rows outlast a resume and an upgrade, and after a transfer the new seat's rows are predicted", 0.01, (range) => {
+  range.controls = { dx: 2 };
   range.press({ fire: 50 });
   range.resume();
   range.pass(300);

@@ -81,12 +81,14 @@ namespace Rookery.State
 
         private void CoverFields(Part part, Row drawn)
         {
-            // After an upgrade the past has the earlier schema for a moment.
-            if (past.Root.Table != drawn.Table) return;
+            var root = past.Root;
             foreach (var field in part.Leaves.Select(leaf => leaf.Field))
             {
-                past.Root.Values.Numbers[field.Place] = drawn.Values.Numbers[field.Place];
-                if (field.IsBlob) past.Root.Values.Blobs[field.Place] = drawn.Values.Blobs[field.Place];
+                // After an upgrade the past has the earlier schema for a moment.
+                var own = root.Table == drawn.Table ? field : root.Table.Fields.Find(other => other.Name == field.Name && other.Type == field.Type);
+                if (own is null || !own.Names.SequenceEqual(field.Names)) continue;
+                root.Values.Numbers[own.Place] = drawn.Values.Numbers[field.Place];
+                if (field.IsBlob) root.Values.Blobs[own.Place] = drawn.Values.Blobs[field.Place];
             }
         }
 
