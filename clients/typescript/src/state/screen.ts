@@ -45,12 +45,12 @@ export class Screen {
 
   constructor(private readonly tree: Tree) {}
 
-  /** Begins a drawing, before the past is blended. Predictions that are not among `going` have stopped. */
-  begin(now: number, going: ReadonlySet<object>): void {
+  /** Begins a drawing, before the past is blended. The past is shown in the place of predictions that are not among `going`. */
+  begin(now: number, going: readonly object[]): void {
     this.#fade = fadeOf(this.#drawnAt, now);
     this.#drawnAt = now;
     this.#covered.clear();
-    for (const prediction of this.#stands.keys()) if (!going.has(prediction)) this.cover(prediction, undefined);
+    for (const prediction of this.#stands.keys()) if (!going.includes(prediction)) this.cover(prediction, undefined);
   }
 
   /** Shows a row of the past with these values. Without any it stays as it was drawn last. */

@@ -144,7 +144,8 @@ export class World<V, Input = unknown> {
     if (this.#shownListeners.isTelling) return tree.root as V;
     this.#screen ??= new Screen(tree);
     this.shownTime = Math.max(0, this.#clock.read(now));
-    this.#screen.begin(now, this.#predicted);
+    const going = Array.from(this.#predicted).filter(({ predictor }) => predictor.row);
+    this.#screen.begin(now, going);
     this.#past.show(this.shownTime, this.#tickMs);
     for (const predicted of this.#predicted) predicted.draw(this.#screen, now);
     this.#screen.end();
