@@ -38,6 +38,19 @@ function tracker(place: (scene: Volley) => number | undefined): [(scene: Volley)
   return [note, () => places.slice(1).map((x, at) => x - (places[at] as number))];
 }
 
+recorded("the own ship follows the node's pace without a jerk, for a second", 0.01, (range) => {
+  const [note, strides] = tracker(({ ships }) => ships.get(1)?.x);
+  range.controls = { dx: 4 };
+  range.pass(100);
+  range.pace(500);
+  range.pass(1400, note);
+  assert.deepEqual(
+    strides().filter((stride, at, all) => stride !== all[at - 1]),
+    [2, 1, 2],
+  );
+  assert.equal(strides().filter((stride) => stride === 1).length, 42);
+});
+
 recorded("a shot appears at once, flies evenly through the server's first frame of it, and goes once", 0.01, (range) => {
   const [note, strides] = tracker(({ shots }) => shots.get("1:1")?.x);
   range.press({ fire: 12 }, note);

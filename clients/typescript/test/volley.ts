@@ -9,7 +9,7 @@ import { Receiver } from "../src/state/receiver.js";
 import { World } from "../src/state/world.js";
 import type { FieldJson, RowsPrediction, SchemaJson } from "../src/state.js";
 import { Clock } from "./cluster.js";
-import { Encoder } from "./state_encoder.js";
+import { Bits, Encoder } from "./state_encoder.js";
 import { type DrawingStep, toJson } from "./transcript.js";
 
 export interface Ship {
@@ -183,6 +183,12 @@ export class Range {
     this.#encoder = new Encoder(schema, this.#encoder.channel + 1);
     this.#send(this.#encoder.schemaFrame(this.match.id));
     this.#send(this.#encoder.frame("view", this.state, now + this.#skew, this.#n));
+  }
+
+  /** Tells the page how fast to make its inputs. */
+  pace(thousandths: number): void {
+    const head = this.#encoder.channel * 8 + 5;
+    this.#send(new Bits().bits(0xc1, 8).varint(head).varint(thousandths).bytes);
   }
 
   /** Gives the ships another field, or takes it away. */

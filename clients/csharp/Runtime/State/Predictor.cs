@@ -32,6 +32,7 @@ namespace Rookery.State
         private Row? before;
         private Row? drawn;
         private double? steppedAt;
+        private double advancedAt;
         private double? drawnAt;
         private bool isStopped;
 
@@ -55,6 +56,8 @@ namespace Rookery.State
 
         public void Advance<TRow>(double now, Func<Row, TRow> wrap, Func<TRow, Json?> readControls)
         {
+            steppedAt += (now - advancedAt) * (1 - world.Pace);
+            advancedAt = now;
             steppedAt = Math.Max(steppedAt ?? now - stepMs, now - Math.Max(BehindMs, 2 * stepMs));
             while (steppedAt + stepMs <= now)
             {

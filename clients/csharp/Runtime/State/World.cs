@@ -132,6 +132,9 @@ namespace Rookery.State
             return past.Root;
         }
 
+        /// <summary>How much faster than usual predicted inputs are to be made.</summary>
+        internal double Pace => host.Receiver.PaceOf(host.Id);
+
         /// <summary>Stops following the match; the state stays as it is. It happens by itself when the match is over or left.</summary>
         public void Dispose()
         {

@@ -51,6 +51,9 @@ pub struct Predictor<R, I> {
     overlay: Option<Overlay>,
     row: Option<R>,
     stepped_at: Option<f64>,
+    advanced_at: f64,
+    /// How much faster than `hz` the inputs are to be made.
+    pace: f64,
     predictions: u64,
     mispredictions: u64,
 }
@@ -99,6 +102,7 @@ impl<R, I> Predictor<R, I> {
 
     /// Takes what is new in the copy.
     pub fn look(&mut self, copy: &SyncedCopy) {
+        self.pace = copy.pace();
         let looked_at = std::mem::replace(&mut self.version, copy.version());
         if looked_at == self.version {
             return;
@@ -206,6 +210,8 @@ impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
             overlay: None,
             row: None,
             stepped_at: None,
+            advanced_at: 0.0,
+            pace: 1.0,
             predictions: 0,
             mispredictions: 0,
         })
@@ -222,8 +228,13 @@ impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
         mut send: impl FnMut(&R) -> Result<Option<(I, Ticket)>, StateError>,
     ) -> Result<(), StateError> {
         let step_ms = 1000.0 / f64::from(self.hz);
-        let stepped_at = self.stepped_at.unwrap_or(now - step_ms);
+        let delay_ms = (now - std::mem::replace(&mut self.advanced_at, now)) * (1.0 - self.pace);
+        let stepped_at = self.stepped_at.map_or(now - step_ms, |at| at + delay_ms);
         let mut stepped_at = stepped_at.max(now - BEHIND_MS.max(2.0 * step_ms));
+        self.stepped_at = Some(stepped_at);
+        if let Some(overlay) = &mut self.overlay {
+            overlay.stepped_at += delay_ms;
+        }
         if let Some(found) = self.found.take() {
             self.reconcile(found, now, (step_ms, stepped_at))?;
         }
