@@ -15,7 +15,7 @@
 /* These enums and the three structs of a plan are those of sdk/walk.ts. `path`, `fields` and `values` count words from the plan's start. */
 enum { STATE_BOOL, STATE_INT, STATE_ENUM, STATE_FIXED, STATE_ANGLE, STATE_FLOAT, STATE_DOUBLE, STATE_TEXT, STATE_BYTES };
 enum { KEY_NONE, KEY_INDEX, KEY_INT, KEY_SEAT, KEY_TEXT };
-enum { IS_OPTIONAL = 1, IS_MANUAL = 2, IS_GROUPS = 4, HAS_CHILDREN = 8, IS_VIEWERS = 16 };
+enum { IS_OPTIONAL = 1, IS_MANUAL = 2, IS_GROUPS = 4, HAS_CHILDREN = 8, IS_VIEWERS = 16, IS_SET = 128 };
 enum { FAULT_TYPE, FAULT_GETTER, FAULT_RANGE, FAULT_KEY, FAULT_NUMBER_KEY, FAULT_ROWS, FAULT_BYTES, FAULT_GROUPS };
 
 /* A property, and where the last object had it. */
@@ -320,7 +320,7 @@ static void state_collection(JSContext *ctx, JSValue value, uint32_t position) {
     if (table->key == KEY_NONE) {
         if (!is_reached) state_fault(ctx, NULL, depth, FAULT_TYPE, value);
         state_row(ctx, JS_UNDEFINED, is_reached ? value : JS_UNDEFINED, position);
-    } else if (!is_reached || !state_is(value, table->key == KEY_INDEX ? JS_CLASS_ARRAY : JS_CLASS_MAP)) {
+    } else if (!is_reached || !state_is(value, table->key == KEY_INDEX ? JS_CLASS_ARRAY : table->flags & IS_SET ? JS_CLASS_SET : JS_CLASS_MAP)) {
         state_fault(ctx, NULL, depth, FAULT_TYPE, value);
     } else if (table->key == KEY_INDEX) {
         state_list(ctx, JS_VALUE_GET_OBJ(value), position);
@@ -328,7 +328,7 @@ static void state_collection(JSContext *ctx, JSValue value, uint32_t position) {
         struct list_head *link;
         list_for_each(link, &JS_VALUE_GET_OBJ(value)->u.map_state->records) {
             JSMapRecord *record = list_entry(link, JSMapRecord, link);
-            if (!record->empty) state_row(ctx, record->key, record->value, position);
+            if (!record->empty) state_row(ctx, record->key, table->flags & IS_SET ? JS_TRUE : record->value, position);
             if (unlikely(walk.is_cut)) break;
         }
     }
