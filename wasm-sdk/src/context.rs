@@ -29,6 +29,8 @@ pub(crate) trait Imports {
     fn random_below(&mut self, limit: u32) -> u32;
     fn random_unit(&mut self) -> f64;
     fn log(&mut self, level: Level, line: &str);
+    /// Is no import: each side keeps its match's [`Misfits`](crate::inputs::Misfits).
+    fn is_new_misfit(&mut self, kind: &str) -> bool;
     fn tell(&mut self, request: u32, target: &str, data: &[u8]);
     fn transfer(&mut self, request: u32, seat: Seat, target: &str, ctx: &[u8]);
     fn say(&mut self, channel: &str, text: &str);

@@ -8,6 +8,7 @@ mod tables;
 use std::cell::{OnceCell, RefCell};
 
 use crate::context::{Context, Imports, Level, Place, take_cursor};
+use crate::inputs::Misfits;
 use crate::manifest::{Codec, Durability, Manifest};
 use crate::matches::Match;
 use crate::payload::Payload;
@@ -33,6 +34,7 @@ pub mod bindings {
 thread_local! {
     /// The id of the match, by which a player who returns is known.
     static MATCH_ID: OnceCell<String> = const { OnceCell::new() };
+    static MISFITS: RefCell<Misfits> = RefCell::default();
 }
 
 /// Where a component keeps its match. `export!` implements it, because a static cannot be generic.
@@ -318,6 +320,10 @@ impl Imports for Node {
             Level::Error => wit::types::Level::Error,
         };
         wit::log::write(level, line);
+    }
+
+    fn is_new_misfit(&mut self, kind: &str) -> bool {
+        MISFITS.with_borrow_mut(|misfits| misfits.is_new(kind))
     }
 
     fn tell(&mut self, request: u32, target: &str, data: &[u8]) {

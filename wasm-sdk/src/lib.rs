@@ -67,6 +67,7 @@ pub mod guide;
 #[cfg(target_arch = "wasm32")]
 #[doc(hidden)]
 pub mod heap;
+mod inputs;
 pub mod manifest;
 mod matches;
 #[cfg(not(target_arch = "wasm32"))]

@@ -37,7 +37,7 @@ pub trait Match: Sized + 'static {
         let _ = (ctx, seat, reason);
     }
 
-    /// Applies one input of a client.
+    /// Applies one input of a client. It may be anything: [`Context::input_json`] checks it.
     fn message(&mut self, ctx: &mut Context, from: Seat, input: Payload) {
         let _ = (ctx, from, input);
     }

@@ -38,6 +38,16 @@ pub struct Payload(Vec<u8>);
 #[error("bad payload: {0}")]
 pub struct BadPayload(String);
 
+impl BadPayload {
+    pub(crate) fn of(error: impl fmt::Display) -> Self {
+        Self(error.to_string())
+    }
+
+    pub(crate) fn reason(&self) -> &str {
+        &self.0
+    }
+}
+
 impl Payload {
     /// Returns a value as JSON, as a client of a JSON module would send it.
     ///
@@ -58,12 +68,12 @@ impl Payload {
     /// Decodes JSON. An empty payload, as from `match.join` without `ctx`, decodes as `null`.
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, BadPayload> {
         let text: &[u8] = if self.0.is_empty() { b"null" } else { &self.0 };
-        serde_json::from_slice(text).map_err(|error| BadPayload(error.to_string()))
+        serde_json::from_slice(text).map_err(BadPayload::of)
     }
 
     /// Reads MessagePack, with or without field names.
     pub fn msgpack<T: DeserializeOwned>(&self) -> Result<T, BadPayload> {
-        rmp_serde::from_slice(&self.0).map_err(|error| BadPayload(error.to_string()))
+        rmp_serde::from_slice(&self.0).map_err(BadPayload::of)
     }
 
     /// Returns the bytes without copying them.

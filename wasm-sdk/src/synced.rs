@@ -105,11 +105,13 @@
 
 mod hiding;
 pub(crate) mod layout;
+mod losses;
 #[allow(missing_docs, reason = "public only for generated code")]
 mod packer;
 mod parts;
 #[allow(missing_docs, reason = "public only for generated code")]
 mod shape;
+mod stepping;
 #[allow(missing_docs, reason = "public only for generated code")]
 pub(crate) mod syncer;
 mod viewer;
@@ -124,6 +126,7 @@ pub use {
     packer::{At, Packer, RowKey},
     parts::pack_field,
     shape::{Field, Form, How, KeyKind, Plan, Shape},
+    stepping::{Rounder, Spot},
     syncer::{Root, pack_root, shape_of},
 };
 
@@ -133,8 +136,9 @@ pub use {
     note = "the state is a struct with `#[derive(Synced)]`"
 )]
 pub trait Synced: Part {
-    /// Applies an input, and then rounds the fields to what clients get. A client that predicts this row rounds likewise after each
-    /// input, so both arrive at the same numbers. Use `f64` fields if the client is written in JavaScript.
+    /// Applies an input to the row as clients have it, and rounds the fields that it changes; the others stay exact. A client that
+    /// predicts this row rounds likewise after each input, so both arrive at the same numbers. Use `f64` fields if the client is written
+    /// in JavaScript. The match's log names a field whose changes are rounded away again and again.
     ///
     /// ```
     /// # use rookery_sdk::prelude::*;
@@ -149,8 +153,6 @@ pub trait Synced: Part {
     /// assert_eq!(car.x, 1.25);
     /// ```
     fn step<R>(&mut self, drive: impl FnOnce(&mut Self) -> R) -> R {
-        let result = drive(self);
-        Part::round(self, Form::Plain);
-        result
+        stepping::step(self, drive)
     }
 }

@@ -396,6 +396,67 @@ mod faults {
     }
 }
 
+mod stepping {
+    use super::*;
+
+    #[derive(Synced, Default, Serialize, Deserialize)]
+    #[serde(default)]
+    struct State {
+        #[sync(fixed = 16)]
+        x: f64,
+        #[sync(fixed = 16)]
+        v: f32,
+        #[sync(fixed = 16)]
+        tanks: BTreeMap<u32, f64>,
+        #[sync(fixed = 16)]
+        fuel: f64,
+        #[sync(angle = 8)]
+        angle: f64,
+    }
+
+    game!(0, |state, _ctx, input| for _ in 0..300 {
+        match input.as_str().unwrap() {
+            "brake" => state.step(|car| (car.v, car.angle, car.x) = (car.v * 0.95, 1.2345, car.x + 3.3)),
+            _ => {
+                state.x += 0.02;
+                state.step(|car| car.x += 1.0);
+            }
+        }
+    });
+
+    #[test]
+    fn numbers_that_a_step_does_not_change_stay_exact_and_the_step_sees_them_as_clients_do() {
+        let mut car = State::default();
+        (car.fuel, car.tanks) = (100.0, BTreeMap::from([(9, 100.0)]));
+        let mut predicted = 0.0;
+        for count in 0..300 {
+            car.fuel -= 0.04;
+            *car.tanks.get_mut(&9).unwrap() -= 0.04;
+            predicted += 10.0 * (car.fuel * 16.0).round() / 16.0;
+            car.step(|car| {
+                car.x += 10.0 * car.fuel;
+                car.tanks.insert(count % 5, 1.01);
+            });
+        }
+        assert!((car.fuel - 88.0).abs() < 1e-9 && (car.tanks[&9] - 88.0).abs() < 1e-9);
+        assert_eq!((car.x, car.tanks[&4]), (predicted, 1.0));
+    }
+
+    #[test]
+    fn a_field_whose_changes_are_rounded_away_is_named_once_and_none_that_is_merely_set() {
+        for (input, words) in [
+            ("brake", "the step function's changes of v: 0.59375 became 0.625"),
+            ("drift", "what is done to x between steps"),
+        ] {
+            let mut host = with::<Game>(json!({"v": 10}));
+            host.message(Seat(1), json!(input));
+            host.message(Seat(1), json!(input));
+            let log = host.log();
+            assert!(matches!(log, [(Level::Warn, line)] if line.contains(words)), "{log:?}");
+        }
+    }
+}
+
 mod unowned {
     use super::*;
 

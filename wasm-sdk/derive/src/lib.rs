@@ -59,7 +59,8 @@ fn of_struct(input: &DeriveInput, data: &DataStruct, names: &Names) -> Result<To
         });
         let value = quote_spanned!(ty.span()=> ::rookery_sdk::synced::pack_field::<#ty>);
         packs.push(quote!(let at = #value(&self.#member, out, at, #plan);));
-        rounds.push(quote!(<#ty as ::rookery_sdk::synced::Part>::round(&mut self.#member, #plan.form);));
+        let spot = quote!(&spot.field(#name, #position, #plan.form));
+        rounds.push(quote!(<#ty as ::rookery_sdk::synced::Part>::round(&mut self.#member, rounder, #spot);));
     }
     let body = match transparent {
         Some(ty) => quote! {
@@ -68,8 +69,8 @@ fn of_struct(input: &DeriveInput, data: &DataStruct, names: &Names) -> Result<To
             fn pack(&self, out: &mut ::rookery_sdk::synced::Packer, at: ::rookery_sdk::synced::At) {
                 <#ty as ::rookery_sdk::synced::Part>::pack(&self.0, out, at);
             }
-            fn round(&mut self, form: ::rookery_sdk::synced::Form) {
-                <#ty as ::rookery_sdk::synced::Part>::round(&mut self.0, form);
+            fn round(&mut self, rounder: &mut ::rookery_sdk::synced::Rounder<'_>, spot: &::rookery_sdk::synced::Spot<'_>) {
+                <#ty as ::rookery_sdk::synced::Part>::round(&mut self.0, rounder, spot);
             }
             fn byte(&self) -> u8 {
                 <#ty as ::rookery_sdk::synced::Part>::byte(&self.0)
@@ -82,8 +83,9 @@ fn of_struct(input: &DeriveInput, data: &DataStruct, names: &Names) -> Result<To
                 #(#packs)*
                 let _ = (out, at);
             }
-            fn round(&mut self, _: ::rookery_sdk::synced::Form) {
+            fn round(&mut self, rounder: &mut ::rookery_sdk::synced::Rounder<'_>, spot: &::rookery_sdk::synced::Spot<'_>) {
                 #(#rounds)*
+                let _ = (rounder, spot);
             }
         },
     };

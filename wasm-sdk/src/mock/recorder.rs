@@ -7,6 +7,7 @@ use super::budget::{self, Meter, fail};
 use super::outputs::{Output, Request};
 use super::tables::Tables;
 use crate::context::{Imports, Level, Place, SCAN_AFTER};
+use crate::inputs::Misfits;
 use crate::manifest::{Codec, Manifest};
 use crate::payload::Payload;
 use crate::synced::syncer::NOT_SYNCED;
@@ -78,6 +79,7 @@ pub(crate) struct Recorder {
     /// The match has had its last call.
     pub(super) is_over: bool,
     pub(super) log: Vec<(Level, String)>,
+    misfits: Misfits,
     pub(super) meter: Meter,
     /// The synced state, if the match has one.
     pub(super) tables: Option<Tables>,
@@ -118,6 +120,7 @@ impl Recorder {
             scans: BTreeMap::new(),
             is_over: false,
             log: Vec::new(),
+            misfits: Misfits::default(),
             meter: Meter::default(),
             tables: None,
             seen_at_ms: None,
@@ -410,6 +413,10 @@ impl Imports for Recorder {
         self.meter.charge_log_line();
         let end = line.floor_char_boundary(budget::LOG_LINE_BYTES_MAX);
         self.log.push((level, line[..end].to_owned()));
+    }
+
+    fn is_new_misfit(&mut self, kind: &str) -> bool {
+        self.misfits.is_new(kind)
     }
 
     fn tell(&mut self, request: u32, target: &str, data: &[u8]) {

@@ -5,7 +5,8 @@ use std::f64::consts::TAU;
 use std::iter;
 
 use super::packer::{At, Packer, RowKey, Why};
-use super::shape::{Form, KeyKind, Plan, Shape, Size};
+use super::shape::{Form, KeyKind, MEMBERS, Plan, Shape, Size};
+use super::stepping::{Rounder, Spot};
 use crate::types::Seat;
 
 const NOT_FINITE: Why = ("is NaN or infinite", "; clients get 0");
@@ -25,7 +26,7 @@ pub trait Part {
     fn pack(&self, out: &mut Packer, at: At);
 
     #[doc(hidden)]
-    fn round(&mut self, _form: Form) {}
+    fn round(&mut self, _rounder: &mut Rounder<'_>, _spot: &Spot<'_>) {}
 
     /// Returns the value of a type whose shape is a byte.
     #[doc(hidden)]
@@ -161,13 +162,14 @@ macro_rules! real {
                 }
             }
 
-            fn round(&mut self, form: Form) {
+            fn round(&mut self, rounder: &mut Rounder<'_>, spot: &Spot<'_>) {
                 let value = if self.is_finite() { f64::from(*self) } else { 0.0 };
-                *self = match form {
+                let rounded = match spot.form {
                     Form::Fixed(scale) => f64::from(steps(value, scale) as i32) / scale,
                     Form::Angle(bits) => f64::from(turns(value, bits)) * (TAU / f64::from(1u32 << bits)),
                     Form::Plain | Form::Bytes => value,
                 } as $real;
+                *self = rounder.number(spot, f64::from(*self), f64::from(rounded)) as $real;
             }
         }
     };
@@ -218,8 +220,8 @@ impl<T: Part> Part for Box<T> {
         T::pack(self, out, at);
     }
 
-    fn round(&mut self, form: Form) {
-        T::round(self, form);
+    fn round(&mut self, rounder: &mut Rounder<'_>, spot: &Spot<'_>) {
+        T::round(self, rounder, spot);
     }
 
     fn byte(&self) -> u8 {
@@ -243,8 +245,8 @@ impl<T: Part> Part for Option<T> {
         }
     }
 
-    fn round(&mut self, form: Form) {
-        self.iter_mut().for_each(|value| value.round(form));
+    fn round(&mut self, rounder: &mut Rounder<'_>, spot: &Spot<'_>) {
+        self.iter_mut().for_each(|value| value.round(rounder, spot));
     }
 }
 
@@ -269,8 +271,8 @@ macro_rules! list {
                 pack_list(self.iter(), out, at);
             }
 
-            fn round(&mut self, form: Form) {
-                self.iter_mut().for_each(|item| item.round(form));
+            fn round(&mut self, rounder: &mut Rounder<'_>, spot: &Spot<'_>) {
+                (0..).zip(self).for_each(|(index, item)| item.round(rounder, &spot.item(RowKey::Word(index))));
             }
         }
     )*};
@@ -293,8 +295,9 @@ impl<K: Key, T: Part> Part for BTreeMap<K, T> {
         out.table(at, self.iter().map(|(key, row)| (key.key(), row)), T::pack);
     }
 
-    fn round(&mut self, form: Form) {
-        self.values_mut().for_each(|row| row.round(form));
+    fn round(&mut self, rounder: &mut Rounder<'_>, spot: &Spot<'_>) {
+        self.iter_mut()
+            .for_each(|(key, row)| row.round(rounder, &spot.item(key.key())));
     }
 }
 
@@ -320,8 +323,8 @@ macro_rules! tuple {
                 let _ = at;
             }
 
-            fn round(&mut self, form: Form) {
-                $(self.$position.round(form);)*
+            fn round(&mut self, rounder: &mut Rounder<'_>, spot: &Spot<'_>) {
+                $(self.$position.round(rounder, &spot.field(MEMBERS[$position], $position, spot.form));)*
             }
         }
     };

@@ -4,6 +4,7 @@ use std::ops::Index;
 
 use super::Synced;
 use super::layout::{Layout, joined};
+use super::losses;
 use super::packer::{At, Packer, RowKey};
 use super::shape::{Form, Shape};
 
@@ -59,6 +60,7 @@ pub(crate) struct Syncer {
 
 impl Syncer {
     pub(crate) fn new(shape: &'static Shape, tick_hz: u32) -> Syncer {
+        losses::forget();
         let layout = Layout::of(shape);
         Syncer {
             packer: Packer::new(layout.deciding()),
@@ -74,6 +76,9 @@ impl Syncer {
     pub(crate) fn end_call(&mut self, is_due: bool, pack: &dyn Fn(&mut Packer), out: &mut dyn FnMut(Packed<'_>)) {
         if self.is_ticking && !is_due {
             return;
+        }
+        for line in std::iter::from_fn(losses::take_line).take(WARNINGS_MAX) {
+            out(Packed::Warning(&line));
         }
         let wanted = self.pack(pack);
         let tables = &self.layout.tables;
