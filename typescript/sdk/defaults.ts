@@ -1,9 +1,24 @@
 // Brings a state that an earlier version has saved up to this version's schema: what it lacks gets its default. Nothing is removed or converted.
+//
+// An upgrade must not show rows that a wrong value has hidden. So a field that decides who sees them stays `undefined` if it was, and one
+// that names a seat or a group does not get its `default()`: nothing tells a new field from one that a row has always lacked.
 
+import { type Decides, decidesOf } from "./deciding.ts";
 import type { Row, Type } from "./schema.ts";
+import { Tables } from "./tables.ts";
 
-/** `fresh` is the same place in the state that this version's constructor has made, which is preferred to the schema's default. */
-export function addDefaults(type: Type, value: unknown, fresh?: unknown): void {
+/** The fields that decide on sight, by the names that lead to them. Maps and lists add no name. */
+interface Deciding {
+  decides?: Decides;
+  below: Map<string, Deciding>;
+}
+
+/** `fresh` is the state that this version's constructor has made, which is preferred to the schema's default. */
+export function addDefaults(root: Type, state: unknown, fresh?: unknown): void {
+  add(root, state, fresh, decidingOf(new Tables(root)));
+}
+
+function add(type: Type, value: unknown, fresh: unknown, deciding: Deciding | undefined): void {
   if (typeof value !== "object" || value === null) return;
   const { fields, item, isViewers } = type.parts;
   if (fields) {
@@ -12,12 +27,46 @@ export function addDefaults(type: Type, value: unknown, fresh?: unknown): void {
       const field = fields[at][1];
       const held = (value as Row)[name];
       if (held !== undefined) {
-        if (typeof held === "object") addDefaults(field, held, (fresh as Row | undefined)?.[name]);
-      } else if (field.parts.kind === "local" ? !(name in value) : !field.parts.isOptional) {
-        Reflect.set(value, name, (fresh as Row | undefined)?.[name] ?? field.initial());
+        if (typeof held === "object") add(field, held, (fresh as Row | undefined)?.[name], deciding?.below.get(name));
+        continue;
       }
+      const { kind, isOptional, preset } = field.parts;
+      const inner = deciding?.below.get(name);
+      if (isOptional && !preset) continue;
+      if ((kind === "local" || isOptional || (inner && !field.parts.item)) && name in value) continue;
+      if (preset && inner?.decides?.isLabel) continue;
+      const made = (fresh as Row | undefined)?.[name] ?? field.initial();
+      withhold(field, made, inner);
+      Reflect.set(value, name, made);
     }
   } else if ((item?.parts.fields || item?.parts.item) && !isViewers && (value instanceof Map || Array.isArray(value))) {
-    for (const row of value.values()) addDefaults(item, row);
+    for (const row of value.values()) add(item, row, undefined, deciding);
   }
+}
+
+/** Takes the `default()` of seats and groups out of a struct that was made whole. */
+function withhold({ parts }: Type, made: unknown, deciding: Deciding | undefined): void {
+  if (!deciding || typeof made !== "object" || made === null) return;
+  for (const [name, field] of parts.fields ?? []) {
+    const inner = deciding.below.get(name);
+    if (field.parts.preset && inner?.decides?.isLabel) Reflect.set(made, name, undefined);
+    else withhold(field, (made as Row)[name], inner);
+  }
+}
+
+function decidingOf(schema: Tables): Deciding {
+  const root: Deciding = { below: new Map() };
+  schema.tables.forEach(({ fields }, table) => {
+    fields.forEach(({ path }, field) => {
+      const decides = decidesOf(schema, table, field);
+      if (decides.tables.length === 0) return;
+      let place = root;
+      for (const name of [...schema.names[table].split(".").filter(Boolean), ...path]) {
+        if (!place.below.has(name)) place.below.set(name, { below: new Map() });
+        place = place.below.get(name) as Deciding;
+      }
+      place.decides = decides;
+    });
+  });
+  return root;
 }

@@ -15,7 +15,7 @@ import { scanned } from "./mock-store.ts";
 import { type Asked, Recorder, type Request } from "./recorder.ts";
 import { Refusal } from "./refusal.ts";
 import { Replica } from "./replica.ts";
-import type { EndReason, Entry, Invitee, LeaveReason, MatchClass, Script, Seat, Signal, StateOf, TypesOf } from "./rookery.d.ts";
+import type { EndReason, Entry, InputOf, Invitee, LeaveReason, MatchClass, Script, Seat, Signal, StateOf, TypesOf } from "./rookery.d.ts";
 import { type BackendOf, Runner, type SetupRow } from "./runner.ts";
 import { Sight } from "./sight.ts";
 
@@ -51,12 +51,15 @@ export interface MessageOptions {
 }
 
 /** A match that has started. What it throws or refuses is thrown to the test, and not undone. What a node would cut is a warning. */
-export class MockHost<M extends object, V = unknown> {
+export class MockHost<M extends object, V = unknown, C = unknown> {
   /** The match's id: `mock`, and `mock-2` for the second one on a backend. */
   readonly id: string;
   readonly backend: MockBackend<Script>;
+  /** Why each input that did not fit `static inputs` was dropped. The log has only the first for each field. */
+  readonly misfits: string[] = [];
   readonly #answersNumbered: boolean;
   readonly #kin: readonly string[];
+  private readonly logic: MatchClass<M>;
   readonly #codec: Codec;
   readonly #node: Recorder;
   readonly #budgets: Budgets;
@@ -74,12 +77,13 @@ export class MockHost<M extends object, V = unknown> {
   readonly #signals: unknown[] = [];
 
   constructor(
-    private readonly logic: MatchClass<M> & { schema?: { readonly seen?: V } },
+    logic: C & MatchClass<M> & { schema?: { readonly seen?: V } },
     { params, name, invited = [], seed = 1, backend, kin = [], unixMs = backend?.unixMs ?? Date.UTC(2030, 0) }: MockOptions = {},
   ) {
     this.backend = backend ?? new MockBackend({}, { unixMs });
     this.#answersNumbered = backend !== undefined;
     this.#kin = kin;
+    this.logic = logic;
     const { matches } = this.backend.store;
     this.id = matches.size === 0 ? "mock" : `mock-${matches.size + 1}`;
     matches.set(this.id, (data) => {
@@ -129,12 +133,17 @@ export class MockHost<M extends object, V = unknown> {
   }
 
   /** Sends an input. With a `pace` in the manifest, a step waits for its tick: `advance` to it. */
-  message(from: Seat, input: TypesOf<M>["input"], { seenAtMs }: MessageOptions = {}): void {
+  message(from: Seat, input: InputOf<C, TypesOf<M>["input"]>, { seenAtMs }: MessageOptions = {}): void {
     if (!this.#node.seats.has(from)) throw new Error(`nobody has seat ${from}`);
     const n = (this.#inputs.get(from) ?? 0) + 1;
     this.#inputs.set(from, n);
     const data = this.#payload(input);
-    this.#pace.offer(this.#runner.manifest, from, input, () => this.#call((runner) => runner.message(from, n, data), seenAtMs));
+    this.#pace.offer(this.#runner.manifest, from, input, () => {
+      const { inputs } = this.#runner;
+      if (inputs) inputs.reason = "";
+      this.#call((runner) => runner.message(from, n, data), seenAtMs);
+      if (inputs?.reason) this.misfits.push(inputs.reason);
+    });
   }
 
   /** Lets time pass, with each timer and tick at its moment. */

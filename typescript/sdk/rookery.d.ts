@@ -10,7 +10,7 @@ export type Seat = number;
 
 /** The types of a match's payloads. With the codec `binary` each is a `Uint8Array`. */
 export interface MatchTypes {
-  /** What clients send. Nothing checks it: a client can send any JSON. */
+  /** What `message` gets: `Infer<typeof Inputs>`. Without `static inputs` nothing checks it, and a client can send any JSON. */
   input?: unknown;
   /** What `ctx.send` sends. */
   data?: unknown;
@@ -28,6 +28,14 @@ export type StateOf<T extends MatchTypes> = T["state"] extends object ? T["state
 export type TypesOf<M> = {
   [K in keyof M & keyof Match]: M[K] extends (ctx: infer C, ...rest: never[]) => unknown ? (C extends Context<infer T> ? T : never) : never;
 }[keyof M & keyof Match];
+
+/** What clients send to a class of match logic: by its `static inputs`, or else `Otherwise`. */
+export type InputOf<Class, Otherwise = unknown> = Class extends { inputs: { readonly isTagged: true } & Sends<infer W> } ? W : Otherwise;
+
+/** The types with which a page plays a class of match logic: `game.quick<ClientTypes<typeof Game>>("game")`. */
+export type ClientTypes<Class extends new () => unknown> = [InputOf<Class, never>] extends [never]
+  ? TypesOf<InstanceType<Class>>
+  : Omit<[TypesOf<InstanceType<Class>>] extends [never] ? MatchTypes : TypesOf<InstanceType<Class>>, "input"> & { input: InputOf<Class> };
 
 export interface Manifest {
   /** 1 to 64 of a-z, 0-9, '-', '_'. */
@@ -89,7 +97,10 @@ export interface Match<T extends MatchTypes = MatchTypes> {
   join?(ctx: Context<T>, player: Player, data: unknown): void;
   /** Called when a seat is freed. A disconnected player leaves only after `graceMs`. It is not called at the end of the match. */
   leave?(ctx: Context<T>, seat: Seat, reason: LeaveReason): void;
-  /** Called with a client's input, which must be validated. `n` is the client's number for it, or 0. */
+  /**
+   * Called with a client's input. With `static inputs = t.tagged({ … })` only one that fits gets here; otherwise it may be any JSON. `n` is
+   * the client's number for it, or 0.
+   */
   message?(ctx: Context<T>, from: Seat, input: T["input"], n: number): void;
   /** Called `tickHz` times a second. Missed ticks are skipped, so `elapsedMs` may be seconds. */
   tick?(ctx: Context<T>, elapsedMs: number): void;
@@ -322,7 +333,7 @@ export interface Storage extends Values {
   scan(request: number, prefix: string, limit: number, cursor?: string): void;
 }
 
-/** Describes synced state (docs/state.md). A page can import the file with the schema too. */
+/** Describes synced state (docs/state.md) and inputs (docs/inputs.md). A page can import the file with the schema too. */
 export const t: Types;
 
 /** The value that a schema describes, as match logic has it: `Infer<typeof Car>`. */
@@ -331,14 +342,19 @@ export type Infer<S extends Schema> = NonNullable<S["types"]>["value"];
 /** The value that a schema describes, as a client has it: read-only, and without what is hidden. */
 export type Seen<S extends Schema> = NonNullable<S["types"]>["seen"];
 
+/** The input that a schema describes, as a client sends it: a field with a default may be missing, and collections are those of JSON. */
+export type Sent<S extends Schema> = "sent" extends keyof S ? (S extends Sends<infer W> ? W : never) : Infer<S>;
+
 export interface Types {
   /** An object. Properties that it does not name stay on the server. */
-  struct<F extends Record<string, Schema>>(fields: F): StructSchema<StructOf<F>, SeenStructOf<F>>;
+  struct<F extends Record<string, Schema>>(fields: F): StructSchema<StructOf<F>, SeenStructOf<F>> & Sends<SentStructOf<F>>;
+  /** For `static inputs`: one of these structs, with its name in the field `type`. */
+  tagged<F extends Record<string, Schema<object>>>(structs: F): TaggedSchema<F>;
   bool(): ValueSchema<boolean>;
   /** A whole number of 32 bits with a sign. */
   int(): NumberSchema;
   /** One of these texts. The first is the default. */
-  enum<const V extends string>(...values: [V, ...V[]] | [readonly V[]]): ValueSchema<V>;
+  enum<const V extends string>(...values: [V, ...V[]] | [readonly V[]]): ValueSchema<NoInfer<V>>;
   /** A number that is sent as a multiple of `step`, such as 1 / 16 or 0.01, up to 2^31 steps from zero. */
   fixed(step: number): NumberSchema;
   /** Radians, sent as one of 2^`bits` directions from 0 to below 2π. `bits` is from 2 to 16. */
@@ -346,19 +362,21 @@ export interface Types {
   /** A number that is sent with 32 bits. `fixed` takes fewer bytes. */
   float(): NumberSchema;
   /** A number that is sent exactly. */
-  double(): ValueSchema<number>;
-  text(): ValueSchema<string>;
-  bytes(): ValueSchema<Uint8Array>;
+  double(): ValueSchema<number> & Bounds;
+  text(): ValueSchema<string> & Bounds;
+  bytes(): ValueSchema<Uint8Array> & Bounds & Sends<readonly number[]>;
   /** A value or a struct that may be `undefined`, which is the default. */
-  optional<S extends Schema>(type: S): ValueSchema<Infer<S> | undefined, Seen<S> | undefined>;
+  optional<S extends Schema>(type: S): ValueSchema<Infer<S> | undefined, Seen<S> | undefined> & Sends<Sent<S> | null | undefined>;
   /** An array. Taking an item from its front changes all others, so things that come and go are better in a map. */
-  list<S extends Schema>(item: S): ListSchema<Infer<S>, Seen<S>>;
+  list<S extends Schema>(item: S): ListSchema<Infer<S>, Seen<S>> & Sends<readonly Sent<S>[]>;
+  /** A `Set` of `t.int()`, `t.text()` or `t.enum(…)`. Its order does not reach clients. */
+  set<S extends Schema>(member: S): SetSchema<Infer<S>> & Sends<readonly Infer<S>[]>;
   /** A `Map` whose keys are texts. */
-  map<S extends Schema>(row: S): MapSchema<string, Infer<S>, Seen<S>>;
+  map<S extends Schema>(row: S): MapSchema<string, Infer<S>, Seen<S>> & Sends<Record<string, Sent<S>>>;
   /** A `Map` whose keys are `t.int()` or `t.text()`. */
-  map<K extends number | string, S extends Schema>(key: Schema<K, K>, row: S): MapSchema<K, Infer<S>, Seen<S>>;
+  map<K extends number | string, S extends Schema>(key: Schema<K, K>, row: S): MapSchema<K, Infer<S>, Seen<S>> & Sends<Record<K, Sent<S>>>;
   /** A `Map` whose keys are seats. */
-  bySeat<S extends Schema>(row: S): MapSchema<Seat, Infer<S>, Seen<S>>;
+  bySeat<S extends Schema>(row: S): MapSchema<Seat, Infer<S>, Seen<S>> & Sends<Record<Seat, Sent<S>>>;
   /** Says for each seat what it sees. Clients never get this map. */
   viewers(): Schema<Map<Seat, Viewer>, never>;
   /** A field that stays on the server, with its default or a function that makes one: `t.local(0)`, `t.local(() => new Set<Seat>())`. */
@@ -398,17 +416,46 @@ export interface Rules<Hidden> {
   manual(): this;
 }
 
-export interface ValueSchema<V, S = V> extends Schema<V, S>, Rules<ValueSchema<V, S | undefined>> {}
+export interface Sends<W> {
+  /** Carries the type for `Sent`, and has no value. */
+  readonly sent?: { json: W };
+}
 
-export interface NumberSchema<S = number> extends Schema<number, S>, Rules<NumberSchema<number | undefined>> {
+export interface Defaults<V> {
+  /**
+   * The value for `create`, for rows that an upgrade extends, for a page whose match lacks the field, and for an input without it. Each gets
+   * a copy of its own.
+   */
+  default(value: V): this & HasDefault;
+}
+
+export interface HasDefault {
+  /** Is only a type, and has no value. */
+  readonly hasDefault: true;
+}
+
+/** An input beyond these is dropped. They do not hold for synced state. */
+export interface Bounds {
+  /** The least number, or the least length. */
+  min(least: number): this;
+  /** The largest number, or the largest length. Without it a text or bytes have up to 4,096, and a collection up to 1,024. */
+  max(most: number): this;
+}
+
+export interface ValueSchema<V, S = V> extends Schema<V, S>, Rules<ValueSchema<V, S | undefined>>, Defaults<V> {}
+
+export interface NumberSchema<S = number> extends Schema<number, S>, Rules<NumberSchema<number | undefined>>, Defaults<number>, Bounds {
   /** Clients interpolate it, except over a change of more than `jump`. Steady movement takes fewer bytes. */
   smooth(options?: { jump?: number }): this;
 }
 
-export interface StructSchema<V, S> extends Schema<V, S>, Rules<StructSchema<V, S | undefined>> {
+export interface StructSchema<V, S> extends Schema<V, S>, Rules<StructSchema<V, S | undefined>>, Defaults<Given<V>> {
   /** Makes an object with these values, and defaults for the rest. */
   create(given?: Given<V>): V;
-  /** Calls `change(row, input)`, and then rounds the row as it is sent. A client that predicts the row gets the same result. */
+  /**
+   * Calls `change(row, input)` with the row rounded as it is sent, and rounds the numbers that it changes; the others stay exact. A client
+   * that predicts the row gets the same result.
+   */
   step<Row extends V, I, R>(row: Row, input: I, change: (row: Row, input: I) => R): R;
   /**
    * For the state's own schema: calls `change(state, ...rest)`, and rounds the rows that it uses, changes or spawns as they are sent. A client
@@ -417,9 +464,22 @@ export interface StructSchema<V, S> extends Schema<V, S>, Rules<StructSchema<V, 
   stepRows<State extends V, A extends unknown[], R>(state: State, change: (state: State, ...rest: A) => R, ...rest: A): R;
 }
 
-export interface ListSchema<V, S> extends Schema<V[], readonly S[]>, Rules<ListSchema<V, S>> {}
+export interface ListSchema<V, S> extends Schema<V[], readonly S[]>, Rules<ListSchema<V, S>>, Defaults<readonly V[]>, Bounds {}
 
-export interface MapSchema<K, V, S> extends Schema<Map<K, V>, ReadonlyMap<K, S>>, Rules<MapSchema<K, V, S>> {
+export interface SetSchema<K> extends Schema<Set<K>, ReadonlySet<K>>, Rules<SetSchema<K>>, Defaults<ReadonlySet<K>>, Bounds {}
+
+export interface TaggedSchema<F extends Record<string, Schema>>
+  extends Schema<{ [K in keyof F & string]: Flat<{ type: K } & Infer<F[K]>> }[keyof F & string], never>,
+    Sends<{ [K in keyof F & string]: Flat<{ type: K } & Sent<F[K]>> }[keyof F & string]> {
+  /** Is only a type, and has no value. */
+  readonly isTagged: true;
+}
+
+export interface MapSchema<K, V, S>
+  extends Schema<Map<K, V>, ReadonlyMap<K, S>>,
+    Rules<MapSchema<K, V, S>>,
+    Defaults<ReadonlyMap<K, V>>,
+    Bounds {
   /** A seat sees the rows within `radius` of its own row, until they are 1.1 times as far. `max` keeps the nearest. */
   near(x: string, y: string, options: { radius: number; max?: number }): this;
   /** Keeps the smooth fields of the last `ms`, up to 2,000, for `ctx.asSeen`. */
@@ -433,6 +493,12 @@ type Flat<O> = { [K in keyof O]: O[K] } & {};
 type StructOf<F extends Record<string, Schema>> = Flat<
   { [K in keyof F as undefined extends Infer<F[K]> ? never : K]: Infer<F[K]> } & {
     [K in keyof F as undefined extends Infer<F[K]> ? K : never]?: Infer<F[K]>;
+  }
+>;
+type MayLack<S extends Schema> = S extends HasDefault ? true : undefined extends Infer<S> ? true : false;
+type SentStructOf<F extends Record<string, Schema>> = Flat<
+  { [K in keyof F as MayLack<F[K]> extends true ? never : K]: Sent<F[K]> } & {
+    [K in keyof F as MayLack<F[K]> extends true ? K : never]?: Sent<F[K]>;
   }
 >;
 type SeenStructOf<F extends Record<string, Schema>> = Flat<

@@ -11,6 +11,7 @@ import { AWAITS, BACKEND_USE } from "./facts.ts";
 import { type Constructed, construct, FIELDS, GameObject } from "./fields.ts";
 import { enter } from "./globals.ts";
 import { engine, type Host, LEAVE_REASONS, LEVELS, type Pairs, type Payload, ROLES } from "./host.ts";
+import { Inputs, MISFIT } from "./inputs.ts";
 import { manifestOf, manifestRow } from "./manifest.ts";
 import { Refusal } from "./refusal.ts";
 import type { Context, Manifest, Match, MatchClass, Setup } from "./rookery.d.ts";
@@ -33,6 +34,8 @@ export class Runner {
   readonly rounding: Rounding;
   /** None without a schema. The engine and the mock host tell it when a call has settled. */
   readonly synced: Synced | undefined;
+  /** None without `static inputs`. */
+  readonly inputs: Inputs | undefined;
   readonly awaited: Awaited;
   /** None unless the script uses the backend. The engine and the mock host tell it when a call has settled. */
   readonly backend: Backend | undefined;
@@ -58,6 +61,7 @@ export class Runner {
     this.backend?.equip(this.ctx);
     if (logic.schema !== undefined) this.synced = new Synced(new Tables(logic.schema as unknown as Type), host, this.manifest.tickHz > 0);
     this.synced?.equip(this.ctx);
+    this.inputs = Inputs.of(logic, this.manifest.codec, host);
     this.timeouts = new Timeouts(host);
     this.rounding = new Rounding(host);
     // The class itself may have no variable.
@@ -96,9 +100,11 @@ export class Runner {
       input = this.codec.decode(data);
     } catch {
       // Nested too deeply. As a failed call, a player could end the match with fifty of them.
+      this.inputs?.unread(seat);
       return;
     }
-    this.game.message?.(this.ctx, seat, input, n);
+    if (this.inputs) input = this.inputs.check(seat, input);
+    if (input !== MISFIT) this.game.message?.(this.ctx, seat, input, n);
   }
 
   tick(elapsedMs: number): void {

@@ -1,7 +1,9 @@
-// `t`, which describes synced state. Pages import this file too, so it needs nothing of the engine. rookery.d.ts has the author's types,
-// and tables.ts turns a description into the tables of docs/state-tables.md.
+// `t`, which describes synced state and inputs. Pages import this file too, so it needs nothing of the engine. rookery.d.ts has the
+// author's types, and tables.ts turns a description into the tables of docs/state-tables.md.
 
+import { givenFields, makerOf, WORD_MAX } from "./fitting.ts";
 import type { Types } from "./rookery.d.ts";
+import { type Round, roundOf, type Step, stepOf } from "./stepping.ts";
 import { type Table, Tables } from "./tables.ts";
 import { stepRows } from "./used-rows.ts";
 
@@ -12,7 +14,7 @@ export type Row = Record<string, unknown>;
 
 /** The parts of a type. Each kind has only some of these. */
 export interface Parts {
-  kind: Scalar | "struct" | "list" | "map" | "local";
+  kind: Scalar | "struct" | "list" | "map" | "set" | "tagged" | "local";
   isOptional?: boolean;
   scale?: number;
   bits?: number;
@@ -20,26 +22,31 @@ export interface Parts {
   smooth?: { jump?: number };
   fields?: [name: string, type: Type][];
   key?: "int" | "seat" | "text";
+  /** The rows of a list or a map, or the members of a set. */
   item?: Type;
+  variants?: [tag: string, type: Type][];
   initial?: unknown;
+  /** Makes the value of `default()`. */
+  preset?: () => unknown;
+  /** The bounds of a number or of a length. */
+  min?: number;
+  max?: number;
   rule?: Rule;
   historyMs?: number;
   isManual?: boolean;
   isViewers?: boolean;
 }
 
-/** Rounds a number, or the numbers in an object in place. */
-type Round = (value: never) => unknown;
-
-const WORD_MAX = 2 ** 31 - 1;
-const FLOAT_MAX = 3.4028234663852886e38;
 const HISTORY_MS_MAX = 2_000;
-const { floor, fround } = Math;
+const NUMBERS = ["int", "fixed", "angle", "float", "double"];
+const SIZED = ["text", "bytes", "list", "map", "set"];
 
 export class Type {
   readonly parts: Parts;
   /** None for a type whose values travel as they are. */
   readonly round: Round | undefined;
+  /** Only a struct with numbers to round has it. */
+  private readonly stepper: Step | undefined;
   /** A struct's fields in their order, with the defaults that all rows can share. */
   private readonly blank: Row = {};
   private readonly names: string[] = [];
@@ -51,12 +58,13 @@ export class Type {
   constructor(parts: Parts) {
     this.parts = parts;
     this.round = roundOf(parts);
+    this.stepper = this.round && parts.fields && stepOf(parts);
     for (const [name, type] of parts.fields ?? []) {
-      const { kind, initial } = type.parts;
-      const isShared = !["struct", "list", "map", "bytes"].includes(kind) && typeof initial !== "function";
+      const { kind, initial, isOptional } = type.parts;
+      const isShared = !["struct", "list", "map", "set", "tagged", "bytes"].includes(kind) && typeof initial !== "function";
       this.blank[name] = isShared ? type.initial() : undefined;
-      if (isShared) this.names.push(name);
-      else this.made.push([name, type]);
+      if (!isShared) this.made.push([name, type]);
+      else if (!isOptional) this.names.push(name);
     }
     for (const [name, type] of parts.fields ?? []) if (type.round) this.rounded.set(name, type);
   }
@@ -69,28 +77,30 @@ export class Type {
     for (let at = 0; at < made.length; at++) {
       const field = made[at] as [string, Type];
       const value = row[field[0]];
-      if (value === undefined) row[field[0]] = field[1].initial();
-      else if (field[1].parts.kind === "struct" && value?.constructor === Object) row[field[0]] = field[1].create(value);
+      if (value === undefined) {
+        if (!(field[1].parts.isOptional && given && field[0] in (given as Row))) row[field[0]] = field[1].initial();
+      } else if (field[1].parts.kind === "struct" && value?.constructor === Object) row[field[0]] = field[1].create(value);
     }
     return row;
   }
 
   /** The value of a field that nobody has set. */
   initial(): unknown {
-    const { kind, isOptional, values, initial } = this.parts;
+    const { kind, isOptional, values, variants, initial, preset } = this.parts;
+    if (preset) return preset();
     if (isOptional) return undefined;
     if (kind === "struct") return this.create();
     if (kind === "list") return [];
     if (kind === "map") return new Map();
+    if (kind === "set") return new Set();
+    if (variants) return variants[0][1].create({ type: variants[0][0] });
     if (kind === "local") return typeof initial === "function" ? initial() : initial;
     if (kind === "bytes") return new Uint8Array();
     return kind === "bool" ? false : kind === "text" ? "" : kind === "enum" ? values?.[0] : 0;
   }
 
   step(row: never, input: unknown, change: (row: unknown, input: unknown) => unknown): unknown {
-    const result = change(row, input);
-    this.round?.(row);
-    return result;
+    return this.stepper ? this.stepper(row, input, change) : change(row, input);
   }
 
   stepRows(state: Row, change: (state: Row, ...rest: unknown[]) => unknown, ...rest: unknown[]): unknown {
@@ -101,6 +111,36 @@ export class Type {
   /** The schema as nodes and clients get it. */
   toJSON(): { tables: Table[] } {
     return { tables: new Tables(this).tables };
+  }
+
+  /** For a page whose match lacks a field: by the name of a table, the paths in its rows that have a `default()`. */
+  defaults(): Map<string, [path: string[], make: () => unknown][]> {
+    const { names, presets } = new Tables(this);
+    const found = new Map<string, [string[], () => unknown][]>();
+    for (const { table, path, make } of presets)
+      if (path.length > 0) found.set(names[table], [...(found.get(names[table]) ?? []), [path, make]]);
+    return found;
+  }
+
+  /** That of a struct becomes the defaults of its fields. */
+  default(value: unknown): Type {
+    const { fields, isOptional } = this.parts;
+    if (!fields || (value === undefined && isOptional)) return this.with({ preset: makerOf(this, value) });
+    const given = new Map<string, Type>();
+    for (const [name, type, one] of givenFields(this, value, "the default")) {
+      const make = makerOf(type, one, `${name} of the default`);
+      given.set(name, type.parts.kind === "local" ? makers.local(make()) : type.default(one));
+    }
+    const filled = this.with({ fields: fields.map(([name, type]) => [name, given.get(name) ?? type]) });
+    return filled.with({ preset: () => filled.create() });
+  }
+
+  min(min: number): Type {
+    return this.bounded("min", min);
+  }
+
+  max(max: number): Type {
+    return this.bounded("max", max);
   }
 
   smooth({ jump }: { jump?: number } = {}): Type {
@@ -137,6 +177,23 @@ export class Type {
 
   manual(): Type {
     return this.with({ isManual: true });
+  }
+
+  private bounded(side: "min" | "max", bound: number): Type {
+    const { kind, preset } = this.parts;
+    const isNumber = NUMBERS.includes(kind);
+    need(isNumber || SIZED.includes(kind), `${side}() is for numbers, texts, bytes and collections, not for t.${kind}`);
+    need(
+      isNumber ? Number.isFinite(bound) : isWhole(bound, 0, WORD_MAX),
+      `${side}() takes a ${isNumber ? "number" : "length"}, not ${bound}`,
+    );
+    const type = this.with({ [side]: bound });
+    const { min = -Infinity, max = Infinity } = type.parts;
+    need(min <= max, `min(${min}) is above max(${max})`);
+    const value = preset?.() as { size?: number; length?: number } | undefined;
+    const size = (isNumber ? value : (value?.size ?? value?.length)) as number | undefined;
+    need(size === undefined || (size >= min && size <= max), `the default is beyond ${side}(${bound})`);
+    return type;
   }
 
   private ruled(rule: Rule): Type {
@@ -191,7 +248,7 @@ const makers = {
 
   optional(type: Type): Type {
     const { kind, smooth } = itemOf(type, "t.optional").parts;
-    need(kind !== "list" && kind !== "map", `a ${kind} cannot be optional: leave it empty`);
+    need(kind !== "list" && kind !== "map" && kind !== "set", `a ${kind} cannot be optional: leave it empty`);
     need(!smooth, "an optional value cannot be smooth()");
     return new Type({ ...type.parts, isOptional: true });
   },
@@ -204,6 +261,24 @@ const makers = {
     const key = given[0]?.parts?.kind;
     need(key === "int" || key === "text", "the keys of a map are t.int() or t.text(): t.map(t.int(), Bullet)");
     return new Type({ kind: "map", key, item: itemOf(given[1] as Type, "t.map") });
+  },
+
+  set(member: Type): Type {
+    const { kind, isOptional, rule, isManual } = itemOf(member, "t.set").parts;
+    need(["int", "text", "enum"].includes(kind) && !isOptional, "the members of a set are t.int(), t.text() or t.enum(…)");
+    need(!rule && !isManual, "a rule is for the whole set: t.set(t.text()).owner()");
+    return new Type({ kind: "set", key: kind === "int" ? "int" : "text", item: member });
+  },
+
+  tagged(given: Record<string, Type>): Type {
+    const variants = given instanceof Object && !(given instanceof Type) ? Object.entries(given) : [];
+    need(variants.length > 0, "t.tagged takes an object of structs: t.tagged({ play: t.struct({ card: t.int() }), pass: t.struct({}) })");
+    for (const [tag, type] of variants) {
+      const { fields, isOptional } = type instanceof Type ? type.parts : ({} as Parts);
+      need(fields && !isOptional, `${tag} of t.tagged needs a t.struct({ … })`);
+      need(!fields.some(([name]) => name === "type"), `${tag} of t.tagged cannot have a field \`type\`, which has its name`);
+    }
+    return new Type({ kind: "tagged", variants });
   },
 
   viewers(): Type {
@@ -219,51 +294,8 @@ const makers = {
   },
 };
 
-/** Describes synced state (docs/state.md). A page can import the file with the schema too. */
+/** Describes synced state (docs/state.md) and inputs (docs/inputs.md). A page can import the file with the schema too. */
 export const t: Types = makers as unknown as Types;
-
-/** NaN, infinities and wrong types stay as they are, so that the next sync tells the author where they are. */
-function roundOf({ kind, scale = 1, bits = 0, fields = [], item, isViewers }: Parts): Round | undefined {
-  if (kind === "int" || kind === "fixed") {
-    return (value: number) => {
-      if (typeof value !== "number" || value - value !== 0) return value;
-      const word = floor(value * scale + 0.5);
-      return ((word | 0) === word ? word : word > 0 ? WORD_MAX : ~WORD_MAX) / scale;
-    };
-  }
-  if (kind === "angle") {
-    const [toWord, toValue, mask] = [2 ** bits / (2 * Math.PI), (2 * Math.PI) / 2 ** bits, 2 ** bits - 1];
-    return (value: number) => (typeof value !== "number" || value - value !== 0 ? value : (floor(value * toWord + 0.5) & mask) * toValue);
-  }
-  if (kind === "float") {
-    return (value: number) => {
-      if (typeof value !== "number" || value - value !== 0) return value;
-      return fround(Math.max(Math.min(value, FLOAT_MAX), -FLOAT_MAX));
-    };
-  }
-  if (kind === "struct") return roundOfStruct(fields.filter(([, type]) => type.round));
-  const round = item?.round;
-  if (!round || isViewers) return undefined;
-  return (all: unknown) => {
-    if (Array.isArray(all)) for (let at = 0; at < all.length; at++) all[at] = round(all[at] as never);
-    else if (all instanceof Map) for (const [key, value] of all) all.set(key, round(value as never));
-    return all;
-  };
-}
-
-function roundOfStruct(fields: [string, Type][]): Round | undefined {
-  if (fields.length === 0) return undefined;
-  const [names, rounds] = [fields.map(([name]) => name), fields.map(([, type]) => type.round as Round)];
-  return (row: Row) => {
-    if (typeof row !== "object" || row === null) return row;
-    for (let at = 0; at < names.length; at++) {
-      const value = row[names[at] as string];
-      const rounded = (rounds[at] as Round)(value as never);
-      if (rounded !== value) row[names[at] as string] = rounded;
-    }
-    return row;
-  };
-}
 
 function itemOf(type: Type, where: string): Type {
   needType(type, `the value of ${where}`);

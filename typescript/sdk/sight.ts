@@ -70,6 +70,10 @@ export class Sight {
           (above && see.group && groups.has(this.#named(see.group, table, row)?.toString()));
         if (!above || !isSeen) continue;
         const collection = along(above, path);
+        if (type.parts.kind === "set") {
+          (get(collection) as Set<unknown>).add(row.key);
+          continue;
+        }
         const place = key === "none" ? collection : { holder: get(collection) as Place["holder"], key: row.key };
         set(place, type.parts.item ? blankOf(type.parts.item) : filledOf(type));
         fields.forEach((field, at) => {
@@ -128,8 +132,9 @@ function along(place: Place, path: string[]): Place {
 
 /** A value as a client has it before the rows of other tables come. */
 function blankOf(type: Type): unknown {
-  const { item, rule, isManual, isOptional } = type.parts;
-  return item ? type.initial() : rule || isManual || isOptional ? undefined : filledOf(type);
+  const { kind, item, rule, isManual, isOptional } = type.parts;
+  if (item) return kind === "list" ? [] : kind === "set" ? new Set() : new Map();
+  return rule || isManual || isOptional ? undefined : filledOf(type);
 }
 
 function filledOf({ parts }: Type): unknown {

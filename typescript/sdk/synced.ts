@@ -1,6 +1,7 @@
 // The synced state of one match: when its field `state` is handed to the node, and the methods of the context that need a schema.
 
 import { engine, type Host, LEVELS } from "./host.ts";
+import { forgetLosses } from "./losses.ts";
 import type { Context } from "./rookery.d.ts";
 import type { Row } from "./schema.ts";
 import type { Tables } from "./tables.ts";
@@ -56,6 +57,7 @@ export class Synced {
   /** Called when the match has started or loaded. */
   begin(game: object): void {
     this.game = game;
+    forgetLosses();
     this.isDue = true;
   }
 

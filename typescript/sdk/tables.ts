@@ -36,6 +36,8 @@ interface Scope {
 }
 
 const POSITIONS: Scalar[] = ["int", "fixed", "float", "double"];
+/** The row of a set's member. Nodes refuse unknown keys, and they and all clients ignore the `values` of a `bool`. */
+const MEMBER: Field = { path: [], type: "bool", values: ["set"] };
 const TABLES_MAX = 64;
 const FIELDS_MAX = 256;
 
@@ -47,6 +49,8 @@ export class Tables {
   readonly types: Type[] = [];
   /** For a table with `near`: the table by seat in which a seat has its position, and the fields with it. */
   readonly eyes = new Map<number, { table: number; fields: number[] }>();
+  /** The values with a `default()`, by the table in whose rows they are. One with a rule is not among those of the row that holds it. */
+  readonly presets: { table: number; path: string[]; make: () => unknown }[] = [];
   /** Run when all fields are known, since a rule may name a later one. */
   readonly #rules: (() => void)[] = [];
 
@@ -71,7 +75,10 @@ export class Tables {
     if (special && parent !== 0)
       this.#fail(index, `is inside of ${this.names[parent ?? 0]}, but ${special} is only for the top of the state`);
 
-    if (item) this.#place(item, index, [], scopes);
+    const { preset, fields, isOptional } = type.parts;
+    if (preset && !fields && !rule && !isOptional) this.presets.push({ table: parent ?? 0, path, make: preset });
+    if (kind === "set") table.fields.push(MEMBER);
+    else if (item) this.#place(item, index, [], scopes);
     else this.#flatten({ ...type.parts, isOptional: kind !== "struct" && type.parts.isOptional }, index, [], scopes);
     if (table.fields.length > FIELDS_MAX) this.#fail(index, `has ${table.fields.length} fields, and ${FIELDS_MAX} is the most`);
     if (historyMs && !table.fields.some(({ smooth }) => smooth)) this.#fail(index, "has a history(), but no smooth() field to keep in it");
@@ -83,12 +90,15 @@ export class Tables {
     else this.#flatten(type.parts, table, path, scopes);
   }
 
-  #flatten({ kind, fields, scale, bits, values, isOptional, smooth }: Parts, table: number, path: string[], scopes: Scope[]): void {
+  #flatten(parts: Parts, table: number, path: string[], scopes: Scope[]): void {
+    const { kind, fields, scale, bits, values, isOptional, smooth, preset } = parts;
     if (kind === "local") return;
+    if (kind === "tagged") this.#fail(table, "has a t.tagged, which is only for inputs: use a struct with an enum and optional fields");
     if (fields) {
       for (const [name, type] of fields) this.#place(type, table, [...path, name], [{ table, path }, ...scopes]);
       return;
     }
+    if (preset) this.presets.push({ table, path, make: preset });
     const options = { optional: isOptional || undefined, smooth: smooth && true, jump: smooth?.jump };
     this.#at(table).fields.push({ path, type: kind as Scalar, scale, bits, values, ...options });
   }
@@ -131,7 +141,9 @@ export class Tables {
   /** The innermost table whose key a rule without a field can mean. */
   #keyed(index: number, see: "owner" | "group"): number {
     const keys = see === "owner" ? ["seat"] : ["seat", "int", "text"];
-    for (let at: number | undefined = index; at !== undefined; at = this.#at(at).parent) if (keys.includes(this.#at(at).key)) return at;
+    // A set is seen whole, as a list is.
+    const first = this.types[index]?.parts.kind === "set" ? this.#at(index).parent : index;
+    for (let at = first; at !== undefined; at = this.#at(at).parent) if (keys.includes(this.#at(at).key)) return at;
     const around = see === "owner" ? "t.bySeat" : "t.map";
     return this.#fail(index, `has ${see}(), but is no ${around} and is in none. Name the field that says whose it is: ${see}("…")`);
   }

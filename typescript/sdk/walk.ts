@@ -10,6 +10,7 @@ import type { Field, Table, Tables } from "./tables.ts";
 const TYPES = ["bool", "int", "enum", "fixed", "angle", "float", "double", "text", "bytes"];
 const KEYS = ["none", "index", "int", "seat", "text"];
 const [IS_OPTIONAL, IS_MANUAL, IS_GROUPS, HAS_CHILDREN, IS_VIEWERS] = [1, 2, 4, 8, 16];
+const IS_SET = 128;
 const FAULTS = ["type", "getter", "range", "key", "number key", "rows", "bytes", "groups"] as const;
 const TABLE_WORDS = 14;
 
@@ -37,6 +38,7 @@ export function planOf(schema: Tables): Uint32Array {
     const flags =
       (kind === "struct" && isOptional ? IS_OPTIONAL : 0) |
       (isManual ? IS_MANUAL : 0) |
+      (kind === "set" ? IS_SET : 0) |
       (viewers ? IS_VIEWERS : 0) |
       (tables[parent].viewers ? IS_GROUPS : 0) |
       (tables.some((other) => other.parent === index) ? HAS_CHILDREN : 0);
@@ -68,14 +70,17 @@ export function explain(schema: Tables, [kind, value, index, place, depth, ...ke
   const isStruct = depth < (field?.path ?? table.path ?? []).length;
   const decides = field && decidesOf(schema, index, place);
   const hidden = decides && hiddenBy(schema, index, decides.tables);
-  const instead = hidden ?? `clients get ${isStruct ? "defaults" : field ? "the default" : "an empty one"}`;
+  const hasPreset = schema.presets.some((preset) => preset.table === index && preset.path === field?.path);
+  const blank = hasPreset ? "the default of its type, not that of default()" : "the default";
+  const instead = hidden ?? `clients get ${isStruct ? "defaults" : field ? blank : "an empty one"}`;
+  const isSet = schema.types[index].parts.kind === "set";
   const limit = "all tables together have 65,536 rows and 1 MiB at most";
   const words = {
-    type: `is ${shown(value)}, not ${isStruct ? "an object" : wanted(table, field, decides?.isLabel)}: ${instead}`,
+    type: `is ${shown(value)}, not ${isStruct ? "an object" : isSet ? "a Set" : wanted(table, field, decides?.isLabel)}: ${instead}`,
     getter: `has a getter, which a sync does not run: ${instead}. Keep the value in a plain property`,
     range: `is ${shown(value)}, which is too large for its t.${field?.type}: ${hidden ?? "clients get the limit"}`,
     key: `has the key ${shown(value)}, not ${WANTED_KEYS[table.key]}: clients do not get that row`,
-    "number key": `has the key ${shown(value)}, which clients get as a text. For numbers as keys write t.map(t.int(), …)`,
+    "number key": `has the key ${shown(value)}, which clients get as a text. For numbers as keys write ${isSet ? "t.set(t.int())" : "t.map(t.int(), …)"}`,
     rows: `has too many rows: clients get the first ${shown(value)}, since ${limit}`,
     bytes: `is too large: ${hidden ?? `clients get ${field ? "an empty one" : `the first ${shown(value)} rows`}`}, since ${limit}`,
     groups: "has more than 64 groups: the others do not count",

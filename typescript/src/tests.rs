@@ -163,10 +163,13 @@ fn a_page_gets_schemas_from_rookery_and_nothing_of_the_engine() {
         of_sdk.collect::<Vec<_>>(),
         [
             "elo.ts.js",
+            "fitting.ts.js",
             "index.ts.js",
+            "losses.ts.js",
             "refusal.ts.js",
             "request-error.ts.js",
             "schema.ts.js",
+            "stepping.ts.js",
             "tables.ts.js",
             "used-rows.ts.js"
         ]

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 
 use rookery_state::Schema;
 use rookery_state::schema::{FieldKind, KeyKind};
+use serde_json::{Value, json};
 
 pub use csharp::{BadNamespace, Namespace};
 use names::{identifier, pascal_case, spelled, unique, words};
@@ -40,7 +41,10 @@ impl Language {
 
 /// Returns a file with the type `State`, as clients see it, and the types in it. Only C# has a namespace.
 pub fn source(schema: &Schema, language: Language, namespace: Option<&Namespace>) -> String {
-    let mut types = Types::default();
+    let mut types = Types {
+        sets: sets_of(schema),
+        ..Types::default()
+    };
     types.row(schema, 0, "State");
     let head = "// The synced state of a Rookery module. `rookery sdk` writes this file anew: do not edit it.\n";
     head.to_owned()
@@ -49,6 +53,16 @@ pub fn source(schema: &Schema, language: Language, namespace: Option<&Namespace>
             Language::Rust => rust::source(&types.named),
             Language::Csharp => csharp::source(&types.named, namespace),
         }
+}
+
+/// Returns the tables that are sets. A node keeps only the text of their mark, which docs/state-tables.md describes.
+fn sets_of(schema: &Schema) -> BTreeSet<usize> {
+    let declared: Value = serde_json::from_str(schema.text()).unwrap_or_default();
+    let member = json!([{"path": [], "type": "bool", "values": ["set"]}]);
+    let tables = 0..schema.tables().len();
+    tables
+        .filter(|table| declared["tables"][table]["fields"] == member)
+        .collect()
 }
 
 #[derive(Debug)]
@@ -62,6 +76,8 @@ enum Type {
     Child(Box<Type>),
     List(Box<Type>),
     Map(KeyKind, Box<Type>),
+    /// A map of `true` that the TypeScript client makes a `Set` of.
+    Set(KeyKind, Box<Type>),
 }
 
 impl Type {
@@ -69,7 +85,7 @@ impl Type {
     fn present(&self) -> &Self {
         match self {
             Self::Optional(value) | Self::Child(value) => value.present(),
-            Self::Scalar(_) | Self::Named(_) | Self::List(_) | Self::Map(..) => self,
+            Self::Scalar(_) | Self::Named(_) | Self::List(_) | Self::Map(..) | Self::Set(..) => self,
         }
     }
 }
@@ -98,6 +114,7 @@ struct Types {
     /// Each type comes before those in it.
     named: Vec<(String, Definition)>,
     taken: BTreeSet<String>,
+    sets: BTreeSet<usize>,
 }
 
 impl Types {
@@ -156,6 +173,9 @@ impl Types {
                 match table.key {
                     KeyKind::None => Type::Child(self.row(schema, index, name).into()),
                     KeyKind::Index => Type::List(self.row(schema, index, &row_name).into()),
+                    KeyKind::Int | KeyKind::Seat | KeyKind::Text if self.sets.contains(&index) => {
+                        Type::Set(table.key, Type::Scalar(FieldKind::Bool).into())
+                    }
                     KeyKind::Int | KeyKind::Seat | KeyKind::Text => {
                         Type::Map(table.key, self.row(schema, index, &row_name).into())
                     }
@@ -167,8 +187,6 @@ impl Types {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/state_types/odd");
@@ -202,6 +220,27 @@ mod tests {
                 &format!("{root}/../../clients/csharp/Tests/Generated/{name}.g.cs"),
                 &source,
             );
+        }
+    }
+
+    #[test]
+    fn a_set_is_one_in_typescript_and_a_map_in_the_other_languages() {
+        let table =
+            |name: &str, key: &str, field: Value| json!({"parent": 0, "path": [name], "key": key, "fields": [field]});
+        let member = || json!({"path": [], "type": "bool", "values": ["set"]});
+        let flags = table("flags", "text", json!({"path": [], "type": "bool"}));
+        let tables = json!([{"key": "none"}, table("tags", "text", member()), table("ready", "int", member()), flags]);
+        let schema = Schema::parse(&json!({"tables": tables}).to_string()).unwrap();
+        for (language, expected) in [
+            (
+                Language::Ts,
+                "tags: Set<string>;\n  ready: Set<number>;\n  flags: Map<string, boolean>;",
+            ),
+            (Language::Rust, "BTreeMap<i32, bool>"),
+            (Language::Csharp, "StateMap<int, bool>"),
+        ] {
+            let source = source(&schema, language, None);
+            assert!(source.contains(expected), "{source}");
         }
     }
 

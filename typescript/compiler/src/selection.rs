@@ -16,7 +16,16 @@ const FUNCTIONS_MAX: usize = 20_000;
 const SDK: &[u8] = b"rookery:";
 
 /// The files of the SDK that run in most calls of a match.
-const BUSY: &[&str] = &["runner", "context", "codec", "synced", "arguments"];
+const BUSY: &[&str] = &[
+    "runner",
+    "context",
+    "codec",
+    "synced",
+    "arguments",
+    "inputs",
+    "fitting",
+    "stepping",
+];
 
 /// The numbers of the functions to compile. Beyond the limit those with loops come first, and then the small ones.
 pub(crate) fn choose(functions: &[Function], steps: &[Vec<Step>], top_levels: &[u32]) -> Vec<usize> {

@@ -103,9 +103,9 @@ pub fn write_for(script: &Script, name: &str, server: &str) -> anyhow::Result<()
         }
     }
     let game = format!(
-        "// Written by `rookery dev`.\nimport type {{ MatchTypes, TypesOf }} from \"./sdk/rookery.d.ts\";\nimport type * as script from {};\n\n\
+        "// Written by `rookery dev`.\nimport type {{ ClientTypes, MatchTypes }} from \"./sdk/rookery.d.ts\";\nimport type * as script from {};\n\n\
          /** What the match and its clients say to each other. */\n\
-         export type Types = typeof script extends {{ default: new () => infer Logic }} ? TypesOf<Logic> : MatchTypes;\n\
+         export type Types = typeof script extends {{ default: infer Logic extends new () => unknown }} ? ClientTypes<Logic> : MatchTypes;\n\
          /** The script's functions, for the types of `game.call`: `new Rookery<Modules>(server)`. */\n\
          export type Modules = {{ [name]: typeof script extends {{ functions: infer Functions }} ? Functions : object }};\n{}",
         json!(format!("../{}", script.file)),

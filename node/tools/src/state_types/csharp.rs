@@ -148,10 +148,10 @@ impl<'a> Writer<'a> {
                     written(of)
                 )
             }
-            Type::List(item) | Type::Map(_, item) => {
+            Type::List(item) | Type::Map(_, item) | Type::Set(_, item) => {
                 let method = match of {
-                    Type::Map(KeyKind::Text, _) => "TextMap",
-                    Type::Map(..) => "IntMap",
+                    Type::Map(KeyKind::Text, _) | Type::Set(KeyKind::Text, _) => "TextMap",
+                    Type::Map(..) | Type::Set(..) => "IntMap",
                     _ => "List",
                 };
                 let value = self.read(item, depth + 1, &[]);
@@ -165,7 +165,7 @@ impl<'a> Writer<'a> {
         let plain = |of: &Type, value: &str| match of {
             Type::Scalar(_) => Some(value.to_owned()),
             Type::Named(named) => self.values_of(named).map(|_| format!("namesOf{named}[(int){value}]")),
-            Type::Optional(_) | Type::Child(_) | Type::List(_) | Type::Map(..) => None,
+            Type::Optional(_) | Type::Child(_) | Type::List(_) | Type::Map(..) | Type::Set(..) => None,
         };
         Some(match of {
             Type::Optional(_) | Type::Child(_) => {
@@ -203,8 +203,10 @@ fn written(of: &Type) -> String {
         Type::Named(name) => name.clone(),
         Type::Optional(_) | Type::Child(_) => format!("{}?", written(of.present())),
         Type::List(item) => format!("{LIBRARY}.StateList<{}>", written(item)),
-        Type::Map(KeyKind::Text, row) => format!("{LIBRARY}.StateMap<string, {}>", written(row)),
-        Type::Map(_, row) => format!("{LIBRARY}.StateMap<int, {}>", written(row)),
+        Type::Map(KeyKind::Text, row) | Type::Set(KeyKind::Text, row) => {
+            format!("{LIBRARY}.StateMap<string, {}>", written(row))
+        }
+        Type::Map(_, row) | Type::Set(_, row) => format!("{LIBRARY}.StateMap<int, {}>", written(row)),
     }
 }
 

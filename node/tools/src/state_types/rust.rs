@@ -76,9 +76,9 @@ fn written(of: &Type) -> String {
         Type::Named(name) => name.clone(),
         Type::Optional(_) | Type::Child(_) => format!("Option<{}>", written(of.present())),
         Type::List(item) => format!("Vec<{}>", written(item)),
-        Type::Map(KeyKind::Text, row) => map("String", row),
+        Type::Map(KeyKind::Text, row) | Type::Set(KeyKind::Text, row) => map("String", row),
         // As `Match::seat` returns it.
-        Type::Map(KeyKind::Seat, row) => map("u64", row),
-        Type::Map(_, row) => map("i32", row),
+        Type::Map(KeyKind::Seat, row) | Type::Set(KeyKind::Seat, row) => map("u64", row),
+        Type::Map(_, row) | Type::Set(_, row) => map("i32", row),
     }
 }

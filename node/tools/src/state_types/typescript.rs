@@ -43,6 +43,8 @@ fn written(of: &Type) -> String {
         Type::Named(name) => name.clone(),
         Type::Optional(_) | Type::Child(_) => format!("({} | undefined)", written(of.present())),
         Type::List(item) => format!("{}[]", written(item)),
+        Type::Set(KeyKind::Text, _) => "Set<string>".into(),
+        Type::Set(..) => "Set<number>".into(),
         Type::Map(KeyKind::Text, row) => format!("Map<string, {}>", written(row)),
         Type::Map(_, row) => format!("Map<number, {}>", written(row)),
     }

@@ -52,8 +52,9 @@ export function drive(car: Car, { turn, gas }: Controls): void {
   const thrust = PADS.some((pad) => away(pad) < PAD) ? 4 * THRUST : gas ? THRUST : 0;
   const keeps = TRACK.some((point) => away(point) < ROAD + 4) ? 0.94 : 0.82;
   car.angle += turn * STEERING;
-  car.vx = (car.vx + Math.cos(car.angle) * thrust) * keeps;
-  car.vy = (car.vy + Math.sin(car.angle) * thrust) * keeps;
+  // Rounding towards zero lets a car come to rest.
+  car.vx = Math.trunc((car.vx + Math.cos(car.angle) * thrust) * keeps * 256) / 256;
+  car.vy = Math.trunc((car.vy + Math.sin(car.angle) * thrust) * keeps * 256) / 256;
   car.x = Math.min(Math.max(car.x + car.vx, 0), 900);
   car.y = Math.min(Math.max(car.y + car.vy, 0), 640);
   // A corner may be cut, but not half of the track.

@@ -1,0 +1,170 @@
+// Checks clients' inputs against `static inputs`, and copies the fields that it names. No input makes it throw: it goes only as deep as the
+// schema, and looks at the length of a collection before its items. Numbers are not rounded, so a page predicts with what the match gets.
+
+import { fitOf, lengthOf, listed } from "./fitting.ts";
+import { type Host, LEVELS } from "./host.ts";
+import type { Row, Type } from "./schema.ts";
+
+/** The limits of a field without `max()`. */
+const TEXT_MAX = 4_096;
+const ITEMS_MAX = 1_024;
+const KEY_MAX = 256;
+
+const TEXT_SHOWN_MAX = 40;
+
+/** Returns the checked copy of a value of JSON, or `MISFIT`. */
+type Check = (value: unknown) => unknown;
+
+export const MISFIT = Symbol();
+
+export class Inputs {
+  /** Why the last input that was dropped did not fit. */
+  reason = "";
+  /** The field that did not fit. Its name is made of the schema's words alone, so no player can add to `#told`. */
+  #place = "";
+  #told: Set<string> | undefined;
+  readonly #check: Check;
+
+  private constructor(
+    type: Type,
+    private readonly host: Pick<Host, "log">,
+  ) {
+    this.#check = this.#checkOf(type, "input");
+  }
+
+  /** None unless the class has a `t.tagged` in `static inputs`: it may use that name for something else. */
+  static of(logic: object, codec: string, host: Pick<Host, "log">): Inputs | undefined {
+    const type = Reflect.get(logic, "inputs") as Type | undefined;
+    if (type?.parts?.kind !== "tagged") return undefined;
+    if (codec !== "json") throw new TypeError("`static inputs` checks JSON, and cannot be used with the codec binary");
+    return new Inputs(type, host);
+  }
+
+  /** Returns what `message` gets, or `MISFIT`. */
+  check(seat: number, input: unknown): unknown {
+    const checked = this.#check(input);
+    if (checked === MISFIT) this.#tell(seat);
+    return checked;
+  }
+
+  /** Drops an input that could not be parsed. */
+  unread(seat: number): void {
+    this.#place = "";
+    this.reason = "input is nested too deeply, or is no JSON";
+    this.#tell(seat);
+  }
+
+  #tell(seat: number): void {
+    this.#told ??= new Set();
+    if (this.#told.has(this.#place)) return;
+    this.#told.add(this.#place);
+    this.host.log(LEVELS.warn, `an input of seat ${seat} is dropped: ${this.reason}. This is logged once for each field`.toWellFormed());
+  }
+
+  #misfit(place: string, value: unknown, wanted: string): typeof MISFIT {
+    this.#place = place;
+    this.reason = `${place} is ${shown(value)}, not ${wanted}`;
+    return MISFIT;
+  }
+
+  #checkOf(type: Type, place: string): Check {
+    const check = this.#presentOf(type, place);
+    const { isOptional, preset } = type.parts;
+    if (!isOptional && !preset) return check;
+    // JSON writes NaN as null, so that is no way to ask for a default.
+    return (value) => (value === undefined ? type.initial() : value === null && isOptional ? undefined : check(value));
+  }
+
+  #presentOf(type: Type, place: string): Check {
+    const { kind, fields, variants, item, isViewers } = type.parts;
+    if (kind === "local" || isViewers) throw new TypeError(`in \`static inputs\`, ${place} is a t.local or t.viewers, which is never sent`);
+    if (variants) return this.#taggedOf(variants, place);
+    if (fields) return this.#structOf(fields, place);
+    if (kind === "map") return this.#mapOf(type, place);
+    if (item || kind === "bytes") return this.#listOf(type, place);
+    const [fits, wanted] = fitOf(type.parts, TEXT_MAX);
+    return (value) => (fits(value) ? value : this.#misfit(place, value, wanted));
+  }
+
+  #taggedOf(variants: [string, Type][], place: string): Check {
+    const checks = new Map(variants.map(([tag, { parts }]) => [tag, this.#structOf(parts.fields ?? [], `${place}(${tag})`, tag)]));
+    const [tagPlace, wanted] = [`${place}.type`, `one of ${listed([...checks.keys()])}`];
+    return (value) => {
+      if (!isObject(value)) return this.#misfit(place, value, "an object with a type");
+      const check = checks.get(value.type as string);
+      return check ? check(value) : this.#misfit(tagPlace, value.type, wanted);
+    };
+  }
+
+  #structOf(fields: [string, Type][], place: string, tag?: string): Check {
+    const [names, checks] = [fields.map(([name]) => name), fields.map(([name, type]) => this.#checkOf(type, `${place}.${name}`))];
+    return (value) => {
+      if (tag === undefined && !isObject(value)) return this.#misfit(place, value, "an object");
+      const copy: Row = tag === undefined ? {} : { type: tag };
+      for (let at = 0; at < names.length; at++) {
+        const given = (value as Row)[names[at]];
+        // JSON has no functions: this is one that all objects inherit, such as `constructor`.
+        const isInherited = typeof given === "function";
+        const checked = checks[at](isInherited ? undefined : given);
+        if (checked === MISFIT) return MISFIT;
+        if (checked !== undefined || isInherited) copy[names[at]] = checked;
+      }
+      return copy;
+    };
+  }
+
+  /** Lists, sets and bytes are arrays in JSON. */
+  #listOf({ parts }: Type, place: string): Check {
+    const { kind, item } = parts;
+    const [fits, length] = item ? lengthOf(parts, ITEMS_MAX, "items") : lengthOf(parts, TEXT_MAX, "bytes");
+    const [isByte, byte] = fitOf({ kind: "int", min: 0, max: 255 });
+    const check: Check = item ? this.#checkOf(item, `${place}[]`) : (one) => (isByte(one) ? one : this.#misfit(`${place}[]`, one, byte));
+    return (value) => {
+      if (!Array.isArray(value) || !fits(value.length)) return this.#misfit(place, value, `an array${length}`);
+      const copy: unknown[] = [];
+      for (let at = 0; at < value.length; at++) {
+        copy.push(check(value[at]));
+        if (copy[at] === MISFIT) return MISFIT;
+      }
+      if (kind !== "set") return item ? copy : Uint8Array.from(copy as number[]);
+      const set = new Set(copy);
+      return fits(set.size) ? set : this.#misfit(place, [...set], `an array${length} that differ`);
+    };
+  }
+
+  /** Maps are objects in JSON. */
+  #mapOf({ parts }: Type, place: string): Check {
+    const [fits, length] = lengthOf(parts, ITEMS_MAX, "keys");
+    const hasTexts = parts.key === "text";
+    const [isKey, wanted] = fitOf(hasTexts ? { kind: "text" } : { kind: "int", min: parts.key === "seat" ? 0 : undefined }, KEY_MAX);
+    const check = this.#checkOf(parts.item as Type, `${place}[]`);
+    return (value) => {
+      const names = isObject(value) && Object.keys(value);
+      if (!names || !fits(names.length)) return this.#misfit(place, value, `an object${length}`);
+      const copy = new Map();
+      for (const name of names) {
+        const key = hasTexts || String(Number(name)) !== name ? name : Number(name);
+        if (!isKey(key)) return this.#misfit(`a key of ${place}`, name, wanted);
+        const checked = check((value as Row)[name]);
+        if (checked === MISFIT) return MISFIT;
+        copy.set(key, checked);
+      }
+      return copy;
+    };
+  }
+}
+
+function isObject(value: unknown): value is Row {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** A player's value for the log: short, on one line, and without characters that a terminal would obey. */
+function shown(value: unknown): string {
+  if (value === undefined) return "missing";
+  if (Array.isArray(value)) return `an array of ${value.length}`;
+  if (isObject(value)) return `an object of ${Object.keys(value).length} keys`;
+  if (typeof value !== "string") return String(value);
+  const escaped = (sign: string): string => `\\u{${sign.codePointAt(0)?.toString(16)}}`;
+  const start = JSON.stringify(value.slice(0, TEXT_SHOWN_MAX)).replace(/[\p{C}\p{Zl}\p{Zp}]/gu, escaped);
+  return value.length > TEXT_SHOWN_MAX ? `${start}… (${value.length} characters)` : start;
+}
