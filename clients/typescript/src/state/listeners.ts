@@ -91,7 +91,7 @@ export class Listeners {
   #callForField(listener: Listener, root: Table, rootBefore: unknown, cause: "add" | "change"): void {
     if (hasCollection(root, listener.name)) return;
     const [value, before] = [readPath(this.tree.root, listener.path), readPath(rootBefore, listener.path)];
-    if (isSame(value, before) || value instanceof Map || Array.isArray(value)) return;
+    if (isSame(value, before) || value instanceof Map || value instanceof Set || Array.isArray(value)) return;
     const slot = { parent: undefined, key: undefined, table: root, values: [], value };
     if (before === undefined) this.#call(listener, "add", slot);
     if (cause === "change") this.#call(listener, "change", slot, before);

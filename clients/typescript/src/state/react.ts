@@ -62,7 +62,7 @@ export function useSynced<V>(world: World<V, never> | undefined, select: (state:
   return useSyncExternalStore(subscribe, now, now);
 }
 
-/** One row of a top-level map or list, or undefined while there is none. */
+/** One row of a top-level map or list, or a member of a set, or undefined while there is none. */
 export function useRow<V, Name extends NameOf<V>>(
   world: World<V, never> | undefined,
   table: Name,
@@ -71,6 +71,7 @@ export function useRow<V, Name extends NameOf<V>>(
   const select = useCallback(
     (state: V) => {
       const rows = readPath(state, table.split("."));
+      if (rows instanceof Set) return rows.has(key) ? key : undefined;
       return rows instanceof Map ? rows.get(key as Key) : Array.isArray(rows) ? rows[key as number] : undefined;
     },
     [table, key],

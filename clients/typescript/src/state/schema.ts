@@ -59,6 +59,8 @@ export interface Table {
   readonly parent: Table | undefined;
   readonly path: Path;
   readonly key: KeyType;
+  /** The keys are the members of a set. */
+  readonly isSet: boolean;
   readonly fields: readonly Field[];
   readonly children: Table[];
   readonly columns: readonly Column[];
@@ -139,8 +141,9 @@ function tableOf({ path = [], key, fields = [] }: TableJson, index: number, pare
   });
   const name = [...(parent?.name ? [parent.name] : []), ...path].join(".");
   const isPlain = fields[0]?.path.length === 0;
-  const id = `${parent?.id ?? ""}${JSON.stringify([path, key === "seat" ? "int" : key, isPlain])}`;
-  return { index, name, id, parent, path, key, fields: laidOut, children: [], columns, smooth, others };
+  const isSet = isPlain && key !== "none" && key !== "index" && fields[0]?.type === "bool" && fields[0].values?.[0] === "set";
+  const id = `${parent?.id ?? ""}${JSON.stringify([path, key === "seat" ? "int" : key, isSet ? "set" : isPlain])}`;
+  return { index, name, id, parent, path, key, isSet, fields: laidOut, children: [], columns, smooth, others };
 }
 
 function isPath(path: Path): boolean {

@@ -1,5 +1,5 @@
-// The application's objects for a set of entities: structs, maps and lists, changed in place. Pure. A world has one tree for the newest
-// state and one for the past that it shows.
+// The application's objects for a set of entities: structs, maps, sets and lists, changed in place. Pure. A world has one tree for the
+// newest state and one for the past that it shows.
 
 import type { Change, Entity } from "./mirror.js";
 import { defaultOf, type Field, type Layout, layOut, type Path, type SchemaJson, type Table } from "./schema.js";
@@ -22,6 +22,7 @@ export type Blanks = (table: Table) => Struct;
 export function blanksOf(schema: Schema<unknown> | undefined, server: () => Layout | undefined): Blanks {
   if (schema && typeof schema.create !== "function") throw new TypeError("the schema of sync is the state's t.struct, or nothing");
   const own = schema?.toJSON && new Map(layOut(schema.toJSON() as SchemaJson).tables.map((table) => [table.id, table]));
+  const defaults = schema?.defaults?.();
   return (table) => {
     if (!own && schema && !table.parent) {
       const [root, viewers] = [schema.create(), server()?.viewers];
@@ -32,6 +33,7 @@ export function blanksOf(schema: Schema<unknown> | undefined, server: () => Layo
     const { fields = [], children = [] } = own?.get(table.id) ?? {};
     for (const field of fields) if (field.path.length) writePath(blank, field.path, defaultOf(field));
     for (const child of children) if (child.path.length) writePath(blank, child.path, emptyOf(child));
+    if (own?.has(table.id)) for (const [path, make] of defaults?.get(table.name) ?? []) writePath(blank, path, make());
     return blank;
   };
 }
@@ -61,8 +63,8 @@ export class Tree {
 
   /** Gives the slot's object its values. */
   write(slot: Slot): void {
-    const { fields } = slot.table;
-    for (let at = 0; at < fields.length; at++) place(slot, (fields[at] as Field).path, slot.values[at]);
+    const { fields, isSet } = slot.table;
+    for (let at = 0; at < fields.length; at++) place(slot, (fields[at] as Field).path, isSet ? slot.key : slot.values[at]);
   }
 
   #add(entity: Entity, table: Table, values: readonly unknown[]): Slot | undefined {
@@ -115,6 +117,7 @@ export function show({ parent, table, key }: Slot, value: unknown): void {
   if (table.key === "none") return place(parent, table.path, value);
   const collection = readPath(parent.value, table.path);
   if (collection instanceof Map) collection.set(key, value);
+  else if (collection instanceof Set) collection.add(key);
   else if (Array.isArray(collection) && table.key === "index") collection[key as number] = value;
 }
 
@@ -127,15 +130,15 @@ function unmount(slot: Slot): void {
   const { parent, table, key } = slot;
   if (table.key === "none") return show(slot, undefined);
   const collection = readPath(parent?.value, table.path);
-  if (collection instanceof Map) collection.delete(key);
+  if (collection instanceof Map || collection instanceof Set) collection.delete(key);
   else if (Array.isArray(collection) && table.key === "index") {
     delete collection[key as number];
     while (collection.length && !(collection.length - 1 in collection)) collection.pop();
   }
 }
 
-function emptyOf({ key }: Table): unknown {
-  return key === "none" ? undefined : key === "index" ? [] : new Map();
+function emptyOf({ key, isSet }: Table): unknown {
+  return key === "none" ? undefined : key === "index" ? [] : isSet ? new Set() : new Map();
 }
 
 function startsWith(path: Path, prefix: Path): boolean {

@@ -6,12 +6,14 @@ export interface Schema<V> {
   create(): unknown;
   /** The tables, as a node sends them. */
   toJSON?(): unknown;
+  /** By the name of a table, the paths in its rows that have a default of their own. */
+  defaults?(): ReadonlyMap<string, [path: string[], make: () => unknown][]>;
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: without a schema or a generated type, nothing is known of the state.
 export type AnyState = any;
 
-/** A map's key or a list's index. A table with at most one row under its parent has none. */
+/** A map's key, a set's member or a list's index. A table with at most one row under its parent has none. */
 export type Key = number | string | undefined;
 
 /** `parents` are the keys of the rows above a row of a nested table, the outermost first. */
@@ -33,10 +35,11 @@ export interface Traffic {
 }
 
 type Leaf = string | number | boolean | Uint8Array;
-type ItemOf<C> = C extends ReadonlyMap<unknown, infer Row> ? Row : C extends readonly (infer Row)[] ? Row : C;
-type Innermost<C> = C extends ReadonlyMap<unknown, infer Row> ? Innermost<Row> : C extends readonly (infer Row)[] ? Innermost<Row> : C;
+type Items<Row> = readonly Row[] | ReadonlySet<Row>;
+type ItemOf<C> = C extends ReadonlyMap<unknown, infer Row> ? Row : C extends Items<infer Row> ? Row : C;
+type Innermost<C> = C extends ReadonlyMap<unknown, infer Row> ? Innermost<Row> : C extends Items<infer Row> ? Innermost<Row> : C;
 type IsAny<V> = 0 extends 1 & V ? true : false;
-type Collection = ReadonlyMap<unknown, unknown> | readonly unknown[];
+type Collection = ReadonlyMap<unknown, unknown> | Items<unknown>;
 
 /** The names below a row. Below the root's own fields, only those of collections and structs. */
 type Names<Row, IsRoot> = Row extends Leaf | undefined | null
@@ -69,7 +72,9 @@ export type KeyOf<V, Name> =
         ? K
         : At<V, Name> extends readonly unknown[]
           ? number
-          : undefined;
+          : At<V, Name> extends ReadonlySet<infer K>
+            ? K
+            : undefined;
 
 /** A row that a step function may change. */
 export type Writable<Row> = { -readonly [N in keyof Row]: Row[N] };

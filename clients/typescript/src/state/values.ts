@@ -108,6 +108,7 @@ export function snapshot<T>(value: T, before?: unknown): T {
         : map
     ) as T;
   }
+  if (value instanceof Set) return (before instanceof Set && areSame(Array.from(value), Array.from(before)) ? before : new Set(value)) as T;
   if (!isStruct(value)) return value;
   const old = isStruct(before) ? before : undefined;
   const struct: Struct = {};
