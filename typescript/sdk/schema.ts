@@ -3,7 +3,7 @@
 
 import { givenFields, makerOf, WORD_MAX } from "./fitting.ts";
 import type { Types } from "./rookery.d.ts";
-import { type Round, roundOf, type Step, stepOf } from "./stepping.ts";
+import { type Plan, planOf, type Round, roundOf, type Step, stepOf } from "./stepping.ts";
 import { type Table, Tables } from "./tables.ts";
 import { stepRows } from "./used-rows.ts";
 
@@ -53,7 +53,7 @@ export class Type {
   /** The other fields of a struct. */
   private readonly made: [string, Type][] = [];
   /** The fields of a struct that have numbers to round. */
-  private readonly rounded = new Map<string, Type>();
+  private readonly rounded = new Map<string, Plan>();
 
   constructor(parts: Parts) {
     this.parts = parts;
@@ -66,7 +66,7 @@ export class Type {
       if (!isShared) this.made.push([name, type]);
       else if (!isOptional) this.names.push(name);
     }
-    for (const [name, type] of parts.fields ?? []) if (type.round) this.rounded.set(name, type);
+    for (const [name, type] of parts.fields ?? []) if (type.round) this.rounded.set(name, planOf(type.parts, name));
   }
 
   create(given?: unknown): unknown {

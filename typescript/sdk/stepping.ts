@@ -10,7 +10,7 @@ export type Round = (value: never) => unknown;
 export type Step = (row: never, input: unknown, change: (row: unknown, input: unknown) => unknown) => unknown;
 
 /** A place in a row that has numbers to round. A struct has `names` and a plan for each; a list or a map has one plan for all items. */
-interface Plan extends Loss {
+export interface Plan extends Loss {
   /** None unless the place is a number. */
   round: ((value: unknown) => unknown) | undefined;
   /** The `scale` of an int or a fixed, and otherwise NaN. */
@@ -28,7 +28,7 @@ class Inexact {
 }
 
 /** What a place had when the step began: a number, an `Inexact`, or these by field, index or key. */
-type Held = number | Inexact | Held[] | Map<unknown, Held> | undefined;
+export type Held = number | Inexact | Held[] | Map<unknown, Held> | undefined;
 
 const { floor, fround } = Math;
 
@@ -45,7 +45,7 @@ export function stepOf(parts: Parts): Step {
   };
 }
 
-function planOf(parts: Parts, name: string): Plan {
+export function planOf(parts: Parts, name: string): Plan {
   const { kind, fields, item, scale = 1, bits } = parts;
   const inner = fields?.filter(([, type]) => type.round);
   const plans = inner?.map(([field, type]) => planOf(type.parts, name ? `${name}.${field}` : field));
@@ -57,6 +57,21 @@ function planOf(parts: Parts, name: string): Plan {
     names: inner?.map(([field]) => field),
     plans: plans ?? (item ? [planOf(item.parts, `${name}[]`)] : []),
   };
+}
+
+/** Rounds the numbers under a key of a struct or a map, and returns what was there. */
+export function holdAt(plan: Plan, holder: Row | Map<unknown, unknown>, key: unknown): Held {
+  const had = holdOne(plan, holder instanceof Map ? holder.get(key) : holder[key as string]);
+  if (had === 0) put(holder, key, had);
+  else if (had instanceof Inexact) put(holder, key, had.rounded);
+  return had;
+}
+
+/** Ends what `holdAt` began. */
+export function releaseAt(plan: Plan, holder: Row | Map<unknown, unknown>, key: unknown, had: Held): void {
+  const value = holder instanceof Map ? holder.get(key) : holder[key as string];
+  const kept = releaseOne(plan, value, had);
+  if (value !== undefined && kept !== value) put(holder, key, kept);
 }
 
 /** Rounds the numbers in an object, and returns what it had. */
@@ -155,9 +170,9 @@ function isObject(value: unknown): boolean {
   return typeof value === "object" && value !== null;
 }
 
-function put(all: unknown[] | Map<unknown, unknown>, key: unknown, value: unknown): void {
+function put(all: Row | unknown[] | Map<unknown, unknown>, key: unknown, value: unknown): void {
   if (all instanceof Map) all.set(key, value);
-  else all[key as number] = value;
+  else (all as Row)[key as string] = value;
 }
 
 /** NaN, infinities and wrong types stay as they are, so that the next sync tells the author where they are. */

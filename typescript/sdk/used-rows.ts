@@ -1,28 +1,23 @@
 // `State.stepRows`: runs a step function on the state, and rounds the rows that it uses. So its cost follows those rows, and not the state.
 // The function finds them as a client has them. Numbers that it leaves alone get their exact values back. Pages import this file too.
 
-import type { Row, Type } from "./schema.ts";
+import { observed, stepped } from "./losses.ts";
+import type { Row } from "./schema.ts";
+import { type Held, holdAt, type Plan, releaseAt } from "./stepping.ts";
 
-type Holder = Row | unknown[] | Map<unknown, unknown>;
-
-/** A number that was rounded for the step function. */
-type Inexact = [holder: Holder, key: unknown, exact: number, rounded: unknown];
-
-export function stepRows(fields: ReadonlyMap<string, Type>, state: Row, change: (state: Row) => unknown): unknown {
-  const inexact: Inexact[] = [];
-  /** The fields of the root that were used, each with its stand-in if it is a map. */
-  const used = new Map<string, UsedRows | undefined>();
+/** `fields` has the plans of the root's fields that have numbers. */
+export function stepRows(fields: ReadonlyMap<string, Plan>, state: Row, change: (state: Row) => unknown): unknown {
+  /** The fields of the root that were used: a map's stand-in, or what the field had. */
+  const used = new Map<string, UsedRows | Held>();
   const watched = new Proxy(state, {
     get(_, name: string) {
-      const type = fields.get(name);
-      if (type && !used.has(name)) {
-        const [value, { item }] = [state[name], type.parts];
-        const rows = item && value instanceof Map ? new UsedRows(item, value, inexact) : undefined;
-        if (!rows) hold(type, state, name, inexact);
-        used.set(name, rows);
+      const plan = fields.get(name);
+      if (plan && !used.has(name)) {
+        const value = state[name];
+        used.set(name, !plan.round && !plan.names && value instanceof Map ? new UsedRows(plan.plans[0], value) : holdAt(plan, state, name));
       }
       const rows = used.get(name);
-      return rows && rows.all === state[name] ? rows : state[name];
+      return rows instanceof UsedRows && rows.all === state[name] ? rows : state[name];
     },
     set(_, name: string, value) {
       if (fields.has(name) && !used.has(name)) used.set(name, undefined);
@@ -30,23 +25,26 @@ export function stepRows(fields: ReadonlyMap<string, Type>, state: Row, change: 
       return true;
     },
   });
-  const result = change(watched);
-  for (const [name, rows] of used) {
-    if (rows && rows.all === state[name]) for (const key of rows.used) round(rows.type, rows.all, key);
-    else round(fields.get(name) as Type, state, name);
+  stepped.steps += 1;
+  stepped.row = state;
+  const result = stepped.suspect === state ? observed(watched, undefined, change as (state: unknown) => unknown) : change(watched);
+  for (const [name, had] of used) {
+    const plan = fields.get(name) as Plan;
+    if (!(had instanceof UsedRows)) releaseAt(plan, state, name, had);
+    else if (had.all === state[name]) for (const [key, held] of had.used) releaseAt(had.plan, had.all, key, held);
+    else if (state[name] instanceof Map) for (const key of state[name].keys()) releaseAt(had.plan, state[name], key, had.used.get(key));
   }
-  for (const [holder, key, exact, rounded] of inexact) if (read(holder, key) === rounded) write(holder, key, exact);
+  stepped.row = undefined;
   return result;
 }
 
-/** A map of the root that notes which of its rows are handed out or set. */
+/** A map of the root that notes which of its rows are handed out or set, and what they had. */
 class UsedRows {
-  readonly used = new Set<unknown>();
+  readonly used = new Map<unknown, Held>();
 
   constructor(
-    readonly type: Type,
+    readonly plan: Plan,
     readonly all: Map<unknown, unknown>,
-    private readonly inexact: Inexact[],
   ) {}
 
   get size(): number {
@@ -75,7 +73,7 @@ class UsedRows {
   }
 
   set(key: unknown, row: unknown): this {
-    this.used.add(key);
+    if (!this.used.has(key)) this.used.set(key, undefined);
     this.all.set(key, row);
     return this;
   }
@@ -97,45 +95,11 @@ class UsedRows {
   }
 
   private use(key: unknown): void {
-    if (this.used.has(key)) return;
-    this.used.add(key);
-    hold(this.type, this.all, key, this.inexact);
+    if (!this.used.has(key)) this.used.set(key, holdAt(this.plan, this.all, key));
   }
 
   private useAll(): Map<unknown, unknown> {
     for (const key of this.all.keys()) this.use(key);
     return this.all;
   }
-}
-
-/** Rounds the numbers at a place, and notes those that this changes. */
-function hold(type: Type, holder: Holder, key: unknown, inexact: Inexact[]): void {
-  const value = read(holder, key);
-  const { fields, item } = type.parts;
-  if (!type.round || value === undefined || value === null) return;
-  if (fields) {
-    if (typeof value === "object") for (const [name, inner] of fields) if (inner.round) hold(inner, value as Row, name, inexact);
-  } else if (item) {
-    if (value instanceof Map || Array.isArray(value)) for (const at of value.keys()) hold(item, value, at, inexact);
-  } else if (Number.isFinite(value)) {
-    const rounded = type.round(value as never);
-    if (rounded === value) return;
-    inexact.push([holder, key, value as number, rounded]);
-    write(holder, key, rounded);
-  }
-}
-
-function round(type: Type, holder: Holder, key: unknown): void {
-  const value = read(holder, key);
-  const rounded = type.round?.(value as never) ?? value;
-  if (rounded !== value) write(holder, key, rounded);
-}
-
-function read(holder: Holder, key: unknown): unknown {
-  return holder instanceof Map ? holder.get(key) : (holder as Row)[key as string];
-}
-
-function write(holder: Holder, key: unknown, value: unknown): void {
-  if (holder instanceof Map) holder.set(key, value);
-  else (holder as Row)[key as string] = value;
 }

@@ -71,8 +71,10 @@ test("a field whose changes are rounded away is named once", () => {
     [{ tanks: new Map([["a", 0]]) }, ({ tanks }) => tanks.set("a", (tanks.get("a") as number) + 0.01), "changes of tanks[]"],
   ];
   for (const [given, change, words] of cases) {
-    const { lines } = driven(given, (car) => Car.step(car, null, change));
-    assert(lines.length === 1 && lines[0].includes(words), `${words} in ${lines}`);
+    for (const stepOnce of [(car: Car) => Car.step(car, null, change), (car: Car) => Car.stepRows(car, change)]) {
+      const { lines } = driven(given, stepOnce);
+      assert(lines.length === 1 && lines[0].includes(words), `${words} in ${lines}`);
+    }
   }
   const { lines } = driven({}, (car) => {
     car.x += 0.02;
