@@ -9,6 +9,7 @@ macro_rules! files {
 }
 
 pub mod console;
+pub mod fallback;
 pub mod folder;
 pub mod live;
 pub mod playground;

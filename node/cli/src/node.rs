@@ -51,6 +51,9 @@ pub(super) struct Node {
     /// A folder with a game's web page to serve, `node.page_dir`.
     #[arg(long, value_name = "DIR")]
     page_dir: Option<String>,
+    /// The file of that folder for the paths of a single-page app, `node.page_fallback`.
+    #[arg(long, value_name = "FILE")]
+    page_fallback: Option<String>,
     /// Where players connect, `listen.client`.
     #[arg(long, value_name = "ADDRESS")]
     listen_client: Option<String>,
@@ -114,6 +117,7 @@ impl Node {
             ("node.name", &self.name),
             ("node.data_dir", &self.data_dir),
             ("node.page_dir", &self.page_dir),
+            ("node.page_fallback", &self.page_fallback),
             ("listen.client", &self.listen_client),
             ("listen.peer", &self.listen_peer),
             ("listen.ops", &self.listen_ops),

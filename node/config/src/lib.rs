@@ -195,6 +195,12 @@ impl Config {
             .unwrap_or_else(|| reachable(bound).to_string())
     }
 
+    /// `node.page_fallback` as a path within `node.page_dir`, without a leading `/` or `./`.
+    pub fn page_fallback(&self) -> Option<&str> {
+        let given = self.node.page_fallback.as_deref()?.trim();
+        Some(given.trim_start_matches("./").trim_start_matches('/'))
+    }
+
     /// [`Config::advertised_client`] as a URL for pages and clients: `http://host:port` or `https://host:port`.
     pub fn client_url(&self, bound: SocketAddr) -> String {
         let advertised = self.advertised_client(bound);

@@ -94,6 +94,9 @@ pub(super) fn check(config: &Config, faults: &mut Faults) {
     check_listeners(config, faults);
     check_files(config, faults);
     check_page_dir(config, faults);
+    if let Some(fault) = page_fallback_fault(config) {
+        faults.rule("node.page_fallback", fault);
+    }
     check_limits(config, faults);
     check_module_keys(config, faults);
     check_backend(config, faults);
@@ -358,6 +361,32 @@ fn check_files(config: &Config, faults: &mut Faults) {
             faults.rule(key, error);
         }
     }
+}
+
+fn page_fallback_fault(config: &Config) -> Option<String> {
+    let file = config.page_fallback()?;
+    let Some(dir) = &config.node.page_dir else {
+        // `rookery dev` serves the page itself, and runs its nodes with the file that is meant for the server.
+        return (!config.node.playground).then(|| "names a file of `node.page_dir`, which is not set".into());
+    };
+    // A folder that is missing has a fault of its own.
+    let folder = dir.canonicalize().ok()?;
+    let is_public = |path: &str| path.split('/').all(|part| !part.is_empty() && !part.starts_with('.'));
+    let is_served = |found: std::path::PathBuf| {
+        let below = found.strip_prefix(&folder).ok().and_then(|below| below.to_str());
+        found.is_file() && below.is_some_and(is_public)
+    };
+    let kind = file.rsplit_once('.').map(|(_, kind)| kind.to_ascii_lowercase());
+    let fault = if !matches!(kind.as_deref(), Some("html" | "htm")) {
+        "is no HTML file".into()
+    } else if !is_public(file) || !folder.join(file).canonicalize().is_ok_and(is_served) {
+        format!("is not among the files that are served from {}", dir.display())
+    } else {
+        return None;
+    };
+    Some(format!(
+        "`{file}` {fault}; give its path within `node.page_dir`, such as index.html"
+    ))
 }
 
 fn check_page_dir(config: &Config, faults: &mut Faults) {

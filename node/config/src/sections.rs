@@ -70,6 +70,9 @@ section! {
         /// A folder with a game's web page, such as the `dist/` of `rookery build`, which the client listener serves at `/`. Everything in it
         /// is public but hidden files. Set it to need no other web server.
         page_dir: Option<PathBuf> = None,
+        /// An HTML file of `node.page_dir`, usually `index.html`, which a browser gets when it opens a path that has no file. Set it for a
+        /// single-page app with paths such as `/rooms/42`.
+        page_fallback: Option<String> = None,
         /// Services that this node does not run: what is asked of them is answered `unavailable`. To see what depends on a service;
         /// leave it empty otherwise. A node without `backups` keeps no copies of matches, and its own matches get none.
         without: Vec<Service> = Vec::new(),

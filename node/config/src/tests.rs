@@ -366,6 +366,39 @@ fn the_folder_of_the_page_is_there_and_has_nothing_private() {
 }
 
 #[test]
+fn the_fallback_of_the_page_is_a_document_that_is_served() {
+    let project = tempfile::tempdir().unwrap();
+    let (root, dist) = (project.path(), project.path().join("dist"));
+    std::fs::create_dir_all(dist.join("folder.html")).unwrap();
+    for file in ["out.html", "dist/index.html", "dist/.hidden.html", "dist/main.js"] {
+        std::fs::write(root.join(file), "").unwrap();
+    }
+    std::os::unix::fs::symlink("../out.html", dist.join("link.html")).unwrap();
+    let file = |name: &str| format!("[node]\npage_dir = '{}'\npage_fallback = '{name}'\n", dist.display());
+    for name in ["index.html", "/index.html", "./index.html", " index.html "] {
+        assert_eq!(load(&file(name), &[], &[]).unwrap().page_fallback(), Some("index.html"));
+    }
+    for (name, why) in [
+        ("dist/index.html", "is not among the files"),
+        ("../out.html", "is not among the files"),
+        ("link.html", "is not among the files"),
+        (".hidden.html", "is not among the files"),
+        ("folder.html", "is not among the files"),
+        ("main.js", "is no HTML file"),
+        ("true", "is no HTML file"),
+    ] {
+        let found = problems(&file(name), &[]);
+        assert!(
+            found[0].starts_with(&format!("node.page_fallback: `{name}` {why}")),
+            "{found:?}"
+        );
+    }
+    let alone = "[node]\npage_fallback = 'index.html'\n";
+    assert!(problems(alone, &[])[0].contains("`node.page_dir`, which is not set"));
+    assert!(load(&format!("{alone}playground = true"), &[], &[]).is_ok());
+}
+
+#[test]
 fn queues_and_worlds_are_read_from_their_tables() {
     let config = load(
         r#"

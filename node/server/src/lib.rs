@@ -37,6 +37,7 @@ use self::parts::Parts;
 use self::peer_handler::PeerHandler;
 pub use self::registration::NameTaken;
 use rookery_admin::operations::{Operator, OperatorParts};
+use rookery_admin::pages::fallback::Fallback;
 use rookery_admin::players::{self, Players};
 use rookery_auth::{Accounts, Providers};
 use rookery_base::metrics::Metrics;
@@ -305,7 +306,7 @@ impl Node {
             routes = routes.merge(rookery_admin::pages::console::link("/dev/console", addresses.ops));
         }
         if let Some(dir) = &config.node.page_dir {
-            routes = routes.merge(rookery_admin::pages::folder::routes(dir));
+            routes = routes.merge(rookery_admin::pages::folder::routes_with(dir, Fallback::of(&config)));
         }
         node.supervise(
             &fault,

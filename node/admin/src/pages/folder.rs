@@ -12,7 +12,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::{self, State};
 use axum::http::header::{
-    ACCEPT_RANGES, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, IF_RANGE, RANGE,
+    ACCEPT_RANGES, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, IF_RANGE, RANGE, VARY,
     X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
@@ -25,6 +25,8 @@ use tokio::fs::File;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncSeekExt};
 use tracing::warn;
 
+use super::fallback::Fallback;
+
 /// The header by which a page knows that a node serves it, and so takes players under the same path.
 pub const SERVED_BY_NODE: &str = "rookery-page";
 
@@ -33,12 +35,27 @@ pub const HASH_DIGITS: usize = 16;
 
 const CHUNK_BYTES: usize = 64 << 10;
 
+/// The values of `Cache-Control`.
+const FOR_GOOD: &str = "public, max-age=31536000, immutable";
+const REVALIDATED: &str = "no-cache";
+
+struct Folder {
+    dir: PathBuf,
+    fallback: Option<Fallback>,
+}
+
 /// The routes of the folder. All other routes of the listener come before them.
 pub fn routes(dir: &Path) -> Router {
+    routes_with(dir, None)
+}
+
+/// The routes of the folder, with a file for the paths of a single-page app.
+pub fn routes_with(dir: &Path, fallback: Option<Fallback>) -> Router {
+    let dir = dir.to_owned();
     Router::new()
         .route("/", any(serve))
         .route("/{*path}", any(serve))
-        .with_state(Arc::from(dir))
+        .with_state(Arc::new(Folder { dir, fallback }))
 }
 
 /// Whether a file's name has the hash of its content, as `main-0f3a9c1b5d7e2468.js` has.
@@ -71,7 +88,7 @@ pub fn streamed(reader: impl AsyncRead + Send + Unpin + 'static) -> Body {
 }
 
 async fn serve(
-    State(dir): State<Arc<Path>>,
+    State(folder): State<Arc<Folder>>,
     path: Option<extract::Path<String>>,
     method: Method,
     uri: Uri,
@@ -84,10 +101,23 @@ async fn serve(
     if path.is_empty() || path.ends_with('/') {
         path.push_str("index.html");
     }
-    let Some(file) = inside(&dir, &path).await else {
-        return not_found();
-    };
-    answer(&file, &path, &uri, &headers).await.unwrap_or_else(|error| {
+    if let Some(file) = inside(&folder.dir, &path).await {
+        let is_hashed = is_hashed(path.rsplit('/').next().unwrap_or(&path));
+        let caching = if is_hashed { FOR_GOOD } else { REVALIDATED };
+        return or_failure(&file, answer(&file, &path, caching, &uri, &headers).await);
+    }
+    if let Some(fallback) = &folder.fallback
+        && fallback.answers(&path, &headers)
+        && let Some(file) = inside(&folder.dir, &fallback.file).await
+    {
+        let answered = answer(&file, &fallback.file, REVALIDATED, &uri, &headers).await;
+        return ([(VARY, "accept")], or_failure(&file, answered)).into_response();
+    }
+    not_found()
+}
+
+fn or_failure(file: &Path, answered: io::Result<Response>) -> Response {
+    answered.unwrap_or_else(|error| {
         warn!(file = %file.display(), %error, "a file of the page cannot be read");
         StatusCode::INTERNAL_SERVER_ERROR.into_response()
     })
@@ -106,7 +136,13 @@ async fn inside(dir: &Path, path: &str) -> Option<PathBuf> {
     below.split('/').all(is_public).then_some(file)
 }
 
-async fn answer(file: &Path, path: &str, uri: &Uri, headers: &HeaderMap) -> io::Result<Response> {
+async fn answer(
+    file: &Path,
+    path: &str,
+    caching: &'static str,
+    uri: &Uri,
+    headers: &HeaderMap,
+) -> io::Result<Response> {
     let kind = tokio::fs::metadata(file).await?.file_type();
     if kind.is_dir() {
         let name = uri.path().rsplit('/').next().unwrap_or_default();
@@ -121,10 +157,6 @@ async fn answer(file: &Path, path: &str, uri: &Uri, headers: &HeaderMap) -> io::
     // Not the time of modification: images of containers give all versions the same, and index.html keeps its length.
     let (len, changed_s, changed_ns) = (metadata.len(), metadata.ctime(), metadata.ctime_nsec());
     let tag = format!("\"{len:x}-{changed_s:x}-{changed_ns:x}\"");
-    let caching = match is_hashed(path.rsplit('/').next().unwrap_or(path)) {
-        true => "public, max-age=31536000, immutable",
-        false => "no-cache",
-    };
     let fixed = [
         (CACHE_CONTROL, caching),
         (ACCEPT_RANGES, "bytes"),

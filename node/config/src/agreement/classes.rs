@@ -21,6 +21,7 @@ pub(super) const CLASSES: &[(&str, Class)] = &[
     ("node.demo_page", MayDiffer),
     ("node.playground", MayDiffer),
     ("node.page_dir", MayDiffer),
+    ("node.page_fallback", MayDiffer),
     ("node.without", MayDiffer),
     ("cluster.name", MayDiffer),
     ("cluster.secret", MayDiffer),

@@ -11,12 +11,13 @@ use anyhow::{Context, bail};
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::header::{
-    CACHE_CONTROL, CONNECTION, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFRESH, UPGRADE,
-    X_FRAME_OPTIONS,
+    ACCEPT, CACHE_CONTROL, CONNECTION, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE, LOCATION, REFRESH,
+    UPGRADE, X_FRAME_OPTIONS,
 };
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, request};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, request};
 use axum::response::{IntoResponse, Response};
 use hyper_util::rt::TokioIo;
+use rookery_admin::pages::fallback::{is_under, opens_page};
 use rookery_admin::pages::folder::streamed;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -69,6 +70,21 @@ impl OutsidePage {
     /// Whether it is served on this port of loopback.
     pub(super) fn is_at(&self, port: u16) -> bool {
         self.0.port() == Some(port) && matches!(self.0.host_str(), Some("127.0.0.1" | "localhost"))
+    }
+
+    /// Like [`OutsidePage::forward`]. A path of a single-page app for which the server has nothing gets the document at which players
+    /// begin, since not every development server has a fallback of its own.
+    pub(super) async fn forward_or_start(&self, request: Request, change: fn(&[u8]) -> Vec<u8>) -> Response {
+        let path = request.uri().path().trim_start_matches('/');
+        let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
+        let has_fallback = is_read && opens_page(path, request.headers()) && !is_under(path, "dev");
+        let start = Request::builder().method(request.method()).uri(self.0.path());
+        let start = start.header(ACCEPT, "text/html").body(Body::empty());
+        let answer = self.forward(request, change).await;
+        match start {
+            Ok(start) if has_fallback && answer.status() == StatusCode::NOT_FOUND => self.forward(start, change).await,
+            Ok(_) | Err(_) => answer,
+        }
     }
 
     /// Answers a request as the page's server does. Documents pass through `change`.
@@ -220,6 +236,16 @@ mod tests {
         assert_eq!(ask(&page, "GET", "/large.js").await.2, "a".repeat(300_000));
         assert_eq!(ask(&page, "GET", "/moved").await.1[LOCATION], "/game/?x=1");
         assert_eq!(ask(&page, "POST", "/echo").await.2, format!("sent {url}"));
+        for (path, accept, status) in [
+            ("/rooms/42", "text/html", 200),
+            ("/rooms/42", "*/*", 404),
+            ("/rooms/main.js", "text/html", 404),
+            ("/dev/nothing", "text/html", 404),
+        ] {
+            let request = Request::get(path).header(ACCEPT, accept).body(Body::empty()).unwrap();
+            let answer = page.forward_or_start(request, <[u8]>::to_vec).await;
+            assert_eq!(answer.status(), status, "{path} for {accept}");
+        }
 
         server.abort();
         assert!(server.await.is_err());

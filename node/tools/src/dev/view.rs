@@ -8,10 +8,11 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, HOST, ORIGIN};
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{get, post};
+use axum::routing::{any, get, post};
 use axum::{Json, Router};
 use rookery_admin::ops::state::StateRequest;
 use rookery_admin::ops::view::MatchView;
+use rookery_admin::pages::fallback::{is_under, opens_page};
 use rookery_admin::pages::folder::content_type;
 use rookery_protocol::MatchId;
 use serde_json::{Value, json};
@@ -70,13 +71,16 @@ pub(super) fn routes(board: SharedBoard, nodes: Arc<Nodes>, outside: Option<Outs
         routes = routes.route(&path, get(move || async move { file(name, text.into_bytes()) }));
     }
     routes = match outside.clone() {
-        Some(page) => routes.fallback(async move |request: Request| page.forward(request, with_hook).await),
+        Some(page) => routes.fallback(async move |request: Request| page.forward_or_start(request, with_hook).await),
         None => routes
-            .route("/", get(|parts| page(parts, Path(INDEX.into()))))
+            .route("/", get(|parts, headers| page(parts, Path(INDEX.into()), headers)))
             .route("/{*path}", get(page)),
     };
     let ops = (std::net::Ipv4Addr::LOCALHOST, nodes.ports[0].ops).into();
     Ok(routes
+        .route("/v1/ws", any(to_node))
+        .route("/v1/auth/{*call}", any(to_node))
+        .route("/v1/reads/{*name}", any(to_node))
         .route("/dev/state", get(state))
         .route("/dev/figures", get(figures))
         .route("/dev/matches/{id}/state", get(synced_state))
@@ -106,11 +110,30 @@ fn is_own(headers: &HeaderMap) -> bool {
         && header(ORIGIN).is_none_or(|origin| origin.strip_prefix("http://") == Some(host))
 }
 
-async fn page(State(parts): State<Parts>, Path(path): Path<String>) -> Response {
+/// Passes a request on to a node, for a page that takes its own origin for its server, as it may where a node serves it.
+async fn to_node(State(parts): State<Parts>, request: Request) -> Response {
+    let index = parts.nodes.ready().first().copied().unwrap_or(0);
+    match parts.nodes.ports[usize::from(index)]
+        .client_url()
+        .parse::<OutsidePage>()
+    {
+        Ok(node) => node.forward(request, <[u8]>::to_vec).await,
+        Err(why) => (StatusCode::BAD_GATEWAY, why).into_response(),
+    }
+}
+
+/// A path of a single-page app gets `index.html`, as from a node with `node.page_fallback`.
+async fn page(State(parts): State<Parts>, Path(path): Path<String>, headers: HeaderMap) -> Response {
     let site = parts.board.lock().site.clone();
-    match site.and_then(|site| block_in_place(|| site.read(&path))) {
-        Some(html) if path.ends_with(".html") => file(&path, with_hook(&html)),
-        Some(bytes) => file(&path, bytes),
+    let read = |path: &str| Some((path.to_owned(), block_in_place(|| site.as_ref()?.read(path))?));
+    let has_fallback = opens_page(&path, &headers) && !is_under(&path, "dev");
+    let index = || read(&format!("{}/{INDEX}", path.strip_suffix('/')?));
+    match read(&path)
+        .or_else(index)
+        .or_else(|| has_fallback.then(|| read(INDEX))?)
+    {
+        Some((path, html)) if path.ends_with(".html") => file(&path, with_hook(&html)),
+        Some((path, bytes)) => file(&path, bytes),
         None => (
             StatusCode::NOT_FOUND,
             "client/ has no such file, or the project does not build\n",

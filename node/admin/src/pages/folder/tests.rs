@@ -129,3 +129,51 @@ async fn one_range_of_the_same_version_is_served_alone() {
         );
     }
 }
+
+#[tokio::test]
+async fn only_a_browser_that_opens_a_path_of_the_app_gets_the_fallback() {
+    const PAGE: &str = "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8";
+    let project = project();
+    std::fs::remove_dir_all(project.path().join("dist/v1")).unwrap();
+    let ask = async |request: &str, accept: &str, has_playground| {
+        let file = "index.html".into();
+        let routes = routes_with(&project.path().join("dist"), Some(Fallback { file, has_playground }));
+        fetch_from(routes, &format!("{request} HTTP/1.1\r\naccept: {accept}")).await
+    };
+    for (request, accept, expected) in [
+        ("GET /lobby", PAGE, Some("<p>home")),
+        ("GET /rooms/42/?name=Ana", PAGE, Some("<p>home")),
+        ("GET /players/ana.b", "*/*, Text/HTML ; q=0.5", Some("<p>home")),
+        ("GET /index.html/below", PAGE, Some("<p>home")),
+        ("GET /v1x", PAGE, Some("<p>home")),
+        ("GET /dev/team", PAGE, Some("<p>home")),
+        ("HEAD /rooms/42", PAGE, Some("")),
+        ("GET /rules/", PAGE, Some("<p>rules")),
+        ("GET /lobby", "*/*", None),
+        ("GET /lobby", "text/html;q=0, */*", None),
+        ("GET /avatars/7", "image/avif,image/*,*/*;q=0.8", None),
+        ("GET /rooms/main.js", PAGE, None),
+        ("GET /art/gone.PNG", PAGE, None),
+        ("POST /lobby", PAGE, None),
+        ("GET /v1", PAGE, None),
+        ("GET /v1/nothing", PAGE, None),
+        ("GET /%761/nothing", PAGE, None),
+        ("GET /.env", PAGE, None),
+        ("GET /.well-known/nothing", PAGE, None),
+    ] {
+        let (status, _, body) = ask(request, accept, false).await;
+        match expected {
+            Some(expected) => assert_eq!((status, body.as_str()), (200, expected), "{request}"),
+            None => assert_eq!(status, 404, "{request} for {accept}"),
+        }
+    }
+    assert_eq!(ask("GET /dev/team", PAGE, true).await.0, 404);
+    assert_eq!(get(&project, "/lobby", &format!("\r\naccept: {PAGE}")).await.0, 404);
+
+    // A room's id looks like the hash in a file's name.
+    let (_, headers, _) = ask("GET /rooms/0f3a9c1b5d7e2468", PAGE, false).await;
+    assert_eq!(
+        ["content-type", "cache-control", "vary"].map(|name| header(&headers, name)),
+        ["text/html; charset=utf-8", "no-cache", "accept"]
+    );
+}
