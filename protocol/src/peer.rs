@@ -564,7 +564,7 @@ pub struct HandedSeat {
 }
 
 /// Which live matches to list.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 pub struct ListQuery {
     pub module: Option<String>,
     pub label: Vec<(String, String)>,

@@ -235,6 +235,8 @@ metrics! {
         "answer",
         LOOKUP_ANSWERS,
     );
+    pub match_list_peer_requests: IntCounter = counter("rookery_match_list_peer_requests_total", "Requests of other nodes for this node's part of a list of matches.");
+    pub match_lists_shared: IntCounter = counter("rookery_match_lists_shared_total", "Lists of matches for watchers that were answered without asking other nodes again.");
     sessions_resumed: IntCounterVec = counters_from(
         "rookery_sessions_resumed_total",
         "Sessions that came back, by where they were before.",

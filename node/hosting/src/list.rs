@@ -1,13 +1,22 @@
 //! Listing live matches, of this node and of the whole cluster.
+//!
+//! Invariant: a list depends on its query alone, never on who asks. That is why watchers may share one.
 
+mod shared;
+
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+use rookery_base::share::{Lane, in_lane};
 use rookery_boxed::boxed;
 use rookery_cluster::peers::ASK_WITHIN;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{ListQuery, PeerAnswer, PeerRequest};
+use tokio::sync::OnceCell;
 
+use self::shared::SharedAnswers;
 use super::matches::Matches;
 
 /// The most matches in one list.
@@ -15,6 +24,12 @@ pub const LIST_MAX: u32 = 500;
 
 /// The number of matches if the request names none.
 const LIST_LEN: u32 = 100;
+
+/// Matches, and the cursor for the next page.
+type Page = (Vec<ListedMatch>, Option<String>);
+
+/// The pages that watchers share. A cell is empty while its page is being gathered.
+pub(super) type SharedPages = Mutex<SharedAnswers<ListQuery, Arc<OnceCell<Page>>>>;
 
 #[boxed]
 impl Matches {
@@ -29,28 +44,48 @@ impl Matches {
         limit: Option<u32>,
         cursor: Option<String>,
     ) -> Result<(Vec<ListedMatch>, Option<String>), Refusal> {
-        let after = match cursor {
-            None => None,
-            Some(cursor) => Some(
-                cursor
-                    .parse()
-                    .map_err(|_| Refusal::new(ErrorCode::BadMessage, "cursor: not one of ours"))?,
-            ),
+        Ok(self.page(&query_of(module, label, limit, cursor)?).await)
+    }
+
+    /// Like [`Matches::list`], for clients that poll. All who ask for the same within a period get one answer.
+    ///
+    /// # Errors
+    /// `bad_message` for an invalid cursor.
+    pub async fn list_shared(
+        &self,
+        module: Option<String>,
+        label: Vec<(String, String)>,
+        limit: Option<u32>,
+        cursor: Option<String>,
+    ) -> Result<(Vec<ListedMatch>, Option<String>), Refusal> {
+        let query = query_of(module, label, limit, cursor)?;
+        let query_bytes = query.module.as_ref().map_or(0, String::len) + label_bytes(&query.label);
+        let (cell, number) = {
+            let mut pages = self.shared_pages.lock();
+            pages.share(self.context.now_ms(), &query, query_bytes)
         };
-        let limit = limit.unwrap_or(LIST_LEN).clamp(1, LIST_MAX);
-        let query = ListQuery {
-            module,
-            label,
-            after,
-            limit,
-            quick: None,
-        };
-        let mut found = self.gather(&query, ASK_WITHIN).await;
-        found.truncate(limit as usize);
-        let cursor = (found.len() == limit as usize)
-            .then(|| found.last().map(|last| last.target.to_string()))
-            .flatten();
-        Ok((found, cursor))
+        let mut is_shared = true;
+        let gathering = cell.get_or_init(|| {
+            is_shared = false;
+            in_lane(Lane::Node, self.page(&query))
+        });
+        let page = gathering.await;
+        if is_shared {
+            self.context.metrics().match_lists_shared.inc();
+        } else {
+            let page_bytes =
+                page.0.capacity() * size_of::<ListedMatch>() + page.0.iter().map(text_bytes).sum::<usize>();
+            self.shared_pages.lock().grow(number, page_bytes);
+        }
+        Ok(page.clone())
+    }
+
+    async fn page(&self, query: &ListQuery) -> Page {
+        let limit = query.limit as usize;
+        let mut found = self.gather(query, ASK_WITHIN).await;
+        found.truncate(limit);
+        let cursor = found.get(limit - 1).map(|last| last.target.to_string());
+        (found, cursor)
     }
 
     /// Asks every node for its part of a list. A node that does not answer in time is left out.
@@ -66,6 +101,12 @@ impl Matches {
         found
     }
 
+    /// This node's part of a list that another node gathers.
+    pub fn list_for_peer(&self, query: &ListQuery) -> Vec<ListedMatch> {
+        self.context.metrics().match_list_peer_requests.inc();
+        self.list_here(query)
+    }
+
     /// This node's part of a list.
     pub fn list_here(&self, query: &ListQuery) -> Vec<ListedMatch> {
         let limit = query.limit.min(LIST_MAX) as usize;
@@ -78,4 +119,30 @@ impl Matches {
                     .is_none_or(|digest| listing.quick && listed.joinable && listing.digest == digest)
         })
     }
+}
+
+/// The query for a client's request. Requests that mean the same give equal queries.
+fn query_of(
+    module: Option<String>,
+    mut label: Vec<(String, String)>,
+    limit: Option<u32>,
+    cursor: Option<String>,
+) -> Result<ListQuery, Refusal> {
+    let after = cursor.map(|cursor| cursor.parse()).transpose();
+    label.sort_unstable();
+    Ok(ListQuery {
+        module,
+        label,
+        after: after.map_err(|_| Refusal::new(ErrorCode::BadMessage, "cursor: not one of ours"))?,
+        limit: limit.unwrap_or(LIST_LEN).clamp(1, LIST_MAX),
+        quick: None,
+    })
+}
+
+fn text_bytes(listed: &ListedMatch) -> usize {
+    listed.module.len() + listed.node.len() + label_bytes(&listed.label)
+}
+
+fn label_bytes(label: &[(String, String)]) -> usize {
+    size_of_val(label) + label.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>()
 }

@@ -25,6 +25,7 @@ use rookery_protocol::peer::Down;
 use rookery_protocol::{MatchId, NodeName};
 use tokio::sync::mpsc;
 
+use super::list::SharedPages;
 use super::modules::Modules;
 use super::moving::incoming::Incoming;
 use super::replication::Replicator;
@@ -68,6 +69,7 @@ pub struct Matches {
     capacity: Capacity,
     pub(super) under_way: UnderWay,
     pub(super) pinned: Pinned,
+    pub(super) shared_pages: SharedPages,
     pub(super) turns: super::promotion::Turns,
     /// Trials and rollbacks that play a copy at the same time.
     pub(super) trials: tokio::sync::Semaphore,
@@ -98,6 +100,7 @@ impl Matches {
             capacity,
             under_way: UnderWay::default(),
             pinned: Pinned::default(),
+            shared_pages: SharedPages::default(),
             turns: super::promotion::Turns::default(),
             trials: tokio::sync::Semaphore::new(std::thread::available_parallelism().map_or(1, |count| count.get())),
             context,

@@ -241,7 +241,7 @@ fn summary(node: &Receivers) -> NodeSummary {
 async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: PeerRequest) -> PeerAnswer {
     match request {
         PeerRequest::Start { target: match_id } => start(&node.matches, match_id).await,
-        PeerRequest::List(query) => PeerAnswer::Listed(node.matches.list_here(&query)),
+        PeerRequest::List(query) => PeerAnswer::Listed(node.matches.list_for_peer(&query)),
         PeerRequest::Summary => PeerAnswer::Summary(summary(&node)),
         PeerRequest::View { target: match_id } => match node.matches.executor().view(match_id).await {
             Some(view) => PeerAnswer::View(Box::new(view)),

@@ -309,6 +309,7 @@ impl SessionHost for Host {
             grace_ms: GRACE.as_millis() as u64,
             heartbeat_ms: self.heartbeat.as_millis() as u64,
             frame_max: Some(hub.context().config().limits.frame.bytes()),
+            now: Some(hub.context().unix_ms()),
         };
         Ok((session, opened))
     }

@@ -135,9 +135,13 @@ impl SessionHandle for Session {
                 label,
                 limit,
                 cursor,
+                shared,
             } => {
-                self.run_in_background(id, |hub, _| async move {
-                    let (matches, cursor) = hub.matches().list(module, label, limit, cursor).await?;
+                self.run_in_background(id, move |hub, _| async move {
+                    let (matches, cursor) = match shared {
+                        true => hub.matches().list_shared(module, label, limit, cursor).await?,
+                        false => hub.matches().list(module, label, limit, cursor).await?,
+                    };
                     Ok(Some(ServerMessage::MatchListed { matches, cursor }))
                 });
             }

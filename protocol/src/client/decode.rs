@@ -126,6 +126,7 @@ fields! {
     Ctx = "ctx",
     Limit = "limit",
     Cursor = "cursor",
+    Shared = "shared",
     Role = "role",
     Since = "since",
     Queue = "queue",
@@ -262,6 +263,9 @@ impl<'a> Fields<'a> {
                 label: self.label()?,
                 limit: self.limit()?,
                 cursor: self.maybe_text(Field::Cursor)?,
+                shared: self
+                    .get(Field::Shared)
+                    .map_or(Ok(false), |value| value.boolean("shared"))?,
             },
             "session.open" => Request::SessionOpen(self.session_open()?),
             "session.ping" => Request::SessionPing {

@@ -50,6 +50,7 @@ impl ServerMessage {
                 grace_ms,
                 heartbeat_ms,
                 frame_max,
+                now,
             } => message(encoding, 512, kind, id, |map| {
                 map.display("session", session);
                 map.display("player", player);
@@ -63,6 +64,9 @@ impl ServerMessage {
                 map.unsigned("heartbeat_ms", *heartbeat_ms);
                 if let Some(frame_max) = frame_max {
                     map.unsigned("frame_max", *frame_max);
+                }
+                if let Some(now) = now {
+                    map.unsigned("now", *now);
                 }
             }),
             Self::SessionPong { t, now } => message(encoding, 64, kind, id, |map| {

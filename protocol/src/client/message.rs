@@ -52,6 +52,8 @@ pub enum ServerMessage {
         /// The largest frame that the node takes, in bytes (`limits.frame`). A larger one closes the socket with 1009. Nodes of earlier
         /// versions do not send it.
         frame_max: Option<u64>,
+        /// The node's time, in Unix milliseconds, as in `session.pong`. Nodes of earlier versions do not send it.
+        now: Option<u64>,
     },
     /// The node is reachable.
     SessionPong {

@@ -90,6 +90,9 @@ pub enum Request {
         limit: Option<u32>,
         /// The `cursor` of the previous page. Default: the first match.
         cursor: Option<String>,
+        /// Whether an answer that is up to 2 s old will do. The node then asks the others once for all who send the same query. Set it
+        /// when polling. Nodes of earlier versions ignore it. Default: `false`.
+        shared: bool,
     },
     /// Takes a seat in a match, on whichever node it runs. Published values follow the answer.
     ///

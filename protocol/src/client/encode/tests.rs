@@ -94,6 +94,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                 grace_ms: 30_000,
                 heartbeat_ms: 15_000,
                 frame_max: Some(65_536),
+                now: Some(1_700_000_000_003),
             },
         ),
         (
