@@ -61,6 +61,7 @@ mod cluster {
     mod upgrading;
     mod views;
     mod village;
+    mod watchers;
     mod wire;
     mod witness;
     mod worlds;

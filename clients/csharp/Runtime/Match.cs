@@ -22,7 +22,10 @@ namespace Rookery
         private readonly int key;
         private readonly List<Match> listeners;
         private readonly Action forget;
-        private Queue<MatchEvent>? held = new Queue<MatchEvent>();
+        private readonly KeptEvents events;
+        // What is still to be told, in order.
+        private readonly List<Action> held = new List<Action>();
+        private int holds;
         private List<Pending<bool>>? leaving;
         private bool hasLeft;
 
@@ -30,16 +33,13 @@ namespace Rookery
         internal Match(Driver driver, int key, Json joined, List<Match> listeners, Action forget)
         {
             (this.driver, this.key, this.listeners, this.forget) = (driver, key, listeners, forget);
-            Values = new MatchValues(Loop);
+            events = new KeptEvents(Loop);
+            Values = new MatchValues(events);
             Sit(joined);
             // Nodes of earlier versions do not send `rejoined`.
             Rejoined = joined["rejoined"].AsBool(listeners.Exists(other => other.Seat == Seat));
             listeners.Add(this);
-            Loop.Watch(() =>
-            {
-                Loop.Post(Release);
-                return true;
-            });
+            Hold();
         }
 
         /// <summary>A message from the match logic. Each arrives once and in order.</summary>
@@ -140,8 +140,28 @@ namespace Rookery
 
         internal void Hear(MatchEvent heard)
         {
-            if (held is null) Tell(heard);
-            else held.Enqueue(heard);
+            if (holds == 0) Tell(heard);
+            else held.Add(() => Tell(heard));
+        }
+
+        /// <summary>
+        /// Keeps events for the handlers that are attached after a task, up to the next Poll. It delays nothing, so
+        /// <see cref="Players"/> and <see cref="Values"/> stay current. Returns what is to be called, once, when the task has its outcome.
+        /// </summary>
+        internal Action Keep()
+        {
+            events.Begin();
+            return () =>
+            {
+                var late = events.End();
+                held.Insert(0, () => late.ForEach(raise =>
+                {
+                    if (leaving is null) raise();
+                }));
+                Hold();
+                if (late.Count == 0 || !events.HasOverflowed) return;
+                Receiver.Warn(new Reason("backlog_full", "too many events came before the first view: late handlers miss the oldest"));
+            };
         }
 
         // No seat has the key 0, so the session refuses the input.
@@ -168,10 +188,23 @@ namespace Rookery
             }
         }
 
+        // Holds events back until the Poll after the one that completes the tasks which have their outcome by now.
+        private void Hold()
+        {
+            holds++;
+            Loop.Post(() => Loop.Watch(() =>
+            {
+                Loop.Post(Release);
+                return true;
+            }));
+        }
+
         private void Release()
         {
-            while (held!.Count > 0) Tell(held.Dequeue());
-            held = null;
+            if (--holds > 0) return;
+            var due = held.ToArray();
+            held.Clear();
+            foreach (var tell in due) tell();
         }
 
         private void Tell(MatchEvent heard)
@@ -183,7 +216,8 @@ namespace Rookery
                     Sit(seated.Joined);
                     break;
                 case MatchEvent.Data data:
-                    Loop.Raise(Data, new MatchData(data.Payload, data.At, data.Seq));
+                    var said = new MatchData(data.Payload, data.At, data.Seq);
+                    events.Raise(() => Data, handler => handler(said));
                     break;
                 case MatchEvent.Value value:
                     Values.Set(value.Key, value.IsRemoved ? Json.Absent : value.Payload);
@@ -192,21 +226,21 @@ namespace Rookery
                     Change(new PlayersChange(players.Change));
                     break;
                 case MatchEvent.Waiting waiting:
-                    Loop.Raise(Waiting, waiting.Why);
+                    events.Raise(() => Waiting, handler => handler(waiting.Why));
                     break;
                 case MatchEvent.Reset reset:
                     if (reset.Roster.HasValue) Players = BySeat(PlayerInfo.ListOf(reset.Roster));
-                    Loop.Raise(Reset);
+                    events.Raise(() => Reset, handler => handler());
                     Values.Clear();
                     break;
                 case MatchEvent.Moved moved:
                     Sit(moved.Joined);
                     Values.Clear();
-                    Loop.Raise(Moved);
+                    events.Raise(() => Moved, handler => handler());
                     break;
                 case MatchEvent.Over over:
                     IsOver = true;
-                    Loop.Raise(Over, over.Why, over.Result);
+                    events.Raise(() => Over, handler => handler(over.Why, over.Result));
                     break;
             }
         }
@@ -216,7 +250,7 @@ namespace Rookery
             var players = BySeat(Players.Values.Concat(change.Joined));
             foreach (var departure in change.Left) players.Remove(departure.Seat);
             Players = players;
-            Loop.Raise(PlayersChanged, change);
+            events.Raise(() => PlayersChanged, handler => handler(change));
         }
 
         private void Sit(Json joined)

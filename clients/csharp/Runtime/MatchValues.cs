@@ -11,10 +11,10 @@ namespace Rookery
     /// <summary>The values that a match publishes, by key: always the newest of each.</summary>
     public sealed class MatchValues
     {
-        private readonly Loop loop;
+        private readonly KeptEvents events;
         private readonly Dictionary<string, Json> values = new Dictionary<string, Json>(StringComparer.Ordinal);
 
-        internal MatchValues(Loop loop) => this.loop = loop;
+        internal MatchValues(KeptEvents events) => this.events = events;
 
         /// <summary>The value of a key has changed. That of a removed key is absent.</summary>
         public event Action<string, Json>? Changed;
@@ -29,7 +29,7 @@ namespace Rookery
         {
             if (value.IsAbsent) values.Remove(key);
             else values[key] = value;
-            loop.Raise(Changed, key, value);
+            events.Raise(() => Changed, handler => handler(key, value));
         }
 
         internal void Clear()

@@ -2,6 +2,7 @@
 
 #nullable enable
 
+using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
@@ -50,6 +51,16 @@ namespace Rookery
         {
             var fields = new Json { ["module"] = module, ["label"] = label, ["limit"] = (double?)limit, ["cursor"] = cursor };
             return RequestAsync("match.list", fields, answer => new MatchPage(answer), cancellation);
+        }
+
+        /// <summary>
+        /// Calls <paramref name="show"/> with the public matches that fit, and again whenever they have changed. It goes on through reconnects,
+        /// sign-ins and errors, until the result is disposed.
+        /// </summary>
+        public IDisposable WatchMatches(Action<IReadOnlyList<ListedMatch>> show, string? module = null, Json? label = null, int? limit = null)
+        {
+            var fields = new Json { ["module"] = module, ["label"] = label, ["limit"] = (double?)limit, ["shared"] = true };
+            return new MatchWatch(this, MessageOf("match.list", fields), show ?? throw new ArgumentNullException(nameof(show)));
         }
 
         /// <summary>Lists the worlds with their zones.</summary>

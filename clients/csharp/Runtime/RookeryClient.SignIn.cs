@@ -121,7 +121,7 @@ namespace Rookery
         private void Begin(Identity identity, Func<CancellationToken, Task<string>>? tokenSource = null)
         {
             End();
-            var session = new Session(places, unchecked((uint)Guid.NewGuid().GetHashCode()));
+            var session = new Session(places, unchecked((uint)Guid.NewGuid().GetHashCode()), serverClock);
             signedIn = new SignedIn(identity, tokenSource, from => new Driver(session, Loop, sockets, encoding, effect => Hear(from, effect)));
             signedIn.Driver.Feed(new Input.Token(identity.AccessToken));
             Connect();

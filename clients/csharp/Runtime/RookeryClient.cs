@@ -31,16 +31,21 @@ namespace Rookery
     {
         // After a longer time without Poll the device may have slept, and a socket that looks open may be dead.
         private const double PauseMs = 5000;
+        // The device's own clock is adjusted by less than this.
+        private const double JumpMs = 1000;
 
         private readonly Places places;
         private readonly Accounts accounts;
         private readonly SignIns signIns = new SignIns();
+        private readonly ServerClock serverClock = new ServerClock();
         private readonly ISocketFactory sockets;
         private readonly DefaultHttp? ownHttp;
         private readonly FrameEncoding encoding;
         private readonly Action<string> log;
         private SignedIn? signedIn;
         private double polledAt;
+        // The device's time of day less its monotonic time at the last Poll.
+        private double skew = double.PositiveInfinity;
         private bool isPolling;
 
         /// <summary>Makes a client for the URL of any node, or of a load balancer. A path in it is kept: <c>https://host/game</c>.</summary>
@@ -85,6 +90,15 @@ namespace Rookery
         /// <summary>The URL of the node that the client is connected or connecting to.</summary>
         public string Url => places.Current;
 
+        /// <summary>
+        /// The server's time in Unix milliseconds, as match logic has it. It does not depend on the device's clock, except before the first
+        /// session is open.
+        /// </summary>
+        public long ServerTimeMs => (long)(Now + serverClock.Offset ?? DeviceTime());
+
+        /// <summary>The device's time of day in Unix milliseconds.</summary>
+        internal Func<double> DeviceTime { get; set; } = () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+
         internal Loop Loop { get; }
 
         internal double Now => Loop.Now;
@@ -100,8 +114,10 @@ namespace Rookery
             isPolling = true;
             try
             {
-                var hasPaused = Now - polledAt > PauseMs;
-                polledAt = Now;
+                // On most systems the stopwatch stands still during a sleep, and the time of day does not.
+                var newSkew = DeviceTime() - Now;
+                var hasPaused = Now - polledAt > PauseMs || newSkew > skew + JumpMs;
+                (polledAt, skew) = (Now, newSkew);
                 Loop.RunWatches();
                 Loop.RunPosted();
                 signedIn?.Driver.Poll();

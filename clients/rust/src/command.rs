@@ -6,6 +6,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::account::Account;
 use crate::backend::notifications::News;
+use crate::clock::Clock;
 use crate::error::{Code, Error};
 use crate::machine::{Input, LinkState, Message, SeatId, Ticket};
 use crate::mailbox::Mailbox;
@@ -22,6 +23,7 @@ pub(crate) struct Handle {
     pub(crate) status: watch::Receiver<Status>,
     pub(crate) pushes: Arc<Mailbox<Message>>,
     pub(crate) news: watch::Receiver<News>,
+    pub(crate) clock: Arc<Clock>,
 }
 
 /// Where the result of a command goes.

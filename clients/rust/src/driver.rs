@@ -15,6 +15,7 @@ use tokio::time::Instant;
 
 use crate::account::{self, Account, IfGone, Tokens};
 use crate::backend::notifications::News;
+use crate::clock::Clock;
 use crate::command::{Answer, Breakage, COMMANDS_MAX, Command, Handle, Reply, Status};
 use crate::error::{Code, Error};
 use crate::machine::{
@@ -63,6 +64,7 @@ struct Holder {
 struct Driver {
     session: Session,
     began: Instant,
+    clock: Arc<Clock>,
     encoding: Encoding,
     tokens: Tokens,
     /// For the matches that are made here. It does not keep the client alive.
@@ -111,17 +113,20 @@ pub(crate) fn start(options: Options) -> Handle {
     let (news, inboxes) = watch::channel(News::default());
     let token = Some(options.account.access_token);
     let mut session = Session::new(options.places, rand::random());
-    // A tool with a tap wants to see the frames of the node that it chose.
+    // A tool with a tap wants to see the frames of the node that it chose, and no answers that it has not asked for.
     if options.tap.is_none() {
-        session = session.with_shortcuts();
+        session = session.with_shortcuts().with_clock();
     }
+    let began = Instant::now();
+    let clock = Arc::new(Clock::new(began));
     let driver = Driver {
         session: if options.wants_state {
             session.with_state()
         } else {
             session
         },
-        began: Instant::now(),
+        began,
+        clock: Arc::clone(&clock),
         encoding: options.encoding,
         tokens: options.tokens,
         commands: commands.downgrade(),
@@ -152,6 +157,7 @@ pub(crate) fn start(options: Options) -> Handle {
         commands,
         status: watched,
         news: inboxes,
+        clock,
         pushes,
     }
 }
@@ -160,6 +166,9 @@ impl Driver {
     async fn run(mut self, mut commands: mpsc::Receiver<Command>, mut heard: mpsc::Receiver<(SocketId, SocketEvent)>) {
         let (mut sleep, mut sleeps_until) = (std::pin::pin!(tokio::time::sleep_until(self.began)), None);
         loop {
+            if self.clock.has_jumped() {
+                self.inputs.push_back(Input::Hint);
+            }
             while let Some(input) = self.inputs.pop_front() {
                 self.feed(input);
             }
@@ -361,6 +370,8 @@ impl Driver {
     }
 
     fn perform_all(&mut self, effects: Vec<Effect>) {
+        // Before the application hears that the session is open.
+        self.clock.set_offset(self.session.clock_offset());
         for effect in effects {
             self.perform(effect);
         }

@@ -29,12 +29,14 @@
 
 mod account;
 mod backend;
+mod clock;
 mod command;
 mod driver;
 mod error;
 mod linking;
 pub mod machine;
 mod mailbox;
+mod match_list;
 mod matches;
 mod payload;
 mod privacy;
@@ -52,12 +54,13 @@ pub use command::Status;
 pub use error::{Code, Error};
 pub use linking::{Credential, Linked, Proof, ProviderSignIn};
 pub use machine::{LinkState, MatchEvent as Event, Over, PlayerInfo, PlayersChange, RowEvent, StateError};
+pub use match_list::MatchList;
 pub use matches::{Applied, Match};
 pub use payload::Payload;
 pub use rookery::{Connect, Rookery, Room, token_source};
 pub use rookery_protocol::client::{
-    Encoding, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, Notification, NotificationPage,
-    PayloadCodec as Codec, Region, Relation, RelationKind, RelationPage, RelationState,
+    Encoding, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, ListedMatch, Notification,
+    NotificationPage, PayloadCodec as Codec, Region, Relation, RelationKind, RelationPage, RelationState,
 };
 pub use rookery_state::Key;
 pub use tap::{Tap, Tapped};

@@ -15,6 +15,7 @@ mod lookout;
 mod message;
 mod places;
 mod seat;
+mod server_clock;
 mod session;
 mod synced;
 mod wire;

@@ -4,6 +4,7 @@ mod client {
     mod accounts;
     mod backend;
     mod linking;
+    mod lobby;
     mod loopback;
     mod overlap;
     mod playing;

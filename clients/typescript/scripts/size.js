@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 
 const BUNDLES = [
-  ["@rookery/client", "dist/rookery.min.js", 17_000],
+  ["@rookery/client", "dist/rookery.min.js", 17_500],
   ["@rookery/client/state", "dist/rookery-state.min.js", 13_500],
   ["@rookery/client/backend", "dist/rookery-backend.min.js", 2_800],
 ];

@@ -45,6 +45,8 @@ interface Waiting {
 
 // The longest time that timers take.
 const TIMER_MAX = 2 ** 31 - 1;
+// The device's own clock is adjusted by less than this.
+const JUMP_MS = 1000;
 // The first byte of a frame of synced state.
 const STATE_FRAME = 0xc1;
 
@@ -61,6 +63,8 @@ export class Driver {
   #inputs: Input[] = [];
   #isBusy = false;
   #receiver: FrameReceiver | undefined;
+  /** The device's time of day less its monotonic time, when they were compared last. */
+  #skew = Number.POSITIVE_INFINITY;
 
   constructor(
     readonly session: Session,
@@ -72,6 +76,7 @@ export class Driver {
 
   feed(input: Input): void {
     this.#inputs.push(input);
+    if (this.#hasJumped()) this.#inputs.push({ type: "hint" });
     if (this.#isBusy) return;
     this.#isBusy = true;
     for (let next = this.#inputs.shift(); next; next = this.#inputs.shift()) {
@@ -91,6 +96,18 @@ export class Driver {
     if (wakeAt === Number.POSITIVE_INFINITY) return;
     // A millisecond more, because timers may come a little early.
     this.#timer = setTimeout(() => this.feed({ type: "wake" }), Math.min(Math.max(0, wakeAt - performance.now()) + 1, TIMER_MAX));
+  }
+
+  /** Has the session check its connection and the server's time, if the device may have slept. */
+  noticeSleep(): void {
+    if (this.#hasJumped()) this.feed({ type: "hint" });
+  }
+
+  /** On most systems the monotonic clock stands still during a sleep, and the time of day does not. A clock that was set looks the same. */
+  #hasJumped(): boolean {
+    const before = this.#skew;
+    this.#skew = Date.now() - performance.now();
+    return this.#skew > before + JUMP_MS;
   }
 
   /** Feeds what the application asks for. `read` makes the result of the answer, before anything else is heard. */

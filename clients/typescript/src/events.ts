@@ -3,7 +3,15 @@
 // biome-ignore lint/suspicious/noExplicitAny: the arguments of a handler are in the type of each class's events.
 type Handlers = Record<string, (...args: any[]) => void>;
 
+/**
+ * An event that is kept for handlers that come later. Calling it notes the handlers that there are. Calling its result tells the event to those
+ * that were added since.
+ */
+export type Missed = () => () => void;
+
 export class Events<E extends { [name in keyof E]: Handlers[string] }> {
+  /** @internal Gets each event while it is set. */
+  keeper: ((missed: Missed) => void) | undefined;
   readonly #handlers = new Map<keyof E, Set<Handlers[string]>>();
 
   // Vue, Valtio and others call methods with a proxy as `this`, which has no private fields. So every method and getter is bound.
@@ -33,15 +41,31 @@ export class Events<E extends { [name in keyof E]: Handlers[string] }> {
   }
 
   protected emit(name: keyof E, ...args: unknown[]): void {
-    for (const handler of Array.from(this.#handlers.get(name) ?? [])) {
-      try {
-        handler(...args);
-      } catch (error) {
-        // A fault in one handler must not keep the others from hearing, and shows like any other that nobody caught.
-        queueMicrotask(() => {
-          throw error;
-        });
-      }
+    this.keeper?.(() => {
+      const early = this.#of(name);
+      return () => {
+        const late = this.#of(name).filter((handler) => !early.includes(handler));
+        // A handler that has taken the place of an early one, as in an effect that runs again, must not hear the event a second time.
+        if (this.#of(name).length === early.length + late.length) callAll(late, args);
+      };
+    });
+    callAll(this.#of(name), args);
+  }
+
+  #of(name: keyof E): Handlers[string][] {
+    return Array.from(this.#handlers.get(name) ?? []);
+  }
+}
+
+function callAll(handlers: Handlers[string][], args: unknown[]): void {
+  for (const handler of handlers) {
+    try {
+      handler(...args);
+    } catch (error) {
+      // A fault in one handler must not keep the others from hearing, and shows like any other that nobody caught.
+      queueMicrotask(() => {
+        throw error;
+      });
     }
   }
 }

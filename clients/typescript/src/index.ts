@@ -5,6 +5,7 @@ export { CallRefused, RookeryError, UnknownOutcome } from "./errors.js";
 export type { Codec, Encoding } from "./frames.js";
 export type { CallArguments, CallOptions, CallResult } from "./functions.js";
 export type { Match, MatchEvents, MatchState, MatchTypes } from "./match.js";
+export type { MatchFilter } from "./match_list.js";
 export type { PartyState } from "./party.js";
 export type * from "./protocol.js";
 export type { ClientCode, Code } from "./refusal.js";

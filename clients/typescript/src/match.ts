@@ -2,7 +2,7 @@
 // join returns an object of its own.
 
 import type { Driver } from "./driver.js";
-import { Events } from "./events.js";
+import { Events, type Missed } from "./events.js";
 import { type Codec, copyPayload } from "./frames.js";
 import type { FrameReceiver, MakeReceiver, SeatInput } from "./port.js";
 import type { PlayerInfo, Pushes } from "./protocol.js";
@@ -36,6 +36,9 @@ export interface MatchEvents<T extends MatchTypes> {
 
 export type StateOf<T extends MatchTypes> = T["state"] extends object ? T["state"] : Record<string, unknown>;
 
+// The most events that are held back, and the most that are kept for late handlers. The Rust client queues as many.
+const EVENTS_MAX = 4096;
+
 export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents<T>> {
   id = "";
   module = "";
@@ -62,7 +65,10 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   readonly #listeners: Set<unknown>;
   #leaving: Promise<void> | null = null;
   #holds = 0;
-  #held: MatchEvent[] = [];
+  /** What is still to be told, in order. */
+  #held: (() => void)[] = [];
+  #keeps = 0;
+  #kept: Missed[] = [];
 
   /** Use `game.join`, `game.quick`, `game.queue` or `game.enter`. */
   constructor(driver: Driver, key: number, joined: Joined, listeners: Set<unknown>) {
@@ -125,15 +131,41 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
     this.#holds += 1;
     const release = () => {
       this.#holds -= 1;
-      if (!this.#holds) for (const event of this.#held.splice(0)) this.#tell(event);
+      if (!this.#holds) for (const tell of this.#held.splice(0)) tell();
     };
     return () => void setTimeout(release);
   }
 
+  /**
+   * @internal Keeps events until the returned function is called, which must happen once. Handlers that are attached in that turn of the event
+   * loop hear them in the next. Unlike `hold` it delays nothing, so `players` and `state` stay current. It returns whether all were kept.
+   */
+  keep(): () => boolean {
+    let isWhole = true;
+    if (!this.#keeps++) {
+      this.keeper = this.state.keeper = (missed) => {
+        if (this.#kept.push(missed) <= EVENTS_MAX) return;
+        this.#kept.shift();
+        isWhole = false;
+      };
+    }
+    return () => {
+      if (--this.#keeps) return isWhole;
+      this.keeper = this.state.keeper = undefined;
+      const late = this.#kept.splice(0).map((missed) => missed());
+      this.#held.unshift(() => {
+        for (const tell of late) if (!this.#leaving) tell();
+      });
+      this.hold()();
+      return isWhole;
+    };
+  }
+
   /** @internal */
   hear(event: MatchEvent): void {
-    if (this.#holds) this.#held.push(event);
-    else this.#tell(event);
+    if (!this.#holds) this.#tell(event);
+    // A render may stay suspended for good.
+    else if (this.#held.push(() => this.#tell(event)) > EVENTS_MAX) this.#held.shift()?.();
   }
 
   #tell(event: MatchEvent): void {

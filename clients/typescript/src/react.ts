@@ -1,10 +1,12 @@
 // Hooks for React: they draw a component anew when what it shows has changed.
 
-import { type DependencyList, useCallback, useEffect, useMemo, useSyncExternalStore } from "react";
+import { type DependencyList, useCallback, useSyncExternalStore } from "react";
 import type { Match, MatchTypes, StateOf } from "./match.js";
-import type { PlayerInfo } from "./protocol.js";
+import type { MatchFilter } from "./match_list.js";
+import type { ListedMatch, PlayerInfo } from "./protocol.js";
 import type { Rookery } from "./rookery.js";
 import type { LinkState } from "./session.js";
+import { type Start, useWork } from "./use_work.js";
 
 /** What `useMatch` returns. Both fields are undefined while the join is under way. */
 export interface MatchResult<T extends MatchTypes> {
@@ -19,102 +21,80 @@ const JOINING = { match: undefined, error: undefined };
 /**
  * Joins a match while the component is mounted: `useMatch(game, (signal) => game.join(code, null, { signal }), [code])`. It leaves and
  * joins again when `deps` change, and joins again when the player signs in anew. With `null` it joins nothing. The match's events wait
- * until the component's effects have run.
+ * until the component's effects have run. Fast Refresh keeps the seat.
  */
 export function useMatch<T extends MatchTypes>(game: Rookery, join: Join<T> | null, deps: DependencyList): MatchResult<T> {
-  // biome-ignore lint/correctness/useExhaustiveDependencies: as for `useEffect`, the caller's `deps` say when `join` is another one.
-  const seating = useMemo(() => new Seating(game, join), [game, join === null, ...deps]);
-  const result = useSyncExternalStore(seating.subscribe, seating.now, seating.now);
-  useEffect(() => seating.shown(result), [seating, result]);
-  return result;
+  return useWork<MatchResult<T>>(JOINING, join && seating(game, join), [game, join === null, ...deps]);
 }
 
-/** One join of `useMatch`, as a store. It holds the seat while React is subscribed. */
-class Seating<T extends MatchTypes> {
-  #result: MatchResult<T> = JOINING;
-  #changed: (() => void) | null = null;
-  #stop: (() => void) | null = null;
-  /** Lets the match's events flow. */
-  #release: (() => void) | null = null;
-
-  constructor(
-    private readonly game: Rookery,
-    private readonly join: Join<T> | null,
-  ) {}
-
-  readonly now = (): MatchResult<T> => this.#result;
-
-  readonly subscribe = (changed: () => void): (() => void) => {
-    this.#listen(changed);
-    return () => this.#listen(null);
-  };
-
-  /** React has committed this result, and the handlers of the same commit's effects are about to be attached. */
-  shown({ match }: MatchResult<T>): void {
-    if (!match || match !== this.#result.match) return;
-    this.#release?.();
-    this.#release = null;
-  }
-
-  #listen(changed: (() => void) | null): void {
-    this.#changed = changed;
-    // StrictMode unsubscribes and subscribes again in one go, so only the state after that counts.
-    queueMicrotask(() => {
-      if (!this.#changed) this.#stop?.();
-      else if (!this.#stop) this.#start();
-    });
-  }
-
-  #start(): void {
-    const { game, join } = this;
-    if (!join) return;
-    const abort = new AbortController();
-    const leave = (match?: Match<T>) => void match?.leave().catch(() => {});
+/** Holds a seat, and takes a new one after a sign-in. */
+function seating<T extends MatchTypes>(game: Rookery, join: Join<T>): Start<MatchResult<T>> {
+  return (show) => {
     const again = () => {
-      this.#stop?.();
-      this.#start();
+      stop();
+      show(JOINING);
+      stop = sit(game, join, show, again);
     };
-    /** The code with which the client went offline after the join had ended. */
-    let lostBy: string | undefined;
-    let wasOffline = false;
-    const off = game.on("link", (state, why) => {
-      const { match, error } = this.#result;
-      wasOffline ||= state === "offline";
-      if (state === "offline") lostBy = match || error ? why?.code : undefined;
-      // A session that was only interrupted keeps its seats.
-      else if (lostBy && (lostBy === "offline" || !match || match.isOver)) again();
-      else lostBy = undefined;
-    });
-    this.#stop = () => {
-      this.#stop = null;
-      off();
-      abort.abort();
-      leave(this.#result.match);
-      this.#show(JOINING);
-    };
-    (async () => join(abort.signal))().then(
-      (match) => {
-        if (abort.signal.aborted) return leave(match);
-        const show = () => this.#show({ match, error: undefined });
-        this.#release = match.hold();
-        match.on("over", show);
-        match.on("moved", show);
-        show();
-      },
-      (error) => {
-        if (abort.signal.aborted) return;
-        if (game.link === "offline") lostBy = "offline";
-        // The session ended under the join, and the next one has begun already.
-        else if (wasOffline && error?.code === "offline") return again();
-        this.#show({ match: undefined, error });
-      },
-    );
-  }
+    let stop = sit(game, join, show, again);
+    return () => stop();
+  };
+}
 
-  #show(result: MatchResult<T>): void {
-    this.#result = result;
-    this.#changed?.();
-  }
+/** Joins once, and returns what leaves. It calls `again` when the session of that join is over and another has begun. */
+function sit<T extends MatchTypes>(
+  game: Rookery,
+  join: Join<T>,
+  show: Parameters<Start<MatchResult<T>>>[0],
+  again: () => void,
+): () => void {
+  const abort = new AbortController();
+  const leave = (match?: Match<T>) => void match?.leave().catch(() => {});
+  let seated: Match<T> | undefined;
+  let hasEnded = false;
+  /** The code with which the client went offline after the join had ended. */
+  let lostBy: string | undefined;
+  let wasOffline = false;
+  const off = game.on("link", (state, why) => {
+    wasOffline ||= state === "offline";
+    if (state === "offline") lostBy = hasEnded ? why?.code : undefined;
+    // A session that was only interrupted keeps its seats.
+    else if (lostBy && (lostBy === "offline" || !seated || seated.isOver)) again();
+    else lostBy = undefined;
+  });
+  (async () => join(abort.signal))().then(
+    (match) => {
+      if (abort.signal.aborted) return leave(match);
+      [seated, hasEnded] = [match, true];
+      const changed = () => show({ match, error: undefined });
+      match.on("over", changed);
+      match.on("moved", changed);
+      show({ match, error: undefined }, match.hold());
+    },
+    (error) => {
+      if (abort.signal.aborted) return;
+      if (game.link === "offline") lostBy = "offline";
+      // The session ended under the join, and the next one has begun already.
+      else if (wasOffline && error?.code === "offline") return again();
+      hasEnded = true;
+      show({ match: undefined, error });
+    },
+  );
+  return () => {
+    off();
+    abort.abort();
+    leave(seated);
+  };
+}
+
+/**
+ * The public matches that fit the filter, kept up to date as by `game.watchMatches`; `undefined` until the first list has arrived. The filter may
+ * be a new object in each render. With `null` it watches nothing.
+ */
+export function useMatches(game: Rookery, filter: MatchFilter | null = {}): ListedMatch[] | undefined {
+  return useWork<ListedMatch[] | undefined>(undefined, filter && ((show) => game.watchMatches(filter, show)), [
+    game,
+    JSON.stringify(filter),
+  ]);
 }
 
 /** Whether the client is connected. */

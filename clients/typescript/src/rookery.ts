@@ -8,13 +8,15 @@ import { Events } from "./events.js";
 import { copyMessage, type Encoding, type Message, readPayload } from "./frames.js";
 import type { AnyModules, CallArguments, CallResult } from "./functions.js";
 import { Match, type MatchTypes } from "./match.js";
+import { type MatchFilter, watchMatches } from "./match_list.js";
 import { Party, type PartyState } from "./party.js";
 import { Places } from "./places.js";
 import { Presence } from "./presence.js";
-import type { Answers, AnswerTo, ChatLine, PlayerPresence, Requests, WorldState } from "./protocol.js";
+import type { Answers, AnswerTo, ChatLine, ListedMatch, PlayerPresence, Requests, WorldState } from "./protocol.js";
 import { type Reason, reason } from "./refusal.js";
 import type { Requester } from "./requester.js";
 import type { Joined } from "./seat.js";
+import { ServerClock } from "./server_clock.js";
 import { type Effect, type LinkState, Session } from "./session.js";
 import { SignIns } from "./sign_ins.js";
 import { IGNORE, onAbort, until } from "./signals.js";
@@ -80,6 +82,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   readonly #places: Places;
   readonly #accounts: Accounts;
   readonly #signIns = new SignIns();
+  readonly #clock = new ServerClock();
   readonly #tickets = new Tickets(this, (push) => this.emit(push.type === "queue.matched" ? "matched" : "push", push));
   readonly #channels = new Channels(this, (message, read) => this.#ask(message, read));
   /** The application's objects for each seat. */
@@ -273,6 +276,14 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     return this.request("match.list", which, signal);
   }
 
+  /**
+   * Calls `show` with the public matches that fit the filter, and again whenever they have changed. It goes on through reconnects, sign-ins and
+   * errors, until the returned function is called.
+   */
+  watchMatches(filter: MatchFilter, show: (matches: ListedMatch[]) => void): () => void {
+    return watchMatches(this, filter, show, (error) => this.#report(error));
+  }
+
   async worlds(signal?: AbortSignal): Promise<WorldState[]> {
     return (await this.request("world.list", {}, signal)).worlds;
   }
@@ -301,6 +312,16 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   dial(node: string): SocketLike | undefined {
     const [url] = this.#places.reachable([node]);
     return url ? this.#signedIn?.driver.dial(url, "json") : undefined;
+  }
+
+  /**
+   * The server's time in Unix milliseconds, as `Date.now()` gives it in match logic. It does not depend on the device's clock, except before
+   * the first session is open.
+   */
+  now(): number {
+    this.#signedIn?.driver.noticeSleep();
+    const { offset } = this.#clock;
+    return offset === undefined ? Date.now() : Math.floor(performance.now() + offset);
   }
 
   /** Measures the round-trip time to the node, in milliseconds. */
@@ -374,7 +395,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     const WebSocket = this.#options.WebSocket ?? (globalThis.WebSocket as SocketClass | undefined);
     if (!WebSocket) throw new TypeError("there is no WebSocket here: give one in the options");
     const before = this.#signedIn;
-    const driver = new Driver(new Session(this.#places, Math.random() * 2 ** 32), {
+    const driver = new Driver(new Session(this.#places, Math.random() * 2 ** 32, this.#clock), {
       WebSocket,
       encoding: this.#options.encoding ?? "json",
       hear: (effect) => this.#hear(signedIn, effect),

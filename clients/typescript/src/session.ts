@@ -8,6 +8,7 @@ import type { SeatInput } from "./port.js";
 import type { Answers, GoneMatch, PlayerPresence } from "./protocol.js";
 import { isTemporary, type Reason, reason } from "./refusal.js";
 import { type Joined, type MatchEvent, Seat, type SeatHost } from "./seat.js";
+import { ServerClock } from "./server_clock.js";
 import { OPEN_MS, REACH_MS, type Shortcut } from "./shortcut.js";
 
 /** `offline`: the session does not try to come back by itself. */
@@ -77,6 +78,8 @@ const PAUSE_MS = 250;
 const PAUSE_MAX_MS = 4000;
 const PAUSES_MAX = 13;
 const JOINS = new Set(["match.join", "match.quick", "world.enter"]);
+// The answers that have the node's time.
+const TIMED = /^session.(opened|pong)$/;
 // No node takes less than this (`limits.frame`).
 const FRAME_MIN = 1024;
 
@@ -94,7 +97,7 @@ export class Session implements SeatHost {
   #effects: Effect[] = [];
   #lastId = 0;
   /** What hears the answers on this connection. */
-  #asked = new Map<number, { message: Message; hear: (answer: Message) => void }>();
+  #asked = new Map<number, { message: Message; sentAt: number; hear: (answer: Message) => void }>();
   /** What the application asked for and has no answer to. `dueAt` is never for what was not sent. */
   #calls = new Set<Call>();
   #seats = new Map<number, Seat>();
@@ -111,7 +114,12 @@ export class Session implements SeatHost {
   /** The previous connection delivered lines while this one was opened, so the client may be ahead of `channel.joined`. */
   #hasOverlapped = false;
 
-  constructor(places: Places, seed: number) {
+  /** `clock` may be that of an earlier session. */
+  constructor(
+    places: Places,
+    seed: number,
+    readonly clock = new ServerClock(),
+  ) {
     this.#link = new Link(places, seed);
   }
 
@@ -120,6 +128,7 @@ export class Session implements SeatHost {
     this.#effects = [];
     try {
       this.#take(input);
+      if (this.#link.phase === "open" && now >= this.clock.dueAt) this.#say({ type: "session.ping" });
       this.#advanceShortcut();
       if (!this.#shortcut?.id) this.#sendWaiting();
     } catch (error) {
@@ -145,7 +154,8 @@ export class Session implements SeatHost {
 
   ask(message: Message, then: (answer: Message) => void): void {
     this.#lastId += 1;
-    this.#asked.set(this.#lastId, { message, hear: then });
+    this.#asked.set(this.#lastId, { message, sentAt: this.now, hear: then });
+    if (message.type === "session.ping") this.clock.pinged(this.now);
     this.#link.asked(this.now);
     this.#effects.push({ do: "say", socket: this.#link.socket, message: { ...message, id: this.#lastId } });
   }
@@ -413,12 +423,12 @@ export class Session implements SeatHost {
   /** Makes the second socket the session's, if the session is being opened on it. Returns whether it did. */
   #switch(): boolean {
     if (!this.#shortcut?.id) return false;
-    const { socket, url, id } = this.#shortcut;
+    const { socket, url, id, dueAt } = this.#shortcut;
     this.#shortcut = null;
     this.#effects.push({ do: "switch", socket });
     this.#link.adopt(this.now, socket, url);
     this.#asked.clear();
-    this.#asked.set(id, { message: { type: "session.open" }, hear: this.#hearOpened });
+    this.#asked.set(id, { message: { type: "session.open" }, sentAt: dueAt - OPEN_MS, hear: this.#hearOpened });
     this.#openAgainAt = NEVER;
     for (const seat of this.#seats.values()) seat.away();
     this.#hasOverlapped = true;
@@ -605,7 +615,10 @@ export class Session implements SeatHost {
   #answered(id: number, answer: Message): void {
     const asked = this.#asked.get(id);
     this.#asked.delete(id);
-    asked?.hear(answer);
+    if (!asked) return;
+    if (answer.type === "session.opened") this.clock.opened(this.now);
+    if (TIMED.test(answer.type) && typeof answer.now === "number") this.clock.heard(this.now, asked.sentAt, answer.now);
+    asked.hear(answer);
   }
 
   #watchAgain(): void {

@@ -20,6 +20,7 @@ const makeReceiver: MakeReceiver = (errorOf, warn) => new Receiver(errorOf, warn
 /**
  * Resolves to a live copy of the match's synced state, once the first view has arrived. `schema` gives the types, and defaults for what the
  * server's version lacks. Rejects with `not_synced` if the module has no synced state, and with `match.closed` if the match is over.
+ * Handlers that are attached to the match right after the `await` also hear the events that came during it.
  */
 export function sync<V = AnyState, T extends MatchTypes = AnyState>(
   match: Match<T>,
@@ -27,15 +28,18 @@ export function sync<V = AnyState, T extends MatchTypes = AnyState>(
   { signal }: { signal?: AbortSignal } = {},
 ): Promise<World<V, T["input"]>> {
   return new Promise((resolve, reject) => {
-    if (typeof match?.frames !== "function") throw new TypeError("sync takes a match of this version of the client: await the join first");
+    if (typeof match?.keep !== "function") throw new TypeError("sync takes a match of this version of the client: await the join first");
     const receiver = match.frames(makeReceiver) as Receiver;
     const world = new World<V, T["input"]>(match, receiver, schema);
     const ends: (() => void)[] = [];
+    const stopKeeping = match.keep();
     const settle = (error?: unknown) => {
       for (const end of ends) end();
-      if (error === undefined) return resolve(world);
-      world.close();
-      reject(error);
+      if (error !== undefined) world.close();
+      if (!stopKeeping())
+        receiver.warn(reason("backlog_full", "too many events came before the first view: late handlers miss the oldest"));
+      if (error === undefined) resolve(world);
+      else reject(error);
     };
     const refuse = (...why: Parameters<typeof reason>) => settle(receiver.errorOf(reason(...why)));
     const aborted = () => (signal?.reason === undefined ? refuse("aborted", "the call was aborted") : settle(signal.reason));

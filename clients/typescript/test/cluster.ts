@@ -86,9 +86,13 @@ class Refused {
 }
 
 export class Cluster {
-  /** Whether it answers as a node of the first release does: without `frame_max`, `rejoined` and `retry`. */
+  /** Whether it answers as a node of the first release does: without `frame_max`, `now`, `rejoined` and `retry`. */
   isOld = false;
   nodes: string[] = [];
+  /** The nodes' Unix time less the clock's. */
+  epoch = 1_800_000_000_000;
+  /** The answer to `match.list`. */
+  listed: Message = { type: "match.listed", matches: [] };
   /** The state of a host, if it is not healthy. */
   readonly hosts = new Map<string, "dead" | "draining">();
   /** The URLs of all requests and sockets. */
@@ -294,9 +298,15 @@ export class Cluster {
           ...(connection.channels.has(asked.channel) ? [{ type: "channel.message", ...line }] : []),
         ];
       }
+      case "match.list":
+        return [this.listed];
       default:
-        return [{ type: "session.pong", now: 0 }];
+        return [{ type: "session.pong", now: this.unixMs }];
     }
+  }
+
+  get unixMs(): number {
+    return Math.floor(this.epoch + this.clock.now);
   }
 
   #open(connection: Connection, { token, resume }: Message): Message[] | undefined {
@@ -311,7 +321,7 @@ export class Cluster {
       else gone.push({ match, why: "join_again" });
     }
     const opened = { session: "s", player: family.player, node: new URL(connection.url).host, nodes: this.nodes, resume_token: "r" };
-    const limits = { grace_ms: GRACE_MS, heartbeat_ms: 15_000, ...(this.isOld ? {} : { frame_max: FRAME_MAX }) };
+    const limits = { grace_ms: GRACE_MS, heartbeat_ms: 15_000, ...(this.isOld ? {} : { frame_max: FRAME_MAX, now: this.unixMs }) };
     return [{ type: "session.opened", ...opened, resumed: !!resume, matches, gone, ...limits }];
   }
 }

@@ -62,7 +62,7 @@ export class Conversation {
     const asked = this.said.find((message) => message.type === "session.open");
     assert.ok(asked, "the client opens no session");
     const usual = { session: "s", player: "p", node: "n", nodes: [], resume_token: "r", resumed: false, matches: [], gone: [] };
-    this.answer("session.open", { type: "session.opened", ...usual, grace_ms: 15000, heartbeat_ms: 15000, ...opened });
+    this.answer("session.open", { type: "session.opened", ...usual, grace_ms: 15000, heartbeat_ms: 15000, now: this.now, ...opened });
     return asked;
   }
 

@@ -12,6 +12,7 @@ const CREATE = { type: "match.create", module: "x" };
 const OPENED = {
   type: "session.opened",
   heartbeat_ms: 15000,
+  now: 1000,
   nodes: [],
   gone: [],
   matches: [{ match: "m", seat: 1, n: 0, codec: "json" }],

@@ -93,6 +93,7 @@ export class Stage<S = Race> {
       setTimeout: clock.setTimeout,
       clearTimeout: clock.clearTimeout,
       performance: { now: () => clock.now },
+      Date: { now: () => clock.now },
       Math: Object.create(Math, { random: { value: clock.chance } }),
       queueMicrotask: (run: () => void) => Promise.resolve().then(run).catch(this.uncaught.push.bind(this.uncaught)),
       WebSocket: this.#socketClass(),
@@ -191,7 +192,7 @@ export class Stage<S = Race> {
     if (asked.type === "session.open") {
       this.opens.push(asked);
       const matches = asked.resume?.matches[this.id] === undefined ? [] : [this.#joined()];
-      answer({ type: "session.opened", nodes: [], resume_token: "r", matches, gone: [], heartbeat_ms: 15_000, frame_max: 4096 });
+      answer({ type: "session.opened", nodes: [], resume_token: "r", matches, gone: [], heartbeat_ms: 15_000, frame_max: 4096, now: 0 });
       if (matches.length) this.begin();
     } else if (asked.type === "match.quick") {
       answer(this.#joined());

@@ -23,6 +23,7 @@ export interface SessionStep {
   out?: unknown[];
   wake: number | null;
   probes?: string[];
+  offset?: number;
 }
 
 export interface SessionTranscript {
@@ -109,9 +110,10 @@ export function newSession(url: string, nodes: string[], seed: number): Session 
 }
 
 /** Returns what a transcript says of a step that the session has just made. */
-export function outcomeOf(session: Session, effects: Effect[]): Omit<SessionStep, "at" | "in"> {
+export function outcomeOf(session: Session, input: Input, effects: Effect[]): Omit<SessionStep, "at" | "in"> {
   const out = effects.length ? effects.map(withoutTexts) : undefined;
-  return toJson({ out, wake: Math.floor(session.nextWake()), probes: session.probes.length ? session.probes : undefined });
+  const offset = input.type === "heard" && "now" in input.message ? session.clock.offset : undefined;
+  return toJson({ out, wake: Math.floor(session.nextWake()), probes: session.probes.length ? session.probes : undefined, offset });
 }
 
 /** Texts for people are each client's own. */
@@ -165,7 +167,7 @@ export class Recorder {
     const effects = this.session.step(now, input);
     if (JSON.stringify(given).length > INPUT_MAX || hasFreeOrder(effects)) this.#room = 0;
     else {
-      this.#steps.push({ at: now, in: given, ...outcomeOf(this.session, effects) });
+      this.#steps.push({ at: now, in: given, ...outcomeOf(this.session, input, effects) });
       this.#room -= 1;
     }
     return effects;

@@ -27,7 +27,8 @@ test("the session does what its transcripts say", { skip }, () => {
     for (const { name, url, nodes, seed, steps } of transcripts) {
       const session = newSession(url, nodes, seed);
       for (const [index, { at, in: input, ...expected }] of steps.entries()) {
-        assertStep(outcomeOf(session, session.step(at, fromJson<Input>(input))), expected, `${file}, "${name}", step ${index + 1}`);
+        const given = fromJson<Input>(input);
+        assertStep(outcomeOf(session, given, session.step(at, given)), expected, `${file}, "${name}", step ${index + 1}`);
         count += 1;
       }
     }

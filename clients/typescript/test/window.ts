@@ -105,6 +105,7 @@ export class Browser {
       setTimeout: clock.setTimeout,
       clearTimeout: clock.clearTimeout,
       performance: { now: () => clock.now },
+      Date: { now: () => clock.now },
       Math: Object.create(Math, { random: { value: clock.chance } }),
       AbortSignal: { timeout, any: AbortSignal.any },
       console: { info: () => {}, warn: (text: string) => this.warnings.push(text) },

@@ -83,7 +83,14 @@ namespace Rookery.Machine
 
         private void Answered(long id, Json answer)
         {
-            if (asked.Remove(id, out var request)) request.Hear(answer);
+            if (!asked.Remove(id, out var request)) return;
+            var type = answer["type"].AsString();
+            if (type == "session.opened") Clock.Opened(Now);
+            if (type is "session.opened" or "session.pong" && answer["now"].Kind == JsonKind.Number)
+            {
+                Clock.Heard(Now, request.SentAt, answer["now"].AsDouble());
+            }
+            request.Hear(answer);
         }
 
         private void Follow(Json request, Json answer)

@@ -58,9 +58,9 @@ namespace Rookery.Machine
             if (shortcut?.Id is not long id) return false;
             effects.Add(new Effect.Switch(shortcut.Socket));
             link.Adopt(Now, shortcut.Socket, shortcut.Url);
-            shortcut = null;
             asked.Clear();
-            asked[id] = (Message("session.open"), HearOpened);
+            asked[id] = (Message("session.open"), HearOpened, shortcut.DueAt - OpenMs);
+            shortcut = null;
             openAgainAt = Never;
             foreach (var seat in seats) seat.Away();
             hasOverlapped = true;

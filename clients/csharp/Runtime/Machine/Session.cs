@@ -16,13 +16,17 @@ namespace Rookery.Machine
 
         private readonly Link link;
         // What hears the answers on this connection.
-        private readonly Dictionary<long, (Json Message, Action<Json> Hear)> asked = new Dictionary<long, (Json, Action<Json>)>();
+        private readonly Dictionary<long, (Json Message, Action<Json> Hear, double SentAt)> asked =
+            new Dictionary<long, (Json, Action<Json>, double)>();
         private readonly List<Seat> seats = new List<Seat>();
         private List<Effect> effects = new List<Effect>();
         private long lastId;
         private double openAgainAt = Never;
 
-        public Session(Places places, uint seed) => link = new Link(places, seed);
+        /// <summary><paramref name="clock"/> may be that of an earlier session.</summary>
+        public Session(Places places, uint seed, ServerClock? clock = null) => (link, Clock) = (new Link(places, seed), clock ?? new ServerClock());
+
+        public ServerClock Clock { get; }
 
         public double Now { get; private set; }
 
@@ -42,6 +46,7 @@ namespace Rookery.Machine
             try
             {
                 if (!TakeOnShortcut(input)) Take(input);
+                if (link.Phase == Phase.Open && now >= Clock.DueAt) Say(Message("session.ping"));
                 AdvanceShortcut();
                 if (shortcut?.Id is null) SendWaiting();
             }
@@ -67,7 +72,8 @@ namespace Rookery.Machine
 
         public void Ask(Json message, Action<Json> hear)
         {
-            asked[++lastId] = (message, hear);
+            asked[++lastId] = (message, hear, Now);
+            if (message["type"].AsString() == "session.ping") Clock.Pinged(Now);
             link.Asked(Now);
             effects.Add(new Effect.Say(link.Socket, message.With("id", lastId)));
         }

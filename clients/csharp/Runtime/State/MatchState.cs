@@ -9,7 +9,7 @@ using Rookery.Machine;
 
 namespace Rookery.State
 {
-    /// <summary>Gives a match its synced state.</summary>
+    /// <summary>Gives a match its synced state. Handlers that are attached to the match right after the task also hear the events that came during it.</summary>
     public static class MatchState
     {
         /// <summary>Returns a live copy of the match's synced state, once the first view has arrived.</summary>
@@ -31,7 +31,9 @@ namespace Rookery.State
             return match.Loop.Start<TWorld>(cancellation, pending =>
             {
                 var world = make(new Host(match));
+                var stopKeeping = match.Keep();
                 pending.Cancelled += world.Dispose;
+                pending.Cancelled += stopKeeping;
                 if (HasEnded()) return;
                 world.Changed += OnView;
                 match.Loop.Watch(HasEnded);
@@ -51,6 +53,7 @@ namespace Rookery.State
                         pending.Reject(refusal);
                     }
                     else if (world.Version > 0) pending.Resolve(world);
+                    if (pending.IsDone) stopKeeping();
                     return pending.IsDone;
                 }
             });

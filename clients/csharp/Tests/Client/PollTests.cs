@@ -114,7 +114,8 @@ namespace Rookery.Tests.Client
             rig.Socket.Answer("match.create", new Json { ["type"] = "match.created", ["match"] = "m" });
             rig.Pass(60_000);
             Check.That(heard.SequenceEqual(Enumerable.Range(1, 3600)) && claim.IsCompletedSuccessfully);
-            Check.Equal(("m", false, 1), (Rig.Result(create), rig.Sockets[0].IsDisposed, rig.Sockets[0].Count("session.ping")));
+            // One ping measures the server's time, and one checks the connection.
+            Check.Equal(("m", false, 2), (Rig.Result(create), rig.Sockets[0].IsDisposed, rig.Sockets[0].Count("session.ping")));
         }
 
         [Test]

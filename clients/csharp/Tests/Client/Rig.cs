@@ -18,12 +18,13 @@ namespace Rookery.Tests.Client
         {
             Store = store ?? new FakeStore();
             var options = new RookeryOptions { Sockets = this, Http = this, TokenStore = Store, Clock = () => Now, Log = Logged.Add, Encoding = encoding };
-            Client = new RookeryClient("http://one.test", options);
+            Client = new RookeryClient("http://one.test", options) { DeviceTime = () => Now + DeviceSkew };
         }
 
         public RookeryClient Client { get; }
         public FakeStore Store { get; }
         public double Now { get; set; } = 1000;
+        public double DeviceSkew { get; set; }
         public List<FakeSocket> Sockets { get; } = new List<FakeSocket>();
         public List<FakeCall> Calls { get; } = new List<FakeCall>();
         public List<string> Logged { get; } = new List<string>();
@@ -81,7 +82,7 @@ namespace Rookery.Tests.Client
         }
 
         public static Json Opened() => Json.Parse(@"{""type"":""session.opened"",""player"":""p1"",""node"":""one"",""resume_token"":""t"",""matches"":[],""gone"":[],
-            ""nodes"":[""http://one.test"",""http://two.test""],""heartbeat_ms"":15000,""frame_max"":2048}");
+            ""nodes"":[""http://one.test"",""http://two.test""],""heartbeat_ms"":15000,""frame_max"":2048,""now"":1800000000000}");
 
         public void Answer(string request, Json answer)
         {
@@ -127,7 +128,8 @@ namespace Rookery.Tests.Client
 
         public void SendText(string text) => Sent.Add(Json.Parse(text));
 
-        public void SendBinary(byte[] bytes) => Sent.Add(Frames.Decode(bytes));
+        // Frames of synced state are no messages.
+        public void SendBinary(byte[] bytes) => Sent.Add(bytes[0] == 0xc1 ? bytes : Frames.Decode(bytes));
 
         public void Dispose() => IsDisposed = true;
 

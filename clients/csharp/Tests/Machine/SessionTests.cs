@@ -34,7 +34,7 @@ namespace Rookery.Tests.Machine
             var session = new Session(new Places("http://one.test"), 1);
             session.Step(0, new Input.Start());
             session.Step(0, new Input.Connected(1));
-            var opened = "{'type':'session.opened','id':1,'nodes':[],'matches':[],'gone':[],'heartbeat_ms':15000}".Replace('\'', '"');
+            var opened = "{'type':'session.opened','id':1,'nodes':[],'matches':[],'gone':[],'heartbeat_ms':15000,'now':0}".Replace('\'', '"');
             session.Step(0, new Input.Heard(1, Json.Parse(opened)));
             Check.Equal(5000, session.NextWake(), "the first ping");
             session.HeardFrame(4000);
@@ -54,6 +54,7 @@ namespace Rookery.Tests.Machine
                 var (wake, due) = (session.NextWake(), step["wake"].AsDouble(double.PositiveInfinity));
                 var difference = Differ("effects", Json.Array(step["out"].Items), Json.Array(effects.Select(Transcript.Write)))
                     ?? Differ("probes", Json.Array(step["probes"].Items), Json.Array(session.Probes.Select(url => (Json)url)))
+                    ?? (step["offset"].HasValue ? Differ("offset", step["offset"], session.Clock.Offset ?? 0) : null)
                     ?? (wake == due || Math.Abs(wake - due) <= 1 ? null : Differ("wake", due, wake));
                 if (difference != null) return $"step {index}: {step["in"]}\n{difference}";
             }

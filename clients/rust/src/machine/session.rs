@@ -55,6 +55,7 @@ pub struct Session {
     follow: Follow,
     wants_state: bool,
     takes_shortcuts: bool,
+    keeps_time: bool,
     shortcut: Option<Shortcut>,
 }
 
@@ -73,8 +74,21 @@ impl Session {
             follow: Follow::default(),
             wants_state: false,
             takes_shortcuts: false,
+            keeps_time: false,
             shortcut: None,
         }
+    }
+
+    /// Lets the session send pings of its own to keep [`Session::clock_offset`] exact: up to three after it is opened, and one a minute.
+    #[must_use]
+    pub fn with_clock(mut self) -> Self {
+        self.keeps_time = true;
+        self
+    }
+
+    /// Returns the server's time in Unix milliseconds less the caller's [`Time`], once a node has told it.
+    pub fn clock_offset(&self) -> Option<i64> {
+        self.wire.clock.offset()
     }
 
     /// Handles one input, and returns the effects to perform, in order.
@@ -88,6 +102,9 @@ impl Session {
 
     fn finish_step(&mut self) -> Vec<Effect> {
         self.seats.retain(|_, seat| !seat.is_over());
+        if self.keeps_time && self.wire.link.phase == Phase::Open && self.wire.now >= self.wire.clock.due_at {
+            self.wire.say(Message::new("session.ping"));
+        }
         self.advance_shortcut();
         if self.opening_shortcut().is_none() {
             self.send_waiting();
@@ -439,7 +456,7 @@ impl Session {
     }
 
     fn answered(&mut self, id: i64, answer: Message) {
-        match self.wire.answered(id) {
+        match self.wire.answered(id, &answer) {
             Some(Asked::Session) if answer.kind == "error" => self.not_opened(Error::of_message(answer)),
             Some(Asked::Session) => self.begin(&answer),
             Some(Asked::Call(call)) => self.call_answered(call, answer),

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::link::Link;
+use super::server_clock::ServerClock;
 use super::{CallId, Effect, MatchEvent, Message, SeatId, Time};
 use crate::error::Error;
 
@@ -39,11 +40,12 @@ pub(super) enum SeatAsked {
 pub(super) struct Wire {
     pub(super) now: Time,
     pub(super) link: Link,
+    pub(super) clock: ServerClock,
     /// The session is to be opened again then: where a player went was not decided.
     pub(super) open_again_at: Option<Time>,
     effects: Vec<Effect>,
-    /// The requests without an answer, with their sizes.
-    asked: BTreeMap<i64, (Asked, usize)>,
+    /// The requests without an answer, with their sizes and the times at which they left.
+    asked: BTreeMap<i64, (Asked, usize, Time)>,
     /// The machine's own numbers count down from -1. A request to which the application gave a number keeps that one.
     last_id: i64,
 }
@@ -53,6 +55,7 @@ impl Wire {
         Self {
             now: 0,
             link,
+            clock: ServerClock::default(),
             open_again_at: None,
             effects: Vec::new(),
             asked: BTreeMap::new(),
@@ -64,7 +67,10 @@ impl Wire {
     pub(super) fn ask(&mut self, mut message: Message, asked: Asked) {
         let id = message.id.unwrap_or_else(|| self.next_id());
         message.id = Some(id);
-        self.asked.insert(id, (asked, message.size()));
+        self.asked.insert(id, (asked, message.size(), self.now));
+        if message.kind == "session.ping" {
+            self.clock.pinged(self.now);
+        }
         self.link.asked(self.now);
         self.tell_server(message);
     }
@@ -75,8 +81,8 @@ impl Wire {
     }
 
     /// Notes a request that was sent on this connection before it became the current one.
-    pub(super) fn expect(&mut self, id: i64, asked: Asked) {
-        self.asked.insert(id, (asked, 0));
+    pub(super) fn expect(&mut self, id: i64, asked: Asked, sent_at: Time) {
+        self.asked.insert(id, (asked, 0, sent_at));
     }
 
     /// Sends a request whose answer changes nothing. There will be one all the same, and it shows that the connection lives.
@@ -90,14 +96,24 @@ impl Wire {
         self.push(Effect::Say { socket, message });
     }
 
-    /// Returns who waits for this answer.
-    pub(super) fn answered(&mut self, id: i64) -> Option<Asked> {
-        self.asked.remove(&id).map(|(asked, _)| asked)
+    /// Returns who waits for this answer, and notes the node's time if the answer has it.
+    pub(super) fn answered(&mut self, id: i64, answer: &Message) -> Option<Asked> {
+        let (asked, _, sent_at) = self.asked.remove(&id)?;
+        if answer.kind == "session.opened" {
+            self.clock.opened(self.now);
+        }
+        if let ("session.opened" | "session.pong", Some(unix_ms)) = (answer.kind.as_str(), answer.number("now")) {
+            self.clock.heard(self.now, sent_at, unix_ms);
+        }
+        Some(asked)
     }
 
     /// Returns the id of the largest request that has no answer.
     pub(super) fn largest(&self) -> Option<i64> {
-        self.asked.iter().max_by_key(|(_, (_, size))| *size).map(|(id, _)| *id)
+        self.asked
+            .iter()
+            .max_by_key(|(_, (_, size, _))| *size)
+            .map(|(id, _)| *id)
     }
 
     /// The connection is over: no answer will come on it.

@@ -81,7 +81,7 @@ impl Server {
 pub(super) fn opens(_: usize, asked: &Value) -> Vec<Value> {
     let opened = json!({
         "type": "session.opened", "id": asked["id"], "session": "s", "player": "p", "node": "n", "nodes": [], "resume_token": "r",
-        "resumed": false, "matches": [], "gone": [], "grace_ms": 1, "heartbeat_ms": 15000,
+        "resumed": false, "matches": [], "gone": [], "grace_ms": 1, "heartbeat_ms": 15000, "now": 0,
     });
     if asked["type"] == "session.open" {
         vec![opened]

@@ -1,9 +1,10 @@
 // Hooks for React over synced state. They return immutable snapshots in which what has not changed stays the same object, so `memo` and
 // dependency lists work.
 
-import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
+import { useCallback, useMemo, useRef, useSyncExternalStore } from "react";
 import type { Match, MatchTypes } from "../match.js";
 import { sync } from "../state.js";
+import { type Start, useWork } from "../use_work.js";
 import type { AnyState, Key, KeyOf, NameOf, RowOf, Schema } from "./types.js";
 import { readPath, snapshot } from "./values.js";
 import type { World } from "./world.js";
@@ -17,27 +18,28 @@ export interface WorldResult<V, Input> {
 const WAITING = { world: undefined, error: undefined };
 const whole = (state: unknown): unknown => state;
 
-/** Follows a match's synced state while the component is mounted. Without a match it waits for one. */
+/**
+ * Follows a match's synced state while the component is mounted. Without a match it waits for one. Handlers that the effects of the first render
+ * with `world` attach to the match also hear the events that came before it.
+ */
 export function useWorld<V = AnyState, T extends MatchTypes = AnyState>(
   match: Match<T> | null | undefined,
   schema?: Schema<V>,
 ): WorldResult<V, T["input"]> {
-  const [found, setFound] = useState<{ match: Match<T>; result: WorldResult<V, T["input"]> }>();
-  // biome-ignore lint/correctness/useExhaustiveDependencies: a schema that is made anew for each render must not start over.
-  useEffect(() => {
-    if (!match) return;
+  const start: Start<WorldResult<V, T["input"]>> = (show) => {
     const abort = new AbortController();
-    const synced = sync(match, schema, { signal: abort.signal });
+    const synced = sync(match as Match<T>, schema, { signal: abort.signal });
     synced.then(
-      (world) => abort.signal.aborted || setFound({ match, result: { world, error: undefined } }),
-      (error) => abort.signal.aborted || setFound({ match, result: { world: undefined, error } }),
+      (world) => abort.signal.aborted || show({ world, error: undefined }, match?.hold()),
+      (error) => abort.signal.aborted || show({ world: undefined, error }),
     );
     return () => {
       abort.abort();
       synced.then((world) => world.close()).catch(() => {});
     };
-  }, [match]);
-  return found && found.match === match ? found.result : WAITING;
+  };
+  // The schema is no dependency: one that is made anew for each render must not start over.
+  return useWork(WAITING, match ? start : null, [match], schema);
 }
 
 /** The state, or what `select` picks or computes from it. The component renders again only when that has changed. */

@@ -37,6 +37,7 @@ const CLIENT: &[(&str, &str)] = client!(
     "locks.ts",
     "lookout.ts",
     "match.ts",
+    "match_list.ts",
     "msgpack.ts",
     "party.ts",
     "places.ts",
@@ -48,6 +49,7 @@ const CLIENT: &[(&str, &str)] = client!(
     "requester.ts",
     "rookery.ts",
     "seat.ts",
+    "server_clock.ts",
     "session.ts",
     "shortcut.ts",
     "sign_ins.ts",
@@ -68,7 +70,8 @@ const CLIENT: &[(&str, &str)] = client!(
     "state/values.ts",
     "state/world.ts",
     "storage.ts",
-    "tickets.ts"
+    "tickets.ts",
+    "use_work.ts"
 );
 
 /// The values of the module `rookery/game`. `server` is an expression.

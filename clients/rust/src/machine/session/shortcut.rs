@@ -120,14 +120,14 @@ impl Session {
             socket,
             url,
             stage: Stage::Opening(id),
-            ..
+            due_at,
         }) = self.shortcut.take()
         else {
             return false;
         };
         self.wire.link.adopt(self.wire.now, socket, &url);
         self.wire.forget_asked();
-        self.wire.expect(id, Asked::Session);
+        self.wire.expect(id, Asked::Session, due_at - OPEN_MS);
         self.seats.values_mut().for_each(Seat::away);
         self.follow.has_overlapped = true;
         // The application is not told of a break, only that the session is online on another node.

@@ -29,7 +29,7 @@ impl Replay {
         places.learn(&list(&transcript["nodes"]).iter().map(text).collect::<Vec<_>>(), 0.0);
         let seed = transcript["seed"].as_u64().unwrap().try_into().unwrap();
         Self {
-            session: Session::new(places, seed).with_shortcuts(),
+            session: Session::new(places, seed).with_shortcuts().with_clock(),
             branch: None,
         }
     }
@@ -48,6 +48,9 @@ impl Replay {
         got.extend(effects.into_iter().map(|effect| self.write_effect(effect, before)));
         let expected = list(&step["out"]).iter().cloned().map(as_typed).collect();
         compare("the effects", &got.into(), &expected)?;
+        if let Some(offset) = step.get("offset") {
+            compare("the clock's offset", &json!(self.session.clock_offset()), offset)?;
+        }
         compare("the next wake", &json!(self.session.next_wake()), &step["wake"])?;
         compare(
             "the probes",

@@ -1,0 +1,70 @@
+//! The server's time, as an offset to the caller's monotonic clock. It hears answers that carry a time, and says when a ping is due.
+//!
+//! The node read its clock somewhere within a round trip, so the fastest recent one tells most.
+//! `clients/typescript/src/server_clock.ts` has the same rules.
+
+#![deny(clippy::disallowed_methods)]
+
+use super::Time;
+
+/// Opening a session takes longer than a ping. So pings follow, until one is as fast as [`FAST_MS`].
+const PINGS_MAX: u32 = 3;
+const FAST_MS: Time = 10;
+/// A busy connection has no other pings. Two clocks drift apart by a few milliseconds in this time.
+const EVERY_MS: Time = 60_000;
+/// A round trip counts as a millisecond slower for each such time since it was measured.
+const AGEING_MS: Time = 2000;
+/// Both ends count in whole milliseconds.
+const ROUNDING_MS: Time = 4;
+
+#[derive(Debug, Default)]
+pub(super) struct ServerClock {
+    best: Option<Sample>,
+    /// From when on a ping is wanted. No wake-up is set for it: a silent connection is pinged in any case.
+    pub(super) due_at: Time,
+    pings_left: u32,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Sample {
+    offset: i64,
+    trip_ms: Time,
+    at: Time,
+}
+
+impl ServerClock {
+    pub(super) fn offset(&self) -> Option<i64> {
+        self.best.map(|best| best.offset)
+    }
+
+    /// A session was opened, perhaps on a node with another time.
+    pub(super) fn opened(&mut self, now: Time) {
+        (self.pings_left, self.due_at) = (PINGS_MAX, now);
+    }
+
+    pub(super) fn pinged(&mut self, now: Time) {
+        (self.pings_left, self.due_at) = (self.pings_left.saturating_sub(1), now + EVERY_MS);
+    }
+
+    /// The answer to a request that left at `sent_at` says that it is `unix_ms`.
+    pub(super) fn heard(&mut self, now: Time, sent_at: Time, unix_ms: u64) {
+        let trip_ms = now.saturating_sub(sent_at);
+        let offset = unix_ms.wrapping_add(trip_ms / 2).wrapping_sub(now) as i64;
+        let replaces = |best: Sample| {
+            let is_better = trip_ms <= best.trip_ms + now.saturating_sub(best.at) / AGEING_MS;
+            // If both cannot be right the newer one is: the device has slept, or the node's clock was set.
+            is_better || offset.abs_diff(best.offset) > (trip_ms + best.trip_ms + ROUNDING_MS) / 2
+        };
+        if self.best.is_none_or(replaces) {
+            self.best = Some(Sample {
+                offset,
+                trip_ms,
+                at: now,
+            });
+        }
+        if trip_ms <= FAST_MS {
+            self.pings_left = 0;
+        }
+        self.due_at = if self.pings_left > 0 { now } else { now + EVERY_MS };
+    }
+}
