@@ -1,6 +1,7 @@
 // Whether a function in a field can be left out of a save. Nothing can read the variables that a function has captured, so this goes by
 // its source, as the bundler prints it.
 
+import { recipeOf } from "./arrows.ts";
 import { isVariable } from "./constants.ts";
 
 /** What a function has captured besides the match and the top level: nothing, values that it only reads, or state that it changes. */
@@ -21,6 +22,8 @@ const sourceOf = (one: unknown): string => Function.prototype.toString.call(one)
 
 /** Judges a function that the constructor of `game` has put into the field `key`. */
 export function capturedBy(one: { name: string }, key: string, game: object): Captured {
+  const recipe = recipeOf(one);
+  if (recipe?.kind === "arrow" && recipe.owner === game) return "nothing";
   const source = sourceOf(one);
   if (source.endsWith("[native code]\n}")) {
     const target = one.name.replace(/^bound /, "");
@@ -53,7 +56,12 @@ export function capturedBy(one: { name: string }, key: string, game: object): Ca
 /** Whether the match assigns this field when it has been loaded: in `load` or `signal`, in a method that these call, or if it is unset. */
 export function isMadeAnew(key: string, game: object): boolean {
   const field = `this\\.${key.replace(/[^\w]/g, "\\$&")}`;
-  if (new RegExp(`${field} (\\?\\?|\\|\\|)=|if \\(!${field}\\)[\\s{]*${field} = `).test(sourceOfClasses(game))) return true;
+  // The build has moved these out of their classes.
+  const arrows = Object.keys(game)
+    .map((name) => methodOf(game, name))
+    .filter(recipeOf);
+  const all = [sourceOfClasses(game), ...arrows.map(sourceOf)].join("\n");
+  if (new RegExp(`${field} (\\?\\?|\\|\\|)=|if \\(!${field}\\)[\\s{]*${field} = `).test(all)) return true;
   const methods = new Set(["load", "signal"]);
   for (const name of methods) {
     const method = methodOf(game, name);

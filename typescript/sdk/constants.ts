@@ -9,13 +9,13 @@ import { contentsOf, isProxy } from "./contents.ts";
 /** The place of its holder's name among the names of a save (-1 for a file), and its key there. Items of lists have a hash of their content. */
 export type Name = [holder: number, key: string | number, hash?: number];
 
-/** A number of a package that the match has changed: the place of its holder's name, its key and its value. */
+/** A number of a package or of a class that the match has changed: the place of its holder's name, its key and its value. */
 export type Counter = [place: number, key: string, value: number];
 
 /** Keys and values that are remembered. That many take about 2 MiB, and half a second of the top level's time. */
 const CONTENTS_MAX = 200_000;
 
-/** Numbers of packages that are watched. Each save looks at all of them. */
+/** Numbers of packages and classes that are watched. Each save looks at all of them. */
 const COUNTERS_MAX = 1_000;
 
 /** How many keys and values of an item its hash covers. */
@@ -39,6 +39,9 @@ const hashes = new Map<number, number>();
 const counters: number[] = [];
 let room = CONTENTS_MAX;
 
+/** The `WeakMap`s and `WeakSet`s of the top level. */
+export const weakOnes: { has(key: object): boolean }[] = [];
+
 /** The bundler ends each of the author's files with a call of this. */
 export function declare(file: string, read: () => object): void {
   declared.push([file, read]);
@@ -58,7 +61,8 @@ export function listTopLevel(): void {
   for (let number = ends.length; number < things.length; number++) {
     const held = remembered(things[number]);
     if (!held) tooLarge.add(number);
-    const hasCounters = held?.some((one) => typeof one === "number") && [things[number], ...held].some(isOfPackage);
+    const isClass = typeof things[number] === "function";
+    const hasCounters = held?.some((one) => typeof one === "number") && (isClass || held.some(isOfPackage));
     for (let at = 0; held && at < held.length; at += 2) {
       const key = held[at];
       const value = held[at + 1];
@@ -86,6 +90,8 @@ function add(thing: unknown, holder: number, key: string | number): void {
   things.push(thing);
   holders.push(holder);
   keys.push(key);
+  const prototype = typeof thing === "object" && !isProxy(thing as object) && Object.getPrototypeOf(thing);
+  if (prototype === WeakMap.prototype || prototype === WeakSet.prototype) weakOnes.push(thing as WeakSet<object>);
 }
 
 /** What it holds, if there is room for that. */
@@ -120,6 +126,30 @@ export function isVariable(name: string): boolean {
   return [...files.values()].some((variables) => Object.hasOwn(variables, name));
 }
 
+/** The different things that the author's files hold in variables of this name. */
+export function variablesNamed(name: string | number): unknown[] {
+  const having = [...files.values()].filter((variables) => Object.hasOwn(variables, name));
+  return [...new Set(having.map((variables) => Reflect.get(variables, name)))];
+}
+
+/** The variable or the key under which the top level holds something. */
+export function keyOf(thing: unknown): string | number | undefined {
+  return keys[numbers.get(thing) ?? -1];
+}
+
+/** The file and the variable with which a name begins. */
+export function rootOf(names: Name[], place: number): [file: string, variable: string | number] {
+  let at = place;
+  while (names[names[at][0]][0] >= 0) at = names[at][0];
+  return [names[names[at][0]][1] as string, names[at][1]];
+}
+
+/** Whether this version has the variable of a name in the same file. */
+export function isInItsFile(names: Name[], place: number): boolean {
+  const [file, variable] = rootOf(names, place);
+  return Object.hasOwn(files.get(file) ?? {}, variable);
+}
+
 /** Whether an object of the top level holds something else than before the match began. */
 export function hasChanged(object: object): boolean {
   const number = numbers.get(object) as number;
@@ -152,8 +182,8 @@ export class NameWriter {
   readonly #places = new Map([[-1, -1]]);
 
   /**
-   * The numbers that the match has changed beside the functions of a package. Packages count the ids of their objects there, as matter-js
-   * does, and would give out those of saved objects again.
+   * The numbers that the match has changed in a class, or beside the functions of a package. Both count the ids of their objects there, as
+   * matter-js does, and would give out those of saved objects again.
    */
   changedCounters(): Counter[] {
     const changed: Counter[] = [];

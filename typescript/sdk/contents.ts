@@ -1,5 +1,7 @@
 // What an object holds, read without running its getters or traps.
 
+import { OWNER } from "./arrows.ts";
+
 const proxies = new WeakSet<object>();
 
 // The language has no test for a proxy, and a copy of one would lack its traps.
@@ -36,9 +38,9 @@ export function contentsOf(object: object): unknown[] {
   if (ArrayBuffer.isView(object)) contents.push("buffer", object.buffer);
   try {
     if (prototype === ArrayBuffer.prototype) return ["bytes", new Uint8Array(object as ArrayBuffer).toBase64()];
-    if (prototype === Date.prototype) contents.push("time", (object as Date).getTime());
-    if (prototype === Map.prototype) for (const [key, value] of object as Map<unknown, unknown>) contents.push(key, value);
-    if (prototype === Set.prototype) for (const value of object as Set<unknown>) contents.push(contents.length / 2, value);
+    if (object instanceof Date) contents.push("time", Date.prototype.getTime.call(object));
+    if (object instanceof Map) for (const [key, value] of Map.prototype.entries.call(object)) contents.push(key, value);
+    if (object instanceof Set) for (const value of Set.prototype.values.call(object)) contents.push(contents.length / 2, value);
   } catch {
     // It only has the prototype, or is detached.
   }
@@ -57,12 +59,13 @@ export function pathTo(root: unknown, wanted: unknown, avoided: object[]): strin
   const steps = new Map<unknown, [holder: unknown, step: string]>([[root, [undefined, ""]]]);
   for (const [holder] of steps) {
     if (steps.has(wanted)) break;
-    if (typeof holder !== "object" || holder === null || avoided.includes(holder)) continue;
-    const contents = contentsOf(holder);
+    const isHolder = typeof holder === "function" ? Object.hasOwn(holder, OWNER) : typeof holder === "object" && holder !== null;
+    if (!isHolder || avoided.includes(holder as object)) continue;
+    const contents = contentsOf(holder as object);
     for (let at = 0; at < contents.length; at++) {
       const held = contents[at];
       if (steps.has(held) || (Object(held) !== held && typeof held !== "symbol")) continue;
-      steps.set(held, [holder, at % 2 ? stepOf(holder, contents[at - 1], (at - 1) / 2) : `.keys()[${at / 2}]`]);
+      steps.set(held, [holder, at % 2 ? stepOf(holder as object, contents[at - 1], (at - 1) / 2) : `.keys()[${at / 2}]`]);
     }
   }
   const path: string[] = [];

@@ -4,9 +4,9 @@ import { entriesOf } from "./awaited.ts";
 import { type Host, TO } from "./host.ts";
 import type { Context, Mail, Random } from "./rookery.d.ts";
 import { type Channel, content, storageOf } from "./storage.ts";
-import { delayOf, FIRST_TIMEOUT } from "./timeouts.ts";
+import { delayOf, FIRST_TIMEOUT, type Timeouts } from "./timeouts.ts";
 
-export function contextOf(channel: Channel): Context {
+export function contextOf(channel: Channel, timeouts: Timeouts): Context {
   const { host } = channel;
   const { encode } = channel.codec;
   return {
@@ -44,6 +44,8 @@ export function contextOf(channel: Channel): Context {
     get unixMs() {
       return host.unix();
     },
+    after: (ms, method, ...args) => timeouts.after(ms, method, args),
+    every: (ms, method, ...args) => timeouts.every(ms, method, args),
     setTimer: (id, afterMs) => host.setTimer(timerId(id), delayOf(afterMs)),
     cancelTimer: (id) => host.cancelTimer(timerId(id)),
     random: randomOf(host),

@@ -9,6 +9,18 @@ export const GLOBALS: Record<string, string> = {};
 /** By a global of Node.js, a space and a package's file that uses it: the imports that lead to the file. */
 export const NEED_NODE: Record<string, string> = {};
 
+/** What the build has found in the author's files and configuration, each as a line for the author. */
+export const WARNINGS: string[] = [];
+
+/** The directories of packages that have state in variables of their own, each with such a variable. */
+export const HIDING: Record<string, string> = {};
+
+/** A locale as it is written, or options by their keys. `null` stands for what is no literal, and `false` for an argument that is left out. */
+export type LocaleCall = [name: string, locale: string | null | false, options: Record<string, unknown> | null | false];
+
+/** The uses of `Intl`, and of locale methods with arguments, each with its place and its package. That of the author's files is empty. */
+export const LOCALE_CALLS: [place: string, inPackage: string, ...call: LocaleCall][] = [];
+
 /** The place at which the script is nested most deeply. */
 export const DEEPEST: string = "";
 

@@ -3,7 +3,9 @@
 // A function that the constructor puts into a field is not saved: the next constructor makes it anew. If it may have captured random
 // numbers or the time, those that the constructor got are saved, and the next one gets the same.
 
+import { recipeOf } from "./arrows.ts";
 import type { Awaited } from "./awaited.ts";
+import type { SavedClass } from "./classes.ts";
 import { type Captured, capturedBy, isMadeAnew } from "./closures.ts";
 import { type Counter, isTopLevel, type Name, NameWriter, setCounters } from "./constants.ts";
 import { parseDeep } from "./deep-json.ts";
@@ -13,11 +15,17 @@ import type { Context, Match, MatchClass } from "./rookery.d.ts";
 import type { Type } from "./schema.ts";
 import { pack } from "./state.ts";
 import { DRAWS_MAX, setTape, type Tape } from "./tape.ts";
-import type { Timeouts } from "./timeouts.ts";
+import type { MethodTimer, Timeouts } from "./timeouts.ts";
 import { type Constant, type Fields, unpack } from "./unpack.ts";
 
 /** How a state begins that holds the match's fields, and not what its own `save` returned. The number is that of the format. */
 export const FIELDS = '{"rookery.fields":1,';
+
+/**
+ * The timers of `ctx.after` and `ctx.every` are packed as a field of this name, so that they share objects with the others. The fields are
+ * then of the kind `["timed", fields, text]`, which a version without such timers refuses with that text.
+ */
+const TIMERS = "rookery.timers";
 
 /** Everything but the first two is left out when there is none. */
 interface SavedFields {
@@ -27,6 +35,7 @@ interface SavedFields {
   awaited?: number | null;
   names?: Name[];
   constants?: Constant[];
+  classes?: SavedClass[];
   counters?: Counter[];
   /** Fields that the constructor makes, and that the match has deleted. */
   deleted?: string[];
@@ -76,6 +85,18 @@ function functionAt(game: Fields, key: string): unknown {
   }
 }
 
+/** Packs, and names a timer's argument where a refusal has its path. */
+function namingTimers(methods: Map<number, MethodTimer>, packAll: () => unknown): unknown {
+  try {
+    return packAll();
+  } catch (error) {
+    const argument = (_: string, id: string, at: string): string => `the timer for ${methods.get(Number(id))?.[0]}: its arguments[${at}]`;
+    if (error instanceof TypeError)
+      error.message = error.message.replace(/this\["rookery\.timers"\]\.get\((\d+)\)\[1\]\[(\d+)\]/, argument);
+    throw error;
+  }
+}
+
 /** Saves and loads the fields of one object. */
 export class GameObject {
   readonly game: Match;
@@ -104,7 +125,17 @@ export class GameObject {
   /** Makes the object from what `save` wrote. Returns it with the saved fields, or why this version cannot take them. */
   static load(logic: MatchClass, owner: Owner, ctx: Context, text: string): [GameObject, unknown] | string {
     const saved = parseDeep(text) as SavedFields;
-    const { timeouts, fields, names = [], constants = [], counters = [], deleted = [], drawn = [], draws: given = [] } = saved;
+    const {
+      timeouts,
+      fields,
+      names = [],
+      constants = [],
+      classes = [],
+      counters = [],
+      deleted = [],
+      drawn = [],
+      draws: given = [],
+    } = saved;
     const object = new GameObject(logic, owner, construct(logic, given));
     const { game } = object;
     const changed = drawn.find((key) => object.#made.has(key) && !logic.transient?.includes(key));
@@ -117,7 +148,12 @@ export class GameObject {
     owner.timeouts.count = timeouts;
     owner.awaited.count = saved.awaited === null ? undefined : (saved.awaited ?? 0);
     const missing: string[] = [];
-    const state = unpack(fields, logic.classes, [game, ctx], { names, constants, made: object.#made, missing });
+    const timed = Array.isArray(fields) && fields[0] === "timed" ? fields[1] : undefined;
+    const state = unpack(timed ?? fields, logic.classes, [game, ctx], { names, constants, classes, made: object.#made, missing });
+    if (timed) {
+      owner.timeouts.methods = (state as Fields)[TIMERS] as Map<number, MethodTimer>;
+      delete (state as Fields)[TIMERS];
+    }
     if (logic.schema) addDefaults(logic.schema as unknown as Type, (state as Fields).state, (game as Fields).state);
     Object.assign(game, state);
     setCounters(names, counters);
@@ -131,17 +167,33 @@ export class GameObject {
 
   /** Throws if a field would not come back as it is. */
   save(ctx: Context): string {
+    // Made anew, the function of another object would belong to a second one beside that in the fields.
+    const borrowed = [...this.#made.values()].filter((one) => (recipeOf(one)?.owner ?? this.game) !== this.game);
+    try {
+      if (borrowed.length > 0) return this.#save(ctx, borrowed);
+    } catch {
+      // Unless that object cannot be saved, in which case the fields cannot hold it either.
+    }
+    return this.#save(ctx, []);
+  }
+
+  /** `borrowed` are functions of the constructor that are saved with their objects. */
+  #save(ctx: Context, borrowed: unknown[]): string {
     const { game, logic } = this;
     const drawn: string[] = [];
     // Other places may hold these functions too, since the next constructor makes equal ones.
-    const made = new Map([...this.#made].filter(([key]) => this.#captured(key) === "nothing").map(([key, one]) => [one, key]));
-    const keys = Reflect.ownKeys(game).filter((key) => !logic.transient?.includes(key as string) && this.#isSaved(key, made, drawn));
+    const equal = [...this.#made].filter(([key, one]) => !borrowed.includes(one) && this.#captured(key) === "nothing");
+    const made = new Map(equal.map(([key, one]) => [one, key]));
+    const isSaved = (key: string | symbol): boolean => this.#isSaved(key, made, borrowed, drawn);
+    const keys = Reflect.ownKeys(game).filter((key) => !logic.transient?.includes(key as string) && isSaved(key));
     const fields: Fields = Object.fromEntries(keys.map((key) => [key, Reflect.get(game, key)]));
-    const [names, constants] = [new NameWriter(), [] as Constant[]];
-    const saved: SavedFields = {
-      timeouts: this.owner.timeouts.count,
-      fields: pack(fields, logic.classes ?? {}, [game, ctx], { names, constants, made, asTree: logic.schema !== undefined }),
-    };
+    const [names, constants, classes] = [new NameWriter(), [] as Constant[], [] as SavedClass[]];
+    const { count, methods } = this.owner.timeouts;
+    if (methods.size > 0) fields[TIMERS] = methods;
+    const surroundings = { names, constants, classes, made, asTree: logic.schema !== undefined };
+    const packed = namingTimers(methods, () => pack(fields, logic.classes ?? {}, [game, ctx], surroundings));
+    const saved: SavedFields = { timeouts: count, fields: methods.size > 0 ? ["timed", packed, "timer of ctx.after"] : packed };
+    if (classes.length > 0) saved.classes = classes;
     const deleted = this.#keys.filter((key) => !Object.hasOwn(game, key));
     const counters = names.changedCounters();
     if (names.names.length > 0) Object.assign(saved, { names: names.names, constants, counters });
@@ -152,7 +204,7 @@ export class GameObject {
   }
 
   /** False for what the next object has anyway. Adds the key to `drawn` if that needs the constructor's draws. */
-  #isSaved(key: string | symbol, made: Map<unknown, string>, drawn: string[]): boolean {
+  #isSaved(key: string | symbol, made: Map<unknown, string>, borrowed: unknown[], drawn: string[]): boolean {
     const { value, enumerable, writable, set } = Object.getOwnPropertyDescriptor(this.game, key) as PropertyDescriptor;
     const unfit = (what: string): TypeError => new TypeError(`cannot save this.${String(key)}, which ${what}`);
     if (!enumerable) return false;
@@ -162,13 +214,14 @@ export class GameObject {
       if (writable === false && (Object(value) === value || this.#draws.length > 0)) throw unfit("is read-only");
       return set !== undefined;
     }
-    if (typeof value !== "function") return true;
+    if (typeof value !== "function" || borrowed.includes(value)) return true;
     const isFirst = this.#made.get(key) === value;
     // The constructor may have chosen it by chance.
     if (isTopLevel(value)) return !isFirst || this.#draws.length > 0;
     if (!isFirst && made.has(value)) return true;
     const captured = isFirst ? this.#captured(key) : undefined;
     if (captured === "nothing" || this.#verdict(`anew ${key}`, () => isMadeAnew(key, this.game))) return false;
+    if (!isFirst && recipeOf(value)) return true;
     if (!isFirst) throw unfit(`holds a function that the constructor did not put there. ${REMEDY}`);
     if (captured === "state") throw unfit(`holds a function with variables of its own. ${REMEDY}, or name it in \`static transient\``);
     if (this.#draws.length > DRAWS_MAX) throw unfit(`holds a function that may be made of random numbers. ${REMEDY}`);

@@ -1,6 +1,7 @@
 // The methods with `locale` in their names, for one locale: American English in UTC. The engine has no tables of `Intl`, and its own methods
-// ignore their arguments. These warn of each argument that they cannot honour.
+// ignore their arguments. These warn of each argument that they cannot honour, and so does the build where it sees one.
 
+import { GLOBALS, LOCALE_CALLS, type LocaleCall } from "./facts.ts";
 import { caller, withOrigins } from "./origins.ts";
 
 type Options = Record<string, unknown> | undefined;
@@ -100,19 +101,65 @@ const day = (date: Date): string => `${date.getUTCMonth() + 1}/${date.getUTCDate
 const time = (date: Date): string =>
   `${date.getUTCHours() % 12 || 12}:${two(date.getUTCMinutes())}:${two(date.getUTCSeconds())} ${date.getUTCHours() < 12 ? "AM" : "PM"}`;
 
+/** The locales that a method honours, and its options, each with its only values if not all are. */
+type Honoured = [locales: RegExp, options: Record<string, unknown[]>];
+
+const COLLATION = { numeric: [], sensitivity: [], caseFirst: [], ignorePunctuation: [], localeMatcher: [], usage: ["sort"] };
+const DIGITS = { minimumFractionDigits: [], maximumFractionDigits: [], minimumIntegerDigits: [] };
+const SORTING: Honoured = [SORTS_ALIKE, COLLATION];
+const CASES: Honoured = [/^(?!(tr|az|lt|el)(-|$))/i, {}];
+const NUMBERS: Honoured = [ENGLISH, { ...DIGITS, useGrouping: [true, false], style: ["decimal", "percent"] }];
+const DATES: Honoured = [ENGLISH, { timeZone: ["UTC"] }];
+
+const ONLY_ENGLISH = "a match has no Intl, and only American English in UTC";
+
+function ignoredOf([supported, known]: Honoured, locale: unknown, options: Options): string[] {
+  const ignored = Object.entries(options ?? {})
+    .filter(([key, value]) => value !== undefined && !(Object.hasOwn(known, key) && (!known[key]?.length || known[key].includes(value))))
+    .map(([key]) => `the option ${key}`);
+  if (locale !== undefined && !supported.test(String(locale))) ignored.unshift(`the locale ${locale}`);
+  return ignored;
+}
+
+/** What is wrong with a call that the build has found, if anything. */
+function faultOf([name, locale, options]: LocaleCall): string | undefined {
+  // The script may have brought its own.
+  if (name.startsWith("Intl")) return "Intl" in globalThis ? undefined : `${name} throws when it runs`;
+  // The build does not know whether a number or a date is formatted.
+  const either: Honoured = [ENGLISH, { ...NUMBERS[1], ...DATES[1] }];
+  const honoured = name === "localeCompare" ? SORTING : name.endsWith("Case") ? CASES : name === "toLocaleString" ? either : DATES;
+  const ignored = ignoredOf(honoured, locale || undefined, options || undefined);
+  if (ignored.length > 0) return `${name} ignores ${ignored.join(" and ")}`;
+  if (locale === null || options === null)
+    return `${name} may ignore its ${locale === null ? "locale" : "options"}, which the build cannot see`;
+}
+
+/** How many of the author's calls are named. */
+const CALLS_SHOWN_MAX = 10;
+
+/** A line for each of the author's calls that may give another result than in a browser, and one for each package that has any. */
+export function localeWarnings(): string[] {
+  const [own, packages] = [[] as string[], new Map<string, [first: string, count: number]>()];
+  for (const [place, inPackage, ...call] of LOCALE_CALLS) {
+    const fault = faultOf(call);
+    if (!fault || (!inPackage && call[0].startsWith("Intl") && GLOBALS.Intl === place)) continue;
+    const [first = `${place}: warning: in the package ${inPackage}, ${fault}`, count = 0] = packages.get(inPackage) ?? [];
+    if (inPackage) packages.set(inPackage, [first, count + 1]);
+    else own.push(`${place}: warning: ${fault}: ${ONLY_ENGLISH}. Send the value, and format it in the page`);
+  }
+  const more = own.splice(CALLS_SHOWN_MAX).length;
+  if (more > 0) own.push(`warning: and ${more} more calls with a locale`);
+  return [...own, ...packages.values().map(([first, count]) => `${first}${count > 1 ? ` (and ${count - 1} more)` : ""}: ${ONLY_ENGLISH}`)];
+}
+
 /** Replaces the engine's methods. */
 export function installLocale(warn: (line: string) => void): void {
   const warned = new Set<string>();
 
-  /** `known` has the options that are honoured, each with its only values if not all are. */
-  function check(method: string, locales: unknown, supported: RegExp, options: Options, known: Record<string, unknown[]>): void {
+  function check(method: string, honoured: Honoured, locales: unknown, options?: Options): void {
     if (locales === undefined && options === undefined) return;
-    const locale = [locales].flat()[0];
-    const ignored = Object.entries(options ?? {})
-      .filter(([key, value]) => value !== undefined && !(Object.hasOwn(known, key) && (!known[key]?.length || known[key].includes(value))))
-      .map(([key]) => `the option ${key}`);
-    if (locale !== undefined && !supported.test(String(locale))) ignored.unshift(`the locale ${locale}`);
-    const words = `${method} ignores ${ignored.join(" and ")}: a match has no Intl, and only American English in UTC`;
+    const ignored = ignoredOf(honoured, [locales].flat()[0], options);
+    const words = `${method} ignores ${ignored.join(" and ")}: ${ONLY_ENGLISH}`;
     if (ignored.length === 0 || warned.has(words) || warned.size >= 100) return;
     warned.add(words);
     warn(withOrigins(`${caller()}: warning: ${words}`));
@@ -123,28 +170,25 @@ export function installLocale(warn: (line: string) => void): void {
       Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
   }
 
-  const collation = { numeric: [], sensitivity: [], caseFirst: [], ignorePunctuation: [], localeMatcher: [], usage: ["sort"] };
-  const casesAlike = /^(?!(tr|az|lt|el)(-|$))/i;
   define(String.prototype, {
     localeCompare(this: string, other: unknown, locales?: unknown, options?: Options): number {
-      check("localeCompare", locales, SORTS_ALIKE, options, collation);
+      check("localeCompare", SORTING, locales, options);
       return compare(String(this), String(other), options);
     },
     toLocaleLowerCase(this: string, locales?: unknown): string {
-      check("toLocaleLowerCase", locales, casesAlike, undefined, {});
+      check("toLocaleLowerCase", CASES, locales);
       return String(this).toLowerCase();
     },
     toLocaleUpperCase(this: string, locales?: unknown): string {
-      check("toLocaleUpperCase", locales, casesAlike, undefined, {});
+      check("toLocaleUpperCase", CASES, locales);
       return String(this).toUpperCase();
     },
   });
 
-  const digits = { minimumFractionDigits: [], maximumFractionDigits: [], minimumIntegerDigits: [] };
   for (const prototype of [Number.prototype, BigInt.prototype]) {
     define(prototype, {
       toLocaleString(this: number | bigint, locales?: unknown, options?: Options): string {
-        check("toLocaleString", locales, ENGLISH, options, { ...digits, useGrouping: [true, false], style: ["decimal", "percent"] });
+        check("toLocaleString", NUMBERS, locales, options);
         return formatNumber(this.valueOf(), options);
       },
     });
@@ -162,7 +206,7 @@ export function installLocale(warn: (line: string) => void): void {
   for (const [name, format] of Object.entries(dates)) {
     define(Date.prototype, {
       [name](this: Date, locales?: unknown, options?: Options): string {
-        check(name, locales, ENGLISH, options, { timeZone: ["UTC"] });
+        check(name, DATES, locales, options);
         return Number.isNaN(this.getTime()) ? "Invalid Date" : format(this);
       },
     });

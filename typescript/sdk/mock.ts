@@ -257,8 +257,18 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   #reload(next: MatchClass<object>, reason: string): void {
     const { version } = this.#runner.manifest;
     const saved = this.#call((runner) => runner.save());
-    this.#runner = this.#runnerOf(next);
-    refuse(this.#call((runner) => runner.load(this.#setup, version, saved)));
+    const [before, replica, timers] = [this.#runner, this.#node.replica, [...this.#node.timers]];
+    try {
+      this.#runner = this.#runnerOf(next);
+      refuse(this.#call((runner) => runner.load(this.#setup, version, saved)));
+    } catch (error) {
+      // As on a node, the match goes on under the version before.
+      [this.#runner, this.#node.replica] = [before, replica];
+      this.#sights.clear();
+      this.#node.timers.clear();
+      for (const [id, dueMs] of timers) this.#node.timers.set(id, dueMs);
+      throw error;
+    }
     this.signal({ topic: "match.resumed", reason });
   }
 

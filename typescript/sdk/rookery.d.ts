@@ -20,6 +20,8 @@ export interface MatchTypes {
   synced?: object;
   /** What `ctx.finish` ends the match with. */
   result?: unknown;
+  /** The class of the match, so that the names and arguments of `ctx.after` and `ctx.every` are checked against its public methods. */
+  match?: object;
 }
 
 export type StateOf<T extends MatchTypes> = T["state"] extends object ? T["state"] : Record<string, unknown>;
@@ -125,7 +127,7 @@ export interface MatchClass<M = Match> {
   manifest: Manifest;
   /** Describes the field `state`, of which each client then has a live copy: a `t.struct`. */
   schema?: Schema;
-  /** Your own classes whose objects are in the fields, by names that stay the same in later versions: `{ Car, Track }`. */
+  /** Classes in the fields that a refusal asks for, such as one that was renamed: `{ Car: Vehicle }`. Most classes need no entry. */
   classes?: Record<string, { prototype: object }>;
   /** Fields that are not saved. In a new version they have their initial values, and `load` may make them anew. */
   transient?: readonly string[];
@@ -263,6 +265,13 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   readonly nowMs: number;
   /** Milliseconds since 1970, as `Date.now()`. */
   readonly unixMs: number;
+  /**
+   * Calls `method(ctx, ...args)` of the match once, and returns an id for `clearTimeout`. The timer is saved with the fields, so it survives
+   * an upgrade and a restart, and its arguments stay the objects that the fields hold. A match with a `save` of its own cannot use it.
+   */
+  after<K extends TimerMethod<T["match"]>>(ms: number, method: K, ...args: TimerArguments<T["match"], K>): number;
+  /** Calls `method(ctx, ...args)` every `ms` without drift, and returns an id for `clearInterval`. It is saved as a timer of `after` is. */
+  every<K extends TimerMethod<T["match"]>>(ms: number, method: K, ...args: TimerArguments<T["match"], K>): number;
   /** Calls `timer` once with this id (below 2^31). Setting the id again reschedules it. Unlike `setTimeout` it survives an upgrade. */
   setTimer(id: number, afterMs: number): void;
   cancelTimer(id: number): void;
@@ -289,6 +298,25 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   /** Withdraws the request of `openBackfill`. Players whose seats are reserved may still come. */
   closeBackfill(): void;
 }
+
+/** The names of a class's methods. Without `match` in the match's types, any text. */
+type TimerMethod<M> = M extends object
+  ? [keyof M] extends [never]
+    ? string
+    : { [K in keyof M]-?: M[K] extends (...values: never) => void ? K : never }[keyof M] & string
+  : string;
+
+/** What a method takes after its context. */
+type TimerArguments<M, K> = K extends keyof M ? (M[K] extends (...values: infer P) => void ? AfterContext<P> : never) : unknown[];
+type AfterContext<P> = P extends []
+  ? []
+  : P extends [ctx?: infer First, ...infer Rest]
+    ? unknown extends First
+      ? Rest
+      : "random" extends keyof NonNullable<First>
+        ? Rest
+        : [theMethodMustTakeTheContextFirst: never]
+    : never;
 
 /** The match's seeded random number generator. A replay draws the same numbers. */
 export interface Random {

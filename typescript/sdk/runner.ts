@@ -56,13 +56,13 @@ export class Runner {
     this.manifest = manifestOf(logic);
     this.codec = CODECS[this.manifest.codec];
     this.awaited = new Awaited(() => host.unit());
-    this.ctx = contextOf({ host, codec: this.codec, awaited: this.awaited });
+    this.timeouts = new Timeouts(host, this);
+    this.ctx = contextOf({ host, codec: this.codec, awaited: this.awaited }, this.timeouts);
     this.backend = backendOf?.(host, this.awaited);
     this.backend?.equip(this.ctx);
     if (logic.schema !== undefined) this.synced = new Synced(new Tables(logic.schema as unknown as Type), host, this.manifest.tickHz > 0);
     this.synced?.equip(this.ctx);
     this.inputs = Inputs.of(logic, this.manifest.codec, host);
-    this.timeouts = new Timeouts(host);
     this.rounding = new Rounding(host);
     // The class itself may have no variable.
     declare("", () => ({ default: logic }));
@@ -113,7 +113,7 @@ export class Runner {
   }
 
   timer(id: number): void {
-    if (id >= FIRST_TIMEOUT) this.timeouts.fire(id);
+    if (id >= FIRST_TIMEOUT) this.timeouts.fire(id, this.ctx);
     else this.game.timer?.(this.ctx, id);
   }
 
@@ -184,7 +184,7 @@ export class Runner {
     const refusal = this.begin(() => this.game.load?.(this.ctx, this.setupOf(setup), { by, state }));
     // The author's own `load` has made the state of what the earlier version saved.
     if (this.synced && !this.object) addDefaults(this.synced.tables.types[0], Reflect.get(this.game, "state"));
-    return refusal;
+    return refusal ?? this.timeouts.misfit();
   }
 
   /** Makes the first call of the match's object. */

@@ -8,7 +8,8 @@
 //   ["undefined"], ["number", text], ["bigint", text]
 //   ["same", number]                        an object that was met before
 //   ["array", items], ["set", items], ["map", entries], ["date", text], ["regexp", source, flags]
-//   ["bare", fields], ["class", fields, name]
+//   ["bare", fields], ["class", fields, name]   the name is that in `static classes`
+//   ["instance", object, name, index]       an object of any other class; the index is that among the saved classes, if it is one of them
 //   ["view", base64, kind]                  a view of all of a new buffer, which has no number
 //   ["buffer", base64], ["buffer of", number of such a view]
 //   ["window", buffer, kind, offset, length]    any other view; it is numbered after its buffer
@@ -16,13 +17,16 @@
 //   ["symbol", key], ["well-known", key]    `Symbol.for(key)`, `Symbol[key]`
 //   ["named", place]                        a function or symbol of the top level
 //   ["made", field]                         the function that the match's constructor puts into this field
+//   ["arrow", piece, place], ["bound", piece, place]   a function of arrows.ts: its `this` is a piece, and its origin has a name
 //   ["pieces", [root, ...]], ["piece", place]   what lies too deep is cut off, and follows as a piece of its own
 //   ["tree", base64, rest]                  the root of a match with a schema, in an array: engine/tree.c has packed what is plain in it
 
+import { recipeOf } from "./arrows.ts";
+import { BASES, type Classes, ClassWriter, type SavedClass, VIEWS } from "./classes.ts";
 import { hasChanged, isTopLevel, type NameWriter, topLevel } from "./constants.ts";
 import { isProxy, pathTo, propertiesOf } from "./contents.ts";
 import { engine } from "./host.ts";
-import { ACCESSOR, type Classes, CONFIGURABLE, type Constant, ENUMERABLE, type Fields, VIEWS, WRITABLE } from "./unpack.ts";
+import { ACCESSOR, CONFIGURABLE, type Constant, ENUMERABLE, type Fields, WRITABLE } from "./unpack.ts";
 
 export { unpack } from "./unpack.ts";
 
@@ -31,6 +35,8 @@ export interface Surroundings {
   names: NameWriter;
   /** Is filled with the packed objects that belong to the top level. */
   constants: Constant[];
+  /** Is filled with the classes that `static classes` does not name. */
+  classes: SavedClass[];
   /** The fields into which the constructor has put these functions. */
   made: Map<unknown, string>;
   /** Whether the root is packed as a tree. Only versions that know schemas can read that. */
@@ -41,9 +47,6 @@ export interface Surroundings {
 const DEPTH_MAX = 24;
 
 const VIEW_KINDS = new Map<object, string>(Object.entries(VIEWS).map(([kind, { prototype }]) => [prototype, kind]));
-
-/** A private member of a class as the bundler prints it, or as a compiler has replaced it. */
-const PRIVATE = /^\t+(?:(?:async|get|set) )?\*?#[\p{ID_Continue}$]+(?: =|;|\()|\b_+(?:classPrivate|privateAdd)/mu;
 
 const { getOwnPropertyDescriptor, getPrototypeOf, isExtensible } = Object;
 const { ownKeys } = Reflect;
@@ -60,8 +63,9 @@ class Unfit {
 /** `known` are objects that the reader has itself, such as the match. */
 export function pack(root: unknown, classes: Classes, known: object[] = [], surroundings?: Surroundings): unknown {
   const numbers = new Map(known.map((object, number) => [object, number]));
-  const names = new Map(Object.entries(classes).map(([name, { prototype }]) => [prototype, name]));
-  const checked = new Set<object>();
+  const kinds = new ClassWriter(classes, surroundings);
+  /** The functions of arrows.ts that were met, as they were packed. */
+  const remade = new Map<unknown, unknown>();
   /** Buffers that were written as part of a view, with its number. */
   const viewed = new Map<object, number>();
   const pieces = [root];
@@ -87,6 +91,11 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
     }
     if (surroundings && isTopLevel(value)) return ["named", surroundings.names.placeOf(value)];
     if (surroundings?.made.has(value)) return ["made", surroundings.made.get(value)];
+    const recipe = recipeOf(value);
+    if (surroundings && recipe && isTopLevel(recipe.origin)) {
+      if (!remade.has(value)) remade.set(value, [recipe.kind, pieces.push(recipe.owner) - 1, surroundings.names.placeOf(recipe.origin)]);
+      return remade.get(value);
+    }
     throw new Unfit(value, `a ${typeof value} that is not declared at the top level`);
   }
 
@@ -100,20 +109,23 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
   function object(value: object, depth: number): unknown {
     if (isProxy(value)) throw new Unfit(value, "a Proxy");
     const prototype = getPrototypeOf(value);
-    if (Array.isArray(value)) {
-      if (prototype !== Array.prototype) throw new Unfit(value, "an array of another class than Array");
-      return array(value, depth);
-    }
+    if (Array.isArray(value)) return prototype === Array.prototype ? array(value, depth) : instance(value, prototype, depth);
     if (prototype === Object.prototype) return record(value, depth);
     if (prototype === null) return record(value, depth, bare);
-    const name = names.get(prototype);
-    if (name !== undefined && checked.has(prototype)) return record(value, depth, (fields) => ["class", fields, name]);
-    if (Object.prototype.toString.call(value) !== "[object Object]") return builtIn(value, prototype, depth);
-    const kind = prototype.constructor?.name;
-    if (hasPrivateMembers(prototype)) throw new Unfit(value, `a ${kind}, whose private members cannot be read`);
-    if (name === undefined) throw new Unfit(value, `a ${kind}: name the class in \`static classes = { ${kind} }\``);
-    checked.add(prototype);
-    return object(value, depth);
+    if (BASES.has(prototype) || prototype === ArrayBuffer.prototype) return builtIn(value, prototype, depth);
+    return instance(value, prototype, depth);
+  }
+
+  function instance(value: object, prototype: object | null, depth: number): unknown {
+    const kind = prototype && !BASES.has(prototype) ? kinds.kindOf(value, prototype) : "an array of another class than Array";
+    if (typeof kind === "string") throw new Unfit(value, kind);
+    const { name, base, index } = kind;
+    if (Array.isArray(value) !== (base === Array.prototype)) throw new Unfit(value, `a ${name} that is not what its class says`);
+    const isRecord = base === Object.prototype;
+    // Earlier versions can read this form.
+    if (isRecord && index === undefined) return record(value, depth, (fields) => ["class", fields, name]);
+    const packed = isRecord ? record(value, depth) : Array.isArray(value) ? array(value, depth) : builtIn(value, base, depth);
+    return index === undefined ? ["instance", packed, name] : ["instance", packed, name, index];
   }
 
   function record(value: object, depth: number, wrap?: (fields: Fields) => unknown): unknown {
@@ -137,8 +149,8 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
     // Indices come first, and then `length`.
     const isPlain = keys.length === length + 1 && keys[length] === "length" && isExtensible(value) && areOrdinary(value, keys, length);
     if (!isPlain) return described(value, ["array", []], keys, depth);
-    const items = value.slice();
-    for (let at = 0; at < length; at++) items[at] = any(items[at], depth);
+    const items: unknown[] = [];
+    for (let at = 0; at < length; at++) items[at] = any(value[at], depth);
     return ["array", items];
   }
 
@@ -150,20 +162,23 @@ export function pack(root: unknown, classes: Classes, known: object[] = [], surr
     return keys.length > 0 || !isExtensible(value) ? described(value, packed, keys, depth) : packed;
   }
 
+  /** `prototype` is a built-in one, whose methods a class may have replaced. */
   function slotsOf(value: object, prototype: object, depth: number): unknown {
     meet(value);
-    if (prototype === Map.prototype && has(() => (value as Map<unknown, unknown>).size)) {
+    if (prototype === Map.prototype && has(() => Reflect.get(prototype, "size", value))) {
       const entries: unknown[] = [];
-      for (const [key, item] of value as Map<unknown, unknown>) entries.push([any(key, depth), any(item, depth)]);
+      for (const [key, item] of Map.prototype.entries.call(value)) entries.push([any(key, depth), any(item, depth)]);
       return ["map", entries];
     }
-    if (prototype === Set.prototype && has(() => (value as Set<unknown>).size)) {
+    if (prototype === Set.prototype && has(() => Reflect.get(prototype, "size", value))) {
       const items: unknown[] = [];
-      for (const item of value as Set<unknown>) items.push(any(item, depth));
+      for (const item of Set.prototype.values.call(value)) items.push(any(item, depth));
       return ["set", items];
     }
-    if (prototype === Date.prototype) return ["date", String((value as Date).getTime())];
-    if (prototype === RegExp.prototype) return ["regexp", (value as RegExp).source, (value as RegExp).flags];
+    const time = (): number => Date.prototype.getTime.call(value);
+    if (prototype === Date.prototype && has(time)) return ["date", String(time())];
+    if (prototype === RegExp.prototype && has(() => Reflect.get(prototype, "source", value)))
+      return ["regexp", (value as RegExp).source, (value as RegExp).flags];
     if (prototype === ArrayBuffer.prototype) {
       if (isFixed(value)) return ["buffer", new Uint8Array(value as ArrayBuffer).toBase64()];
       throw new Unfit(value, "an ArrayBuffer that is resizable or detached");
@@ -239,11 +254,4 @@ function has(read: () => unknown): boolean {
   } catch {
     return false;
   }
-}
-
-function hasPrivateMembers(prototype: object): boolean {
-  for (let one: object | null = prototype; one; one = getPrototypeOf(one)) {
-    if (typeof one.constructor === "function" && PRIVATE.test(Function.prototype.toString.call(one.constructor))) return true;
-  }
-  return false;
 }

@@ -1,7 +1,8 @@
-// Warnings about a script's top level. It runs once, in the build, so what it draws or reads from the clock is the same in every match.
+// The warnings of a build. A script's top level runs once, in the build, so what it draws or reads from the clock is the same in every match.
 
-import { GLOBALS } from "./facts.ts";
+import { GLOBALS, WARNINGS } from "./facts.ts";
 import { engine, LEVELS } from "./host.ts";
+import { localeWarnings } from "./locale.ts";
 import { caller, withOrigins } from "./origins.ts";
 
 /** A stack trace takes some microseconds, and a table of noise may draw millions of numbers. */
@@ -24,4 +25,5 @@ export function warnOfTopLevel(): void {
   for (const [name, place] of Object.entries(GLOBALS)) {
     if (!(name in globalThis)) engine.host.log(LEVELS.warn, `${place}: warning: a match has no \`${name}\`, so this throws when it runs`);
   }
+  for (const line of [...WARNINGS, ...localeWarnings()]) engine.host.log(LEVELS.warn, withOrigins(line));
 }

@@ -1,10 +1,11 @@
 // Reads what `state.ts` has packed, which describes the format. Nothing here recurses: earlier versions wrote states of any depth.
 
+import { arrow, bound, type Maker } from "./arrows.ts";
+import { assignsOtherwise, type Classes, ClassReader, type Found, type SavedClass, VIEWS } from "./classes.ts";
 import { lookUp, type Name, nameAt } from "./constants.ts";
 import { propertiesOf } from "./contents.ts";
 import { engine } from "./host.ts";
 
-export type Classes = Record<string, { prototype: object }>;
 export type Fields = Record<string, unknown>;
 
 /** An object of the top level: its number in the save, the place of its name, and whether the match has changed it. */
@@ -14,18 +15,12 @@ export type Constant = [number: number, place: number, hasChanged: 0 | 1];
 export interface Surroundings {
   names: Name[];
   constants: Constant[];
+  classes: SavedClass[];
   /** The functions that the constructor has put into fields. */
   made: Map<string, unknown>;
   /** Is filled with the names of constants that this version lacks. The fields get copies of what they were. */
   missing: string[];
 }
-
-type ViewClass = { new (buffer: ArrayBuffer, offset?: number, length?: number): ArrayBufferView; prototype: object };
-
-export const VIEWS: Record<string, ViewClass> = {
-  ...{ Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array },
-  ...{ Float16Array, Float32Array, Float64Array, BigInt64Array, BigUint64Array, DataView },
-};
 
 export const [WRITABLE, ENUMERABLE, CONFIGURABLE, ACCESSOR] = [1, 2, 4, 8];
 
@@ -40,27 +35,43 @@ interface Frame {
   isUnused: boolean;
 }
 
+/** The class of the object that is opened, as `ClassReader` takes it, and the frame that holds the object. */
+type Of = [name: string, index: number | undefined, frame: Frame];
+
 /** Takes what `pack` has made apart. */
 export function unpack(root: unknown, classes: Classes = {}, known: object[] = [], surroundings?: Surroundings): unknown {
   const { names = [], constants = [], made, missing } = surroundings ?? {};
   const named = lookUp(names);
+  const kinds = new ClassReader(classes, surroundings?.classes ?? [], names, named);
   const constantsByNumber = new Map(constants.map((constant) => [constant[0], constant]));
   const objects = [...known];
   const stack: Frame[] = [];
   const cuts: [holder: Fields, key: string | number, place: number][] = [];
+  /** The places of functions of arrows.ts, which need their `this`. */
+  const unmade: [frame: Frame, key: string | number, packed: unknown[]][] = [];
+  const incomplete: [object: object, complete: (object: object) => void][] = [];
   /** What must wait until all values are there. */
   const fills: (() => void)[] = [];
   const changed: [constant: object, copy: object, place: number][] = [];
   /** The object that was made last, and whether a constant takes its place as it is. */
   let [copy, isUnused]: [object, boolean] = [{}, false];
 
-  function met(object: object): object {
+  function met(object: object, of?: Of): object {
+    const complete = of && adopt(object, of);
     copy = object;
     isUnused = false;
     const constant = constantsByNumber.get(objects.length);
     const result = constant ? constantFor(object, constant) : object;
     objects.push(result);
+    if (complete) incomplete.push([result, complete]);
     return result;
+  }
+
+  function adopt(object: object, [name, index, frame]: Of): Found["complete"] {
+    const found = kinds.find(name, index, Object.getPrototypeOf(object));
+    if (typeof found === "string") return lacking(found, frame);
+    Object.setPrototypeOf(object, found.prototype);
+    return found.complete;
   }
 
   function constantFor(object: object, [, place, hasChanged]: Constant): object {
@@ -78,8 +89,8 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
     stack.push({ holder: holder as Fields, keys, next: 0, end: (keys ?? (holder as unknown[])).length, isUnused });
   }
 
-  function record(fields: object): object {
-    const result = met(fields);
+  function record(fields: object, of?: Of): object {
+    const result = met(fields, of);
     enter(fields, Object.keys(fields));
     return result;
   }
@@ -89,21 +100,21 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
   }
 
   /** Returns the value. What it holds follows when its frame is worked off. */
-  function open(packed: object, frame: Frame): unknown {
-    if (!Array.isArray(packed)) return record(packed);
+  function open(packed: object, frame: Frame, of?: Of): unknown {
+    if (!Array.isArray(packed)) return record(packed, of);
     const kind = packed[0];
     const body = packed[1];
     switch (kind) {
       case "same":
         return objects[body];
       case "array": {
-        const result = met(body);
+        const result = met(body, of);
         enter(body);
         return result;
       }
       case "class":
-        if (!Object.hasOwn(classes, packed[2])) break;
-        return record(Object.setPrototypeOf(body, classes[packed[2]].prototype));
+      case "instance":
+        return open(body, frame, [packed[2], packed[3], frame]);
       case "undefined":
         return undefined;
       case "number":
@@ -113,23 +124,23 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
       case "bare":
         return record(Object.setPrototypeOf(body, null));
       case "set":
-        return collection(new Set(), body);
+        return collection(new Set(), body, of);
       case "map":
-        return collection(new Map(), body.flat());
+        return collection(new Map(), body.flat(), of);
       case "date":
-        return met(new Date(Number(body)));
+        return met(new Date(Number(body)), of);
       case "regexp":
-        return met(new RegExp(body, packed[2]));
+        return met(new RegExp(body, packed[2]), of);
       case "view":
-        return met(new VIEWS[packed[2]](Uint8Array.fromBase64(body).buffer));
+        return met(new VIEWS[packed[2]](Uint8Array.fromBase64(body).buffer), of);
       case "buffer":
         return met(Uint8Array.fromBase64(body).buffer);
       case "buffer of":
         return (objects[body] as ArrayBufferView).buffer;
       case "window":
-        return met(new VIEWS[packed[2]](open(body, frame) as ArrayBuffer, packed[3], packed[4]));
+        return met(new VIEWS[packed[2]](open(body, frame) as ArrayBuffer, packed[3], packed[4]), of);
       case "with":
-        return described(body, packed[2], packed[3], frame);
+        return described(body, packed[2], packed[3], frame, of);
       case "tree":
         return tree(body, packed[2]);
       case "symbol":
@@ -141,7 +152,7 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
       case "made":
         return made?.get(body) ?? lacking(`the function of this.${body}, which this version lacks`, frame);
     }
-    throw new TypeError(`the saved state has a ${packed[2] ?? kind}, which is not in \`static classes\``);
+    throw new TypeError(`the saved state has a ${packed[2] ?? kind}, which only a later version of Rookery can load`);
   }
 
   function tree(base64: string, rest: unknown[]): unknown {
@@ -158,25 +169,44 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
     return around;
   }
 
-  function collection(object: Set<unknown> | Map<unknown, unknown>, items: unknown[]): object {
-    const result = met(object);
+  function collection(object: Set<unknown> | Map<unknown, unknown>, items: unknown[], of?: Of): object {
+    const isSet = object instanceof Set;
+    const result = met(object, of);
     enter(items);
     fills.push(() => {
-      if (object instanceof Set) for (const item of items) object.add(item);
-      else for (let at = 0; at < items.length; at += 2) object.set(items[at], items[at + 1]);
+      // A class may have replaced these methods.
+      if (isSet) for (const item of items) Set.prototype.add.call(object, item);
+      else for (let at = 0; at < items.length; at += 2) Map.prototype.set.call(object, items[at], items[at + 1]);
     });
     return result;
   }
 
-  function described(packed: object, properties: unknown[], isExtensible: boolean, frame: Frame): unknown {
+  function described(packed: object, properties: unknown[], isExtensible: boolean, frame: Frame, of?: Of): unknown {
     // The properties were packed after all else that the object holds.
     enter(properties);
     const own = stack[stack.length - 1];
-    const result = open(packed, frame);
+    const result = open(packed, frame, of);
     const object = copy;
     own.isUnused = isUnused;
     if (!isUnused) fills.push(() => define(object, properties, isExtensible));
     return result;
+  }
+
+  function remake(): void {
+    const remade = new Map<number, object>();
+    for (const [frame, key, packed] of unmade) {
+      const [kind, piece, place] = packed as [string, number, number];
+      const [owner, origin] = [pieces[piece] as object, named[place]];
+      if (typeof origin === "function") {
+        if (!remade.has(piece)) remade.set(piece, kind === "arrow" ? arrow(origin as Maker, owner) : bound(origin, owner));
+        frame.holder[key] = remade.get(piece);
+        continue;
+      }
+      // A field that the class has lost, or has turned into a method, goes as a method does.
+      const isItsField = kind === "arrow" && frame.holder === owner && String(names[place][1]).endsWith(`.${key}`);
+      if (isItsField && !assignsOtherwise(owner, key as string)) delete frame.holder[key];
+      else lacking(`the function ${nameAt(names, place)}, which this version lacks`, frame);
+    }
   }
 
   const pieces: unknown[] = Array.isArray(root) && root[0] === "pieces" ? root[1] : [root];
@@ -190,17 +220,21 @@ export function unpack(root: unknown, classes: Classes = {}, known: object[] = [
       const key = keys ? keys[next++] : next++;
       const packed = holder[key];
       if (typeof packed !== "object" || packed === null) continue;
-      if (Array.isArray(packed) && packed[0] === "piece") cuts.push([holder, key, packed[1]]);
+      const kind = Array.isArray(packed) && packed[0];
+      if (kind === "piece") cuts.push([holder, key, (packed as number[])[1]]);
+      else if (kind === "arrow" || kind === "bound") unmade.push([frame, key, packed as unknown[]]);
       else holder[key] = open(packed, frame);
     }
     frame.next = next;
     if (stack.length === depth) stack.pop();
   }
   for (const [holder, key, place] of cuts) holder[key] = pieces[place];
+  remake();
   for (const fill of fills) fill();
   for (const [constant, object, place] of changed) {
     if (!overwrite(constant, object)) throw new TypeError(`the match has changed ${nameAt(names, place)}, which this version has frozen`);
   }
+  for (const [object, complete] of incomplete) complete(object);
   return pieces[0];
 }
 
@@ -226,10 +260,15 @@ function canStandFor(constant: unknown, copy: object, hasChanged: boolean): cons
 /** Gives a constant the content of its saved copy. False if it does not allow that. */
 function overwrite(constant: object, copy: object): boolean {
   if (constant instanceof ArrayBuffer) new Uint8Array(constant).set(new Uint8Array(copy as ArrayBuffer));
-  if (constant instanceof Date) constant.setTime(Number(copy));
-  if (constant instanceof Map || constant instanceof Set) constant.clear();
-  if (constant instanceof Map) for (const [key, value] of copy as Map<unknown, unknown>) constant.set(key, value);
-  if (constant instanceof Set) for (const value of copy as Set<unknown>) constant.add(value);
+  if (constant instanceof Date) Date.prototype.setTime.call(constant, Date.prototype.getTime.call(copy));
+  if (constant instanceof Map) {
+    Map.prototype.clear.call(constant);
+    for (const [key, value] of Map.prototype.entries.call(copy)) Map.prototype.set.call(constant, key, value);
+  }
+  if (constant instanceof Set) {
+    Set.prototype.clear.call(constant);
+    for (const value of Set.prototype.values.call(copy)) Set.prototype.add.call(constant, value);
+  }
   // All keys go, so that they come back in their saved order.
   if (Object.isExtensible(constant)) for (const key of propertiesOf(constant).reverse()) Reflect.deleteProperty(constant, key);
   else for (const key of propertiesOf(constant)) if (!Object.hasOwn(copy, key)) Reflect.deleteProperty(constant, key);

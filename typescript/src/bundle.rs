@@ -71,11 +71,12 @@ impl Project {
             source_bytes_max: SOURCE_BYTES_MAX,
         })?;
         let mut modules = link(&graph, str::to_owned)?;
-        crate::constants::declare(&mut modules)?;
+        let warnings = crate::carry::prepare(&mut modules, script)?;
+        self.said.extend(graph.warnings.iter().cloned());
         let name = script
             .filter(|file| is_nameless(&graph, file))
             .map(|file| self.name_of(file));
-        let facts = facts(&graph, &name.unwrap_or_default());
+        let facts = facts(&graph, &name.unwrap_or_default(), &warnings);
         if let Some(module) = modules
             .iter_mut()
             .find(|module| module.name == format!("{BUILT_IN}facts.ts"))
@@ -102,9 +103,16 @@ fn encode(modules: &[Linked]) -> Vec<u8> {
         body.resize((body.len() + 1).next_multiple_of(4), 0);
         offset
     };
-    for Linked { name, code, source } in modules {
+    for Linked {
+        name,
+        code,
+        source,
+        moved,
+    } in modules
+    {
         // Authors are not shown the SDK's frames.
         let places = source.as_ref().map_or(&[][..], |source| &source.for_engine().places);
+        let places = [places, moved].concat();
         let bytes: Vec<u8> = places
             .as_flattened()
             .iter()

@@ -1,5 +1,7 @@
 //! Writes the module that stands in for `sdk/facts.ts`: what the build knows, for errors and warnings that only the engine can raise.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde_json::{Map, Value, json};
 
 use crate::backend_use::{awaits, uses_backend};
@@ -9,15 +11,23 @@ use crate::graph::{BUILT_IN, Graph};
 
 const NODE_GLOBALS: [&str; 5] = ["Buffer", "__dirname", "__filename", "process", "setImmediate"];
 
-/// `own_name` is for a script that states none.
-pub(crate) fn facts(graph: &Graph, own_name: &str) -> String {
+/// Of one file. They stay in the memory of a match.
+const LOCALE_CALLS_MAX: usize = 100;
+
+/// `own_name` is for a script that states none. `warnings` follow those of the graph.
+pub(crate) fn facts(graph: &Graph, own_name: &str, warnings: &[String]) -> String {
     let (mut origins, mut globals, mut need_node) = (Map::new(), Map::new(), Map::new());
+    let mut locale_calls = Vec::new();
     let sources = graph.modules.iter().map(|module| &module.source).enumerate();
     let sources = sources.filter(|(_, source)| !source.name.starts_with(BUILT_IN));
     for (index, source) in sources.clone() {
         let (name, for_engine) = (&source.name, source.for_engine());
         if !for_engine.table.is_empty() {
             origins.insert(name.clone(), json!([for_engine.origins, for_engine.table]));
+        }
+        let package = package_of(name).map_or("", |(_, package)| package);
+        for (at, [call, locale, options]) in source.stripped.locale_calls.iter().take(LOCALE_CALLS_MAX) {
+            locale_calls.push(json!([place(name, &source.text, *at), package, call, locale, options]));
         }
         for (global, at) in &source.stripped.globals {
             // Packages are full of code for other platforms that never runs, so they get no warning.
@@ -40,8 +50,49 @@ pub(crate) fn facts(graph: &Graph, own_name: &str) -> String {
     let [origins, globals, need_node] = [origins, globals, need_node].map(Value::from);
     format!(
         "export const ORIGINS = {origins}, GLOBALS = {globals}, NEED_NODE = {need_node}, DEEPEST = {}, \
-         BACKEND_USE = {backend_use}, AWAITS = {awaits}, NAME = {};",
+         BACKEND_USE = {backend_use}, AWAITS = {awaits}, NAME = {}, WARNINGS = {}, HIDING = {}, LOCALE_CALLS = {};",
         json!(deepest),
-        json!(own_name)
+        json!(own_name),
+        json!(graph.warnings.iter().chain(warnings).collect::<Vec<_>>()),
+        json!(hiding(graph)),
+        json!(locale_calls)
     )
+}
+
+/// The directory and the name of the package that a file belongs to.
+fn package_of(file: &str) -> Option<(&str, &str)> {
+    let start = file.rfind("node_modules/")? + "node_modules/".len();
+    let slashes = file[start..].match_indices('/').map(|(at, _)| start + at);
+    let end = slashes
+        .into_iter()
+        .nth(usize::from(file[start..].starts_with('@')))
+        .unwrap_or(file.len());
+    Some((&file[..end], &file[start..end]))
+}
+
+/// By directory: the packages that keep state in their own variables, or import one that does.
+fn hiding(graph: &Graph) -> BTreeMap<&str, String> {
+    let mut files = BTreeMap::<&str, Vec<usize>>::new();
+    for (index, module) in graph.modules.iter().enumerate() {
+        if let Some((dir, _)) = package_of(&module.source.name) {
+            files.entry(dir).or_default().push(index);
+        }
+    }
+    let hidden = |mut waiting: Vec<usize>| {
+        let mut seen = BTreeSet::from_iter(waiting.clone());
+        while let Some(module) = waiting.pop().map(|index| &graph.modules[index]) {
+            if let Some((at, variable)) = &module.source.stripped.hidden {
+                return Some(format!(
+                    "`{variable}` at {}",
+                    place(&module.source.name, &module.source.text, *at)
+                ));
+            }
+            waiting.extend(module.imported.iter().flatten().filter(|index| seen.insert(**index)));
+        }
+        None
+    };
+    files
+        .into_iter()
+        .filter_map(|(dir, files)| Some((dir, hidden(files)?)))
+        .collect()
 }

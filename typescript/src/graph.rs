@@ -1,14 +1,14 @@
 //! Finds all modules that a script imports. A module's name is its path from the project's directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use crate::ScriptError;
-use crate::files::{Files, ReadText, is_installed, quoted};
-use crate::resolve::{Resolver, Verb};
+use crate::files::{Files, ReadText, has_extension, is_installed, quoted};
+use crate::resolve::{Meaning, Resolver, Verb};
 use crate::source::{Cache, Source};
-use crate::strip::{Format, How, Import};
+use crate::strip::{ClassFields, Dropped, Format, How, Import};
 
 /// How names of modules begin that are no files of the author.
 pub(crate) const BUILT_IN: &str = "rookery:";
@@ -30,6 +30,9 @@ pub struct Project {
     files: Files,
     cache: Option<&'static Cache>,
     pub(crate) page_environment: &'static str,
+    /// The warnings of [`Graph`] that came with the match logic, and the others of the page.
+    pub(crate) said: BTreeSet<String>,
+    pub(crate) page_warnings: Vec<String>,
 }
 
 /// What runs the modules.
@@ -52,6 +55,8 @@ pub(crate) struct Target<'a> {
 #[derive(Default)]
 pub(crate) struct Graph {
     pub(crate) modules: Vec<Module>,
+    /// Of options in a `tsconfig.json` that are not honoured.
+    pub(crate) warnings: BTreeSet<String>,
 }
 
 pub(crate) struct Module {
@@ -69,6 +74,8 @@ impl Project {
             files: Files::new(&root.into(), read),
             cache: None,
             page_environment: PRODUCTION,
+            said: BTreeSet::new(),
+            page_warnings: Vec::new(),
         }
     }
 
@@ -161,7 +168,51 @@ impl Walk<'_> {
             }
             index += 1;
         }
+        let sources: Vec<_> = self
+            .graph
+            .modules
+            .iter()
+            .map(|module| Arc::clone(&module.source))
+            .collect();
+        self.graph.warnings = std::mem::take(&mut self.resolver.warnings);
+        for source in sources.iter().filter(|source| !source.stripped.dropped.is_empty()) {
+            if let Some(option) = self.meaning(&source.name).keeps_imports {
+                source
+                    .stripped
+                    .dropped
+                    .iter()
+                    .for_each(|dropped| self.warn_of(source, dropped, option));
+            }
+        }
         Ok(())
+    }
+
+    /// An import of which no value is used stays out, since it may name what cannot run here. That matters if nothing else runs its module.
+    fn warn_of(&mut self, source: &Source, Dropped { import, is_of_types }: &Dropped, option: &str) {
+        let Ok(name) = self.resolve(&source.name, import) else {
+            return;
+        };
+        if name.starts_with(BUILT_IN) || self.indices.contains_key(&name) || *is_of_types && is_installed(&name) {
+            return;
+        }
+        let is_empty = |it: &Source| it.stripped.code.trim().is_empty() && it.stripped.imports.is_empty();
+        if !is_installed(&name) && self.read(&name).is_ok_and(|it| is_empty(&it)) {
+            return;
+        }
+        let (place, specifier) = (
+            crate::error::place(&source.name, &source.text, import.at),
+            quoted(&import.specifier),
+        );
+        self.graph.warnings.insert(format!(
+            "{place}: warning: no value of {specifier} is used, so it does not run, in spite of `{option}`. Write `import {specifier}` or `import type`"
+        ));
+    }
+
+    fn meaning(&mut self, name: &str) -> Meaning {
+        match has_extension(name, &["ts", "mts", "cts"]) && !is_installed(name) && !name.starts_with(BUILT_IN) {
+            true => self.resolver.meaning(&self.resolver.files.path(name)),
+            false => Meaning::default(),
+        }
     }
 
     fn add(&mut self, name: String, importer: Option<(usize, usize)>) -> Result<usize, ScriptError> {
@@ -170,7 +221,14 @@ impl Walk<'_> {
         }
         let path = self.resolver.files.path(&name);
         let source = match self.target.text_of(&name) {
-            Some(text) => Source::cached(self.cache, &name, text.into(), None, self.target.environment),
+            Some(text) => Source::cached(
+                self.cache,
+                &name,
+                text.into(),
+                None,
+                self.target.environment,
+                ClassFields::Defined,
+            ),
             None => self.read(&name),
         };
         let source = source.map_err(|ScriptError(fault)| match importer.filter(|_| is_installed(&name)) {
@@ -192,6 +250,7 @@ impl Walk<'_> {
     }
 
     fn read(&mut self, name: &str) -> Result<Arc<Source>, ScriptError> {
+        let fields = self.meaning(name).fields;
         let (files, bytes_max) = (&mut *self.resolver.files, self.target.source_bytes_max);
         let path = files.path(name);
         self.bytes += files.look_for(&path).map_or(0, |(_, len)| len);
@@ -202,7 +261,14 @@ impl Walk<'_> {
             )));
         }
         let text = files.read(&path).map_err(|why| ScriptError(format!("{name} {why}")))?;
-        Source::cached(self.cache, name, text, Some((files, &path)), self.target.environment)
+        Source::cached(
+            self.cache,
+            name,
+            text,
+            Some((files, &path)),
+            self.target.environment,
+            fields,
+        )
     }
 
     fn resolve(&mut self, from: &str, import: &Import) -> Result<String, String> {

@@ -9,7 +9,7 @@
 
 mod backend_use;
 mod bundle;
-mod constants;
+mod carry;
 mod error;
 mod facts;
 mod files;

@@ -10,7 +10,7 @@ use crate::ScriptError;
 use crate::files::{has_extension, quoted};
 use crate::graph::{BUILT_IN, Graph, INTEROP, PRODUCTION, with_deep_stack};
 use crate::source::Source;
-use crate::strip::{Binding, Format, How};
+use crate::strip::{Binding, ClassFields, Format, How};
 
 /// Exports of a facade: `module.exports`, and what `import *` gets in a bundler and in Node.js.
 const EXPORTS: &str = "$rookery_exports";
@@ -22,6 +22,8 @@ pub(crate) struct Linked {
     pub(crate) code: String,
     /// None if it was made here, or is part of `rookery`.
     pub(crate) source: Option<Arc<Source>>,
+    /// The places of lines that were moved to the end of the code.
+    pub(crate) moved: Vec<[u32; 4]>,
 }
 
 struct Linker<'g> {
@@ -46,6 +48,7 @@ pub(crate) fn link(graph: &Graph, specifier: fn(&str) -> String) -> Result<Vec<L
         name: module.source.name.clone(),
         code: linker.code(index),
         source: Some(Arc::clone(&module.source)).filter(|source| !source.name.starts_with(BUILT_IN)),
+        moved: Vec::new(),
     });
     Ok(modules
         .chain((0..graph.modules.len()).filter_map(|index| linker.facade(index)))
@@ -54,7 +57,7 @@ pub(crate) fn link(graph: &Graph, specifier: fn(&str) -> String) -> Result<Vec<L
 
 /// One file without its types. Its imports name what they did.
 pub fn to_javascript(name: &str, text: &str) -> Result<String, ScriptError> {
-    let stripped = with_deep_stack(|| Source::new(name, text.into(), PRODUCTION))?.stripped;
+    let stripped = with_deep_stack(|| Source::new(name, text.into(), PRODUCTION, ClassFields::Defined))?.stripped;
     let head = stripped
         .imports
         .iter()
@@ -304,6 +307,7 @@ impl Linker<'_> {
                 self.properties(index)
             ),
             source: None,
+            moved: Vec::new(),
         })
     }
 }

@@ -21,6 +21,11 @@ impl Project {
         file_name(module)
     }
 
+    /// What the author should know about the last [`Project::page`], and was not told with the match logic.
+    pub fn page_warnings(&self) -> &[String] {
+        &self.page_warnings
+    }
+
     /// Files by their names. Each of `entries` is the name of one of them, and the author's file that it runs and exports. `packages` has
     /// what may be imported besides `rookery`, and its JavaScript.
     pub fn page(
@@ -46,12 +51,13 @@ impl Project {
             environment: self.page_environment,
             source_bytes_max: SOURCE_BYTES_MAX,
         })?;
+        self.page_warnings = graph.warnings.difference(&self.said).cloned().collect();
         let modules = link(&graph, |name| format!("./{}", file_name(name)))?;
         let files = modules
             .into_iter()
             .enumerate()
             .map(
-                |(index, Linked { name, code, source })| match (entries.get(index), source) {
+                |(index, Linked { name, code, source, .. })| match (entries.get(index), source) {
                     (Some((entry, _)), _) => (entry.clone(), code),
                     (None, None) => (file_name(&name), code),
                     (None, Some(source)) => (

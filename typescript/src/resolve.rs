@@ -6,11 +6,12 @@
 mod json;
 mod tsconfig;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use self::json::Json;
+pub(crate) use self::tsconfig::Meaning;
 use crate::files::{Files, has_extension, is_installed, is_script, joined, parent, real};
 
 /// The modules of Node.js that have a name without `node:`.
@@ -36,6 +37,8 @@ pub(crate) struct Resolver<'f> {
     /// What runs the code, for messages: "a match".
     runner: &'static str,
     parsed: BTreeMap<PathBuf, Rc<Json>>,
+    /// About the `tsconfig.json`.
+    pub(crate) warnings: BTreeSet<String>,
 }
 
 /// A directory with a `package.json`.
@@ -55,6 +58,7 @@ impl<'f> Resolver<'f> {
             conditions,
             runner,
             parsed: BTreeMap::new(),
+            warnings: BTreeSet::new(),
         }
     }
 

@@ -7,9 +7,11 @@ macro_rules! files {
 /// Names and texts.
 pub static SDK: &[(&str, &str)] = files!(
     "arguments.ts",
+    "arrows.ts",
     "awaited.ts",
     "backend.ts",
     "budgets.ts",
+    "classes.ts",
     "clone.ts",
     "closures.ts",
     "codec.ts",

@@ -11,7 +11,7 @@ use oxc_sourcemap::{SourceMap, Token};
 
 use crate::ScriptError;
 use crate::files::{Files, is_installed, joined, parent};
-use crate::strip::{Stripped, strip};
+use crate::strip::{ClassFields, Stripped, strip};
 
 /// A larger source map is not followed.
 const MAP_BYTES_MAX: u64 = 64 << 20;
@@ -24,6 +24,7 @@ pub(crate) struct Source {
     pub(crate) name: String,
     pub(crate) text: String,
     pub(crate) stripped: Stripped,
+    fields: ClassFields,
     map: Option<InputMap>,
     for_engine: OnceLock<ForEngine>,
     for_browser: OnceLock<String>,
@@ -66,9 +67,15 @@ impl Cache {
 
 impl Source {
     /// Of a text that is in no file.
-    pub(crate) fn new(name: &str, text: String, environment: &'static str) -> Result<Self, ScriptError> {
+    pub(crate) fn new(
+        name: &str,
+        text: String,
+        environment: &'static str,
+        fields: ClassFields,
+    ) -> Result<Self, ScriptError> {
         Ok(Self {
-            stripped: strip(name, &text, environment)?,
+            stripped: strip(name, &text, environment, fields)?,
+            fields,
             name: name.into(),
             text,
             map: None,
@@ -84,19 +91,20 @@ impl Source {
         text: String,
         file: Option<(&mut Files, &Path)>,
         environment: &'static str,
+        fields: ClassFields,
     ) -> Result<Arc<Self>, ScriptError> {
         let map = file.and_then(|(files, path)| InputMap::of(files, path, &text));
         let key = (name.to_owned(), environment);
         if let Some(known) = cache
             .sources()
             .get(&key)
-            .filter(|known| known.text == text && known.map == map)
+            .filter(|known| known.text == text && known.map == map && known.fields == fields)
         {
             return Ok(Arc::clone(known));
         }
         let source = Arc::new(Self {
             map,
-            ..Self::new(name, text, environment)?
+            ..Self::new(name, text, environment, fields)?
         });
         cache.sources().insert(key, Arc::clone(&source));
         Ok(source)

@@ -1,9 +1,11 @@
 //! One file of TypeScript or JavaScript as JavaScript, by oxc. Types are removed, not checked.
 //!
-//! Invariant: the result depends on the file alone, and not on what it imports, so it can be kept from one build to the next.
+//! Invariant: the result depends on the file and its options alone, and not on what it imports, so it can be kept from one build to the next.
 
 mod depth;
+mod hidden;
 mod imports;
+mod locale;
 mod namespaces;
 mod scan;
 
@@ -21,7 +23,8 @@ use oxc_span::SourceType;
 use oxc_transformer::{TransformOptions, Transformer};
 use serde_json::value::RawValue;
 
-pub(crate) use self::imports::{Binding, How, Import};
+pub(crate) use self::imports::{Binding, Dropped, How, Import};
+use self::locale::LocaleCall;
 use self::scan::{Found, Scan};
 use crate::ScriptError;
 use crate::files::{has_extension, is_installed, quoted};
@@ -46,6 +49,16 @@ pub(crate) enum Format {
     Json,
 }
 
+/// What the fields of a TypeScript class become, by `useDefineForClassFields`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum ClassFields {
+    /// Those of JavaScript.
+    #[default]
+    Defined,
+    /// Assignments in the constructor, after those of its parameters. One without a value is only a type.
+    Assigned,
+}
+
 /// JavaScript without its imports, and where it came from.
 #[derive(Debug)]
 pub(crate) struct Stripped {
@@ -56,6 +69,11 @@ pub(crate) struct Stripped {
     pub(crate) exports: BTreeSet<String>,
     /// The globals that it uses without asking whether they exist, each with an offset.
     pub(crate) globals: BTreeMap<String, usize>,
+    /// The `import` statements that went with the types, although they do not say `import type`.
+    pub(crate) dropped: Vec<Dropped>,
+    pub(crate) locale_calls: Vec<LocaleCall>,
+    /// Of a package's file: the offset and the name of a variable in which it keeps state.
+    pub(crate) hidden: Option<(usize, String)>,
     /// How deeply it is nested at most, and the offset of that place.
     pub(crate) deepest: (usize, usize),
     /// Line and column of each token, then those in the file, all from 0.
@@ -63,7 +81,12 @@ pub(crate) struct Stripped {
 }
 
 /// `environment` is the value of `process.env.NODE_ENV`.
-pub(crate) fn strip(name: &str, text: &str, environment: &'static str) -> Result<Stripped, ScriptError> {
+pub(crate) fn strip(
+    name: &str,
+    text: &str,
+    environment: &'static str,
+    fields: ClassFields,
+) -> Result<Stripped, ScriptError> {
     if has_extension(name, &["json"]) {
         return json(text).map_err(|error| ScriptError(format!("{name} is not JSON: {error}")));
     }
@@ -71,12 +94,13 @@ pub(crate) fn strip(name: &str, text: &str, environment: &'static str) -> Result
     let deepest = depth::check(text).map_err(placed)?;
     let kind = SourceType::mjs().with_typescript(has_extension(name, &["ts", "mts", "cts"]));
     // A function's body allows some things that a module does not, such as two functions of one name.
-    let as_commonjs =
-        |fault| match has_extension(name, &["js", "cjs"]).then(|| script(name, text, SourceType::cjs(), environment)) {
-            Some(Ok(stripped)) if stripped.format != Format::Module => Ok(stripped),
-            Some(_) | None => Err(fault),
-        };
-    let stripped = script(name, text, kind, environment)
+    let as_commonjs = |fault| match has_extension(name, &["js", "cjs"])
+        .then(|| script(name, text, SourceType::cjs(), environment, fields))
+    {
+        Some(Ok(stripped)) if stripped.format != Format::Module => Ok(stripped),
+        Some(_) | None => Err(fault),
+    };
+    let stripped = script(name, text, kind, environment, fields)
         .or_else(as_commonjs)
         .map_err(placed)?;
     Ok(Stripped { deepest, ..stripped })
@@ -91,6 +115,9 @@ fn json(text: &str) -> serde_json::Result<Stripped> {
         imports: Vec::new(),
         exports: fields.into_keys().chain(["default".into()]).collect(),
         globals: BTreeMap::new(),
+        dropped: Vec::new(),
+        locale_calls: Vec::new(),
+        hidden: None,
         deepest: (0, 0),
         places: Vec::new(),
     })
@@ -109,7 +136,13 @@ fn check<'d>(mut diagnostics: impl Iterator<Item = &'d OxcDiagnostic>) -> Result
     })
 }
 
-fn script(name: &str, text: &str, kind: SourceType, environment: &'static str) -> Result<Stripped, Fault> {
+fn script(
+    name: &str,
+    text: &str,
+    kind: SourceType,
+    environment: &'static str,
+    fields: ClassFields,
+) -> Result<Stripped, Fault> {
     let allocator = Allocator::default();
     let options = ParseOptions {
         allow_return_outside_function: true,
@@ -135,13 +168,18 @@ fn script(name: &str, text: &str, kind: SourceType, environment: &'static str) -
         true => namespaces::members(&program, &scoping)?,
         false => BTreeMap::new(),
     };
-    let transformer = Transformer::new(&allocator, Path::new(name), &TransformOptions::default());
+    let mut dropped = imports::statements(&program);
+    let mut options = TransformOptions::default();
+    options.assumptions.set_public_class_fields = fields == ClassFields::Assigned;
+    options.typescript.remove_class_fields_without_initializer = fields == ClassFields::Assigned;
+    let transformer = Transformer::new(&allocator, Path::new(name), &options);
     let transformed = transformer.build_with_scoping(scoping, &mut program);
     let is_mended = |warning: &OxcDiagnostic| MENDED.iter().any(|start| warning.message.starts_with(start));
     check(transformed.diagnostics.iter().filter(|warning| !is_mended(warning)))?;
 
     // Imports of types alone are gone by now.
     let (mut imports, mut exports) = imports::take(&mut program)?;
+    dropped.retain(|one| imports.iter().all(|import| import.specifier != one.import.specifier));
     let mut scan = Scan {
         allocator: &allocator,
         scoping: &transformed.scoping,
@@ -189,6 +227,11 @@ fn script(name: &str, text: &str, kind: SourceType, environment: &'static str) -
         imports,
         exports,
         globals: found.globals,
+        dropped,
+        locale_calls: locale::calls(&program, &transformed.scoping),
+        hidden: is_installed(name)
+            .then(|| hidden::state(&program, &transformed.scoping))
+            .flatten(),
         deepest: (0, 0),
         places: places.collect(),
     })

@@ -2,6 +2,7 @@
 
 mod depth;
 mod packages;
+mod warnings;
 
 use std::fs;
 

@@ -9,6 +9,11 @@ const SEEDS = 400;
 class Car {}
 class Truck extends Car {}
 class Unlisted {}
+class Bag extends Set {}
+class Index extends Map {}
+class Hand extends Array {}
+class Day extends Date {}
+class Pixels extends Uint8Array {}
 class Secretive {
   #secret = 1;
   tell(): number {
@@ -25,7 +30,7 @@ const SHARED: unknown[] = [CONSTANT, CONSTANT.inner, TABLE, TABLE.buffer, getter
 
 class Game {
   static manifest = { name: "graphs" };
-  static classes = { Car, Truck };
+  static classes = { Car, Truck, Bag };
   value: unknown;
 }
 
@@ -78,6 +83,8 @@ class Graph {
     return this.pick<() => object>([
       ...[() => ({}), () => ({}), () => [], () => [], () => new Map(), () => new Set(), () => Object.create(null)],
       ...[() => new Car(), () => new Truck(), () => new Array(this.below(4)), () => this.view(), () => this.view()],
+      () => new (this.pick<new () => object>([Unlisted, Bag, Index, Hand, Day]))(),
+      () => new Pixels(this.buffer()),
       () => new Date(this.pick([0, -1, 8.64e15, NaN])),
       () => Object.assign(new RegExp(this.pick(["a/b", "", "\n(?<x>.)"]), this.pick(["", "gi", "uy"])), { lastIndex: this.below(3) }),
     ])();
@@ -86,7 +93,7 @@ class Graph {
   unfitting(): unknown {
     const value = this.pick<() => unknown>([
       ...[() => () => this, () => Symbol("local"), () => new WeakMap(), () => Promise.resolve(), () => new Error("e"), () => Object(1)],
-      ...[() => new Unlisted(), () => new Secretive(), () => new Proxy({}, {}), () => Proxy.revocable([], {}).proxy, () => [1].values()],
+      ...[() => new (class {})(), () => new Secretive(), () => new Proxy({}, {}), () => Proxy.revocable([], {}).proxy, () => [1].values()],
       ...[() => new (class extends Map {})(), () => new (class extends Array {})(), () => new (class extends Date {})()],
       ...[() => Object.create({}), () => Object.create(Map.prototype), () => new ArrayBuffer(1, { maxByteLength: 2 })],
       () => Object.defineProperty({}, "a", { get: () => this, enumerable: true }),

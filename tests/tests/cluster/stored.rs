@@ -4,6 +4,7 @@
 mod images;
 mod outages;
 mod room;
+mod timers;
 
 use std::time::Duration;
 

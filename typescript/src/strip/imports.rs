@@ -42,6 +42,14 @@ pub(crate) struct Binding {
     pub(crate) at: usize,
 }
 
+/// An `import` that `verbatimModuleSyntax` would keep, for what its module does when it runs.
+#[derive(Debug)]
+pub(crate) struct Dropped {
+    pub(crate) import: Import,
+    /// Each of its names is marked with `type`.
+    pub(crate) is_of_types: bool,
+}
+
 impl Import {
     pub(super) fn new(source: &StringLiteral<'_>, how: How) -> Self {
         Self {
@@ -73,6 +81,22 @@ pub(super) fn declared<'d, 'a>(declaration: &'d Declaration<'a>) -> Vec<&'d Bind
         Declaration::TSTypeAliasDeclaration(_) | Declaration::TSInterfaceDeclaration(_) => Vec::new(),
         _ => declaration.id().into_iter().collect(),
     }
+}
+
+/// Of a program with its types: the `import` statements that may be dropped.
+pub(super) fn statements(program: &Program<'_>) -> Vec<Dropped> {
+    let is_type = |one: &ImportDeclarationSpecifier<'_>| matches!(one, ImportDeclarationSpecifier::ImportSpecifier(named) if named.import_kind.is_type());
+    let statements = program.body.iter().filter_map(|statement| match statement {
+        Statement::ImportDeclaration(import) if import.import_kind.is_value() => Some(Dropped {
+            import: Import::new(&import.source, How::Import(Vec::new())),
+            is_of_types: import
+                .specifiers
+                .as_ref()
+                .is_some_and(|all| !all.is_empty() && all.iter().all(is_type)),
+        }),
+        _ => None,
+    });
+    statements.collect()
 }
 
 /// Of a program without types: its imports, and the names that it exports, but for those of `export *`.

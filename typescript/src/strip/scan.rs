@@ -35,7 +35,7 @@ impl<'a> Visit<'a> for Refusals {
     }
 
     fn visit_decorator(&mut self, it: &Decorator<'a>) {
-        let why = "decorators are not supported; call the function yourself, or compile this file with `tsc` first";
+        let why = "decorators are not supported, with or without `experimentalDecorators`; call the function yourself, or compile this file with `tsc` first";
         self.0.get_or_insert((it.span.start, why));
     }
 

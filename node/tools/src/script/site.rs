@@ -66,6 +66,7 @@ impl Site {
                 ("rookery/game", &game_values(module, server)),
             ],
         )?;
+        sources.page_warnings().iter().for_each(|line| eprintln!("{line}"));
         let index = text::read(&dir.join(INDEX)).with_context(|| format!("{DIR}/{INDEX}"))?;
         // Web servers take `.ts` for a video.
         made.insert(

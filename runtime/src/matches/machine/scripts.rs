@@ -1,5 +1,6 @@
 //! Scripts (the crate `rookery_script`) as matches. The conformance suite has the calls of `match.wit`; here is what only a script can do.
 
+mod carry;
 mod compiled;
 mod hostile;
 mod insight;

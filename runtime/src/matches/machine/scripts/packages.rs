@@ -9,7 +9,7 @@ thread_local! {
 }
 
 /// A match that evaluates its messages after these lines, and what its build has logged.
-fn with_files(head: &str, files: &[(&str, &str)]) -> (Stage, Vec<String>) {
+pub(super) fn with_files(head: &str, files: &[(&str, &str)]) -> (Stage, Vec<String>) {
     let (dir, text) = (tempfile::tempdir().unwrap(), format!("{head}\n{}", class(EVALUATES)));
     for (name, text) in files.iter().chain(&[("match.ts", text.as_str())]) {
         let path = dir.path().join(name.replace('~', "node_modules/"));

@@ -1,0 +1,58 @@
+//! A script's timers by name and its classes, on a real node.
+
+use rookery_tests::harness::{Encoding, TestCluster, until_within};
+
+use super::{BACK_WITHIN, saved_after, saves};
+use crate::cluster::rolling_back::rookery;
+
+/// The bot counts its turns by a timer whose argument it is, and the match tells the count in its field.
+const SCRIPT: &str = r#"
+class Bot { turns = 0; think = () => ++this.turns; }
+export default class {
+  static manifest = { name: "bots", version: "VERSION", durability: "stored" };
+  resumed = [];
+  start(ctx) { this.bot = new Bot(); ctx.every(50, "turn", this.bot); }
+  message() { setInterval(() => {}, 1000); }
+  signal(ctx, { topic, reason }) { if (reason === "upgrade" || reason === "restored") this.resumed.push(reason); }
+  turn(ctx, bot) {
+    ctx.send("everyone", { version: "VERSION", resumed: this.resumed.join(), isSame: bot.think() === this.bot.turns });
+  }
+}"#;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timer_by_name_outlasts_an_upgrade_and_the_death_of_all_nodes() {
+    let mut cluster = TestCluster::builder(1).short_timing().start().await;
+    let dir = tempfile::tempdir().unwrap();
+    let publish = async |cluster: &TestCluster, version: &str| {
+        let file = dir.path().join("match.js");
+        std::fs::write(&file, SCRIPT.replace("VERSION", version)).unwrap();
+        let (is_published, said) = rookery(&["module", "publish", file.to_str().unwrap()], Some(cluster)).await;
+        let warning = "match.js:7:15: warning: a pending setInterval stops for good";
+        assert!(is_published && said.contains(warning), "{said}");
+    };
+    publish(&cluster, "1.0.0").await;
+    let ana = cluster.node(0).guest(Encoding::Json).await;
+    let game_match = ana.create("bots").await;
+    ana.join(&game_match).await.unwrap();
+
+    publish(&cluster, "2.0.0").await;
+    let (is_upgraded, said) = rookery(&["match", "upgrade", &game_match], Some(&cluster)).await;
+    assert!(is_upgraded, "{said}");
+    let turn = ana
+        .push_where("a turn", |push| push["data"]["version"] == "2.0.0")
+        .await;
+    assert_eq!(turn["data"]["isSame"], true);
+
+    saved_after(&cluster, 0, saves(&cluster, 0).await + 2.0).await;
+    cluster.node_mut(0).kill();
+    cluster.restart(0).await;
+    let ben = cluster.node(0).guest(Encoding::Json).await;
+    until_within(BACK_WITHIN, "the match is back", async || {
+        ben.join(&game_match).await.ok()
+    })
+    .await;
+    let turn = ben
+        .push_where("a turn", |push| push["data"]["resumed"] == "upgrade,restored")
+        .await;
+    assert_eq!(turn["data"]["isSame"], true);
+}

@@ -1,0 +1,218 @@
+// Which classes can have their objects saved, and which class of a later version such an object gets.
+//
+// A class is known by its name in `static classes`, or else as a constant is: by its file and its variable (constants.ts). The first is the
+// author's word that its properties are all that an object has. Without that word, whatever suggests more is a reason to refuse.
+
+import { arrow, arrowFields } from "./arrows.ts";
+import {
+  hasChanged,
+  isInItsFile,
+  isTopLevel,
+  keyOf,
+  type Name,
+  type NameWriter,
+  nameAt,
+  rootOf,
+  variablesNamed,
+  weakOnes,
+} from "./constants.ts";
+import { isProxy } from "./contents.ts";
+import { HIDING } from "./facts.ts";
+
+export type Classes = Record<string, { prototype: object }>;
+
+/** The place of its name, whether another file has a variable of that name, and a hash of the classes of packages that it is or extends. */
+export type SavedClass = [place: number, hasNamesake: 0 | 1, hash: number];
+
+type ViewClass = { new (buffer: ArrayBuffer, offset?: number, length?: number): ArrayBufferView; prototype: object };
+
+export const VIEWS: Record<string, ViewClass> = {
+  ...{ Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array },
+  ...{ Float16Array, Float32Array, Float64Array, BigInt64Array, BigUint64Array, DataView },
+};
+
+/** The prototypes of the built-in classes that a saved class may extend. */
+export const BASES = new Set<object>([Object, Array, Map, Set, Date, RegExp, ...Object.values(VIEWS)].map((kind) => kind.prototype));
+
+/** A private member of a class as the bundler prints it, or as a compiler has replaced it. */
+const PRIVATE = /^\t+(?:(?:async|get|set) )?\*?#[\p{ID_Continue}$]+(?: =|;|\()|\b_+(?:classPrivate|privateAdd)/mu;
+
+const sourceOf = (one: unknown): string => Function.prototype.toString.call(one);
+const fileOf = (one: object): string => String(Reflect.get(one, "fileName"));
+const ownValue = (holder: object, key: PropertyKey): unknown => Object.getOwnPropertyDescriptor(holder, key)?.value;
+const packageOf = (code: object): string | undefined => /^(.*\/)?node_modules\/(@[^/]+\/)?[^/]+/.exec(fileOf(code))?.[0];
+
+/** A prototype with those that it inherits from. */
+class Lineage {
+  readonly prototypes: object[] = [];
+  /** For each of them its constructor, or else a method. */
+  readonly code: object[] = [];
+  /** One of `BASES`. */
+  readonly base: object = Object.prototype;
+
+  constructor(prototype: object) {
+    let one: object | null = prototype;
+    for (; one && !BASES.has(one); one = Object.getPrototypeOf(one)) {
+      this.prototypes.push(one);
+      if (isProxy(one)) return;
+      const holder = one;
+      const values = ["constructor", ...Reflect.ownKeys(one)].map((key) => ownValue(holder, key));
+      const code = values.find((value) => typeof value === "function");
+      if (code) this.code.push(code);
+    }
+    this.base = one ?? Object.prototype;
+  }
+
+  get hasPrivateMembers(): boolean {
+    return this.code.some((code) => PRIVATE.test(sourceOf(code)));
+  }
+
+  /** The engine and the SDK keep more in their objects than properties. */
+  get isBuiltIn(): boolean {
+    const isOurs = (code: object): boolean => sourceOf(code).endsWith("[native code]\n}") || fileOf(code).startsWith("rookery:");
+    return this.prototypes.some(isProxy) || this.code.some(isOurs);
+  }
+
+  get hashOfPackages(): number {
+    const text = this.code.filter(packageOf).map(sourceOf).join();
+    let hash = 0;
+    for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+    return hash;
+  }
+}
+
+/** How the objects of a class are written. */
+export interface Kind {
+  name: string;
+  base: object;
+  /** Its place among the saved classes; none if `static classes` names it. */
+  index?: number;
+}
+
+/** The classes that one save uses. */
+export class ClassWriter {
+  readonly #listed: Map<object, string>;
+  readonly #kinds = new Map<object, Kind>();
+
+  constructor(
+    listed: Classes,
+    private readonly surroundings?: { names: NameWriter; classes: SavedClass[] },
+  ) {
+    this.#listed = new Map(Object.entries(listed).map(([name, { prototype }]) => [prototype, name]));
+  }
+
+  /** Returns a text, such as `a Promise`, for an object that cannot be saved. */
+  kindOf(object: object, prototype: object): Kind | string {
+    const kind = this.#kinds.get(prototype) ?? this.#judge(object, prototype);
+    if (typeof kind === "string") return kind;
+    this.#kinds.set(prototype, kind);
+    if (kind.index === undefined || weakOnes.length === 0 || !weakOnes.some((weak) => weak.has(object))) return kind;
+    return `a ${kind.name}, of which a WeakMap or WeakSet knows more. ${listing(kind.name)}`;
+  }
+
+  #judge(object: object, prototype: object): Kind | string {
+    const lineage = new Lineage(prototype);
+    const { base } = lineage;
+    const tag = Object.prototype.toString.call(object).slice("[object ".length, -1);
+    const own = ownValue(prototype, "constructor");
+    const isClass = typeof own === "function" && own.prototype === prototype;
+    // A package's class may have been renamed by a bundler, and the author knows it by a variable.
+    const variable = isClass && packageOf(own) ? keyOf(own) : undefined;
+    const name = typeof variable === "string" && variable !== "default" ? variable : String(prototype.constructor?.name || tag);
+    const listed = this.#listed.get(prototype);
+    const isOrdinary = tag === "Object" && listed !== undefined;
+    if (lineage.isBuiltIn && !isOrdinary) return `a ${name}`;
+    if (lineage.hasPrivateMembers) return `a ${name}, whose private members cannot be read. Write \`private\` in place of \`#\``;
+    // Code from before classes inherits the methods of a built-in one, and is none itself.
+    if (listed !== undefined) return { name: listed, base: isOrdinary ? Object.prototype : base };
+    for (const home of lineage.code.map(packageOf)) {
+      if (home && HIDING[home]) return `a ${name}, whose package has state of its own (${HIDING[home]}). ${listing(name)}`;
+    }
+    const named = isClass ? own : prototype;
+    if (!this.surroundings || !isTopLevel(named)) {
+      return `a ${name}, whose class is not declared or imported at the top level of a file. Do that, or write \`static classes = { ${name} }\``;
+    }
+    if (!isClass && hasChanged(prototype)) return "an object whose prototype the match has changed";
+    const { names, classes } = this.surroundings;
+    const place = names.placeOf(named);
+    const hasNamesake = variablesNamed(rootOf(names.names, place)[1]).length > 1;
+    return { name, base, index: classes.push([place, hasNamesake ? 1 : 0, lineage.hashOfPackages]) - 1 };
+  }
+}
+
+function listing(name: string): string {
+  return `If it can do without that in a new version, write \`static classes = { ${name} }\``;
+}
+
+/** A class of this version. */
+export interface Found {
+  prototype: object;
+  /** Gives an object the arrow functions that it lacks, as it gets new methods. None if the class has none. */
+  complete: ((object: object) => void) | undefined;
+}
+
+/** Finds the classes of a save in this version. */
+export class ClassReader {
+  readonly #found = new Map<string | number, Found>();
+
+  constructor(
+    private readonly listed: Classes,
+    private readonly saved: SavedClass[],
+    private readonly names: Name[],
+    /** What `names` mean. */
+    private readonly named: unknown[],
+  ) {}
+
+  /** `base` is the prototype that the object has so far. A text says why there is no class for it. */
+  find(name: string, index: number | undefined, base: object): Found | string {
+    const found = this.#found.get(index ?? name) ?? this.#search(name, index, base);
+    if (typeof found !== "string") this.#found.set(index ?? name, found);
+    return found;
+  }
+
+  #search(name: string, index: number | undefined, base: object): Found | string {
+    const listed = Object.hasOwn(this.listed, name) ? this.listed[name] : undefined;
+    const kind = index === undefined ? (listed ?? onlyClassNamed(name)) : (this.#atTopLevel(index) ?? listed);
+    const what = `a ${index === undefined ? name : nameAt(this.names, this.saved[index][0])}`;
+    const prototype = typeof kind === "function" || kind === listed ? Reflect.get(Object(kind), "prototype") : kind;
+    if (Object(prototype) !== prototype) {
+      return `${what}, whose class this version lacks. If it has another name or file, write \`static classes = { ${name}: TheClass }\``;
+    }
+    const lineage = new Lineage(prototype);
+    const isListed = Object.values(this.listed).some((one) => one.prototype === prototype);
+    if (!(isListed && base === Object.prototype && index === undefined)) {
+      if (lineage.base !== base || lineage.isBuiltIn) return `${what}, whose class extends another built-in one in this version`;
+      if (lineage.hasPrivateMembers) return `${what}, whose class has private members in this version`;
+    }
+    if (index !== undefined && !isListed && lineage.hashOfPackages !== this.saved[index][2]) {
+      return `${what}, whose class comes from a package that has changed. If its objects still fit, write \`static classes = { ${name} }\``;
+    }
+    const makers = lineage.prototypes.flatMap((one) => Object.entries(arrowFields.get(one) ?? {}));
+    const complete = (object: object): void => {
+      for (const [key, maker] of makers) {
+        if (Object.hasOwn(object, key)) continue;
+        Reflect.defineProperty(object, key, { value: arrow(maker, object), writable: true, enumerable: true, configurable: true });
+      }
+    };
+    return { prototype, complete: makers.length > 0 ? complete : undefined };
+  }
+
+  #atTopLevel(index: number): unknown {
+    const [place, hasNamesake] = this.saved[index];
+    // A variable that has left its file is looked for in the others, where it would be mistaken for its namesake.
+    return hasNamesake && !isInItsFile(this.names, place) ? undefined : this.named[place];
+  }
+}
+
+/** For a version that has dropped `static classes`. */
+function onlyClassNamed(name: string): unknown {
+  const candidates = variablesNamed(name).filter((one) => typeof one === "function");
+  return candidates.length === 1 ? candidates[0] : undefined;
+}
+
+/** Whether the classes of an object put something into this field that they do not get from `Found.complete`. */
+export function assignsOtherwise(object: object, key: string): boolean {
+  const { prototypes, code } = new Lineage(Object.getPrototypeOf(object));
+  if (prototypes.some((one) => Object.hasOwn(arrowFields.get(one) ?? {}, key))) return false;
+  return code.map(sourceOf).some((source) => source.includes(`\t${key} = `) || source.includes(`this.${key} = `));
+}
