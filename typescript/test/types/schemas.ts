@@ -1,9 +1,9 @@
 // The types of inputs, defaults and sets, from the schema to the page. The compiler checks this file, and nothing runs it.
 
 import { type ClientTypes, type Context, type Infer, type Match, t } from "rookery";
-import type { Match as ClientMatch } from "../../clients/typescript/src/index.ts";
-import { sync } from "../../clients/typescript/src/state.ts";
-import { MockHost } from "../sdk/mock.ts";
+import type { Match as ClientMatch } from "../../../clients/typescript/src/index.ts";
+import { sync } from "../../../clients/typescript/src/state.ts";
+import { MockHost } from "../../sdk/mock.ts";
 
 const State = t.struct({ lives: t.int().default(3).smooth(), ready: t.set(t.enum("a", "b")), hands: t.bySeat(t.set(t.int()).owner()) });
 const Inputs = t.tagged({
