@@ -8,6 +8,7 @@
 //! breaks a rolling upgrade. Fields and variants may be added, and unknown fields are skipped. A message that does not decode is dropped and
 //! counted. A field called `target` is a match's id, as on the wire.
 
+pub mod admission;
 pub mod backfill;
 mod chat;
 pub mod insight;
@@ -154,6 +155,10 @@ pub struct JoinRequest {
     /// The gateway understands [`Item::Step`] and [`Item::Snapshot`]. Others get no seat in a match with synced state.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub syncs: bool,
+    /// What the module's gate `join` has said. Gateways up to 0.2.0 do not send it, and understand neither [`Item::AskGate`] nor
+    /// [`Item::Dismissed`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gate: Option<admission::GateVerdict>,
 }
 
 /// What a client that comes back has of the match.
@@ -306,6 +311,16 @@ pub enum Item {
     Resend { seat: Seat, n: u64 },
     /// The join `req` was refused.
     Refused { req: u64, refusal: Refusal },
+    /// The join `req` would take a new seat. The gateway calls the module's gate `join`, and asks again with its verdict.
+    AskGate {
+        req: u64,
+        gated: Box<admission::GatedMatch>,
+    },
+    /// The match logic has kicked the player of the join `req` within its `join`. No output follows for that seat.
+    Dismissed {
+        req: u64,
+        dismissal: Box<admission::Dismissal>,
+    },
     /// Another connection of the player, with the attachment number `held`, has the seat that the join `req` asks for. A gateway whose client still
     /// wants it asks again and names that number; so a join whose socket has closed meanwhile takes nobody's seat. Only sent to gateways whose
     /// joins have [`JoinRequest::asked`].

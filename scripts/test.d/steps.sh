@@ -44,7 +44,7 @@ step_scripts() {
     local tools=clients/typescript/node_modules/.bin
     $tools/tsc -p typescript && $tools/tsc -p node/assets/console || return
     $tools/biome ci --error-on-warnings --config-path typescript/lint.jsonc \
-        typescript examples/languages/typescript tests/guests/{bank,keep,movers,prize,scene,swarm,terrain,wanderers} runtime/src/matches/machine/scripts/compiled \
+        typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,prize,scene,swarm,terrain,wanderers} runtime/src/matches/machine/scripts/compiled \
         scripts/peers/game tests/games tests/launch tests/openapi tests/packages deploy/packages node/assets/console || return
     typescript/engine/build "$target/engine.wasm" || return
     cmp -s "$target/engine.wasm" typescript/engine/engine.wasm ||

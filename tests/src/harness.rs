@@ -19,7 +19,7 @@ mod tokens;
 pub use binary::rookery_binary;
 pub use client::{Account, Client, Refused, Trouble};
 pub use cluster::{Builder, Outage, TestCluster};
-pub use modules::{BANK, bundled, counter, courier, hostile, ledger, lobby, mirror, publish_script, witness};
+pub use modules::{BANK, DOOR, bundled, counter, courier, hostile, ledger, lobby, mirror, publish_script, witness};
 pub use ops::Ops;
 pub use postgres::Database;
 pub use process::{NodeProcess, NodeSpec};

@@ -4,6 +4,7 @@
 //! Earlier releases are not built. What they stored is kept in `tests/kept/format-<n>`, and the tests of those files need no other binary.
 
 mod upgrade {
+    mod admission;
     mod at_size;
     mod both;
     mod commands;

@@ -9,6 +9,7 @@ import { enter } from "./globals.ts";
 import { engine, LEAVE_REASONS, type Pairs, type Payload, ROLES, SCAN } from "./host.ts";
 import { manifestOf } from "./manifest.ts";
 import { MockBackend } from "./mock-backend.ts";
+import { passGate } from "./mock-gate.ts";
 import { perform } from "./mock-outbox.ts";
 import { MockPace } from "./mock-pace.ts";
 import { scanned } from "./mock-store.ts";
@@ -28,8 +29,8 @@ export interface MockOptions {
   /** When the match begins. */
   unixMs?: number;
   /**
-   * The script's backend, with its boards and jobs. It then also answers the numbered requests for storage, content and names. Default: an
-   * empty one, which answers only what is awaited.
+   * The script's backend, with its boards, jobs and gate `join`. It then also answers the numbered requests for storage, content and
+   * names. Default: an empty one, which answers only what is awaited.
    */
   backend?: MockBackend<Script>;
   /** The other modules of the match's namespace or world, which `accepts: "namespace"` lets in. */
@@ -67,6 +68,8 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   readonly #inputs = new Map<Seat, number>();
   readonly #pace = new MockPace();
   readonly #sights = new Map<Seat, Sight>();
+  /** The ids of the players whose seats are reserved. */
+  readonly #awaited: Set<string>;
   #runner: Runner;
   #tickedMs = 0;
   #isOver = false;
@@ -84,6 +87,7 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     this.#answersNumbered = backend !== undefined;
     this.#kin = kin;
     this.logic = logic;
+    this.#awaited = new Set(invited.map(({ playerId }) => playerId));
     const { matches } = this.backend.store;
     this.id = matches.size === 0 ? "mock" : `mock-${matches.size + 1}`;
     matches.set(this.id, (data) => {
@@ -115,16 +119,20 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     return this.#node;
   }
 
-  /** Seats a player, whose id is their name. */
+  /** Seats a player, whose id is their name. Unless they are transferred, the gate `join` of the option `backend` is asked first. */
   join(name: string, { data, role = "player", team, transferredFrom, transferredFromModule }: JoinOptions = {}): Seat {
     const from = transferredFrom === undefined ? {} : { from: transferredFrom, "from-module": this.#accepted(transferredFromModule) };
     if (!this.#node.isJoinable && role === "player") throw new Refusal("the match is closed");
+    const given = transferredFrom !== undefined || this.#node.isFull(role) ? data : this.#passGate(name, role, data);
     const seat = this.#node.seat(role);
     if (seat === undefined) throw new Refusal("the match is full");
     const extra: Pairs = Object.entries(from);
-    const refusal = this.#call((runner) => runner.join([seat, name, name, ROLES.indexOf(role), team, extra], this.#payload(data)));
+    const refusal = this.#call((runner) =>
+      this.#node.admit(seat, () => runner.join([seat, name, name, ROLES.indexOf(role), team, extra], this.#payload(given))),
+    );
     if (refusal !== undefined) this.#node.seats.delete(seat);
     refuse(refusal);
+    this.#awaited.delete(name);
     return seat;
   }
 
@@ -235,7 +243,10 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
     this.#call((runner) => runner.receive(sender, this.#payload(data), accepted));
   }
 
-  signal({ topic, ...data }: Signal): void {
+  signal(signal: Signal): void {
+    if (signal.topic === "invitee.added") this.#awaited.add(signal.player_id);
+    if (signal.topic === "invitee.absent") this.#awaited.delete(signal.player_id);
+    const { topic, ...data } = signal;
     this.#call((runner) => runner.signal(topic, JSON.stringify(data)));
   }
 
@@ -252,6 +263,18 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   /** Saves the match and continues it in a new object, as after a restart of all nodes. Requests that are held stay under way. */
   restore(): void {
     this.#reload(this.logic, "restored");
+  }
+
+  #passGate(name: string, role: "player" | "spectator", data: unknown): unknown {
+    const { store } = this.backend;
+    if (this.backend.declared.gates?.join) store.nowMs = Math.max(store.nowMs, this.#node.unix());
+    try {
+      return passGate(this.backend, name, this.#runner.manifest.codec, { match: this.id, label: this.#node.label, role, data });
+    } catch (error) {
+      const isAbsent = error instanceof Refusal && role === "player" && this.#awaited.has(name);
+      if (isAbsent) this.signal({ topic: "invitee.absent", player_id: name, reason: "kicked" });
+      throw error;
+    }
   }
 
   #reload(next: MatchClass<object>, reason: string): void {

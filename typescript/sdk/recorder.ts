@@ -45,6 +45,8 @@ export class Recorder implements Host {
   /** The match time that the sender of the current input was showing. */
   seenAtMs: number | undefined;
   private lastSeat = 0;
+  /** The seat whose `join` runs, and what was sent to it alone while it was not kicked. */
+  private joining: { seat: Seat; own: unknown[]; isKicked: boolean } | undefined;
 
   constructor(
     private readonly codec: Codec,
@@ -53,17 +55,41 @@ export class Recorder implements Host {
     private readonly beganMs: number,
   ) {}
 
-  /** None when the match is full. */
-  seat(role: Player["role"]): Seat | undefined {
+  isFull(role: Player["role"]): boolean {
     const watches = role === "spectator";
     const alike = [...this.seats.values()].filter((other) => (other === "spectator") === watches);
-    if (alike.length >= (watches ? this.room.maxSpectators : this.room.maxPlayers)) return undefined;
+    return alike.length >= (watches ? this.room.maxSpectators : this.room.maxPlayers);
+  }
+
+  /** None when the match is full. */
+  seat(role: Player["role"]): Seat | undefined {
+    if (this.isFull(role)) return undefined;
     this.seats.set(++this.lastSeat, role);
     this.heard.set(this.lastSeat, []);
     return this.lastSeat;
   }
 
+  /** Calls `join`, which returns its refusal. A player whom it refuses has heard nothing, and one whom it kicks only their own messages. */
+  admit(seat: Seat, join: () => string | undefined): string | undefined {
+    const joining = { seat, own: [], isKicked: false };
+    this.joining = joining;
+    try {
+      const refusal = join();
+      if (refusal === undefined && !joining.isKicked) return undefined;
+      this.heard.set(seat, refusal === undefined ? joining.own : []);
+      for (const key of this.published.keys()) if (key.startsWith(`${seat} `)) this.published.delete(key);
+      return refusal;
+    } finally {
+      this.joining = undefined;
+    }
+  }
+
   send(to: number, one: Seat, data: Payload): void {
+    if (to === TO.one && this.joining?.seat === one && !this.joining.isKicked) this.joining.own.push(this.received(data));
+    this.deliver(to, one, data);
+  }
+
+  private deliver(to: number, one: Seat, data: Payload): void {
     for (const [seat, role] of this.seats) {
       const hears = [TO.everyone, role === "spectator" ? TO.spectators : TO.players, seat === one ? TO.one : TO.except];
       if (hears.some((audience) => audience === to)) this.heard.get(seat)?.push(this.received(data));
@@ -71,7 +97,7 @@ export class Recorder implements Host {
   }
 
   sendToSome(seats: Uint8Array, data: Payload): void {
-    for (const seat of new Set(new Uint32Array(seats.buffer))) this.send(TO.one, seat, data);
+    for (const seat of new Set(new Uint32Array(seats.buffer))) this.deliver(TO.one, seat, data);
   }
 
   publish(seat: Seat | undefined, key: string, data: Payload | undefined): void {
@@ -80,6 +106,7 @@ export class Recorder implements Host {
   }
 
   kick(seat: Seat): void {
+    if (this.joining?.seat === seat) this.joining.isKicked = true;
     this.leaving.push([seat, "kicked"]);
   }
 

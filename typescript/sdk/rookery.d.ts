@@ -95,7 +95,7 @@ export interface Manifest {
 export interface Match<T extends MatchTypes = MatchTypes> {
   /** Called once, when the match is created. Throw a `Refusal` to reject the creation. */
   start?(ctx: Context<T>, setup: Setup): void;
-  /** Called when a player gets a seat. `data` comes from the client or the transferring match. Throw a `Refusal` to reject the player. */
+  /** Called when a player gets a seat. `data` comes from the client, the gate `join` or the transferring match. Throw a `Refusal` to reject the player. */
   join?(ctx: Context<T>, player: Player, data: unknown): void;
   /** Called when a seat is freed. A disconnected player leaves only after `graceMs`. It is not called at the end of the match. */
   leave?(ctx: Context<T>, seat: Seat, reason: LeaveReason): void;

@@ -35,6 +35,22 @@ export interface Gates {
   chat?(ctx: FunctionContext, data: { channel: string; text: string }): unknown;
   /** May return `{ properties }`, which replace those of the client. */
   ticket?(ctx: FunctionContext, data: { queue: string; properties: Record<string, unknown> }): unknown;
+  /**
+   * Asked before a client gets a new seat in a match of this module. May return `{ data }`, which the match's `join` gets in place of the
+   * client's. Players who come back or are transferred skip it.
+   */
+  join?(ctx: FunctionContext, data: Joining): unknown;
+}
+
+/** The input of the gate `join`. */
+export interface Joining {
+  /** The match's id. */
+  match: string;
+  /** What the match has set by `ctx.setLabel`. */
+  label: Record<string, string>;
+  role: "player" | "spectator";
+  /** The client's data: any JSON, or none. With the codec binary it is text in base64, and so is the `data` that the gate returns. */
+  data?: unknown;
 }
 
 export type Leaderboards = Record<string, BoardRules>;

@@ -40,6 +40,7 @@ pub static SDK: &[(&str, &str)] = files!(
     "losses.ts",
     "manifest.ts",
     "mock-backend.ts",
+    "mock-gate.ts",
     "mock-outbox.ts",
     "mock-pace.ts",
     "mock-store.ts",

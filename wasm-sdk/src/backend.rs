@@ -60,7 +60,9 @@ pub use answers::{
 };
 pub use call::{Account, Call, Caller, Error, Values};
 pub use commit::{AddOptions, Commit, GroupOptions, JobOptions, SubmitOptions, Tie, WebhookOptions, WriteOptions};
-pub use declared::{Backend, ChatLine, Handler, Leaderboard, Missed, NewName, Period, Schedule, SignIn, Ticket};
+pub use declared::{
+    Backend, ChatLine, Handler, Joining, Leaderboard, Missed, NewName, Period, Schedule, SignIn, Ticket,
+};
 pub use executor::{Awaited, Pending};
 pub use json::Owner;
 pub use numbered::Numbered;

@@ -46,6 +46,7 @@
 
 mod budget;
 mod cluster;
+mod gate;
 mod link;
 mod outputs;
 mod pace;
@@ -90,7 +91,7 @@ pub enum JoinError {
     /// The match closed itself to further players.
     #[error("the match is not joinable")]
     Closed,
-    /// The match refused.
+    /// The match or its gate refused.
     #[error("the match refused: {0}")]
     Refused(String),
 }
@@ -315,9 +316,10 @@ impl<M: Match> Host<M> {
     }
 
     /// Seats a player with a role and join `data`. A player who is already seated gets the same seat, and `join` is not
-    /// called.
+    /// called. A match that runs [on](Builder::on) a cluster with the gate `join` has that asked first.
     pub fn join_as(&mut self, name: &str, role: Role, data: impl Into<Payload>) -> Result<Seat, JoinError> {
-        self.admit(name, role, data.into(), None)
+        let data = self.pass_gate(name, role, data.into())?;
+        self.admit(name, role, data, None)
     }
 
     /// Seats a player whom the match `from`, of the same module, transfers with `ctx`.
@@ -398,7 +400,9 @@ impl<M: Match> Host<M> {
             from_module: from.map(|from| from.module),
         };
         self.ctx.host.begin(0);
+        self.ctx.host.begin_join(seat);
         let joined = self.game.join(&mut self.ctx, &player, data);
+        self.ctx.host.end_join(joined.is_err());
         if let Err(refusal) = joined {
             self.ctx.host.free(seat);
             self.settle();

@@ -23,9 +23,9 @@ use rookery_cluster::settings::{self, Difference};
 use rookery_config::Service;
 use rookery_gossip::{JoinPeerError, MemberState};
 use rookery_hosting::matches::Matches;
-use rookery_hosting::modules::{Publication, unavailable};
+use rookery_hosting::modules::{OlderNodes, Publication, unavailable};
 use rookery_hosting::recordings;
-use rookery_hosting::replication::{ignores_accepts, lacks_synced_state};
+use rookery_hosting::replication::{ignores_accepts, ignores_join_gate, lacks_synced_state};
 use rookery_hosting::upgrading::Care;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::insight::MatchProfile;
@@ -607,9 +607,15 @@ impl Operations for Operator {
                 .filter(|member| !matches!(member.state, MemberState::Leaving | MemberState::Dead))
         };
         let is_open = live().any(ignores_accepts);
-        let older = live().filter(|member| lacks_synced_state(member));
-        let older: Vec<String> = older.map(|member| member.peer.node.to_string()).collect();
-        let module = self.parts.matches.modules().publish_among(publication, &older).await?;
+        let names = |lacks: fn(&rookery_gossip::Member) -> bool| {
+            let lacking = live().filter(|member| lacks(member));
+            lacking.map(|member| member.peer.node.to_string()).collect()
+        };
+        let older = OlderNodes {
+            without_backend: names(lacks_synced_state),
+            without_join_gate: names(ignores_join_gate),
+        };
+        let module = self.parts.matches.modules().publish_beside(publication, &older).await?;
         let manifest = module.manifest();
         self.announce(&manifest.name);
         tracing::info!(module = manifest.name, digest = %module.digest(), "module published");

@@ -1,7 +1,9 @@
 //! Gates: functions that the node asks before a sign-in, a name, a line of chat or a ticket. The module of `backend.gates` has the first
-//! three, and a queue's module the last.
+//! three, and a queue's module the last. `join` has the gate before a seat.
 //!
 //! Invariant: a gate that is declared and cannot answer refuses. So does a module that cannot be found.
+
+mod join;
 
 use std::sync::Arc;
 

@@ -29,7 +29,7 @@ pub use labels::{
 };
 use labels::{DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, ZONE_STATES};
 pub use labels::{EndpointOutcome, HookOutcome, JobOutcome, OpsRefusal, ProviderOutcome};
-pub use labels::{ShareLimit, SharePause};
+pub use labels::{GateOutcome, ShareLimit, SharePause};
 pub use mesh::MeshFigures;
 
 pub use self::labels::{BoardView, ScoreRemoval};
@@ -547,6 +547,12 @@ metrics! {
         "Calls of a module's functions, jobs, hooks and gates that threw or exceeded a budget.",
         &["module"],
     );
+    join_gate_calls: IntCounterVec = counters_from(
+        "rookery_join_gate_calls_total",
+        "Calls of the gate `join`. One that has `failed` had no answer, and its player got no seat.",
+        "outcome",
+        GateOutcome::LABELS,
+    );
     pub function_seconds: Histogram = histogram(
         "rookery_function_seconds",
         "The time from a call of a function to its answer, with all waiting and all runs.",
@@ -777,6 +783,10 @@ impl Metrics {
 
     pub fn function_called(&self, outcome: CallOutcome) {
         self.function_calls.with_label_values(&[outcome.label()]).inc();
+    }
+
+    pub fn join_gate_answered(&self, outcome: GateOutcome) {
+        self.join_gate_calls.with_label_values(&[outcome.label()]).inc();
     }
 
     pub fn match_moved(&self, reason: MoveReason) {

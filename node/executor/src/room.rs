@@ -8,10 +8,12 @@
 //! Here are the parts of a room and its requests. The files of `room/` have its other methods: `apply` (one event and
 //! its results), `schedule` (what is due when), `gateways` (messages of gateways), `inputs` and `pacing`, `mail` (messages of other matches),
 //! `saving` and `resume` (saved states and images), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store
-//! may forget), `signals` (an operator's, and the last call), `retries` (timers whose call failed), `watch` (the time after an upgrade).
+//! may forget), `signals` (an operator's, and the last call), `retries` (timers whose call failed), `watch` (the time after an upgrade),
+//! `admission` (who gets a new seat).
 
 #![deny(clippy::disallowed_methods)]
 
+mod admission;
 mod apply;
 mod backfill;
 mod config;
@@ -42,6 +44,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{DownFrame, MatchHead, MatchView};
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
 
+pub(crate) use self::admission::is_kicked;
 pub use self::config::{BackupRule, Kin, Resumption, RoomConfig};
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState};

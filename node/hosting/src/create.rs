@@ -27,7 +27,9 @@ use rookery_store::{Cas, Configuration, CreateMatchError, MatchKind, MatchRow, M
 
 use super::matches::Matches;
 use super::start_record;
+use crate::declared::{Declared, Kind};
 use crate::modules::{Published, unavailable};
+use crate::replication::ignores_join_gate;
 
 /// How long another node may take to start a match. On first use this includes compiling the module.
 const START_WITHIN: Duration = Duration::from_secs(20);
@@ -140,7 +142,7 @@ impl Matches {
             invited: "[]".into(),
             creator,
             private: false,
-            owner: self.place(),
+            owner: self.owner_for(published, self.place()),
             backup: None,
             quick_key: None,
             creator_alive_max: Some(self.context.config().limits.created_per_player),
@@ -296,6 +298,15 @@ impl Matches {
         }
         let message = "every node has as many matches as it takes: add nodes or memory, or raise vm.max_map_count or limits.matches";
         Err(Refusal::new(ErrorCode::Unavailable, message))
+    }
+
+    /// The node that was chosen for a new match, or this one if the other would seat players without the module's gate.
+    pub fn owner_for(&self, published: &Published, chosen: NodeLife) -> NodeLife {
+        let is_older = (self.member.find(&chosen.name)).is_some_and(|member| ignores_join_gate(&member));
+        match is_older && Declared::of(&published.manifest).has(Kind::Gate, "join") {
+            true => self.context.local().clone(),
+            false => chosen,
+        }
     }
 
     /// The less loaded of two random ready nodes, of this node's region if one there has room.

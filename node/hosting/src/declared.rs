@@ -10,7 +10,7 @@ use rookery_runtime::wasm::Manifest;
 use serde::{Deserialize, Serialize};
 
 /// The gates that a node calls.
-const GATES: [&str; 4] = ["signIn", "name", "chat", "ticket"];
+const GATES: [&str; 5] = ["signIn", "name", "chat", "ticket", "join"];
 
 const NAME_LEN_MAX: usize = 64;
 

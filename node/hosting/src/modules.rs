@@ -72,6 +72,14 @@ pub struct Publication {
     pub signature: Option<String>,
 }
 
+/// The names of the nodes that are of earlier versions, by what they lack.
+#[derive(Debug, Clone)]
+pub struct OlderNodes {
+    /// These have no synced state either.
+    pub without_backend: Vec<String>,
+    pub without_join_gate: Vec<String>,
+}
+
 /// What a module is loaded for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Purpose {
@@ -348,6 +356,18 @@ impl Modules {
     /// # Errors
     /// As [`Modules::publish`]; `module.invalid` also for a module with either while there are such nodes.
     pub async fn publish_among(&self, publication: Publication, older: &[String]) -> Result<Module, Refusal> {
+        let older = OlderNodes {
+            without_backend: older.to_vec(),
+            without_join_gate: older.to_vec(),
+        };
+        self.publish_beside(publication, &older).await
+    }
+
+    /// Publishes a component in a cluster with these nodes of earlier versions.
+    ///
+    /// # Errors
+    /// As [`Modules::publish`]; `module.invalid` also for a module that one of them cannot run.
+    pub async fn publish_beside(&self, publication: Publication, older: &OlderNodes) -> Result<Module, Refusal> {
         let published = self.take_in(publication, older).await;
         let outcome = match &published {
             Ok(_) => Publishing::Taken,
@@ -363,7 +383,7 @@ impl Modules {
         published
     }
 
-    async fn take_in(&self, publication: Publication, older: &[String]) -> Result<Module, Refusal> {
+    async fn take_in(&self, publication: Publication, older: &OlderNodes) -> Result<Module, Refusal> {
         let Publication { component, signature } = publication;
         let Rules {
             keys,
@@ -399,12 +419,12 @@ impl Modules {
         if module.has_backend() && !faults.is_empty() {
             return Err(Refusal::new(ErrorCode::ModuleInvalid, UNUSABLE).with("reason", faults.join("; ")));
         }
-        if (module.schema().is_some() || module.has_backend()) && !older.is_empty() {
-            let what = if module.schema().is_some() {
-                "synced state"
-            } else {
-                "a backend"
-            };
+        let needs = [
+            (module.has_join_gate(), "the gate `join`", &older.without_join_gate),
+            (module.schema().is_some(), "synced state", &older.without_backend),
+            (module.has_backend(), "a backend", &older.without_backend),
+        ];
+        if let Some((_, what, older)) = needs.iter().find(|(has_it, _, older)| *has_it && !older.is_empty()) {
             let reason = format!(
                 "it has {what}, which these nodes cannot run: {}. Upgrade them, and publish it again",
                 older.join(", ")

@@ -443,6 +443,11 @@ pub fn ignores_accepts(member: &Member) -> bool {
     states(member, RECORDS_3) == Some(false)
 }
 
+/// Whether a member is of a version that seats players without the gate `join`.
+pub fn ignores_join_gate(member: &Member) -> bool {
+    states(member, RECORDS_3) == Some(false)
+}
+
 /// Whether a member has this among its formats; none if they have not arrived.
 fn states(member: &Member, format: &str) -> Option<bool> {
     Some(member.facts.get(FORMATS)?.split(',').any(|stated| stated == format))

@@ -11,11 +11,13 @@ use rookery_cluster::channels::CHAT;
 use rookery_cluster::context::NodeContext;
 use rookery_config::Service;
 use rookery_gossip::Channel;
-use rookery_protocol::client::{RelationRequest, Request};
+use rookery_protocol::client::{JoinRole, RelationRequest, Request};
+use rookery_protocol::peer::admission::GateVerdict;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_session::Session;
+use rookery_session::link::GateQuestion;
 use rookery_session::listener::Listener;
-use rookery_session::services::SessionServices;
+use rookery_session::services::{GateAnswer, SessionServices};
 
 use super::chat::Chat;
 use super::content::Content;
@@ -95,6 +97,19 @@ impl SessionServices for Services {
         self.chat.session_closed(session);
         self.presence.session_closed(session);
         self.social.session_closed(session);
+    }
+
+    fn gate_join(&self, session: Arc<Session>, question: GateQuestion) -> GateAnswer {
+        let (backend, matchmaker) = (Arc::clone(&self.backend), Arc::clone(&self.matchmaker));
+        let (match_id, role) = (question.join.match_id, question.role);
+        Box::pin(async move {
+            let verdict = backend.gate_join(&session, question).await?;
+            if let (GateVerdict::Refused { .. }, JoinRole::Player) = (&verdict, role) {
+                // The player loses their reservation, so their ticket is used up as by a seat.
+                matchmaker.seated(session.player(), match_id);
+            }
+            Ok(verdict)
+        })
     }
 
     fn seated(&self, session: &Session, match_id: MatchId) {

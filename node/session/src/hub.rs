@@ -7,6 +7,7 @@
 //! The database is not on the path of a message: it is asked when a match is joined for the first time, or when its
 //! owner has changed.
 
+mod gate;
 mod join;
 mod last_view;
 mod links;

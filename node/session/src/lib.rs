@@ -35,7 +35,7 @@ use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat, SessionId};
 use rookery_state::wire::{Frame, Kind};
 
 use self::hub::Hub;
-use self::link::{MatchLink, SeatRequest};
+use self::link::{GateQuestion, MatchLink, SeatRequest};
 use self::listener::{Listener, Moved};
 use self::shortcut::Shortcut;
 
@@ -474,6 +474,10 @@ impl Listener for Session {
         let (hub, session) = (Arc::clone(&self.hub), Arc::clone(self));
         // In a task of its own: the caller holds the lock of one link, and this takes that of another.
         self.hub.context().spawn(async move { hub.follow(session, moved) });
+    }
+
+    fn ask_gate(self: &Arc<Self>, question: GateQuestion) -> Result<(), Refusal> {
+        self.hub.ask_gate(self, question)
     }
 
     fn refuse_join(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, refusal: Refusal) {

@@ -11,9 +11,10 @@
 //! players' inputs and their acknowledgements; `frames` handles the owner's frames; `delivery` encodes outputs for the
 //! sessions; `seats` has what is known of each seat; `owner` resends when the owner or the connection to it changes;
 //! `state` has the match's synced state and each seat's frames; `confirmation` says when outputs are confirmed; `ending`
-//! closes the link when the match is over.
+//! closes the link when the match is over; `admission` has the joins that wait for a gate.
 #![deny(clippy::disallowed_methods)]
 
+mod admission;
 mod confirmation;
 mod delivery;
 mod ending;
@@ -34,6 +35,7 @@ use rookery_protocol::client::ServerMessage;
 use rookery_protocol::peer::{MatchHead, UpBody};
 use rookery_protocol::{MatchId, NodeLife, NodeName, Seat};
 
+pub use self::admission::GateQuestion;
 use self::confirmation::Confirmation;
 use self::input_queue::Pace;
 pub use self::inputs::ClientInput;

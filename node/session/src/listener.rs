@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rookery_protocol::client::{Encoding, JoinRole, ServerMessage};
-use rookery_protocol::error::Refusal;
+use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
+
+use crate::link::GateQuestion;
 
 /// Where a player was transferred.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,6 +80,14 @@ pub trait Listener: Send + Sync + 'static {
         self.push(message.encode(id, self.encoding()));
     }
 
+    /// Has the gate `join` called, whose answer reaches the link later.
+    ///
+    /// # Errors
+    /// Why it is not called.
+    fn ask_gate(self: &Arc<Self>, _question: GateQuestion) -> Result<(), Refusal> {
+        Err(no_gates())
+    }
+
     /// Refuses a request for a seat.
     fn refuse_join(self: &Arc<Self>, match_id: MatchId, id: Option<i64>, refusal: Refusal);
 
@@ -85,4 +95,9 @@ pub trait Listener: Send + Sync + 'static {
     fn refuse(&self, id: Option<i64>, refusal: Refusal) {
         self.send(id, &ServerMessage::Error(refusal));
     }
+}
+
+/// The refusal of a join that has to pass a gate where none can be called.
+pub(crate) fn no_gates() -> Refusal {
+    Refusal::new(ErrorCode::Unavailable, "this node calls no gates")
 }

@@ -1,12 +1,20 @@
 //! What sessions report to the services above them, and the requests that they pass on. The `services` folder
 //! implements it.
 
+use std::pin::Pin;
 use std::sync::Arc;
 
 use rookery_protocol::client::Request;
+use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::admission::GateVerdict;
 use rookery_protocol::{MatchId, NodeLife};
 
 use super::Session;
+use super::link::GateQuestion;
+use super::listener::no_gates;
+
+/// The verdict of the gate `join` once it has run, or why there is none.
+pub type GateAnswer = Pin<Box<dyn Future<Output = Result<GateVerdict, Refusal>> + Send>>;
 
 /// The services, as sessions see them. No method blocks.
 pub trait SessionServices: Send + Sync + 'static {
@@ -17,6 +25,10 @@ pub trait SessionServices: Send + Sync + 'static {
     fn opened(&self, session: &Arc<Session>);
     /// The session's socket is gone.
     fn closed(&self, session: &Session);
+    /// Calls the gate `join` for a session that asks for a new seat.
+    fn gate_join(&self, _session: Arc<Session>, _question: GateQuestion) -> GateAnswer {
+        Box::pin(std::future::ready(Err(no_gates())))
+    }
     /// A session got a seat in a match.
     fn seated(&self, session: &Session, match_id: MatchId);
     /// A match in which a session has a seat is known not to be private. Follows [`Self::seated`].

@@ -106,6 +106,15 @@ impl Manifest {
         declared.is_none_or(|declared| declared["match"] != false)
     }
 
+    /// Whether its backend declares the gate `join`.
+    pub(super) fn declares_join_gate(&self) -> bool {
+        let declared = self
+            .backend()
+            .and_then(|json| serde_json::from_str::<serde_json::Value>(json).ok());
+        let gates = declared.as_ref().and_then(|declared| declared["gates"].as_array());
+        gates.is_some_and(|gates| gates.iter().any(|gate| gate == "join"))
+    }
+
     /// The CPU time that the author asks for, for each call.
     pub fn cpu_ms(&self) -> Option<u32> {
         self.millis(CPU_KEYS[0])

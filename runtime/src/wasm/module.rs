@@ -44,6 +44,7 @@ struct Inner {
     manifest: Manifest,
     schema: Option<Arc<Schema>>,
     has_backend: bool,
+    has_join_gate: bool,
     capture: Result<Arc<Capture>, NotCapturable>,
     /// Of an interpreter that says where its frames are.
     chain: Option<Chain>,
@@ -143,6 +144,7 @@ impl Module {
             inner: Arc::new(Inner {
                 template,
                 digest,
+                has_join_gate: has_backend && manifest.declares_join_gate(),
                 manifest,
                 schema: schema.flatten(),
                 has_backend,
@@ -164,6 +166,11 @@ impl Module {
     /// Whether it imports backend.wit.
     pub fn has_backend(&self) -> bool {
         self.inner.has_backend
+    }
+
+    /// Whether a client must pass the gate `join` before it gets a new seat.
+    pub fn has_join_gate(&self) -> bool {
+        self.inner.has_join_gate
     }
 
     pub fn digest(&self) -> Digest {

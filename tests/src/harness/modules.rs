@@ -59,5 +59,8 @@ pub async fn publish_script(cluster: &super::TestCluster, file: impl AsRef<std::
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
+/// The script of a match that turns players away within `join`.
+pub const DOOR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/guests/door/match.ts");
+
 /// The script of a shop, and of a match that pays.
 pub const BANK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/guests/bank/match.ts");

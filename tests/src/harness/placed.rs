@@ -1,6 +1,7 @@
 //! Matches on chosen nodes, and what tests ask of them.
 
 use std::process::Command;
+use std::time::Duration;
 
 use super::{Client, Encoding, TestCluster, eventually, rookery_binary, until};
 use serde_json::{Value, json};
@@ -55,6 +56,16 @@ pub async fn output(player: &Client, id: &str, fits: impl Fn(&Value) -> bool) ->
         .await;
     assert_eq!(push["type"], "match.data", "{push}");
     push["data"].clone()
+}
+
+/// All pushes that the node has queued for this client by now, and that were not read yet.
+pub async fn pushed_so_far(player: &Client) -> Vec<Value> {
+    player.ask("session.ping", json!({})).await.unwrap();
+    let mut pushes = Vec::new();
+    while let Ok(Some(push)) = player.next_push_within(Duration::ZERO).await {
+        pushes.push(push);
+    }
+    pushes
 }
 
 pub async fn metric_becomes(cluster: &TestCluster, node: usize, sample: &str, value: f64) {

@@ -6,6 +6,7 @@ mod contention;
 mod functions;
 mod gates;
 mod rewards;
+mod seats;
 mod shares;
 
 use rookery_tests::harness::{BANK, Builder, Client, Refused, TestCluster, publish_script};

@@ -43,7 +43,7 @@ impl Released {
     }
 
     /// The component that the released version makes of a script, with its engine.
-    fn build(&self, script: &str) -> Vec<u8> {
+    pub(super) fn build(&self, script: &str) -> Vec<u8> {
         let dir = tempfile::tempdir().expect("a directory");
         std::fs::write(dir.path().join("match.ts"), script).expect("there is room");
         let mut command = command(&self.program());

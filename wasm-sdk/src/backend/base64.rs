@@ -19,6 +19,20 @@ pub(crate) fn decode(text: &str) -> Vec<u8> {
     bytes
 }
 
+/// Encodes bytes as the node does, for the mock.
+#[cfg(not(target_arch = "wasm32"))]
+pub(crate) fn encode(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for three in bytes.chunks(3) {
+        let bits = three.iter().fold(0, |bits, byte| bits << 8 | usize::from(*byte)) << (24 - 8 * three.len());
+        text.extend((0..4).map(|index| match index <= three.len() {
+            true => char::from(DIGITS[bits >> (18 - 6 * index) & 63]),
+            false => '=',
+        }));
+    }
+    text
+}
+
 #[cfg(test)]
 mod tests {
     #[test]
@@ -32,6 +46,7 @@ mod tests {
         ];
         for (bytes, text) in vectors {
             assert_eq!(super::decode(text), bytes);
+            assert_eq!(super::encode(bytes), text);
         }
     }
 }

@@ -45,7 +45,7 @@ pub enum Caller {
     Job,
     /// Inbound HTTP whose signature or token was checked.
     Hook,
-    /// The node, before it admits a sign-in, a name, a chat line or a ticket.
+    /// The node, before it admits a sign-in, a name, a chat line, a ticket or a join.
     Gate,
     /// A caller that this version of the SDK does not know.
     #[serde(other)]

@@ -11,7 +11,7 @@ use super::call::{Call, Error, Invocation, Log};
 use super::executor::{Awaited, Running, Task};
 use super::json::{self, Object};
 use crate::context::Context;
-use crate::types::Refusal;
+use crate::types::{Refusal, Role};
 
 /// An `async fn(ctx: &mut Call, input: I) -> Result<O, E>`, where serde reads `I` and `E` is an [`Error`] or a [`Refusal`].
 #[diagnostic::on_unimplemented(
@@ -106,6 +106,12 @@ impl Backend {
     /// Declares the gate that may refuse a ticket for a queue. An object that it returns replaces the client's properties.
     pub fn ticket_gate<E: Into<Error>>(self, f: impl Handler<Ticket, Option<Value>, E>) -> Self {
         self.handler("gate", "ticket", f, |properties| replacement("properties", properties))
+    }
+
+    /// Declares the gate that may refuse a player or a spectator before they get a new seat in a match of this module. A value that it
+    /// returns replaces the client's data for [`Match::join`](crate::Match::join). Players who come back or are transferred skip it.
+    pub fn join_gate<E: Into<Error>>(self, f: impl Handler<Joining, Option<Value>, E>) -> Self {
+        self.handler("gate", "join", f, |data| replacement("data", data))
     }
 
     fn handler<I: DeserializeOwned, O, E: Into<Error>>(
@@ -255,6 +261,23 @@ pub struct Ticket {
     /// The properties that the client states.
     #[serde(default)]
     pub properties: Value,
+}
+
+/// The input of [`Backend::join_gate`].
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct Joining {
+    /// The match's id.
+    #[serde(rename = "match")]
+    pub match_id: String,
+    /// The label that the match has set.
+    #[serde(default)]
+    pub label: BTreeMap<String, String>,
+    /// Whether the client wants to play or to watch.
+    pub role: Role,
+    /// The client's data, or `null`. With the codec binary it is text in base64, and the gate returns its own data in the same form.
+    #[serde(default)]
+    pub data: Value,
 }
 
 /// Which score a board keeps of those that an owner submits.

@@ -172,8 +172,8 @@ impl Cluster {
         self.run(call)
     }
 
-    /// Asks the gate `signIn`, `name`, `chat` or `ticket` about a player. `data` has the fields of the gate's input. The answer is
-    /// `null`, or `{"text": ..}` or `{"properties": ..}` with a replacement.
+    /// Asks the gate `signIn`, `name`, `chat`, `ticket` or `join` about a player. `data` has the fields of the gate's input. The answer is
+    /// `null`, or `{"text": ..}`, `{"properties": ..}` or `{"data": ..}` with a replacement.
     pub fn gate(&self, player: &str, name: &str, data: Value) -> Result<Value, CallError> {
         self.run(call("gate", name, "gate", Some(player), data))
     }
@@ -384,6 +384,10 @@ impl Way for &Cluster {
 impl Cluster {
     pub(super) fn new_match_id(&self) -> String {
         format!("01MOCKMATCH{}", self.0.services.memory().serial())
+    }
+
+    pub(super) fn has_gate(&self, name: &str) -> bool {
+        self.module("gate", name).is_some()
     }
 
     pub(super) fn keep_up(&self, unix_ms: u64) {

@@ -51,6 +51,13 @@ pub(super) enum FollowUp {
     Answer { request: u32, failure: Failure },
 }
 
+/// The seat whose `join` runs. The numbers are places in the outputs.
+struct Joining {
+    seat: Seat,
+    began_at: usize,
+    kicked_at: Option<usize>,
+}
+
 /// What the match asked for so far.
 pub(crate) struct Recorder {
     pub(super) manifest: Manifest,
@@ -87,6 +94,7 @@ pub(crate) struct Recorder {
     pub(super) seen_at_ms: Option<u64>,
     /// Requests of the running call and what they carry.
     requested: (usize, usize),
+    joining: Option<Joining>,
 }
 
 impl Recorder {
@@ -125,6 +133,7 @@ impl Recorder {
             tables: None,
             seen_at_ms: None,
             requested: (0, 0),
+            joining: None,
         }
     }
 
@@ -140,6 +149,27 @@ impl Recorder {
         self.next_seat += 1;
         self.seats.insert(seat, occupant);
         seat
+    }
+
+    pub(super) fn begin_join(&mut self, seat: Seat) {
+        self.joining = Some(Joining {
+            seat,
+            began_at: self.outputs.len(),
+            kicked_at: None,
+        });
+    }
+
+    /// A player whom `join` has refused has heard nothing, and one whom it has kicked only their own messages before that.
+    pub(super) fn end_join(&mut self, is_refused: bool) {
+        let Some(joining) = self.joining.take() else { return };
+        let Some(until) = is_refused.then_some(0).or(joining.kicked_at) else {
+            return;
+        };
+        for (place, output) in self.outputs.iter_mut().enumerate().skip(joining.began_at) {
+            if place >= until || output.to != To::Seat(joining.seat) {
+                output.heard_by.retain(|seat| *seat != joining.seat);
+            }
+        }
     }
 
     /// False if nobody sat there.
@@ -303,6 +333,9 @@ impl Imports for Recorder {
 
     fn kick(&mut self, seat: Seat, reason: &str) {
         self.meter.charge(reason.len());
+        if let Some(joining) = self.joining.as_mut().filter(|joining| joining.seat == seat) {
+            joining.kicked_at.get_or_insert(self.outputs.len());
+        }
         self.throw_out(seat, LeaveReason::Kicked);
     }
 

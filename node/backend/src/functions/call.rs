@@ -24,7 +24,7 @@ pub type Log = Vec<(LogLevel, String)>;
 /// A call of a function.
 #[derive(Debug, Clone)]
 pub struct Call {
-    /// The module's name.
+    /// The module's name. For a gate it may be `name@digest`.
     pub module: String,
     pub function: String,
     pub caller: Caller,
@@ -227,7 +227,7 @@ impl Call {
 
     /// Writes the function's lines, and its failure, to the node's log. Only a declared function has run, so its name is plain.
     pub(super) fn write_log(&self, log: &Log, error: Option<&CallError>) {
-        let (module, function) = (self.module.as_str(), self.function.as_str());
+        let (module, function) = (self.module_name(), self.function.as_str());
         let player = self.caller.player().map(|player| tracing::field::display(player.id));
         for (level, line) in log {
             let line = one_line(line);

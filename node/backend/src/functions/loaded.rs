@@ -55,6 +55,13 @@ pub(super) struct LoadedModules(Mutex<HashMap<String, Known>>);
 impl LoadedModules {
     pub(super) async fn current(&self, modules: &Modules, call: &Call) -> Result<Loaded, CallError> {
         let name = &call.module;
+        // Only the node calls gates, and it names the version of a running match for the gate `join`.
+        if let Some((name, digest)) = name.split_once('@').filter(|_| call.gate().is_some())
+            && let Ok(digest) = digest.parse()
+        {
+            let module = modules.load(digest, Purpose::RunningMatch).await.map_err(error_of)?;
+            return Ok(self.loaded(name.to_owned(), module));
+        }
         // An earlier version may have the fault that the current one has mended.
         if name.contains('@') {
             let message = "a call names its module without a digest: only the current version is called";
@@ -62,8 +69,13 @@ impl LoadedModules {
         }
         let has_it = |declared: &Declared| call.is_declared_in(declared);
         let published = modules.resolve_with(name, &has_it).await.map_err(error_of)?;
-        let (name, digest) = (published.row.name, published.row.digest);
-        let module = modules.load(digest, Purpose::NewMatch).await.map_err(error_of)?;
+        let module = modules.load(published.row.digest, Purpose::NewMatch).await;
+        Ok(self.loaded(published.row.name, module.map_err(error_of)?))
+    }
+
+    /// All versions of a module have the same shares. The declarations of the last one that was called are kept.
+    fn loaded(&self, name: String, module: Module) -> Loaded {
+        let digest = module.digest();
         let declared = || Arc::new(Declared::of(module.manifest()));
         let mut known = self.0.lock();
         let known = known
@@ -73,12 +85,12 @@ impl LoadedModules {
             (known.0, known.1) = (digest, declared());
         }
         let (_, declared, shares) = known.clone();
-        Ok(Loaded {
+        Loaded {
             name,
             module,
             declared,
             shares,
-        })
+        }
     }
 }
 

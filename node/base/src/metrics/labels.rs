@@ -95,6 +95,14 @@ labels! {
     pub CommitOutcome { Applied = "applied", Repeat = "repeat", Stale = "stale", Refused = "refused", }
 }
 labels! {
+    /// The outcome of a call of the gate `join`.
+    pub GateOutcome {
+        Passed = "passed",
+        Refused = "refused",
+        Failed = "failed",
+    }
+}
+labels! {
     /// The outcome of a call of a function.
     pub CallOutcome {
         Answered = "answered",

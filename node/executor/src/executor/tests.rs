@@ -141,6 +141,7 @@ pub(super) fn join(number: u64) -> Up {
         asked: None,
         returning: None,
         syncs: true,
+        gate: None,
     };
     Up {
         target: MatchId::from_u128(number.into()),

@@ -11,10 +11,12 @@ use std::cmp::Ordering;
 use rookery_protocol::client::{JoinRole, LeaveReason, Payload, Role};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
-use rookery_protocol::peer::{Item, JoinRequest, Up, UpBody};
+use rookery_protocol::peer::admission::GateVerdict;
+use rookery_protocol::peer::{Item, JoinRequest, Up, UpBody, WirePayload};
 use rookery_protocol::{NodeLife, NodeName, PlayerId, Seat, SessionId};
 
 use self::claims::{Claim, Holder};
+use super::admission::{is_kicked, refused};
 use super::inputs::Input;
 use super::{Phase, Room, RoomEffect, mail, missed};
 use crate::stream::Stream;
@@ -167,15 +169,23 @@ impl Room {
             }
             return;
         }
+        if let Some(GateVerdict::Refused { reason }) = &request.gate {
+            refuse(self, refused(reason.clone()));
+            return self.withdraw_refused(now_ms, &request, out);
+        }
         if self.game.part().transfer_of(request.player).is_some() {
             // If the player were admitted now, they would be in two matches.
             let refusal = Refusal::new(ErrorCode::Unavailable, "the player is on the way to another match");
             return refuse(self, refusal.with("retry_ms", mail::RESEND_AFTER_MS));
         }
-        let ctx = match Payload::from(request.ctx.clone()).into_bytes(self.head.codec) {
-            Ok(ctx) => ctx,
-            Err(error) => return refuse(self, Refusal::new(ErrorCode::BadMessage, format!("ctx: {error}"))),
+        let codec = self.head.codec;
+        let decode = |ctx: WirePayload| {
+            let decoded = Payload::from(ctx).into_bytes(codec);
+            decoded.map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("ctx: {error}")))
         };
+        if let Err(refusal) = decode(request.ctx.clone()) {
+            return refuse(self, refusal);
+        }
         let role = match request.role {
             JoinRole::Player => Role::Player,
             JoinRole::Spectator => Role::Spectator,
@@ -193,26 +203,29 @@ impl Room {
             ),
             Admission::Seated { seat } => self.rejoin(now_ms, index, seat, request, out),
             Admission::Free { seat, team } => {
+                let ctx = match self.pass_gate(&request).map(decode) {
+                    Ok(Ok(ctx)) => ctx,
+                    Ok(Err(refusal)) => return refuse(self, refusal),
+                    Err(answer) => return self.streams[index].item(*answer),
+                };
                 let asked_ms = claims::asked_ms(now_ms, &request);
                 let occupant = Occupant {
                     player: request.player,
-                    name: request.name,
+                    name: request.name.clone(),
                     role,
                     team,
-                    attachment: request.attachment,
+                    attachment: request.attachment.clone(),
                 };
                 let since = self.game.part().last_seq();
                 self.streams[index].seat(seat, role, request.req, since);
                 self.streams[index].set_asked(seat, asked_ms);
-                self.apply(now_ms, Event::Join { seat, occupant, ctx }, out);
+                let event = Event::Join { seat, occupant, ctx };
+                self.game.apply(now_ms, event, &mut self.applied);
+                self.dismiss_if_kicked(index, seat, &request);
+                self.handle_results(now_ms, None, out);
                 if let Some(reason) = self.applied.refused.take() {
                     self.streams[index].remove(seat);
-                    let refusal =
-                        Refusal::new(ErrorCode::MatchRefused, "the match refused the player").with("reason", reason);
-                    self.streams[index].item(Item::Refused {
-                        req: request.req,
-                        refusal,
-                    });
+                    refuse(self, refused(reason));
                 } else if self.applied.failure.is_some() {
                     self.streams[index].remove(seat);
                     if self.match_end.is_none() {
@@ -239,6 +252,10 @@ impl Room {
         let Some(current) = self.game.part().seat(seat) else {
             return;
         };
+        if is_kicked(self.game.part(), seat) {
+            let (req, refusal) = (request.req, not_here());
+            return self.streams[index].item(Item::Refused { req, refusal });
+        }
         let role = current.role;
         let Some(held) = current.attachment.clone() else { return };
         if self.streams[index].has_join(seat, request.req) {

@@ -44,6 +44,8 @@ impl Confirmation {
             | Item::Step(_)
             | Item::Snapshot(_) => {}
             Item::Refused { .. }
+            | Item::AskGate { .. }
+            | Item::Dismissed { .. }
             | Item::Contested { .. }
             | Item::Left { .. }
             | Item::Replaced { .. }

@@ -136,14 +136,9 @@ impl<L: Listener> MatchLink<L> {
                 }
             }
             Item::Resend { seat, n } => self.input_missing(now_ms, seat, n, from, uplink),
-            Item::Refused { req, refusal } => {
-                if let Some(pending) = self.pending.remove(&req) {
-                    match &self.ending {
-                        Some(ending) => pending.end(self.match_id, ending),
-                        None => pending.refuse(self.match_id, self.last, refusal),
-                    }
-                }
-            }
+            Item::Refused { req, refusal } => self.refuse_pending(req, refusal),
+            Item::AskGate { req, gated } => self.ask_gate(req, *gated),
+            Item::Dismissed { req, dismissal } => self.dismiss(req, *dismissal),
             Item::Contested { req, held } => {
                 // A connection that has closed must not take over the seat.
                 let is_there = |pending: &&mut Pending<L>| !pending.session.is_closed();

@@ -12,6 +12,10 @@ pub(super) fn unavailable() -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "the match cannot be reached")
 }
 
+pub(super) fn gate_is_late() -> Refusal {
+    Refusal::new(ErrorCode::Unavailable, "the game's gate join has not answered in time")
+}
+
 /// The refusal of a request for a match that is over. It has the same code and the same status as one that is made from
 /// the store's row.
 pub(super) fn closed(ending: Option<&ServerMessage>) -> Refusal {

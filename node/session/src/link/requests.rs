@@ -7,11 +7,12 @@ use std::sync::Arc;
 use rookery_protocol::client::{JoinRole, ResumedMatch, Role, ServerMessage};
 use rookery_protocol::error::Refusal;
 use rookery_protocol::output::Attachment;
+use rookery_protocol::peer::admission::GateVerdict;
 use rookery_protocol::peer::{Asked, JoinRequest, Returning, UpBody, WirePayload};
 use rookery_protocol::{MatchId, Seat, SessionId};
 use tokio::sync::oneshot;
 
-use super::refusals::{closed, not_joined, unavailable};
+use super::refusals::{closed, gate_is_late, not_joined, unavailable};
 use super::{HOLD_MS, MatchLink, RESEND_AFTER_MS, Route, Uplink};
 use crate::listener::Listener;
 
@@ -27,6 +28,8 @@ pub(super) struct Pending<L> {
     /// The attachment number of the player's other connection that has the seat, as the owner named it. This join still
     /// wants the seat.
     pub(super) contested: Option<u64>,
+    /// What the module's gate `join` has said; none while it runs.
+    pub(super) verdict: Option<GateVerdict>,
     /// The reason in the `match.kicked` that the client gets if it follows its player and they are in no match.
     pub(super) kick_reason: &'static str,
 }
@@ -87,6 +90,10 @@ impl<L: Listener> Pending<L> {
             return;
         }
         self.session.join_refused(match_id);
+        self.send_refusal(match_id, refusal);
+    }
+
+    fn send_refusal(self, match_id: MatchId, refusal: Refusal) {
         match self.reply {
             // The receiver is gone when the session is closed.
             Some(reply) => drop(reply.send(Err(refusal))),
@@ -186,6 +193,7 @@ impl<L: Listener> MatchLink<L> {
                 kind: PendingKind::Join(options),
                 reply,
                 contested: None,
+                verdict: Some(GateVerdict::NotAsked),
                 kick_reason: "gone",
             },
             uplink,
@@ -210,6 +218,7 @@ impl<L: Listener> MatchLink<L> {
                 kind: PendingKind::Leave { seat, number },
                 reply: None,
                 contested: None,
+                verdict: Some(GateVerdict::NotAsked),
                 kick_reason: "gone",
             },
             uplink,
@@ -256,6 +265,7 @@ impl<L: Listener> MatchLink<L> {
             kind: PendingKind::Join(options),
             reply: None,
             contested: None,
+            verdict: Some(GateVerdict::NotAsked),
             kick_reason,
         };
         self.add_pending(pending, uplink);
@@ -291,6 +301,26 @@ impl<L: Listener> MatchLink<L> {
         pending.any(|pending| pending.moved_from().is_some() && Arc::ptr_eq(&pending.session, session))
     }
 
+    /// Whether the session waits for the answer to a join.
+    pub(super) fn is_joining(&self, session: &Arc<L>) -> bool {
+        let mut pending = self.pending.values();
+        pending.any(|pending| matches!(pending.kind, PendingKind::Join(_)) && Arc::ptr_eq(&pending.session, session))
+    }
+
+    /// Refuses a request that waits. Its session stays with the match if another join of it may still get a seat.
+    pub(super) fn refuse_pending(&mut self, req: u64, refusal: Refusal) {
+        let Some(pending) = self.pending.remove(&req) else {
+            return;
+        };
+        match &self.ending {
+            Some(ending) => pending.end(self.match_id, ending),
+            None if pending.moved_from().is_none() && self.is_joining(&pending.session) => {
+                pending.send_refusal(self.match_id, refusal);
+            }
+            None => pending.refuse(self.match_id, self.last, refusal),
+        }
+    }
+
     fn add_pending(&mut self, pending: Pending<L>, uplink: &impl Uplink) {
         let req = self.next_req;
         self.next_req += 1;
@@ -320,7 +350,7 @@ impl<L: Listener> MatchLink<L> {
     }
 
     pub(super) fn send_pending(&self, now_ms: u64, req: u64, pending: &Pending<L>, uplink: &impl Uplink) {
-        let Route::Known { owner, .. } = &self.route else {
+        let (Route::Known { owner, .. }, Some(verdict)) = (&self.route, &pending.verdict) else {
             return;
         };
         let session = &pending.session;
@@ -342,6 +372,7 @@ impl<L: Listener> MatchLink<L> {
                 }),
                 returning: options.returning,
                 syncs: true,
+                gate: Some(verdict.clone()),
             })),
             PendingKind::Leave { seat, number } => UpBody::Leave {
                 req,
@@ -365,8 +396,13 @@ impl<L: Listener> MatchLink<L> {
 
     /// Refuses requests that timed out, and resends those without an answer.
     pub(super) fn resend_pending(&mut self, now_ms: u64, uplink: &impl Uplink) {
-        for (_, pending) in self.pending.extract_if(.., |_, pending| now_ms >= pending.until_ms) {
-            pending.refuse(self.match_id, self.last, unavailable());
+        let late = self.pending.iter().filter(|(_, pending)| now_ms >= pending.until_ms);
+        let late = late.map(|(req, pending)| match pending.verdict {
+            Some(_) => (*req, unavailable()),
+            None => (*req, gate_is_late()),
+        });
+        for (req, refusal) in late.collect::<Vec<_>>() {
+            self.refuse_pending(req, refusal);
         }
         self.detaching.retain(|_, detaching| now_ms < detaching.until_ms);
         let silent = |sent_at_ms: u64| now_ms >= sent_at_ms + RESEND_AFTER_MS;

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use rookery_protocol::client::{MatchJoined, PlayerInfo, ResumedMatch, Role, ServerMessage, encode_match_ack};
 use rookery_protocol::error::Refusal;
 use rookery_protocol::output::{Attachment, Joined, Output, PublishedValue};
+use rookery_protocol::peer::admission::GateVerdict;
 use rookery_protocol::peer::{MatchHead, UpBody};
 use rookery_protocol::{MatchId, NodeLife, Seat};
 
 use super::delivery::{send_missed, send_values};
 use super::input_queue::{InputQueue, Pace, UnackedInput};
 use super::refusals::{input_failed, unavailable};
-use super::requests::{Pending, PendingKind};
+use super::requests::PendingKind;
 use super::state::Feed;
 use super::{MatchLink, Uplink};
 use crate::listener::Listener;
@@ -172,7 +173,13 @@ impl<L: Listener> MatchLink<L> {
             .pending
             .iter()
             .find(|(_, pending)| {
-                matches!(pending.kind, PendingKind::Join(_)) && is_of(&*pending.session, &joined.attachment)
+                // A join whose gate runs or has refused is not the one that the owner answers.
+                matches!(pending.kind, PendingKind::Join(_))
+                    && matches!(
+                        pending.verdict,
+                        Some(GateVerdict::NotAsked | GateVerdict::Passed { .. })
+                    )
+                    && is_of(&*pending.session, &joined.attachment)
             })
             .map(|(req, _)| *req);
         if req.is_some() && joined.req.is_some_and(|answered| !self.pending.contains_key(&answered)) {
@@ -302,10 +309,7 @@ impl<L: Listener> MatchLink<L> {
     pub(super) fn seat_replaced(&self, mut local: LocalSeat<L>) {
         // The new connection is told what became of the inputs.
         local.refuse_waiting(&unavailable());
-        let asks = |pending: &Pending<L>| {
-            matches!(pending.kind, PendingKind::Join(_)) && Arc::ptr_eq(&pending.session, &local.session)
-        };
-        if self.pending.values().any(asks) {
+        if self.is_joining(&local.session) {
             // The session has already asked for the seat again.
             local.session.lose_seat(self.match_id);
         } else {

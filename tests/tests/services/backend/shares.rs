@@ -35,14 +35,14 @@ export const gates = {
 };"#;
 
 /// An endpoint that answers when it is told to.
-struct Studio {
-    url: String,
-    asked: Arc<AtomicUsize>,
-    answers: watch::Sender<bool>,
+pub(super) struct Studio {
+    pub(super) url: String,
+    pub(super) asked: Arc<AtomicUsize>,
+    pub(super) answers: watch::Sender<bool>,
 }
 
 impl Studio {
-    async fn start() -> Self {
+    pub(super) async fn start() -> Self {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/game", listener.local_addr().unwrap());
         let ((answers, may_answer), asked) = (watch::channel(false), Arc::<AtomicUsize>::default());

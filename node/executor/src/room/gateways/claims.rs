@@ -107,6 +107,7 @@ mod tests {
             asked,
             returning: None,
             syncs: true,
+            gate: None,
         }
     }
 

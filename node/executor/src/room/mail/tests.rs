@@ -136,6 +136,7 @@ impl World {
                 asked: None,
                 returning: None,
                 syncs: true,
+                gate: None,
             };
             world.up(place, UpBody::Join(Box::new(request)));
         }
@@ -349,6 +350,7 @@ impl World {
             asked: None,
             returning: None,
             syncs: true,
+            gate: None,
         };
         self.up(place, UpBody::Join(Box::new(request)));
     }

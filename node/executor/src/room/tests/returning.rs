@@ -23,6 +23,7 @@ fn a_client_whose_answer_was_lost_can_ask_again_for_what_it_missed() {
     }
     let request = JoinRequest {
         syncs: true,
+        gate: None,
         req: 3,
         player: player(2),
         name: "p2".into(),

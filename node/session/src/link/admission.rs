@@ -1,0 +1,128 @@
+//! Joins that the owner does not simply seat: those that wait for the module's gate `join`, and those that the match logic kicks at once.
+//!
+//! Invariants: the gate is called once for a join and a version of the module, however often the owner asks. A join is not resent while
+//! its gate runs, and times out like any other.
+
+use rookery_protocol::MatchId;
+use rookery_protocol::client::{JoinRole, MatchJoined, ResumedMatch, ServerMessage};
+use rookery_protocol::error::Refusal;
+use rookery_protocol::peer::WirePayload;
+use rookery_protocol::peer::admission::{Dismissal, GateVerdict, GatedMatch};
+
+use super::delivery::send_missed;
+use super::requests::PendingKind;
+use super::{MatchLink, Uplink};
+use crate::listener::Listener;
+
+/// A join for which the gate is to be called.
+#[derive(Debug, Clone)]
+pub struct GateQuestion {
+    pub join: JoinId,
+    pub gated: GatedMatch,
+    pub role: JoinRole,
+    /// The client's data.
+    pub data: WirePayload,
+}
+
+/// Names one join among all of this gateway.
+#[derive(Debug, Clone, Copy)]
+pub struct JoinId {
+    pub match_id: MatchId,
+    stream: u64,
+    req: u64,
+}
+
+impl<L: Listener> MatchLink<L> {
+    /// The owner has a seat for this join if the gate lets it pass.
+    pub(super) fn ask_gate(&mut self, req: u64, gated: GatedMatch) {
+        let (match_id, stream) = (self.match_id, self.stream);
+        let Some(pending) = self.pending.get_mut(&req) else {
+            return;
+        };
+        let is_open = match &pending.verdict {
+            Some(GateVerdict::NotAsked) => true,
+            Some(GateVerdict::Passed { digest, .. }) => *digest != gated.digest,
+            Some(GateVerdict::Refused { .. }) | None => false,
+        };
+        let (PendingKind::Join(options), true) = (&pending.kind, is_open) else {
+            return;
+        };
+        pending.verdict = None;
+        let question = GateQuestion {
+            join: JoinId { match_id, stream, req },
+            gated,
+            role: options.role,
+            data: options.ctx.clone(),
+        };
+        if let Err(refusal) = pending.session.ask_gate(question) {
+            self.refuse_pending(req, refusal);
+        }
+    }
+
+    /// Repeats a join with the gate's verdict. If the gate has none, the join is refused here, and the player keeps a reservation.
+    pub(crate) fn gate_answered(
+        &mut self,
+        now_ms: u64,
+        JoinId { stream, req, .. }: JoinId,
+        answer: Result<GateVerdict, Refusal>,
+        uplink: &impl Uplink,
+    ) {
+        let Some(pending) = self.pending.get_mut(&req).filter(|_| stream == self.stream) else {
+            return;
+        };
+        match answer {
+            Ok(verdict) => {
+                (pending.verdict, pending.sent_at_ms) = (Some(verdict), now_ms);
+                self.send_pending(now_ms, req, &self.pending[&req], uplink);
+            }
+            Err(refusal) => self.refuse_pending(req, refusal),
+        }
+    }
+
+    /// Tells a client that it was seated and kicked. It has no seat here in between, so nothing else of the match reaches it.
+    pub(super) fn dismiss(&mut self, req: u64, dismissal: Dismissal) {
+        let Some(head) = self.head.clone() else { return };
+        let Some(pending) = self.pending.remove(&req) else {
+            return;
+        };
+        let (target, session, seat) = (self.match_id, &pending.session, dismissal.player.seat);
+        let (seq, n, codec) = (dismissal.seq, 0, head.codec);
+        let joined = MatchJoined {
+            target,
+            module: head.module.clone(),
+            seat,
+            seq,
+            n,
+            at: dismissal.at_ms,
+            players: vec![dismissal.player],
+            codec,
+            tick_hz: head.tick_hz,
+            rejoined: false,
+            synced: head.synced,
+        };
+        // This uses up the player's ticket.
+        session.seated(target, seat);
+        match self.is_joining(session) {
+            true => session.lose_seat(target),
+            false => session.forget_match(target),
+        }
+        session.send(pending.id, &ServerMessage::MatchJoined(joined));
+        send_missed(&**session, target, &head, &dismissal.messages);
+        let kicked = ServerMessage::MatchKicked {
+            target,
+            seq: dismissal.kicked_seq,
+            reason: dismissal.reason,
+        };
+        session.send(None, &kicked);
+        if let Some(reply) = pending.reply {
+            // The caller may have stopped waiting.
+            let _ = reply.send(Ok(ResumedMatch {
+                target,
+                seat,
+                seq,
+                n,
+                codec,
+            }));
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! What a gateway and an owner say about a join before the player has a seat: the module's gate `join`, and a kick within `join`.
+//!
+//! Only the owner knows whether a join takes a new seat, and which version of the module runs. So it asks for the gate, and the gateway
+//! calls it under its player's share and repeats the join with the verdict. A join of a module without the gate is answered at once.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::WirePayload;
+use crate::Digest;
+use crate::client::{PayloadCodec, PlayerInfo};
+use crate::output::Output;
+
+/// What the gate `join` has said about a join.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum GateVerdict {
+    NotAsked,
+    /// The gate of this version lets the player pass. `data` replaces the client's.
+    Passed {
+        digest: Digest,
+        data: Option<WirePayload>,
+    },
+    /// The owner frees the player's reservation, and refuses the join.
+    Refused {
+        reason: String,
+    },
+}
+
+/// The match whose gate `join` a gateway is to call.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GatedMatch {
+    pub module: String,
+    /// The version that the match runs.
+    pub digest: Digest,
+    pub codec: PayloadCodec,
+    pub label: Vec<(String, String)>,
+}
+
+/// All that a player gets whom the match logic has kicked within `join`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Dismissal {
+    /// The player, on the seat that they had for that call.
+    pub player: PlayerInfo,
+    /// The `seq` and the match time of the seating.
+    pub seq: u64,
+    pub at_ms: u64,
+    /// The messages to this seat alone.
+    pub messages: Vec<Arc<Output>>,
+    pub kicked_seq: u64,
+    pub reason: String,
+}
