@@ -13,8 +13,6 @@ use rookery_protocol::peer::last_view::LastView;
 use rookery_protocol::{MatchId, PlayerId};
 use rookery_runtime::matches::part::HostPart;
 
-use crate::room::is_kicked;
-
 /// A client needs up to 12.5 s to find its connection dead, and some more for the next.
 const KEPT_MS_MIN: u64 = 30_000;
 
@@ -70,7 +68,7 @@ impl EndedMatch {
     /// What a player has missed after the output `since`. None if they had no seat at the end.
     pub fn view_of(self, player: PlayerId, since: u64) -> Option<LastView> {
         let part = HostPart::decode(&self.part).ok()?;
-        let seat = part.seat_of(player).filter(|seat| !is_kicked(&part, *seat))?;
+        let seat = part.seat_of(player).filter(|seat| !part.is_kicked(*seat))?;
         Some(LastView {
             head: self.head,
             seat,

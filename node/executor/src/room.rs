@@ -44,7 +44,6 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{DownFrame, MatchHead, MatchView};
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
 
-pub(crate) use self::admission::is_kicked;
 pub use self::config::{BackupRule, Kin, Resumption, RoomConfig};
 pub use self::copy::{CapturedRoom, RebuildError, Rebuilt};
 pub use self::effect::{HandedRoom, MatchEnd, RoomEffect, SavedImage, SavedState};

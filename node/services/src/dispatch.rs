@@ -15,8 +15,7 @@ use rookery_protocol::client::{JoinRole, RelationRequest, Request};
 use rookery_protocol::peer::admission::GateVerdict;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_session::Session;
-use rookery_session::link::GateQuestion;
-use rookery_session::listener::Listener;
+use rookery_session::listener::{GateQuestion, Listener};
 use rookery_session::services::{GateAnswer, SessionServices};
 
 use super::chat::Chat;

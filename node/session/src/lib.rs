@@ -35,8 +35,8 @@ use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat, SessionId};
 use rookery_state::wire::{Frame, Kind};
 
 use self::hub::Hub;
-use self::link::{GateQuestion, MatchLink, SeatRequest};
-use self::listener::{Listener, Moved};
+use self::link::{MatchLink, SeatRequest};
+use self::listener::{GateQuestion, Listener, Moved};
 use self::shortcut::Shortcut;
 
 /// The most matches from which the player was transferred that a session remembers, for inputs that the client had sent

@@ -35,7 +35,6 @@ use rookery_protocol::client::ServerMessage;
 use rookery_protocol::peer::{MatchHead, UpBody};
 use rookery_protocol::{MatchId, NodeLife, NodeName, Seat};
 
-pub use self::admission::GateQuestion;
 use self::confirmation::Confirmation;
 use self::input_queue::Pace;
 pub use self::inputs::ClientInput;

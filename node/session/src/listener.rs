@@ -7,9 +7,9 @@ use bytes::Bytes;
 use rookery_protocol::client::{Encoding, JoinRole, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
+use rookery_protocol::peer::WirePayload;
+use rookery_protocol::peer::admission::GatedMatch;
 use rookery_protocol::{MatchId, NodeLife, PlayerId, Seat};
-
-use crate::link::GateQuestion;
 
 /// Where a player was transferred.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +19,24 @@ pub struct Moved {
     pub owner: NodeLife,
     pub epoch: u64,
     pub role: JoinRole,
+}
+
+/// A join for which the gate is to be called.
+#[derive(Debug, Clone)]
+pub struct GateQuestion {
+    pub join: JoinId,
+    pub gated: GatedMatch,
+    pub role: JoinRole,
+    /// The client's data.
+    pub data: WirePayload,
+}
+
+/// Names one join among all of this gateway.
+#[derive(Debug, Clone, Copy)]
+pub struct JoinId {
+    pub match_id: MatchId,
+    pub(crate) stream: u64,
+    pub(crate) req: u64,
 }
 
 /// A client's session, as links see it. No method blocks, and none calls back into the link.

@@ -10,8 +10,7 @@ use rookery_protocol::peer::admission::GateVerdict;
 use rookery_protocol::{MatchId, NodeLife};
 
 use super::Session;
-use super::link::GateQuestion;
-use super::listener::no_gates;
+use super::listener::{GateQuestion, no_gates};
 
 /// The verdict of the gate `join` once it has run, or why there is none.
 pub type GateAnswer = Pin<Box<dyn Future<Output = Result<GateVerdict, Refusal>> + Send>>;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
-use rookery_protocol::client::{PlayerInfo, Role};
+use rookery_protocol::client::{LeaveReason, PlayerInfo, Role};
 use rookery_protocol::peer::{self, PeerDecodeError};
 use rookery_protocol::{MatchId, PlayerId, Seat};
 use rookery_state::Replica;
@@ -539,6 +539,12 @@ impl HostPart {
     /// Follow-ups that have not been applied yet, for an owner that takes the match over.
     pub fn pending(&self) -> impl Iterator<Item = &Event> {
         self.pending.iter().map(|follow_up| &follow_up.event)
+    }
+
+    /// Whether the seat's player was kicked, and `leave` has not followed yet. It never does if the match has ended in the same call.
+    pub fn is_kicked(&self, seat: Seat) -> bool {
+        let reason = LeaveReason::Kicked;
+        self.pending().any(|event| *event == Event::Leave { seat, reason })
     }
 
     /// When the match has to be woken if nothing else happens, in match time.

@@ -16,7 +16,7 @@ use rookery_protocol::peer::WirePayload;
 use rookery_protocol::peer::admission::{GateVerdict, GatedMatch};
 use rookery_rules::requests::json_of;
 use rookery_session::Session;
-use rookery_session::link::GateQuestion;
+use rookery_session::listener::GateQuestion;
 use serde::Serialize;
 
 use super::{broken, verdict_of};

@@ -12,9 +12,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::{Audience, Body};
 use rookery_protocol::peer::admission::{Dismissal, GateVerdict, GatedMatch};
 use rookery_protocol::peer::{Item, JoinRequest, WirePayload};
-use rookery_runtime::matches::event::Event;
 use rookery_runtime::matches::machine::Applied;
-use rookery_runtime::matches::part::HostPart;
 
 use super::{Room, RoomEffect};
 
@@ -79,12 +77,6 @@ impl Room {
 /// The answer to a player whom the gate or the match logic has refused.
 pub(super) fn refused(reason: String) -> Refusal {
     Refusal::new(ErrorCode::MatchRefused, "the match refused the player").with("reason", reason)
-}
-
-/// Whether the seat's player was kicked, and `leave` has not followed yet. It never does if the match has ended in the same call.
-pub(crate) fn is_kicked(part: &HostPart, seat: Seat) -> bool {
-    let reason = LeaveReason::Kicked;
-    part.pending().any(|event| *event == Event::Leave { seat, reason })
 }
 
 /// What a join has for its own player, if it has kicked them.

@@ -16,7 +16,7 @@ use rookery_protocol::peer::{Item, JoinRequest, Up, UpBody, WirePayload};
 use rookery_protocol::{NodeLife, NodeName, PlayerId, Seat, SessionId};
 
 use self::claims::{Claim, Holder};
-use super::admission::{is_kicked, refused};
+use super::admission::refused;
 use super::inputs::Input;
 use super::{Phase, Room, RoomEffect, mail, missed};
 use crate::stream::Stream;
@@ -252,7 +252,7 @@ impl Room {
         let Some(current) = self.game.part().seat(seat) else {
             return;
         };
-        if is_kicked(self.game.part(), seat) {
+        if self.game.part().is_kicked(seat) {
             let (req, refusal) = (request.req, not_here());
             return self.streams[index].item(Item::Refused { req, refusal });
         }

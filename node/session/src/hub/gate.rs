@@ -7,7 +7,7 @@ use rookery_protocol::error::Refusal;
 
 use super::Hub;
 use crate::Session;
-use crate::link::GateQuestion;
+use crate::listener::GateQuestion;
 
 impl Hub {
     /// Begins the call. Its answer goes to the match's link.

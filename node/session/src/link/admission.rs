@@ -3,34 +3,14 @@
 //! Invariants: the gate is called once for a join and a version of the module, however often the owner asks. A join is not resent while
 //! its gate runs, and times out like any other.
 
-use rookery_protocol::MatchId;
-use rookery_protocol::client::{JoinRole, MatchJoined, ResumedMatch, ServerMessage};
+use rookery_protocol::client::{MatchJoined, ResumedMatch, ServerMessage};
 use rookery_protocol::error::Refusal;
-use rookery_protocol::peer::WirePayload;
 use rookery_protocol::peer::admission::{Dismissal, GateVerdict, GatedMatch};
 
 use super::delivery::send_missed;
 use super::requests::PendingKind;
 use super::{MatchLink, Uplink};
-use crate::listener::Listener;
-
-/// A join for which the gate is to be called.
-#[derive(Debug, Clone)]
-pub struct GateQuestion {
-    pub join: JoinId,
-    pub gated: GatedMatch,
-    pub role: JoinRole,
-    /// The client's data.
-    pub data: WirePayload,
-}
-
-/// Names one join among all of this gateway.
-#[derive(Debug, Clone, Copy)]
-pub struct JoinId {
-    pub match_id: MatchId,
-    stream: u64,
-    req: u64,
-}
+use crate::listener::{GateQuestion, JoinId, Listener};
 
 impl<L: Listener> MatchLink<L> {
     /// The owner has a seat for this join if the gate lets it pass.
