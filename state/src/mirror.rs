@@ -38,6 +38,8 @@ pub struct Mirror {
     /// The schema for the next view.
     next_schema: Option<Arc<Schema>>,
     tables: Vec<Table>,
+    /// How many rows the last view gave each table. They have the ids up to this.
+    viewed: Vec<u64>,
     /// Counts the frames since the last view, which is the first. 0 while a view is awaited.
     step: u64,
     at_ms: u64,
@@ -54,6 +56,7 @@ impl Mirror {
             names: schema.tables().iter().map(|table| table.name.as_str().into()).collect(),
             next_schema: None,
             tables: schema.tables().iter().map(Table::new).collect(),
+            viewed: vec![0; schema.tables().len()],
             step: 0,
             at_ms: 0,
             n: 0,
@@ -107,6 +110,17 @@ impl Mirror {
     pub fn keys(&self, table: usize) -> impl Iterator<Item = Vec<Key>> {
         let slots = self.tables.get(table).into_iter().flat_map(|table| &table.order);
         slots.map(move |slot| keys_of(self.schema.tables(), &self.tables, table, *slot))
+    }
+
+    /// A number that changes when a row of a map is deleted and set again, for that row and all that is in it. A view does not say which
+    /// rows are new: there is none for its rows.
+    pub fn life(&self, table: usize, keys: &[Key]) -> Option<u64> {
+        let (mut table, mut slot) = (table, self.find(table, keys)?);
+        while !self.schema.tables()[table].key.is_of_map() {
+            let parent = self.schema.tables()[table].nested_in()?;
+            (table, slot) = (parent, self.tables[table].row(slot).parent.slot);
+        }
+        Some(self.tables[table].row(slot).id).filter(|id| *id > self.viewed[table])
     }
 
     fn find(&self, table: usize, keys: &[Key]) -> Option<Slot> {
@@ -185,6 +199,7 @@ impl Mirror {
     fn view(&mut self, bits: &mut Reader<'_>) -> Result<Vec<Change>, Damaged> {
         let mut next = Mirror::new(Arc::clone(self.next_schema.as_ref().unwrap_or(&self.schema)));
         next.decode(Kind::View, bits, &mut ())?;
+        next.viewed = next.tables.iter().map(|table| table.order.len() as u64).collect();
         let mut before: BTreeMap<Identity, Value> = self.rows().collect();
         *self = next;
         let mut changes = Vec::new();

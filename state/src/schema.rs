@@ -110,6 +110,13 @@ pub enum KeyKind {
     Text,
 }
 
+impl KeyKind {
+    /// Whether tables with these keys are maps, whose rows can be deleted and set again.
+    pub fn is_of_map(self) -> bool {
+        matches!(self, Self::Int | Self::Seat | Self::Text)
+    }
+}
+
 /// One field of a table's rows.
 #[derive(Debug, Clone)]
 pub struct Field {

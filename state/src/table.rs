@@ -100,6 +100,8 @@ pub(crate) struct Table {
     pub(crate) changed: u64,
     /// The last step in which a row came or went.
     pub(crate) reshaped: u64,
+    /// On the owner: how many rows the last changed put has added. They are the last of the list.
+    pub(crate) added: usize,
     words: Vec<u32>,
     /// The movement of each smooth column in the step that last changed the row.
     movements: Vec<i32>,

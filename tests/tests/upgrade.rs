@@ -20,6 +20,7 @@ mod upgrade {
     mod recordings;
     mod released;
     mod rolling_back;
+    mod rows;
     mod scripts;
     mod secrets;
     mod senders;

@@ -28,6 +28,7 @@ mod pacing;
 mod repeats;
 mod resume;
 mod retries;
+mod rows;
 mod saving;
 mod schedule;
 mod senders;

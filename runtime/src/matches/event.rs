@@ -172,6 +172,9 @@ pub struct Amendment {
     /// Moves the random generator past all that a failed call may have drawn. Nodes of 0.2.0 ignore it, and would draw other numbers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_random: bool,
+    /// Whether rows of the synced state are told apart from now on. Nodes of 0.2.0 ignore it, and never do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tells_rows_apart: Option<bool>,
     /// Mail that the match does not accept. Nodes of 0.2.0 ignore it, which changes neither their outputs nor their hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<Stamp>,

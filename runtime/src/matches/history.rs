@@ -142,6 +142,11 @@ impl History {
         &self.part
     }
 
+    /// Makes the base know the rows of its synced state by their keys alone, as a node of 0.2.0 does that has the same base.
+    pub fn know_rows_by_key(&mut self) {
+        self.part.tells_rows_apart = false;
+    }
+
     pub fn into_part(self) -> HostPart {
         *self.part
     }

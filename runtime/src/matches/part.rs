@@ -177,6 +177,9 @@ pub struct HostPart {
     /// The guest has run since it last put its tables.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_state_stale: bool,
+    /// A row that was deleted and set again is a new one, and its past follows its own changes. Nodes of 0.2.0 do neither, and drop this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) tells_rows_apart: bool,
 }
 
 impl HostPart {
@@ -210,6 +213,7 @@ impl HostPart {
             last_tick_ms: 0,
             state: None,
             is_state_stale: false,
+            tells_rows_apart: true,
             start,
         }
     }
@@ -412,6 +416,11 @@ impl HostPart {
     /// The synced state as of its last step, if the module has a schema.
     pub fn state(&self) -> Option<&Replica> {
         self.state.as_deref()
+    }
+
+    /// Whether the rows of the synced state are told apart; false while they are known by their keys alone, as on a node of 0.2.0.
+    pub fn tells_rows_apart(&self) -> bool {
+        self.tells_rows_apart
     }
 
     /// What lists of matches show and filter by.

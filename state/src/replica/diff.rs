@@ -68,6 +68,8 @@ struct Comparison<'a> {
     kept: usize,
     changed: usize,
     new: Vec<NewRow<'a>>,
+    /// The bytes after the last row; empty if rows were left unread.
+    rest: &'a [u8],
 }
 
 /// One table during a diff.
@@ -78,6 +80,7 @@ struct TableDiff<'a> {
     /// The parent table unless it is the root, and the slots of its rows as they were put.
     parent: Option<(&'a Table, &'a [Slot])>,
     changes: &'a mut Writer,
+    takes_renewals: bool,
     pass: u64,
     step: u64,
 }
@@ -119,6 +122,7 @@ impl Differ {
                 memory: &mut memories[0],
                 parent: (schema.nested_in()).map(|parent| (&above[parent], &memories_above[parent].slots[..])),
                 changes: &mut self.changes,
+                takes_renewals: schema.key.is_of_map() && !puts.ignores_renewals,
                 pass: self.pass,
                 step,
             };
@@ -218,7 +222,11 @@ impl<'a> TableDiff<'a> {
         std::mem::swap(spare_slots, &mut self.memory.slots);
         self.memory.seen.resize(self.table.rows.len(), (0, 0));
         self.changes.clear();
-        let Comparison { kept, changed, new } = self.compare(&mut rows, spare_slots, room);
+        let mut comparison = self.compare(&mut rows, spare_slots, room);
+        if self.takes_renewals && !comparison.rest.is_empty() {
+            self.renew(bytes, &mut comparison);
+        }
+        let Comparison { kept, changed, new, .. } = comparison;
         let mut removed = Vec::new();
         if kept < self.table.order.len() {
             match self.schema.parent {
@@ -249,11 +257,11 @@ impl<'a> TableDiff<'a> {
             // Rows that are left out count too, since rows may have no bytes at all.
             if room.rows == 0 || position == ROWS_MAX {
                 self.memory.note(FaultKind::TooManyRows);
-                break;
+                return comparison;
             }
             if rows.read(bytes).is_none() {
                 self.memory.note(FaultKind::CutOff);
-                break;
+                return comparison;
             }
             self.memory.slots.push(NO_SLOT);
             let Some(parent) = self.parent_of(rows) else { continue };
@@ -261,7 +269,7 @@ impl<'a> TableDiff<'a> {
             if size > room.bytes {
                 // To go on with smaller rows would leave holes in lists.
                 self.memory.note(FaultKind::TooManyBytes);
-                break;
+                return comparison;
             }
             (room.rows, room.bytes) = (room.rows - 1, room.bytes - size);
             let guessed = before.get(guess).copied().filter(|slot| {
@@ -296,7 +304,38 @@ impl<'a> TableDiff<'a> {
                 }
             }
         }
+        comparison.rest = rows.rest();
         comparison
+    }
+
+    /// Makes new rows of the kept ones that are named after the last row: the guest has deleted them and set them again.
+    #[cold]
+    fn renew(&mut self, table: &'a [u8], comparison: &mut Comparison<'a>) {
+        let (mut keys, mut renewed) = (PutRows::new(self.schema, comparison.rest), Vec::new());
+        for _ in 0..ROWS_MAX.min(keys.remaining as usize) {
+            let Some(()) = keys.read_key(keys.rest()) else { break };
+            let parent = self.parent_of(&keys);
+            let slot = parent.and_then(|parent| self.table.find(parent.id, &keys.key()));
+            if let Some(slot) = slot.filter(|slot| self.memory.seen[*slot as usize].0 == self.pass) {
+                renewed.push((std::mem::take(&mut self.memory.seen[slot as usize]).1 as usize, slot));
+            }
+        }
+        renewed.sort_unstable();
+        let (mut rows, mut read) = (PutRows::new(self.schema, table), 0);
+        for (position, slot) in renewed {
+            for _ in std::mem::replace(&mut read, position)..position {
+                rows.read(rows.rest()).expect("it was read before");
+            }
+            let row = self.table.row(slot);
+            comparison.kept -= 1;
+            comparison.changed -= usize::from(row.changed == self.step);
+            comparison.new.push(NewRow {
+                parent: row.parent,
+                key: row.key.clone(),
+                position,
+                bytes: rows.rest(),
+            });
+        }
     }
 
     /// The parent of the row that was read; none if the row is left out.
@@ -381,6 +420,7 @@ impl<'a> TableDiff<'a> {
             self.memory.note(FaultKind::RepeatedKey);
         }
         out.count(new.len());
+        self.table.added = new.len();
         for row in new {
             rows.read(row.bytes).expect("it was read before");
             if rows.repair() {

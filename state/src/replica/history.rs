@@ -1,4 +1,7 @@
 //! The smooth fields of a table over the last steps, for lag compensation. Only the owner has them.
+//!
+//! A replay computes the past again, so what a node of 0.2.0 has recorded or gets as a backup needs that version's results
+//! ([`Replica::past_by_table`]). Both kinds rest on the same samples, which are kept and dropped as that version does it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,6 +34,27 @@ struct Sample {
     /// Sorted, and shared with the sample before unless a row came or went.
     keys: Arc<[Key]>,
     words: Arc<[u32]>,
+    ages: Arc<[Age]>,
+}
+
+/// The milliseconds from a row's last change to a sample, up to [`Age::MAX`], or [`Age::NEW`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Age(u16);
+
+impl Age {
+    /// The sample's step has added the row.
+    const NEW: Age = Age(u16::MAX);
+    const CHANGED: Age = Age(0);
+    /// Longer than one and a half of the longest ticks.
+    const MAX: u16 = 2_000;
+
+    fn ms(self) -> u16 {
+        if self == Self::NEW { 0 } else { self.0 }
+    }
+
+    fn later(self, by_ms: u64) -> Age {
+        Age(by_ms.saturating_add(self.ms().into()).min(Self::MAX.into()) as u16)
+    }
 }
 
 impl Sample {
@@ -39,9 +63,25 @@ impl Sample {
     }
 
     fn row(&self, key: &Key) -> Option<&[u32]> {
-        let index = self.keys.binary_search(key).ok()?;
+        Some(self.words_at(self.keys.binary_search(key).ok()?))
+    }
+
+    fn words_at(&self, index: usize) -> &[u32] {
         let width = self.words.len() / self.keys.len();
-        Some(&self.words[index * width..][..width])
+        &self.words[index * width..][..width]
+    }
+
+    /// Where this sample has the key that is at an index of other keys.
+    fn find(&self, keys: &Arc<[Key]>, index: usize) -> Option<usize> {
+        match Arc::ptr_eq(&self.keys, keys) {
+            true => Some(index),
+            false => self.keys.binary_search(&keys[index]).ok(),
+        }
+    }
+
+    /// The age that a row has at a later time if it does not change.
+    fn age_at(&self, keys: &Arc<[Key]>, index: usize, at_ms: u64) -> Option<Age> {
+        Some(self.ages[self.find(keys, index)?].later(at_ms.saturating_sub(self.at_ms)))
     }
 }
 
@@ -52,11 +92,23 @@ impl History {
             _ => table.children(0).map(|slot| table.row(slot).key.clone()).collect(),
         };
         let mut words = Vec::with_capacity(keys.len() * schema.layout.smooth.len());
-        for slot in table.children(0) {
+        let (mut ages, before) = (Vec::with_capacity(keys.len()), self.samples.back());
+        let new_from = table.order.len().saturating_sub(table.added);
+        for (index, slot) in table.children(0).enumerate() {
             words.extend(schema.layout.smooth.iter().map(|smooth| table.words(slot)[smooth.word]));
+            ages.push(match table.row(slot) {
+                row if row.place as usize >= new_from => Age::NEW,
+                row if row.changed == table.changed => Age::CHANGED,
+                _ => (before.and_then(|before| before.age_at(&keys, index, at_ms))).unwrap_or(Age::NEW),
+            });
         }
-        let words = words.into();
-        self.push(Sample { at_ms, keys, words });
+        let (words, ages) = (words.into(), ages.into());
+        self.push(Sample {
+            at_ms,
+            keys,
+            words,
+            ages,
+        });
         while let Some(second) = self.samples.get(1)
             && (second.at_ms + u64::from(schema.history_ms) <= at_ms
                 || self.samples.len() > SAMPLES_MAX
@@ -107,11 +159,98 @@ impl History {
                 let before = same.map_or(0, |before| before.words[index]);
                 bits.number().map(|number| before.wrapping_add_signed(number))
             });
-            let words = words.collect::<Result<_, _>>()?;
-            history.push(Sample { at_ms, keys, words });
+            let (words, ages) = (words.collect::<Result<_, _>>()?, Arc::default());
+            let mut sample = Sample {
+                at_ms,
+                keys,
+                words,
+                ages,
+            };
+            sample.ages = ages_by_words(history.samples.back(), &sample);
+            history.push(sample);
         }
         Ok(history)
     }
+
+    /// Writes the ages: those of the first sample as numbers, and the others as what has happened to each row.
+    pub(super) fn write_ages(&self, out: &mut Writer) {
+        for (number, sample) in self.samples.iter().enumerate() {
+            for age in sample.ages.iter() {
+                out.count(match *age {
+                    Age::NEW => 2,
+                    Age::CHANGED => 0,
+                    Age(ms) if number == 0 => 2 + usize::from(ms),
+                    Age(_) => 1,
+                });
+            }
+        }
+    }
+
+    pub(super) fn read_ages(&mut self, bits: &mut Reader<'_>) -> Result<(), Damaged> {
+        let mut before: Option<&Sample> = None;
+        for sample in &mut self.samples {
+            let ages = (0..sample.keys.len()).map(|index| match bits.count()? {
+                0 => Ok(Age::CHANGED),
+                1 => (before.and_then(|before| before.age_at(&sample.keys, index, sample.at_ms)))
+                    .ok_or(Damaged("a row rests that was not there")),
+                2 => Ok(Age::NEW),
+                more => Ok(Age::CHANGED.later(more as u64 - 2)),
+            });
+            sample.ages = ages.collect::<Result<_, _>>()?;
+            before = Some(sample);
+        }
+        Ok(())
+    }
+
+    /// A row's words before and after a time, and how far a client has blended them. None if a later row has its key.
+    fn by_row(&self, shown: usize, key: &Key, at_ms: f64, tick_ms: f64) -> Option<Way<'_>> {
+        let before = self.samples.get(shown)?;
+        let index = before.keys.binary_search(key).ok()?;
+        let mut change = None;
+        for later in self.samples.range(shown + 1..) {
+            match later.find(&before.keys, index).map(|at| (later.ages[at], at)) {
+                Some((Age::NEW, _)) => return None,
+                Some((Age::CHANGED, at)) => change = change.or(Some((later.at_ms, later.words_at(at)))),
+                Some(_) | None => {}
+            }
+        }
+        let since_ms = before.at_ms.saturating_sub(before.ages[index].ms().into());
+        Some(way((since_ms, before.words_at(index)), change, at_ms, tick_ms))
+    }
+
+    /// As [`History::by_row`], but as if each sample were a change of all rows.
+    fn by_table(&self, shown: usize, key: &Key, at_ms: f64, tick_ms: f64) -> Option<Way<'_>> {
+        let before = self.samples.get(shown)?;
+        let after = (self.samples.get(shown + 1)).and_then(|after| Some((after.at_ms, after.row(key)?)));
+        Some(way((before.at_ms, before.row(key)?), after, at_ms, tick_ms))
+    }
+}
+
+/// The words of a row from which and to which it is blended, and the share of the way that it has come.
+type Way<'a> = (&'a [u32], &'a [u32], f64);
+
+/// The rule of docs/protocol.md, for a row's last change and its next one.
+fn way<'a>((from_ms, from): (u64, &'a [u32]), next: Option<(u64, &'a [u32])>, at_ms: f64, tick_ms: f64) -> Way<'a> {
+    let Some((to_ms, to)) = next else {
+        return (from, from, 0.0);
+    };
+    let gap_ms = to_ms as f64 - from_ms as f64;
+    let span_ms = if gap_ms > 1.5 * tick_ms { tick_ms } else { gap_ms };
+    (from, to, (1.0 - (to_ms as f64 - at_ms) / span_ms).max(0.0))
+}
+
+/// The ages as far as the smooth fields tell them. A node of 0.2.0 writes none.
+fn ages_by_words(before: Option<&Sample>, sample: &Sample) -> Arc<[Age]> {
+    let age = |index| {
+        let (before, at) = (before?, before?.find(&sample.keys, index)?);
+        Some(match before.words_at(at) == sample.words_at(index) {
+            true => before.ages[at].later(sample.at_ms.saturating_sub(before.at_ms)),
+            false => Age::CHANGED,
+        })
+    };
+    (0..sample.keys.len())
+        .map(|index| age(index).unwrap_or(Age::NEW))
+        .collect()
 }
 
 impl Replica {
@@ -126,33 +265,35 @@ impl Replica {
     }
 
     /// On the owner: the smooth fields of a row as clients show them for a match time, or for the oldest time that is kept. Empty if the
-    /// row did not exist then. The key is a word, or a text.
+    /// row did not exist then, even if an earlier one had its key. The key is a word, or a text.
     pub fn past(&self, table: usize, key: &[u8], at_ms: f64, tick_hz: u32) -> Vec<f64> {
-        self.blended(table, key, at_ms, tick_hz).unwrap_or_default()
+        (self.blended((table, key), at_ms, tick_hz, History::by_row)).unwrap_or_default()
     }
 
-    fn blended(&self, table: usize, key: &[u8], at_ms: f64, tick_hz: u32) -> Option<Vec<f64>> {
-        let (schema, samples) = (self.schema.tables().get(table)?, &self.histories[table].samples);
+    /// The result of [`Replica::past`] on a node of 0.2.0, which knows rows by their keys and blends between the changes of their table.
+    pub fn past_by_table(&self, table: usize, key: &[u8], at_ms: f64, tick_hz: u32) -> Vec<f64> {
+        (self.blended((table, key), at_ms, tick_hz, History::by_table)).unwrap_or_default()
+    }
+
+    fn blended(
+        &self,
+        (table, key): (usize, &[u8]),
+        at_ms: f64,
+        tick_hz: u32,
+        way_of: impl for<'a> Fn(&'a History, usize, &Key, f64, f64) -> Option<Way<'a>>,
+    ) -> Option<Vec<f64>> {
+        let (schema, history) = (self.schema.tables().get(table)?, &self.histories[table]);
         let key = match schema.key {
             KeyKind::Text => Key::text(key),
             _ => Key::Int(i32::from_le_bytes(key.try_into().ok()?)),
         };
+        let tick_ms = match tick_hz {
+            0 => TICK_MS_WITHOUT_TICKS,
+            hz => 1_000.0 / f64::from(hz),
+        };
         let at_ms = at_ms.max(self.at_ms.saturating_sub(schema.history_ms.into()) as f64);
-        let next = samples.partition_point(|sample| sample.at_ms as f64 <= at_ms).max(1);
-        let before = samples.get(next - 1)?;
-        let from = before.row(&key)?;
-        let after = samples
-            .get(next)
-            .and_then(|after| Some((after.at_ms as f64, after.row(&key)?)));
-        let (to, share) = after.map_or((from, 0.0), |(to_ms, to)| {
-            let tick_ms = match tick_hz {
-                0 => TICK_MS_WITHOUT_TICKS,
-                hz => 1_000.0 / f64::from(hz),
-            };
-            let gap_ms = to_ms - before.at_ms as f64;
-            let span_ms = if gap_ms > 1.5 * tick_ms { tick_ms } else { gap_ms };
-            (to, (1.0 - (to_ms - at_ms) / span_ms).max(0.0))
-        });
+        let next = history.samples.partition_point(|sample| sample.at_ms as f64 <= at_ms);
+        let (from, to, share) = way_of(history, next.saturating_sub(1), &key, at_ms, tick_ms)?;
         let fields = schema.fields.iter().filter(|field| field.is_smooth);
         let values = fields.zip(from.iter().zip(to));
         let blend = values.map(|(field, (from, to))| field.blend(field.kind.read(*from), field.kind.read(*to), share));

@@ -12,6 +12,7 @@ use crate::{BYTES_MAX, KEY_BYTES_MAX, ROWS_MAX};
 #[derive(Debug, Clone, Default)]
 pub struct Puts {
     tables: Vec<Option<Vec<u8>>>,
+    pub(super) ignores_renewals: bool,
 }
 
 impl Puts {
@@ -40,8 +41,14 @@ impl Puts {
         counts.map(|count| u64::from(u32::from_le_bytes(count))).sum()
     }
 
+    /// Makes a row the same as long as its key is, as nodes of 0.2.0 do. It holds until [`Puts::clear`].
+    pub fn ignore_renewals(&mut self) {
+        self.ignores_renewals = true;
+    }
+
     pub fn clear(&mut self) {
         self.tables.clear();
+        self.ignores_renewals = false;
     }
 
     /// The tables that were put, in their order.
@@ -132,6 +139,19 @@ impl<'a> PutRows<'a> {
     /// Reads the row at the beginning of these bytes. None if it is cut off.
     #[inline]
     pub(super) fn read(&mut self, bytes: &'a [u8]) -> Option<()> {
+        self.read_key(bytes)?;
+        for column in &self.schema.layout.columns {
+            match *column {
+                Column::Word(word) => self.words[word] = self.word()?,
+                Column::Blob(blob) => self.blobs[blob] = Cow::Borrowed(self.blob()?),
+            }
+        }
+        Some(())
+    }
+
+    /// Reads a parent and a key, with which a row begins.
+    #[inline]
+    pub(super) fn read_key(&mut self, bytes: &'a [u8]) -> Option<()> {
         self.rest = bytes;
         if self.schema.nested_in().is_some() {
             self.parent = self.word()?;
@@ -140,12 +160,6 @@ impl<'a> PutRows<'a> {
             KeyKind::None => {}
             KeyKind::Index | KeyKind::Int | KeyKind::Seat => self.int_key = self.word()? as i32,
             KeyKind::Text => self.text_key = self.blob()?,
-        }
-        for column in &self.schema.layout.columns {
-            match *column {
-                Column::Word(word) => self.words[word] = self.word()?,
-                Column::Blob(blob) => self.blobs[blob] = Cow::Borrowed(self.blob()?),
-            }
         }
         Some(())
     }

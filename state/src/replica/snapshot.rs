@@ -1,7 +1,8 @@
 //! A whole replica as bytes: for a gateway that begins to follow, and with the history as a part of its match.
 //!
 //! A version, the schema, `seq` and time, the seats as in a step, the tables as in a view, each row's last movement, and maybe the histories.
-//! It is stored in databases and recordings, so a change needs a new version.
+//! It is stored in databases and recordings, so a change needs a new version. The ages of the histories come last, where nodes of 0.2.0
+//! neither read nor write them.
 
 use std::fmt;
 use std::sync::Arc;
@@ -31,6 +32,8 @@ impl Replica {
         for (schema, history) in self.schema.tables().iter().zip(&self.histories) {
             history.write(&mut out, schema.key);
         }
+        out.bit(true);
+        self.histories.iter().for_each(|history| history.write_ages(&mut out));
         out.into_bytes()
     }
 
@@ -103,6 +106,9 @@ impl Replica {
         if bits.bit()? {
             for (schema, history) in replica.schema.tables().iter().zip(&mut replica.histories) {
                 *history = History::read(&mut bits, schema)?;
+            }
+            if bits.bit() == Ok(true) {
+                (replica.histories.iter_mut()).try_for_each(|history| history.read_ages(&mut bits))?;
             }
         }
         Ok(replica)

@@ -8,7 +8,8 @@ use crate::replica::Replica;
 use crate::schema::{FieldKind, KeyKind, Near, Rule, Source};
 use crate::table::{Key, RowRef, Slot};
 
-/// A row that a seat sees stays until it is so many times the radius away. Otherwise one on the edge would come and go with each step.
+/// A row that a seat sees stays until it is so many times the radius away, or so many times as far as one that `max` would leave out.
+/// Otherwise one on the edge would come and go with each step.
 const LEAVES_AT: f64 = 1.1;
 
 /// The most groups of a viewer that count.
@@ -247,6 +248,11 @@ impl TableSight {
             });
         }
         if let Some(max) = near.max.filter(|max| *max < found.len()) {
+            for (square, slot) in found.iter_mut() {
+                if self.marks[*slot as usize].held == self.look {
+                    *square /= LEAVES_AT * LEAVES_AT;
+                }
+            }
             let key = |slot: Slot| &table.row(slot).key;
             found.select_nth_unstable_by(max, |a, b| a.0.total_cmp(&b.0).then_with(|| key(a.1).cmp(key(b.1))));
             found.truncate(max);

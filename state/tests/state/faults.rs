@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use rookery_state::{BYTES_MAX, Puts, ROWS_MAX, Replica, Schema};
+use rookery_state::wire::Frame;
+use rookery_state::{BYTES_MAX, ChangeKind, Mirror, Puts, ROWS_MAX, Replica, Schema, Sight, Viewer};
 use serde_json::{Value, json};
 
 use super::world::{Dice, World, blob, word};
@@ -126,6 +127,45 @@ fn children_that_are_not_put_stay_with_their_parents() {
 }
 
 #[test]
+fn a_row_that_is_named_after_the_rows_is_removed_and_added_with_all_that_is_in_it() {
+    let [a, b, c] = [b"a", b"b", b"c"].map(|key| car(key, 1.0, 0, b""));
+    let hands = (2, rows(&[card(0, 0, 1), card(1, 0, 1), card(2, 0, 1)]));
+    let cars = rows(&[a.clone(), b, c.clone()]);
+    let changed = rows(&[a, car(b"b", 2.0, 0, b""), c]);
+    // Keys that repeat, name no row or are cut off count for nothing.
+    let named = rows(&[blob(b"c"), blob(b"b"), blob(b"c"), blob(b"x"), word(9)]);
+    for (ignores, expected) in [(false, "-b -c +b +c -b -c +b +c"), (true, "~b")] {
+        let mut pair = pair();
+        let (mut viewer, mut mirror) = (Viewer::new(1, 0), Mirror::new(pair.owner.schema().clone()));
+        let mut changes = Vec::new();
+        for (seq, cars) in (1..).zip([cars.clone(), [&changed[..], &named].concat()]) {
+            let (mut puts, mut faults) = (Puts::default(), Vec::new());
+            puts.put(1, cars);
+            puts.put(hands.0, hands.1.clone());
+            if ignores {
+                puts.ignore_renewals();
+            }
+            let step = pair.owner.commit(&puts, [(1, 0)].into_iter(), (seq, 0), &mut faults);
+            pair.gateway.follow(&step.unwrap()).unwrap();
+            assert_eq!((pair.gateway.snapshot(), faults), (pair.owner.snapshot(), vec![]));
+            let frame = viewer.frame(&pair.gateway, &mut Sight::default()).unwrap().to_vec();
+            let frame = Frame::read(&frame).unwrap();
+            changes = mirror.apply(frame.kind.unwrap(), frame.body).unwrap();
+        }
+        let changes = changes.iter().map(|change| match change.kind {
+            ChangeKind::Removed { .. } => format!("-{}", change.keys[0]),
+            ChangeKind::Changed { .. } => format!("~{}", change.keys[0]),
+            ChangeKind::Added => format!("+{}", change.keys[0]),
+        });
+        assert_eq!(Vec::from_iter(changes).join(" "), expected);
+        assert_eq!(
+            mirror.value()["cars"]["b"],
+            json!({"v": 2.0, "name": null, "hand": ["two"]})
+        );
+    }
+}
+
+#[test]
 fn rows_past_a_limit_are_left_out_until_there_is_room() {
     let (mut pair, dots) = (pair(), |count| rows(&Vec::from_iter((0..count).map(word))));
     let (state, line) = pair.put(&[(3, dots(70_000))]);
@@ -166,6 +206,7 @@ fn damaged_rows_never_make_a_step_that_a_gateway_cannot_follow() {
                 match dice.below(8) {
                     0 => rows.truncate(at),
                     1 | 2 => rows[at] = dice.below(256) as u8,
+                    3 => rows.extend_from_within(..at),
                     _ => {}
                 }
             }

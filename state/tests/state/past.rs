@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use rookery_state::{Puts, Replica, Schema};
 
+use super::simulation::encoded_and_decoded;
 use super::world::word;
 
 const SCHEMA: &str = r#"{"tables": [{"key": "none"}, {"parent": 0, "path": ["cars"], "key": "seat", "history": 500, "fields": [
@@ -77,4 +78,36 @@ fn nobody_looks_back_further_than_the_history() {
         encoded.as_array().unwrap().len() < SCHEMA.len() + 100,
         "old samples are dropped"
     );
+}
+
+#[test]
+fn a_row_is_blended_between_its_own_changes_whatever_else_is_synced() {
+    let mut replica = moved();
+    sync(&mut replica, 1_100, &[(7, 500, 1), (9, 0, 0)]);
+    sync(&mut replica, 1_110, &[(7, 500, 1), (9, 0, 0), (10, 0, 0)]);
+    sync(&mut replica, 1_140, &[(7, 500, 1), (9, 0, 0), (10, 1, 0)]);
+    sync(&mut replica, 1_160, &[(7, 550, 1), (9, 30, 0), (10, 1, 0)]);
+    let copy = encoded_and_decoded(&replica);
+    for replica in [&replica, &copy] {
+        let xs = |seat| [1_105.0, 1_130.0, 1_150.0].map(|at_ms| replica.past(1, &word(seat), at_ms, 20)[0].round());
+        assert_eq!(xs(9), [3.0, 15.0, 25.0], "from its addition");
+        assert_eq!(xs(7), [500.0, 520.0, 540.0], "a tick before its change, after a rest");
+    }
+    let by_table = [1_130.0, 1_150.0].map(|at_ms| replica.past_by_table(1, &word(9), at_ms, 20)[0]);
+    assert_eq!(by_table, [0.0, 15.0], "as a node of 0.2.0 has it");
+}
+
+#[test]
+fn a_new_row_has_not_the_past_of_an_earlier_one_with_its_key() {
+    let mut after_a_sync = moved();
+    sync(&mut after_a_sync, 1_070, &[]);
+    sync(&mut after_a_sync, 1_100, &[(7, 450, 1)]);
+    let (mut within_a_sync, mut puts) = (moved(), Puts::default());
+    puts.put(1, [1, 7, 900, 100, 1, 1, 7].into_iter().flat_map(word).collect());
+    within_a_sync.commit(&puts, std::iter::empty(), (1_101, 1_100), &mut Vec::new());
+    for replica in [encoded_and_decoded(&within_a_sync), within_a_sync, after_a_sync] {
+        let x = |at_ms| replica.past(1, &word(7), at_ms, 20).first().copied();
+        assert_eq!([1_000.0, 1_060.0, 1_100.0].map(x), [None, None, Some(450.0)]);
+        assert_eq!(replica.past_by_table(1, &word(7), 1_000.0, 20)[0], 20.0);
+    }
 }

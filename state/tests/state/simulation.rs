@@ -207,7 +207,7 @@ impl Simulation {
 }
 
 /// The replica as another node gets it within a match's encoded part.
-fn encoded_and_decoded(replica: &Replica) -> Replica {
+pub(crate) fn encoded_and_decoded(replica: &Replica) -> Replica {
     let bytes: Vec<u8> = serde_json::from_value(serde_json::to_value(replica).unwrap()).unwrap();
     Replica::deserialize(BytesDeserializer::<Error>::new(&bytes)).unwrap()
 }

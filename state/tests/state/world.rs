@@ -253,14 +253,12 @@ impl World {
             let rows = self.rows.iter().filter(|(id, _)| id.0 == table);
             let mut found: Vec<(f64, &RowId)> = Vec::new();
             for (id, values) in rows {
-                let ((x, y), reach) = (
-                    point(values).unwrap(),
-                    if had.contains(id) { radius * 1.1 } else { radius },
-                );
+                let ((x, y), margin) = (point(values).unwrap(), if had.contains(id) { 1.1 } else { 1.0 });
+                let reach = radius * margin;
                 let square = eye.map_or(f64::MAX, |eye| (x - eye.0).powi(2) + (y - eye.1).powi(2));
                 match *id == own_car {
                     true => found.push((-1.0, id)),
-                    false => found.extend((square <= reach * reach).then_some((square, id))),
+                    false => found.extend((square <= reach * reach).then_some((square / (margin * margin), id))),
                 }
             }
             found.sort_by(|a, b| a.partial_cmp(b).unwrap());

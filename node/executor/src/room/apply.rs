@@ -32,6 +32,7 @@ pub(super) const MAIL_BEFORE_END_MS: u64 = 60_000;
 impl Room {
     /// Applies one event, and handles its results.
     pub(super) fn apply(&mut self, now_ms: u64, event: Event, out: &mut Vec<RoomEffect>) {
+        self.settle_rows(now_ms, &event, out);
         let (left, returned) = match &event {
             Event::Leave { seat, .. } => {
                 let last_n = self.game.part().seat(*seat).map_or(0, |seated| seated.last_n);

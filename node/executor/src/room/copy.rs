@@ -57,6 +57,14 @@ impl CapturedRoom {
         self.now_ms
     }
 
+    /// Returns the copy that follows the records of the next owner, which may be of 0.2.0.
+    pub(crate) fn following(mut self, is_before_0_3: bool) -> Self {
+        if is_before_0_3 {
+            self.history.know_rows_by_key();
+        }
+        self
+    }
+
     /// Encodes it in a format that the backup reads.
     pub fn encode(self, format: u32) -> Snapshot {
         Snapshot {

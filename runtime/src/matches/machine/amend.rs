@@ -27,6 +27,7 @@ impl Match {
             host.part.label.clone_from(label);
         }
         host.part.joinable = amendment.joinable.unwrap_or(host.part.joinable);
+        host.part.tells_rows_apart = amendment.tells_rows_apart.unwrap_or(host.part.tells_rows_apart);
         if amendment.skips_random {
             host.part.random.jump();
         }

@@ -69,6 +69,9 @@ impl HostState {
         let (after, seq) = (state.seq(), next_seq + place as u64);
         let humans = part.seats.iter().filter(|(_, seated)| seated.role != Role::Bot);
         let inputs = humans.map(|(seat, seated)| (seat, seated.last_n));
+        if !part.tells_rows_apart {
+            call.puts.ignore_renewals();
+        }
         let mut faults = Vec::new();
         let bytes = state.commit(&call.puts, inputs, (seq, part.now_ms), &mut faults);
         applied.step = bytes.map(|bytes| Step {

@@ -29,7 +29,10 @@ pub(crate) fn add_to_linker(linker: &mut Linker<HostState>) -> wasmtime::Result<
             let host = store.data_mut();
             host.charge(key.len())?;
             let (state, tick_hz) = (host.part.state(), host.part.start.tick_hz);
-            let past = state.map(|state| state.past(table as usize, &key, at_ms, tick_hz));
+            let past = state.map(|state| match host.part.tells_rows_apart {
+                true => state.past(table as usize, &key, at_ms, tick_hz),
+                false => state.past_by_table(table as usize, &key, at_ms, tick_hz),
+            });
             Ok((past.unwrap_or_default(),))
         },
     )
