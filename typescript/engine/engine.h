@@ -20,7 +20,7 @@ void compiled_prepare(void);
 const char *compiled_describe(void);
 
 /* state.c and tree.c: functions of the `Engine` of sdk/host.ts. */
-JSCFunction state_walk, state_atom, tree_pack, tree_unpack;
+JSCFunction state_walk, state_atom, state_is_new, tree_pack, tree_unpack;
 
 /* imports.c: the `Host` of sdk/host.ts. */
 JSValue imports_object(void);

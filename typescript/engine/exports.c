@@ -261,6 +261,7 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     JS_SetPropertyStr(js, engine, "setClock", JS_NewCFunction(js, set_clock, "setClock", 1));
     JS_SetPropertyStr(js, engine, "walk", JS_NewCFunction(js, state_walk, "walk", 3));
     JS_SetPropertyStr(js, engine, "atom", JS_NewCFunction(js, state_atom, "atom", 1));
+    JS_SetPropertyStr(js, engine, "isNew", JS_NewCFunction(js, state_is_new, "isNew", 2));
     JS_SetPropertyStr(js, engine, "packTree", JS_NewCFunction(js, tree_pack, "packTree", 4));
     JS_SetPropertyStr(js, engine, "unpackTree", JS_NewCFunction(js, tree_unpack, "unpackTree", 3));
     JS_SetPropertyStr(js, JS_GetGlobalObject(js), "rookeryEngine", JS_DupValue(js, engine));

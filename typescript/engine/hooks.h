@@ -30,6 +30,9 @@ void rookery_end_epoch(void);
 #define ROOKERY_CHANGES(object) \
     if (unlikely((object)->is_watched)) (object)->is_watched = false, rookery_end_epoch();
 
+/* When a Map has last lost an entry: never, before the last walk that read it, or since. */
+enum { ROOKERY_LOST_NEVER, ROOKERY_LOST_EARLIER, ROOKERY_LOST_LATELY };
+
 /* Turns a place in a module's JavaScript into the place in the author's file. */
 void rookery_original_place(const char *module, int *line, int *column);
 

@@ -1,6 +1,9 @@
 /* The walk: writes the objects of a match's state as the rows of docs/state-tables.md. It is compiled as part of quickjs.c, whose types it
  * reads. sdk/walk.ts lays out its plan, and puts its faults into words.
  *
+ * An entry that was set after its Map had lost one may have the key of a row that it is not. The walk names it after the table's rows, and the
+ * node knows whether it had that key. `set` on a key that is there makes no entry, and a copy of a Map has lost none.
+ *
  * Invariants: no value makes it fail, and it runs no JavaScript while it reads. So it needs no references, and shapes stay as they are.
  * No default and no limit decides who sees a row: where such a field is wrong, the rows that depend on it are left out. */
 
@@ -39,6 +42,9 @@ typedef struct { uint32_t len; StateTable tables[]; } StatePlan;
 /* A row that may have children, or that is being written. `hides` are the tables that its wrong values and its ancestors' hide. */
 typedef struct { JSValue key, value; uint32_t parent; uint64_t hides; } StateRow;
 
+/* An entry that was set after a loss. If the node is to hear of it, `len` bytes from `at` in the output are its parent and its key. */
+typedef struct { JSMapRecord *record; uint32_t at, len; } StateEntry;
+
 static struct {
     StatePlan *plan;
     uint8_t *out;
@@ -46,6 +52,13 @@ static struct {
     /* Of tables with children. The first one stands for the root's parent. */
     StateRow *kept;
     uint32_t kept_len, kept_capacity;
+    /* Of the tables that were written. */
+    StateEntry *entries;
+    uint32_t entries_len, entries_capacity;
+    /* By table: the bytes of the keys that follow its rows. */
+    uint32_t renewed_bytes[STATE_TABLES_MAX];
+    /* A bit for each table that has such keys, or is below one. */
+    uint64_t renewed;
     /* The table that is being written: its limits, its rows so far, and whether it has met a limit. */
     StateTable *table;
     uint32_t end, rows_max, rows;
@@ -286,6 +299,20 @@ static void state_row(JSContext *ctx, JSValueConst key, JSValueConst row, uint32
     walk.kept[walk.kept_len++] = walk.row;
 }
 
+/* Writes the row of an entry that was set after a loss, and notes the entry. */
+static no_inline void state_new_row(JSContext *ctx, JSMapRecord *record, uint32_t position) {
+    uint32_t at = walk.len, rows = walk.rows, len = 0;
+    state_row(ctx, record->key, record->value, position);
+    if (walk.rows > rows && record->loss == ROOKERY_LOST_LATELY) {
+        uint32_t key = walk.table->parent ? 4 : 0;
+        if (walk.table->key == KEY_TEXT) memcpy(&len, walk.out + at + key, 4);
+        len += key + 4;
+    }
+    if (walk.entries_len == walk.entries_capacity)
+        walk.entries = state_grown(walk.entries, (walk.entries_capacity = 2 * walk.entries_capacity + 8) * sizeof(StateEntry));
+    walk.entries[walk.entries_len++] = (StateEntry){record, at, len};
+}
+
 static JSValue state_item(JSObject *array, uint32_t index) {
     if (likely(array->fast_array)) return index < array->u.array.count ? array->u.array.u.values[index] : JS_UNDEFINED;
     JSProperty *property;
@@ -325,10 +352,15 @@ static void state_collection(JSContext *ctx, JSValue value, uint32_t position) {
     } else if (table->key == KEY_INDEX) {
         state_list(ctx, JS_VALUE_GET_OBJ(value), position);
     } else {
+        JSMapState *map = JS_VALUE_GET_OBJ(value)->u.map_state;
+        if (map->loss == ROOKERY_LOST_LATELY) map->loss = ROOKERY_LOST_EARLIER;
         struct list_head *link;
-        list_for_each(link, &JS_VALUE_GET_OBJ(value)->u.map_state->records) {
+        list_for_each(link, &map->records) {
             JSMapRecord *record = list_entry(link, JSMapRecord, link);
-            if (!record->empty) state_row(ctx, record->key, table->flags & IS_SET ? JS_TRUE : record->value, position);
+            /* A member of a set is only its key, so it is the same whenever it is added. */
+            bool is_member = table->flags & IS_SET;
+            if (likely(!record->empty && (!record->loss || is_member))) state_row(ctx, record->key, is_member ? JS_TRUE : record->value, position);
+            else if (!record->empty) state_new_row(ctx, record, position);
             if (unlikely(walk.is_cut)) break;
         }
     }
@@ -340,12 +372,29 @@ static void state_forget(uint32_t path, uint32_t len) {
     for (uint32_t at = 0; at < len; at++) STATE_AT(StateStep, path)[at].shape = NULL;
 }
 
+/* Names the rows of the entries from `first` on. The node drops what is in a row that it replaces, so manual tables below are read too. */
+static no_inline void state_renewed(uint32_t first) {
+    uint32_t start = walk.len, count = 0, index = walk.table - walk.plan->tables;
+    for (StateEntry *entry = walk.entries + first; entry < walk.entries + walk.entries_len; entry++) {
+        if (!entry->len) continue;
+        state_reserve(4 + entry->len);
+        if (!count++) walk.len += 4;
+        memcpy(walk.out + walk.len, walk.out + entry->at, entry->len);
+        walk.len += entry->len;
+    }
+    if (!count) return;
+    memcpy(walk.out + start, &count, 4);
+    uint64_t below = 1ull << index;
+    for (uint32_t at = index + 1; at < walk.plan->len; at++) below |= (below >> walk.plan->tables[at].parent & 1) << at;
+    walk.renewed |= below;
+}
+
 /* Writes a table under the kept rows from `first` to before `last`. */
 static void state_table(JSContext *ctx, StateTable *table, uint32_t first, uint32_t last, uint32_t rows_max, uint32_t bytes_max) {
     StateField *fields = STATE_AT(StateField, table->fields);
     state_forget(table->path, table->path_len);
     for (uint32_t at = 0; at < table->fields_len; at++) state_forget(fields[at].path, fields[at].path_len);
-    uint32_t start = walk.len;
+    uint32_t start = walk.len, first_entry = walk.entries_len;
     walk.table = table, walk.end = start + bytes_max, walk.rows_max = rows_max, walk.rows = 0, walk.is_cut = false;
     table->hid = 0;
     state_reserve(4);
@@ -357,6 +406,8 @@ static void state_table(JSContext *ctx, StateTable *table, uint32_t first, uint3
     }
     memcpy(walk.out + start, &walk.rows, 4);
     table->rows = walk.rows, table->bytes = walk.len - start;
+    if (unlikely(walk.entries_len > first_entry)) state_renewed(first_entry);
+    walk.renewed_bytes[table - walk.plan->tables] = walk.len - start - table->bytes;
 }
 
 /* The limit is that of the rows, and each table has their count besides. */
@@ -381,7 +432,7 @@ static uint32_t state_share(uint64_t due, bool of_rows, uint32_t room) {
 static bool state_tables(JSContext *ctx, uint64_t due, uint32_t rows_max, uint32_t bytes_max, bool is_last) {
     uint32_t first[STATE_TABLES_MAX], rows = 0, bytes = 0;
     bool fits = true;
-    walk.len = 0, walk.kept_len = 1;
+    walk.len = 0, walk.kept_len = 1, walk.entries_len = 0;
     for (uint32_t at = 0; at < walk.plan->len; at++) {
         StateTable *table = &walk.plan->tables[at];
         first[at] = walk.kept_len;
@@ -419,19 +470,21 @@ JSValue state_walk(JSContext *ctx, JSValueConst self, int argc, JSValueConst *ar
     StatePlan *plan = walk.plan = JS_VALUE_GET_OBJ(argv[0])->u.array.u.ptr;
     if (!walk.kept) walk.kept = state_grown(NULL, (walk.kept_capacity = 8) * sizeof(StateRow));
     walk.kept[0] = (StateRow){JS_UNDEFINED, argv[1]};
-    walk.faults = JS_UNDEFINED, walk.faults_len = 0;
+    walk.faults = JS_UNDEFINED, walk.faults_len = 0, walk.renewed = 0;
     uint64_t due = 1;
     for (uint32_t at = 1; at < plan->len; at++) due |= (uint64_t)plan->tables[at].is_touched << at, plan->tables[at].is_touched = false;
-    for (uint64_t read = 0; (due = state_due(due)) != read; read = due) {
+    for (uint64_t read = 0; (due = state_due(due | walk.renewed)) != read; read = due) {
         if (!state_tables(ctx, due, STATE_ROWS_MAX, state_bytes_max(), false))
             state_tables(ctx, due, state_share(due, true, STATE_ROWS_MAX), state_share(due, false, state_bytes_max()), true);
     }
+
+    for (uint32_t at = 0; at < walk.entries_len; at++) walk.entries[at].record->loss = ROOKERY_LOST_NEVER;
 
     JSValue faults = walk.faults;
     const uint8_t *rows = walk.out;
     for (uint32_t at = 0; at < plan->len; at++) {
         if (!(due >> at & 1)) continue;
-        uint32_t len = plan->tables[at].bytes;
+        uint32_t len = plan->tables[at].bytes + walk.renewed_bytes[at];
         if (JS_IsUndefined(argv[2])) rookery_state_put(at, rows, len);
         else {
             JSValue arguments[] = {js_int32(at), JS_NewUint8ArrayCopy(ctx, rows, len)};
@@ -443,6 +496,13 @@ JSValue state_walk(JSContext *ctx, JSValueConst self, int argc, JSValueConst *ar
         rows += len;
     }
     return faults;
+}
+
+/* isNew(map, key): whether the entry was set after a loss, and no walk has read it. A row that the node has under its key is another one. */
+JSValue state_is_new(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) {
+    if (!state_is(argv[0], JS_CLASS_MAP)) return JS_FALSE;
+    JSMapRecord *record = map_find_record(ctx, JS_VALUE_GET_OBJ(argv[0])->u.map_state, map_normalize_key_const(ctx, argv[1]));
+    return js_bool(record && record->loss);
 }
 
 /* atom(text): the number by which a plan names a property or the value of an enum. It is never freed. */

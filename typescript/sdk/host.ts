@@ -61,6 +61,7 @@ interface Engine {
   /** See engine/state.c. */
   walk(plan: Uint32Array, state: unknown, put: Host["put"]): unknown[] | undefined;
   atom(text: string): number;
+  isNew(map: unknown, key: unknown): boolean;
   /** See engine/tree.c. */
   packTree(root: object, numbers: Map<object, number>, topLevel: ReadonlyMap<unknown, number>, rest: unknown[]): Uint8Array;
   unpackTree(bytes: Uint8Array, objects: object[], holes: [holder: object, key: unknown][]): unknown;

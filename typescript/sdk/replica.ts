@@ -10,9 +10,11 @@ export interface Copied {
   key: string | number;
   /** By field, as a client has them. */
   values: unknown[];
+  /** Whether it was deleted and set again since the sync before. */
+  isRenewed?: boolean;
 }
 
-/** A table after a sync that changed it. */
+/** A table after a sync that may have changed it. */
 interface Change {
   atMs: number;
   bytes?: Uint8Array;
@@ -29,6 +31,8 @@ export class Replica {
   /** By table, as far back as its history. */
   readonly #changes: Change[][];
   readonly #staged = new Map<number, Uint8Array>();
+  /** The tables that the last sync has put. */
+  #synced = new Set<number>();
   readonly historyMs: number;
 
   constructor(
@@ -50,20 +54,28 @@ export class Replica {
       const { parent, history = 0 } = table;
       const [bytes, changes] = [this.#staged.get(index), this.#changes[index]];
       const parents = parent ? this.#changes[parent].at(-1)?.rows : undefined;
-      if (bytes && (parents || bytes.toBase64() !== changes.at(-1)?.bytes?.toBase64())) {
+      if (bytes && (parents || history || bytes.toBase64() !== changes.at(-1)?.bytes?.toBase64())) {
         changes.push({ atMs, bytes, rows: once(() => read(table, bytes, parents ? [...parents().keys()] : [index ? ROOT : ""])) });
       } else if (parents) {
         const kept = new Map([...this.rows(index)].filter(([, row]) => parents().has(row.parent)));
         changes.push({ atMs, rows: () => kept });
       }
-      while (changes.length > 1 && changes[1].atMs + history <= atMs) changes.shift();
+      // A blend may begin one and a half ticks before the oldest time that is shown.
+      const keptMs = history && history + 1.5 * this.tickMs;
+      while (changes.length > 1 && changes[1].atMs + keptMs <= atMs) changes.shift();
     });
+    this.#synced = new Set(this.#staged.keys());
     this.#staged.clear();
     return true;
   }
 
   rows(table: number): Map<string, Copied> {
     return this.#changes[table].at(-1)?.rows() ?? new Map();
+  }
+
+  /** Whether the last sync has put this row in the place of another with its key. */
+  hasRenewed(table: number, row: Copied): boolean {
+    return !!row.isRenewed && this.#synced.has(table);
   }
 
   /** The smooth fields of a row, as docs/protocol.md interpolates them. */
@@ -74,10 +86,14 @@ export class Replica {
       changes.findLastIndex((change) => change.atMs <= shownMs),
       0,
     );
-    const [from, to] = [shown, shown + 1].map((at) => changes[at]?.rows().get(idOf(ROOT, key))?.values as number[] | undefined);
-    if (!from) return [];
-    const endMs = changes[shown + 1]?.atMs;
-    const gapMs = endMs - changes[shown].atMs;
+    const rows = changes.map((change) => change.rows().get(idOf(ROOT, key)));
+    const isNew = (row: Copied | undefined, at: number) => row && (row.isRenewed || !rows[at - 1]);
+    const isChanged = (row: Copied | undefined, at: number) => isNew(row, at) || (row && !isSame(row.values, rows[at - 1]?.values));
+    const from = rows[shown]?.values as number[] | undefined;
+    if (!from || rows.findLastIndex(isNew) > shown) return [];
+    const next = rows.findIndex((row, at) => at > shown && isChanged(row, at));
+    const [to, endMs] = [rows[next]?.values as number[] | undefined, changes[next]?.atMs];
+    const gapMs = endMs - changes[rows.findLastIndex((row, at) => at <= shown && isChanged(row, at))].atMs;
     const share = to ? Math.max(1 - (endMs - shownMs) / (gapMs > 1.5 * this.tickMs ? this.tickMs : gapMs), 0) : 0;
     return this.tables[table].fields.flatMap((field, at) => (field.smooth ? [blend(field, from[at], (to ?? from)[at], share)] : []));
   }
@@ -85,6 +101,11 @@ export class Replica {
 
 export function idOf(parent: string, key: string | number): string {
   return `${parent}/${typeof key === "string" ? JSON.stringify(key) : key}`;
+}
+
+function isSame(values: unknown[], others: unknown[] = []): boolean {
+  const comparable = (value: unknown) => (value instanceof Uint8Array ? value.toBase64() : value);
+  return values.every((value, at) => Object.is(comparable(value), comparable(others[at])));
 }
 
 function blend({ type, jump = Infinity }: Field, from: number, to: number, share: number): number {
@@ -111,10 +132,13 @@ function read({ parent: parentTable, key: keyType, fields }: Table, bytes: Uint8
     if (type === "double") return view.getFloat64(skip(8), true);
     return type === "text" ? engine.decode(blob()) : blob();
   };
+  const place = (): [parent: string, key: string | number] => [
+    parents[parentTable ? word() : 0],
+    keyType === "none" ? 0 : keyType === "text" ? engine.decode(blob()) : word(),
+  ];
   const rows = new Map<string, Copied>();
   for (let count = word(); count > 0; count--) {
-    const parent = parents[parentTable ? word() : 0];
-    const key = keyType === "none" ? 0 : keyType === "text" ? engine.decode(blob()) : word();
+    const [parent, key] = place();
     const values = fields.map((field) => {
       const isThere = !field.optional || word() === 1;
       const value = column(field);
@@ -125,6 +149,7 @@ function read({ parent: parentTable, key: keyType, fields }: Table, bytes: Uint8
     if (rows.has(id)) rows.set(`${count}`, { id: `${count}`, parent: "none", key, values });
     else rows.set(id, { id, parent, key, values });
   }
+  for (let count = at < bytes.length ? word() : 0; count > 0; count--) (rows.get(idOf(...place())) as Copied).isRenewed = true;
   return rows;
 }
 

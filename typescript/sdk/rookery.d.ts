@@ -248,7 +248,7 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   touch(name: string): void;
   /**
    * A copy of a row of a map with `history()`, with its smooth fields as the sender of the current input saw them. It is `undefined` if the
-   * row did not exist then, or is gone now.
+   * row did not exist then, or is gone now. A row that was deleted and set again is a new one.
    */
   asSeen<K extends string & keyof MapsOf<T>>(table: K, key: KeyOf<MapsOf<T>[K]>): RowOf<MapsOf<T>[K]> | undefined;
   /** Removes a player from the match. `leave` follows this call. */
@@ -508,7 +508,7 @@ export interface MapSchema<K, V, S>
     Rules<MapSchema<K, V, S>>,
     Defaults<ReadonlyMap<K, V>>,
     Bounds {
-  /** A seat sees the rows within `radius` of its own row, until they are 1.1 times as far. `max` keeps the nearest. */
+  /** A seat sees the rows within `radius` of its own row, until they are 1.1 times as far. `max` keeps the nearest, with the same margin. */
   near(x: string, y: string, options: { radius: number; max?: number }): this;
   /** Keeps the smooth fields of the last `ms`, up to 2,000, for `ctx.asSeen`. */
   history(ms: number): this;

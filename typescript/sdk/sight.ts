@@ -8,7 +8,7 @@ import type { Reference, Table, Tables } from "./tables.ts";
 /** A row of the viewers' table. */
 type Viewer = [x?: number, y?: number, radius?: number, follows?: Seat, all?: boolean];
 
-/** How much further than the radius a row stays in sight. */
+/** How much further than the radius, or than a row that `max` would leave out, a row stays in sight. */
 const STAYS = 1.1;
 
 export class Sight {
@@ -39,8 +39,9 @@ export class Sight {
       const found: [row: Copied, distance: number][] = [];
       for (const row of this.replica.rows(table).values()) {
         const distance = eye ? ((row.values[x] as number) - eye[0]) ** 2 + ((row.values[y] as number) - eye[1]) ** 2 : Infinity;
+        const stays = before?.has(row.id) && !this.replica.hasRenewed(table, row) ? STAYS : 1;
         if (key === "seat" && row.key === seat) found.push([row, -1]);
-        else if (distance <= (before?.has(row.id) ? radius * STAYS : radius) ** 2) found.push([row, distance]);
+        else if (distance <= (radius * stays) ** 2) found.push([row, distance / (stays * stays)]);
       }
       if (found.length > max) found.sort((one, other) => one[1] - other[1] || (one[0].key < other[0].key ? -1 : 1)).length = max;
       this.#near.set(table, new Set(found.map(([row]) => row.id)));

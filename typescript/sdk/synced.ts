@@ -103,7 +103,7 @@ export class Synced {
     let rows = this.game?.state;
     for (let at = 0; at < path.length; at++) rows = (rows as Row | undefined)?.[path[at]];
     const row = rows instanceof Map ? rows.get(key) : undefined;
-    if (row === undefined) return undefined;
+    if (row === undefined || engine.isNew(rows, key)) return undefined;
     this.seenAtMs ??= this.host.seenAt();
     const values = this.host.past(table, hasTextKeys ? String(key).toWellFormed() : Number(key), this.seenAtMs);
     if (values.length === 0) return undefined;

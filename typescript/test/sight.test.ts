@@ -83,6 +83,20 @@ test("a row comes into sight at the radius and leaves it at 1.1 times that", () 
   );
 });
 
+test("with max a seen row stays until another is clearly nearer, or a new row has its key", () => {
+  const Dot = t.struct({ x: t.fixed(1 / 16), y: t.fixed(1 / 16) });
+  const { state, seen } = playing(t.struct({ ships: t.bySeat(Dot), rocks: t.map(Dot).near("x", "y", { radius: 100, max: 1 }) }));
+  const rockAt = (x: number) => {
+    state.ships.set(1, { x, y: 0 });
+    return seen((view) => [...view.rocks.keys()].join())[0];
+  };
+  state.rocks.set("left", { x: -80, y: 0 }).set("right", { x: 80, y: 0 });
+  assertEqual([-0.25, 0.25, 3.75, 4, -0.25].map(rockAt), ["left", "left", "left", "right", "right"]);
+  state.rocks.delete("right");
+  state.rocks.set("right", { x: 80, y: 0 });
+  assertEqual(rockAt(-0.25), "left");
+});
+
 test("nobody gets a row whose group or owner is wrong, and the warning names the field", () => {
   const cases: [Schema, fine: unknown, wrong: unknown[]][] = [
     [t.enum("north", "south"), "north", ["South", 0, undefined, null]],

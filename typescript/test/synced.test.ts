@@ -216,6 +216,57 @@ test("asSeen has a row as the sender saw it", () => {
   assertThrows(() => run((_, ctx) => ctx.asSeen("plain", "a")), "a map with history() (cars), not plain");
 });
 
+test("asSeen blends a row between its own changes, whatever syncs come between ticks", () => {
+  const Dot = t.struct({ x: t.fixed(1).smooth(), hp: t.int() });
+  const { host, run } = playing(t.struct({ dots: t.map(Dot).history(500) }), 20);
+  const [car, hit] = [Dot.create(), Dot.create()];
+  host.game.state.dots.set("car", car).set("hit", hit);
+  host.advance(75);
+  run(({ dots }, ctx) => [dots.set("shot", Dot.create()), hit.hp++, ctx.sync()]);
+  car.x = hit.x = 50;
+  host.advance(25);
+  const seen: unknown[] = [];
+  for (const atMs of [60, 80]) run((_, ctx) => seen.push(...["car", "hit"].map((key) => Math.round(ctx.asSeen("dots", key).x))), atMs);
+  assertEqual(seen, [10, 0, 30, 10]);
+});
+
+test("a row that is deleted and set again has no past, and one that is replaced by a copy keeps it", () => {
+  const Ball = t.struct({ x: t.fixed(1).smooth(), marks: t.list(t.int()).manual() });
+  const State = t.struct({ balls: t.map(Ball).history(500) });
+  type Act = (state: Infer<typeof State>, ball: Infer<typeof Ball>, sync: () => void) => unknown;
+  const cases: [Act, isNew: boolean][] = [
+    [({ balls }, ball) => [balls.delete("ball"), balls.set("ball", ball)], true],
+    [({ balls }, ball, sync) => [balls.delete("ball"), sync(), balls.set("ball", ball)], true],
+    [({ balls }, ball) => [balls.clear(), balls.set("ball", ball)], true],
+    [({ balls }, ball) => [balls.delete("other"), balls.set("ball", ball)], false],
+    [(state, ball) => Object.assign(state, { balls: new Map(state.balls).set("ball", ball) }), false],
+  ];
+  for (const [act, isNew] of cases) {
+    const { host, run } = playing(State, 20);
+    const seenAt = (atMs: number) => {
+      let x: unknown;
+      run((_, ctx) => {
+        x = ctx.asSeen("balls", "ball")?.x;
+      }, atMs);
+      return x;
+    };
+    host.game.state.balls.set("ball", Ball.create({ x: 500 })).set("other", Ball.create());
+    host.advance(50);
+    act(host.game.state, Ball.create({ x: -500 }), () => run((_, ctx) => ctx.sync()));
+    assertEqual(seenAt(50), isNew ? undefined : 500);
+    host.advance(100);
+    assertEqual([seenAt(75), seenAt(100), seenAt(125)], [isNew ? undefined : 0, -500, -500]);
+  }
+});
+
+test("the manual tables in a row that is deleted and set again are read without a touch", () => {
+  const Room = t.struct({ walls: t.list(t.int()).manual() });
+  const { run } = playing(t.struct({ floors: t.map(t.int(), t.map(Room)) }));
+  run(({ floors }, ctx) => [floors.set(1, new Map([["hall", { walls: [1] }]])), ctx.touch("floors.walls")]);
+  const { floors } = run(({ floors }) => [floors.get(1)?.clear(), floors.get(1)?.set("hall", { walls: [2] })]);
+  assertEqual(floors.get(1)?.get("hall"), { walls: [2] });
+});
+
 test("a match without a schema is told that it needs one", () => {
   const logic = class {
     static manifest = { name: "game" };

@@ -43,6 +43,7 @@ pub(crate) trait Imports {
     fn backfill_open(&mut self, seats: u32);
     fn backfill_close(&mut self);
     fn touch(&mut self, table: &str);
+    fn renew(&mut self, table: &str, key: RowKey<'_>);
     fn seen_at(&self) -> f64;
     fn as_seen(&self, table: &str, key: RowKey<'_>) -> Option<Seen>;
     fn ask(&mut self, request: u32, json: &str);
@@ -235,6 +236,15 @@ impl Context {
     /// When the state has no such table.
     pub fn touch(&mut self, table: &str) {
         self.host.touch(table);
+    }
+
+    /// Makes the row with this key a new one: clients hear of a removal and an addition and do not blend between the two, and it has no
+    /// past. Call it when you insert a row under a key that another may have had at the last sync, such as a ball that is served again.
+    ///
+    /// # Panics
+    /// When the state has no such map, or the map is in another map or a list.
+    pub fn renew<K: Key + ?Sized>(&mut self, table: &str, key: &K) {
+        self.host.renew(table, key.key());
     }
 
     /// Returns the smooth fields of a row as the sender of the current input was showing them, so that a shot hits what the player

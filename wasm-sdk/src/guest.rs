@@ -374,6 +374,10 @@ impl Imports for Node {
         tables::touch(table);
     }
 
+    fn renew(&mut self, table: &str, key: RowKey<'_>) {
+        tables::renew(table, key);
+    }
+
     fn seen_at(&self) -> f64 {
         tables::seen_at()
     }

@@ -97,6 +97,11 @@
 //! }
 //! ```
 //!
+//! # New rows under old keys
+//!
+//! A sync sees only what a map holds. A row that was removed and inserted again between two syncs is the same row to it, unless the match
+//! calls [`renew`](crate::Context::renew).
+//!
 //! # When a match syncs
 //!
 //! A match with ticks syncs after `start`, `load` and `tick`, at its end, and after a call with [`sync`](crate::Context::sync). Any

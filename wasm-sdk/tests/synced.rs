@@ -241,6 +241,46 @@ mod rules {
     }
 }
 
+mod renewing {
+    use super::*;
+
+    #[derive(Synced, Serialize, Deserialize, Default)]
+    struct Ball {
+        #[sync(smooth)]
+        x: f32,
+        #[sync(manual)]
+        marks: Vec<u8>,
+    }
+
+    #[derive(Synced, Serialize, Deserialize, Default)]
+    struct State {
+        #[sync(history = 500)]
+        balls: BTreeMap<String, Ball>,
+    }
+
+    game!(0, |state, ctx, input| {
+        if let Some(x) = input.as_f64() {
+            let (x, marks) = (x as f32, vec![7]);
+            state.balls.insert("ball".into(), Ball { x, marks });
+            ctx.renew("balls", "ball");
+        }
+        ctx.send_json(To::Everyone, &ctx.as_seen("balls", "ball").map(|seen| seen["x"]));
+    });
+
+    #[test]
+    fn a_renewed_row_has_no_past_and_keeps_its_manual_tables() {
+        let mut host = with::<Game>(json!({ "balls": { "ball": { "x": 500, "marks": [] } } }));
+        host.advance(50);
+        host.message_seen(Seat(1), 25, json!(null));
+        host.message_seen(Seat(1), 25, json!(-500));
+        host.message_seen(Seat(1), 25, json!(null));
+        host.message(Seat(1), json!(null));
+        let expected = [json!(500.0), json!(null), json!(null), json!(-500.0)];
+        assert_eq!(host.heard_json(Seat(1)), expected);
+        assert_eq!(host.view(Seat(1))["balls"]["ball"]["marks"], json!([7]));
+    }
+}
+
 mod timing {
     use super::*;
 

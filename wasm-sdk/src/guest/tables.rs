@@ -33,6 +33,10 @@ pub(super) fn touch(table: &str) {
     with(|syncer| syncer.touch(table));
 }
 
+pub(super) fn renew(table: &str, key: RowKey<'_>) {
+    with(|syncer| syncer.renew(table, key));
+}
+
 pub(super) fn seen_at() -> f64 {
     tables::seen_at()
 }

@@ -569,6 +569,10 @@ impl Imports for Recorder {
         self.tables.as_mut().expect(NOT_SYNCED).syncer.touch(table);
     }
 
+    fn renew(&mut self, table: &str, key: RowKey<'_>) {
+        self.tables.as_mut().expect(NOT_SYNCED).syncer.renew(table, key);
+    }
+
     fn seen_at(&self) -> f64 {
         self.meter.charge(0);
         self.seen_at_ms.unwrap_or(self.now_ms) as f64

@@ -10,6 +10,9 @@ use super::shape::{Form, Size};
 const ROWS_MAX: u32 = 65_536;
 const BYTES_MAX: usize = 1 << 20;
 
+/// The node leaves out a row with a longer key.
+const KEY_BYTES_MAX: usize = 256;
+
 /// The place of a value in the schema, and its form.
 #[derive(Debug, Clone, Copy)]
 pub struct At {
@@ -46,6 +49,19 @@ pub enum RowKey<'a> {
     Text(&'a str),
     /// An integer of more than 32 bits.
     Unfit,
+}
+
+impl RowKey<'_> {
+    /// The key as it is put; none if no row has it.
+    pub(super) fn bytes(self) -> Option<Vec<u8>> {
+        match self {
+            Self::Word(word) => Some(word.to_le_bytes().into()),
+            Self::Text(text) if text.len() <= KEY_BYTES_MAX => {
+                Some([&(text.len() as u32).to_le_bytes(), text.as_bytes()].concat())
+            }
+            Self::Text(_) | Self::None | Self::Unfit => None,
+        }
+    }
 }
 
 /// A value that was replaced or left out.
@@ -122,6 +138,15 @@ impl Packer {
         self.open.count = 1;
         root(self);
         mem::swap(&mut self.open, &mut self.tables[0]);
+    }
+
+    /// Appends the keys of new rows to a top-level table that is packed.
+    pub(super) fn name_renewed<'a>(&mut self, table: usize, keys: impl Iterator<Item = &'a [u8]> + Clone) {
+        let (rows, count) = (&mut self.tables[table], keys.clone().count() as u32);
+        if count > 0 {
+            rows.put(count.to_le_bytes());
+            keys.for_each(|key| rows.extend(key.len()).copy_from_slice(key));
+        }
     }
 
     pub(super) fn rows(&mut self, table: usize) -> &[u8] {

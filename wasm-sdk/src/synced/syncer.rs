@@ -54,6 +54,8 @@ pub(crate) struct Syncer {
     touched: u64,
     /// For each table, the tables that its wrong values hid when it was last put. Empty until there is one.
     hid: Vec<u64>,
+    /// The tables and the keys, as they are put, of the rows that the next sync names as new ones.
+    renewed: Vec<(usize, Vec<u8>)>,
     /// The number of the packer's faults that are logged.
     told: usize,
 }
@@ -68,6 +70,7 @@ impl Syncer {
             is_ticking: tick_hz > 0,
             touched: u64::MAX,
             hid: Vec::new(),
+            renewed: Vec::new(),
             told: 0,
         }
     }
@@ -83,8 +86,11 @@ impl Syncer {
         let wanted = self.pack(pack);
         let tables = &self.layout.tables;
         for number in (0..tables.len()).filter(|number| wanted >> number & 1 == 1) {
+            let renewed = self.renewed.iter().filter(|(table, _)| *table == number);
+            self.packer.name_renewed(number, renewed.map(|(_, key)| &key[..]));
             out(Packed::Rows(number as u32, self.packer.rows(number)));
         }
+        self.renewed.clear();
         for fault in self.packer.faults[self.told..].iter().take(WARNINGS_MAX) {
             let table = &tables[fault.table];
             let path = joined(
@@ -154,6 +160,28 @@ impl Syncer {
         }
     }
 
+    /// Has the next sync name a row as a new one. The node drops all that is in the old row, so manual tables below are put too.
+    ///
+    /// # Panics
+    /// When there is no such table, or it is no top-level map.
+    pub(crate) fn renew(&mut self, name: &str, key: RowKey<'_>) {
+        let (number, tables) = (self.find(name), &self.layout.tables);
+        assert!(
+            tables[number].parent == Some(0) && !matches!(tables[number].key, "none" | "index"),
+            "`renew` is for maps that are in no other map or list, and `{name}` is none"
+        );
+        assert!(
+            (tables[number].key == "text") == matches!(key, RowKey::Text(_)),
+            "`{name}` has keys of another type"
+        );
+        let mut below = 1 << number;
+        for (at, table) in tables.iter().enumerate().skip(number + 1) {
+            below |= (below >> table.parent.unwrap_or(0) & 1) << at;
+        }
+        self.touched |= below;
+        self.renewed.extend(key.bytes().map(|key| (number, key)));
+    }
+
     /// Looks a row up in the past. `past` gets the table's number and the key's bytes.
     ///
     /// # Panics
@@ -165,7 +193,9 @@ impl Syncer {
             table.how.history_ms.is_some(),
             "`{name}` keeps no past: give it `#[sync(history = 500)]`"
         );
+        let is_key = |(table, renewed): &(usize, Vec<u8>)| *table == number && key.bytes().as_ref() == Some(renewed);
         let values = match key {
+            _ if self.renewed.iter().any(is_key) => Vec::new(),
             RowKey::Word(word) => past(number as u32, &word.to_le_bytes()),
             RowKey::Text(text) => past(number as u32, text.as_bytes()),
             RowKey::None | RowKey::Unfit => Vec::new(),
