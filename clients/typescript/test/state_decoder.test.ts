@@ -24,6 +24,8 @@ class Viewer {
     blanksOf(undefined, () => undefined),
     [],
   );
+  /** Further ones, which only get the changes. */
+  readonly pasts: Past[] = [];
   readonly #mirror = new Mirror();
   readonly #receiver = new Receiver(
     () => new Error() as RookeryError,
@@ -41,7 +43,7 @@ class Viewer {
       const { copy } = this.#receiver.channelOf(match) ?? assert.fail();
       const changes = this.#mirror.read(copy, "same");
       for (const change of changes) this.tree.apply(change);
-      this.past.add(copy.time, changes, 50);
+      for (const past of [this.past, ...this.pasts]) past.add(copy.time, changes, 50);
       this.past.show(copy.time - 25, 50);
       [this.time, this.n] = [copy.time, copy.n];
     });
@@ -63,6 +65,29 @@ test("the server's golden frames give the states that it expects", () => {
   }
   const frames = lines.flatMap((line) => JSON.parse(line).frames.map((frame: string) => Uint8Array.from(Buffer.from(frame, "hex"))));
   writeTranscripts("state", "server", [recordState("the server's golden frames", "01ARZ3NDEKTSV4RRFFQ69G5FAV", frames)]);
+});
+
+test("the past is what `asSeen` has given a match that reuses keys and syncs between ticks", () => {
+  const [viewer, past] = [
+    new Viewer(),
+    new Past(
+      blanksOf(undefined, () => undefined),
+      [],
+    ),
+  ];
+  viewer.pasts.push(past);
+  let places = 0;
+  for (const line of readFileSync("../../state/tests/golden/drawn.jsonl", "utf8").trim().split("\n")) {
+    const { frame, shown, seen = {} } = JSON.parse(line);
+    if (frame) viewer.take(Uint8Array.from(Buffer.from(frame, "hex")));
+    else past.show(shown, 50);
+    for (const [key, [x, y]] of Object.entries<[number, number]>(seen)) {
+      const ball = (past.tree.root.balls as Map<number, { x: number; y: number }>).get(Number(key)) ?? assert.fail(line);
+      assert.ok(Math.hypot(ball.x - x, ball.y - y) < 1e-9, `${ball.x}, ${ball.y} was drawn: ${line}`);
+      places += 1;
+    }
+  }
+  assert.ok(places > 100, `${places}`);
 });
 
 type Maker = (before?: unknown) => unknown;

@@ -110,7 +110,7 @@ test("handlers hear of rows, nested rows and fields of the root, after the whole
   await stage.tick();
   assert.deepEqual(seen[2], [8]);
   assert.deepEqual(cars, ["add 1 0", "add 2 5", "change 1 0 to 3", "remove 2 5"]);
-  assert.deepEqual(hands, ["add 2/0 7", "add 2/1 8", "remove 2/1 8", "change 2/0 7 to 8", "remove 2/0 8"]);
+  assert.deepEqual(hands, ["add 2/0 7", "add 2/1 8", "change 2/1 8 to 7", "remove 2/1 7", "change 2/0 7 to 8", "remove 2/0 8"]);
   assert.deepEqual(round, ["add  0", "change  0 to 1"]);
   assert.deepEqual(root, round);
   assert.throws(() => world.on("car" as "cars", {}), /the state has no "car": it has round, cars/);
@@ -137,7 +137,7 @@ test("objects keep their identity through resumes, resets and catch-ups, and onl
   await stage.clock.pass(1000);
   stage.push({ type: "match.reset", seq: 5, n: 0, players: [] });
   stage.begin();
-  await stage.tick("catch-up", ["/2"]);
+  await stage.tick("catch-up", ["/2/0"]);
   assert.deepEqual(calls.slice(3), ["remove 3 0", "change 1 0 to 1"]);
   assert.equal(frames, 1);
   assert.ok(objects().every((object, index) => object === before[index]));

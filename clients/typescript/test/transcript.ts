@@ -6,6 +6,7 @@ import { after, beforeEach } from "node:test";
 import type { RookeryError } from "../src/index.js";
 import { Places } from "../src/places.js";
 import { type Effect, type Input, Session } from "../src/session.js";
+import { Listeners } from "../src/state/listeners.js";
 import { Mirror } from "../src/state/mirror.js";
 import { Receiver } from "../src/state/receiver.js";
 import { blanksOf, Tree } from "../src/state/tree.js";
@@ -42,12 +43,14 @@ export interface StateStep {
   state?: unknown;
   /** Absent while it is 1. */
   pace?: number;
+  events?: unknown[][];
   damaged?: true;
 }
 
 export interface StateTranscript {
   name: string;
   match: string;
+  listens?: string | undefined;
   steps: StateStep[];
 }
 
@@ -183,8 +186,18 @@ export class StateFollower {
   readonly #pace: () => number;
   #outcome: Omit<StateStep, "in"> = {};
 
-  constructor(match: string) {
-    const mirror = new Mirror();
+  constructor(match: string, listens?: string) {
+    const [mirror, listeners] = [new Mirror(), new Listeners(this.#tree)];
+    const note = (...event: unknown[]) => {
+      this.#outcome.events = [...(this.#outcome.events ?? []), toJson(event)];
+    };
+    if (listens) {
+      listeners.add(listens, {
+        add: (row, key, parents) => note("add", [...parents, key], row),
+        change: (row, key, before, parents) => note("change", [...parents, key], row, before),
+        remove: (row, key, parents) => note("remove", [...parents, key], row),
+      });
+    }
     const receiver = new Receiver(
       () => new Error() as RookeryError,
       () => {},
@@ -196,7 +209,7 @@ export class StateFollower {
     this.#pace = () => receiver.paceOf(match);
     receiver.watchers.add(() => {
       const { copy } = receiver.channelOf(match) ?? assert.fail("a frame of another match");
-      for (const change of mirror.read(copy, "same")) this.#tree.apply(change);
+      listeners.apply(mirror.read(copy, "same"))();
       Object.assign(this.#outcome, { at: copy.time, n: copy.n, state: this.#tree.root });
     });
   }
@@ -214,7 +227,7 @@ export class StateFollower {
   }
 }
 
-export function recordState(name: string, match: string, frames: Uint8Array[]): StateTranscript {
-  const follower = new StateFollower(match);
-  return { name, match, steps: frames.map((frame) => follower.hear(frame)) };
+export function recordState(name: string, match: string, frames: Uint8Array[], listens?: string): StateTranscript {
+  const follower = new StateFollower(match, listens);
+  return { name, match, listens, steps: frames.map((frame) => follower.hear(frame)) };
 }

@@ -39,8 +39,8 @@ test("the session does what its transcripts say", { skip }, () => {
 test("frames of synced state give what their transcripts say", { skip }, () => {
   let count = 0;
   for (const [file, transcripts] of readTranscripts<StateTranscript>("state")) {
-    for (const { name, match, steps } of transcripts) {
-      const follower = new StateFollower(match);
+    for (const { name, match, listens, steps } of transcripts) {
+      const follower = new StateFollower(match, listens);
       for (const [index, step] of steps.entries()) {
         assertStep(follower.hear(fromJson(step.in)), step, `${file}, "${name}", step ${index + 1}`);
         count += 1;

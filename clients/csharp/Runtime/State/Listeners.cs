@@ -22,9 +22,16 @@ namespace Rookery.State
         public Listeners? Owner { get; set; }
 
         /// <summary>Returns whether the listener is for this row. A list of lists has one name, which means the outer one.</summary>
-        public bool IsFor(Row row) => Collection.Owner is null
-            ? row.Table.Name == Name && row.Table.Path.Length > 0 && !row.Table.IsOfRoot
-            : row.Parent?.SetOf(row.Table) is { } set && set == Collection.Set;
+        public bool IsFor(Row row) => IsFor(row.Parent, row.Table);
+
+        public bool IsFor(Row? parent, Table table) => Collection.Owner is null
+            ? table.Name == Name && table.Path.Length > 0 && !table.IsOfRoot
+            : parent?.SetOf(table) is { } set && set == Collection.Set;
+
+        /// <summary>Returns whether the listener is for something in the rows of this table.</summary>
+        public bool IsBelow(Table table) => Collection.Owner is null
+            ? Name != table.Name && Table.IsUnder(Name, table.Name)
+            : Collection.Set?.Table is { } own && own.Index > table.Index && Table.IsUnder(own.Name, table.Name);
 
         public void Dispose() => Owner?.Remove(this);
     }
@@ -35,12 +42,13 @@ namespace Rookery.State
         private readonly Action<Exception> failed;
         private readonly List<(ChangeKind Kind, Row Row)> comings = new List<(ChangeKind, Row)>();
         private readonly List<Row> noted = new List<Row>();
+        private readonly ListChanges lists;
         // These arrays are replaced and never changed, so a handler may add and remove listeners.
         private Listener[] all = Array.Empty<Listener>();
         private Listener[] due = Array.Empty<Listener>();
         private long frame;
 
-        public Listeners(Tree tree, Action<Exception> failed) => (this.tree, this.failed) = (tree, failed);
+        public Listeners(Tree tree, Action<Exception> failed) => (this.tree, this.failed, lists) = (tree, failed, new ListChanges(tree));
 
         /// <summary>Adds handlers, and runs <c>Add</c> for what is there.</summary>
         public Listener Add(Listener listener, List<Entity> entities)
@@ -75,11 +83,13 @@ namespace Rookery.State
             comings.Clear();
             noted.Clear();
             for (var at = 0; due.Length > 0 && at < changes.Count; at++) Note(changes[at].Entity);
+            lists.Begin(changes, due);
             foreach (var change in changes)
             {
                 var row = tree.Apply(change.Kind, change.Entity, change.Entity.Table, change.Entity.Values);
                 if (row != null && change.Kind != ChangeKind.Change) comings.Add((change.Kind, row));
             }
+            lists.Settle();
         }
 
         public void CallHandlers()
@@ -88,12 +98,16 @@ namespace Rookery.State
             {
                 foreach (var listener in due)
                 {
-                    if (listener.IsFor(row)) Call(listener, kind, row);
+                    if (listener.IsFor(row) && !lists.Has(row)) Call(listener, kind, row);
                 }
+            }
+            foreach (var list in lists.Settled)
+            {
+                foreach (var listener in due) list.Tell(listener, this);
             }
             foreach (var row in noted)
             {
-                if (row.IsSame(row.Before!, "")) continue;
+                if (lists.Has(row) || row.IsSame(row.Before!, "")) continue;
                 foreach (var listener in due)
                 {
                     if (row.Parent is null) CallForField(listener, row, row.Before!);
@@ -136,12 +150,12 @@ namespace Rookery.State
             if (!root.HasUnder(listener.Name)) Call(listener, ChangeKind.Remove, before);
         }
 
-        private void Call(Listener listener, ChangeKind kind, Row row)
+        public void Call(Listener listener, ChangeKind kind, Row row, Row? before = null)
         {
             if (listener.Owner is null) return;
             try
             {
-                if (kind == ChangeKind.Change) listener.Change?.Invoke(row, row.Before!);
+                if (kind == ChangeKind.Change) listener.Change?.Invoke(row, before ?? row.Before!);
                 else (kind == ChangeKind.Add ? listener.Add : listener.Remove)?.Invoke(row);
             }
             catch (Exception error)

@@ -1,5 +1,6 @@
 // Finds what has really changed in a copy, and gives each row an identity that outlasts the copy: a row is the same one as long as its
-// table's path, its parent and its key are. It makes no objects for the application; Tree does that from its changes.
+// table's path, its parent and its key are, unless one frame removes it from a map and adds it again. It makes no objects for the
+// application; Tree does that from its changes.
 
 #nullable enable
 
@@ -78,7 +79,7 @@ namespace Rookery.State
             if (Layout is null || (next != copy && !next.Layout.Json.Equals(Layout.Json))) Layout = next.Layout;
             (copy, frames) = (next, next.Frames);
             changes.Clear();
-            // A row that is removed and added by one frame is still the same row, so removals are decided last.
+            // A view has all rows anew, and most are still the same, so removals are decided last.
             if (isStep) Forget(next);
             else ForgetAll();
             if (isAnotherMatch && Root != null) Root.Children = null;
@@ -89,7 +90,7 @@ namespace Rookery.State
                 {
                     if (entities.TryGetValue(rows.Changed[at], out var entity)) Update(entity, table, rows.Changed[at], next.Time);
                 }
-                foreach (var row in isStep ? rows.Added : rows.All) Add(table, row, next.Time);
+                foreach (var row in isStep ? rows.Added : rows.All) Add(table, row, next.Time, isStep);
             }
             RemoveMissing();
             return changes;
@@ -158,14 +159,14 @@ namespace Rookery.State
             missing.Clear();
         }
 
-        private void Add(Table table, WireRow row, double time)
+        private void Add(Table table, WireRow row, double time, bool isStep)
         {
             Entity? parent = null;
             if (row.Parent != null && !entities.TryGetValue(row.Parent, out parent)) return;
             var entity = parent is null ? Root : parent.Child(table, row.Key);
             // Only damaged bytes repeat a key.
             if (parent != null && entity is { IsThere: true }) return;
-            if (entity != null)
+            if (entity != null && !(isStep && table.Key is KeyType.Int or KeyType.Seat or KeyType.Text))
             {
                 entity.IsThere = true;
                 Update(entity, table, row, time);

@@ -72,6 +72,24 @@ namespace Rookery.State
             return this;
         }
 
+        /// <summary>Takes the key and all that is in another row of its table, which must not be used afterwards.</summary>
+        internal Row Take(Row source)
+        {
+            (Key, Values, sets, Reached) = (source.Key, source.Values, source.sets, source.Reached);
+            foreach (var set in sets)
+            {
+                foreach (var child in set.Rows) child.Value.Parent = this;
+            }
+            return this;
+        }
+
+        /// <summary>Gives the row another key, for the time of a handler. Returns the one that it had.</summary>
+        internal Key Rekey(Key key)
+        {
+            (Key, key) = (key, Key);
+            return key;
+        }
+
         /// <summary>Returns a copy, in <paramref name="spare"/> if there is one.</summary>
         internal Row CopyInto(Row? spare, bool isPredicted = false) => (spare ?? new Row(Table, Parent, Key) { IsPredicted = isPredicted }).CopyFrom(this);
 

@@ -19,7 +19,7 @@ namespace Rookery.State
             return json;
         }
 
-        private static Json Of(Row row, Field field) => !row.HasValue(field) ? Json.Absent : field.Type switch
+        public static Json Of(Row row, Field field) => !row.HasValue(field) ? Json.Absent : field.Type switch
         {
             FieldType.Bool => row.Values.Numbers[field.Place] != 0,
             FieldType.Enum or FieldType.Text => row.TextOf(field) ?? "",

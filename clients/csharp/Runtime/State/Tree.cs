@@ -40,8 +40,8 @@ namespace Rookery.State
             return Keep(entity, row);
         }
 
-        private Row? RowOf(Entity entity) => isPast ? entity.Shown : entity.Live;
+        public Row? RowOf(Entity entity) => isPast ? entity.Shown : entity.Live;
 
-        private Row? Keep(Entity entity, Row? row) => isPast ? entity.Shown = row : entity.Live = row;
+        public Row? Keep(Entity entity, Row? row) => isPast ? entity.Shown = row : entity.Live = row;
     }
 }

@@ -33,7 +33,10 @@ namespace Rookery.State
             StateMap<TKey, TValue> map, Action<TKey, TValue>? add = null, Action<TKey, TValue, TValue>? change = null, Action<TKey, TValue>? remove = null)
             where TKey : notnull => On(map.Collection, map.FromKey, map.Wrap, add, change, remove);
 
-        /// <summary>Calls the handlers for the rows of a list of the newest state, with their indexes.</summary>
+        /// <summary>
+        /// Calls the handlers for the rows of a list of the newest state. <c>add</c> and <c>remove</c> get the item that came or went, and the
+        /// index that the list gains or loses, at its end. <c>change</c> gets each index that has other values.
+        /// </summary>
         public IDisposable On<TValue>(
             StateList<TValue> list, Action<int, TValue>? add = null, Action<int, TValue, TValue>? change = null, Action<int, TValue>? remove = null) =>
             On(list.Collection, key => key.Number, list.Wrap, add, change, remove);

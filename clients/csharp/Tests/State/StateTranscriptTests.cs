@@ -18,6 +18,7 @@ namespace Rookery.Tests.Synced
             {
                 var stage = new Stage { Id = transcript["match"].AsString() };
                 using var world = new World(stage);
+                var (events, listener) = (new List<Json>(), (IDisposable?)null);
                 for (var at = 0; at < transcript["steps"].Count; at++)
                 {
                     var (step, where) = (transcript["steps"][at], $"{transcript["name"]}, step {at}");
@@ -29,6 +30,10 @@ namespace Rookery.Tests.Synced
                     if (step["state"].IsAbsent) continue;
                     Check.Equal((step["at"].AsDouble(), step["n"].AsLong()), (world.Time, stage.Heard.Last()["n"].AsLong()), $"{where}: time and input");
                     if (!IsLike(step["state"], world.Root.ToJson())) Check.Equal(step["state"].ToString(), world.Root.ToString(), where);
+                    if (transcript["listens"].HasValue) listener ??= Listen(world, transcript["listens"].AsString(), events);
+                    var (expected, told) = (Json.Array(step["events"].Items), Json.Array(events));
+                    if (!IsLike(expected, told)) Check.Equal(expected.ToString(), told.ToString(), $"{where}: the events");
+                    events.Clear();
                     states++;
                 }
             }
@@ -61,10 +66,39 @@ namespace Rookery.Tests.Synced
             Check.That(taken > 100 && refused > 100, $"{taken} frames were taken and {refused} refused");
         }
 
+        [Test]
+        public static void ThePastIsWhatAsSeenHasGivenAMatchThatReusesKeysAndSyncsBetweenTicks()
+        {
+            var lines = File.ReadAllLines(Path.Combine(Runner.Root, "state/tests/golden/drawn.jsonl")).Select(line => Json.Parse(line));
+            var (stage, mirror, past, places) = (new Stage { Id = "7".PadLeft(26, '0') }, new Mirror(), new Past(new List<Entity>()), 0);
+            foreach (var line in lines)
+            {
+                if (line["frame"].HasValue) stage.Receiver.HearFrame(FromHex(line["frame"].AsString()));
+                if (stage.Receiver.ChannelOf(stage.Id)?.Copy is { } copy && mirror.IsBehind(copy)) past.Add(copy.Time, mirror.Read(copy, false), 50);
+                if (line["shown"].HasValue) past.Show(line["shown"].AsDouble(), 50);
+                foreach (var (key, seen) in line["seen"].Fields)
+                {
+                    var ball = past.Root.IntMap("balls")[Json.Parse(key).AsInt()];
+                    Check.That(Math.Abs(ball.GetDouble("x") - seen[0].AsDouble()) + Math.Abs(ball.GetDouble("y") - seen[1].AsDouble()) < 1e-9, $"{ball}: {line}");
+                    places++;
+                }
+            }
+            Check.That(places > 100, $"{places} places");
+        }
+
         internal static byte[] FromHex(string hex) => Enumerable.Range(0, hex.Length / 2).Select(at => Convert.ToByte(hex.Substring(2 * at, 2), 16)).ToArray();
 
         private static IEnumerable<Json> Transcripts() => Directory.GetFiles(Path.Combine(Runner.Root, "clients/transcripts/state"), "*.json")
             .OrderBy(file => file, StringComparer.Ordinal).SelectMany(file => Json.Parse(File.ReadAllText(file)).Items);
+
+        private static IDisposable Listen(World world, string table, List<Json> events) => world.On(
+            table,
+            row => events.Add(Json.Array("add", KeysOf(row), row.ToJson())),
+            (row, before) => events.Add(Json.Array("change", KeysOf(row), row.ToJson(), before.ToJson())),
+            row => events.Add(Json.Array("remove", KeysOf(row), row.ToJson())));
+
+        private static Json KeysOf(Row row) =>
+            Json.Array(row.Parent is null ? Enumerable.Empty<Json>() : KeysOf(row.Parent).Items.Append(row.Key.Text is { } text ? (Json)text : row.Key.Number));
 
         private static byte[] Bytes(Json value) => FromHex(value["$bytes"].AsString());
 

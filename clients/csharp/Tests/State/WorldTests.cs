@@ -57,6 +57,26 @@ namespace Rookery.Tests.Synced
         }
 
         [Test]
+        public static void AStructInAListStaysTheSameRowAndTakesItsListsAlong()
+        {
+            var stage = new Stage { State = Stage.Parse("{'piles':[{'id':1,'cards':[1,2]},{'id':2,'cards':[3]},{'id':3}]}") };
+            stage.Begin(@"{'tables':[{'key':'none'},{'parent':0,'path':['piles'],'key':'index','fields':[{'path':['id'],'type':'int'}]},
+                {'parent':1,'path':['cards'],'key':'index','fields':[{'path':[],'type':'int'}]}]}");
+            using var world = new World(stage);
+            var (piles, rows, log) = (world.Root.List("piles"), new HashSet<Row>(), new List<string>());
+            world.On(piles, (_, pile) => rows.Add(pile), remove: (index, pile) => log.Add($"{index}:{rows.Remove(pile)}:{pile.List("cards").Count}"));
+            var second = piles[1];
+            foreach (var next in new[] { "[{'id':2,'cards':[3]},{'id':3,'cards':[]}]", "[{'id':4,'cards':[]},{'id':2,'cards':[3,4]},{'id':3,'cards':[]}]" })
+            {
+                stage.State["piles"] = Stage.Parse(next);
+                stage.Tick();
+                Check.Equal(stage.State, world.Root.ToJson());
+                Check.That(rows.SetEquals(piles), "the handlers know the rows of the list");
+            }
+            Check.Equal(("2:True:2", second, 0), (string.Join(" ", log), piles[1], stage.Failures.Count));
+        }
+
+        [Test]
         public static void AHandlerThatThrowsKeepsNoOtherFromRunning()
         {
             var (stage, calls) = (new Stage(), 0);

@@ -1,12 +1,14 @@
 //! The synced state of one match, as this client holds it.
 //!
-//! `copy` keeps the newest rows and `events` reports their changes. `clock` and `past` interpolate, and `predictor` predicts the
-//! player's own rows. `screen` draws several predicted rows, and `shown` reports the changes of what is drawn. The rules are those of `clients/typescript/src/state`.
+//! `copy` keeps the newest rows and `events` reports their changes, for lists by `items`. `clock` and `past` interpolate, and `predictor`
+//! predicts the player's own rows. `screen` draws several predicted rows, and `shown` reports the changes of what is drawn. The rules are
+//! those of `clients/typescript/src/state`.
 
 mod bodies;
 mod clock;
 mod copy;
 mod events;
+mod items;
 mod overlay;
 mod past;
 mod paths;

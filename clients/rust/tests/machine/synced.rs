@@ -389,6 +389,28 @@ fn a_bump_is_one_misprediction_and_fades_out() {
 }
 
 #[test]
+fn a_new_row_under_an_old_key_is_removed_and_added_and_neither_blended_nor_faded_in() {
+    let mut game = Game::new(1, 20, 0);
+    game.node.cars.insert(3, Car::default());
+    game.predict();
+    game.is_driving = false;
+    game.pass(500);
+    let (events, mut drawn) = (game.events, BTreeSet::new());
+    for draw in 0..50 {
+        if draw == 10 {
+            game.node.cars.values_mut().for_each(|car| car.x = 50.0);
+            game.node.renewed = vec![1, 3];
+        }
+        game.pass(DRAW_MS);
+        drawn.extend([1, 3].map(|seat| game.x_at(seat).to_string()));
+    }
+    assert_eq!(
+        (Vec::from_iter(drawn).join(" "), game.events),
+        ("0 50".into(), events + 4)
+    );
+}
+
+#[test]
 fn a_repeat_that_is_answered_during_a_stall_is_no_misprediction() {
     let mut game = Game::new(1, 20, 0);
     game.predict();
@@ -418,6 +440,7 @@ fn a_frame_leaves_a_request_to_its_answer() {
 fn the_events_of_a_slow_reader_are_merged() {
     let mut game = Game::new(1, 10, 0);
     game.is_reading = false;
+    game.node.renewed.push(1);
     for tick in 0..50 {
         game.node.cars.extend((3..103).map(|seat| {
             (
@@ -430,6 +453,12 @@ fn the_events_of_a_slow_reader_are_merged() {
         }));
         game.pass(TICK_MS);
     }
+    let first = game.copy.next_event(game.cars.unwrap());
+    assert!(
+        matches!(first, Some(RowEvent::Remove { .. })),
+        "a new row stays one: {first:?}"
+    );
+    game.told.clear();
     game.read_events();
     assert!((100..1_500).contains(&game.events), "{}", game.events);
 }

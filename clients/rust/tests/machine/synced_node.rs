@@ -49,6 +49,8 @@ pub(super) struct Node {
     pub(super) is_stalled: bool,
     /// The next compact input is dropped without a word, as by a rate limit.
     pub(super) drops_next: bool,
+    /// The cars that the next tick makes new rows.
+    pub(super) renewed: Vec<i32>,
     zone: u64,
     /// The second version of the schema has one more field.
     is_upgraded: bool,
@@ -87,6 +89,7 @@ impl Node {
             unconfirmed_max: 0,
             is_stalled: false,
             drops_next: false,
+            renewed: Vec::new(),
             zone: 1,
             is_upgraded: false,
             n: 0,
@@ -213,6 +216,8 @@ impl Node {
             hands[0] += car.hand.len() as i32;
             hands.extend((0..).zip(&car.hand).flat_map(|(index, card)| [place, index, *card]));
         }
+        cars.push(self.renewed.len() as i32);
+        cars.append(&mut self.renewed);
         let mut puts = Puts::default();
         for (table, words) in (0..).zip([vec![1], cars, hands]) {
             puts.put(table, words.into_iter().flat_map(i32::to_le_bytes).collect());

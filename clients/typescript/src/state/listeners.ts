@@ -1,6 +1,7 @@
 // The handlers of `world.on`. It applies a frame's changes to the live tree and notes which calls they cause; the calls are made afterwards,
 // so every handler sees the whole frame.
 
+import { listChanges } from "./lists.js";
 import type { Change, Entity } from "./mirror.js";
 import type { Path, Table } from "./schema.js";
 import type { Slot, Tree } from "./tree.js";
@@ -47,15 +48,26 @@ export class Listeners {
   apply(changes: readonly Change[]): () => void {
     const listeners = Array.from(this.#all);
     const befores = listeners.length ? this.#befores(changes, listeners) : new Map<Slot, unknown>();
+    const names = listeners.map(({ name }) => name);
+    const touched = names.length ? listChanges(this.tree, changes, names) : [];
     const comings: [is: "add" | "remove", slot: Slot][] = [];
     for (const change of changes) {
       const slot = this.tree.apply(change);
       if (slot && change.is !== "change") comings.push([change.is === "add" ? "add" : "remove", slot]);
     }
+    const lists = touched.filter((list) => list.settle());
+    const items = new Set(lists.flatMap((list) => list.slots));
     return () => {
-      for (const [is, slot] of comings) for (const listener of listeners) if (isOf(slot.table, listener)) this.#call(listener, is, slot);
+      for (const [is, slot] of comings) {
+        if (!items.has(slot)) for (const listener of listeners) if (isOf(slot.table, listener)) this.#call(listener, is, slot);
+      }
+      for (const list of lists) {
+        for (const listener of listeners) {
+          if (isOf(list.table, listener)) list.tell(listener.handlers, (is, slot, before) => this.#call(listener, is, slot, before));
+        }
+      }
       for (const [slot, before] of befores) {
-        if (isSame(slot.value, before)) continue;
+        if (items.has(slot) || isSame(slot.value, before)) continue;
         for (const listener of listeners) {
           if (!slot.parent) this.#callForField(listener, slot.table, before, "change");
           else if (isOf(slot.table, listener)) this.#call(listener, "change", slot, before);

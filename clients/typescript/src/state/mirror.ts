@@ -1,5 +1,6 @@
 // Finds what has really changed in a copy, and gives each row an identity that outlasts the copy: a row is the same one as long as its
-// table's path, its parent and its key are. Pure. It makes no objects for the application; `Tree` does that from its changes.
+// table's path, its parent and its key are, unless one frame removes it from a map and adds it again. Pure. It makes no objects for the
+// application; `Tree` does that from its changes.
 
 import type { Copy, Row, Rows } from "./copy.js";
 import { type Layout, readField, type Table } from "./schema.js";
@@ -53,14 +54,14 @@ export class Mirror {
     if (copy !== this.#copy) this.#adopt(copy.layout);
     this.#copy = copy;
     this.#frames = copy.frames;
-    // A row that is removed and added by one frame is still the same row, so removals are decided last.
+    // A view has all rows anew, and most are still the same, so removals are decided last.
     const missing = isStep ? this.#forget(copy) : this.#forgetAll();
     if (match === "another" && this.root) this.root.children = undefined;
     const changes: Change[] = [];
     for (const table of (this.layout as Layout).tables) {
       const { all, changed, added } = copy.tables[table.index] as Rows;
       if (isStep) for (const row of changed) this.#update(this.#entities.get(row), table, row, copy.time, changes);
-      for (const row of isStep ? added : all) this.#add(table, row, copy.time, changes);
+      for (const row of isStep ? added : all) this.#add(table, row, copy.time, changes, isStep);
     }
     return missing.length ? removals(missing).concat(changes) : changes;
   }
@@ -106,14 +107,14 @@ export class Mirror {
     return missing;
   }
 
-  #add(table: Table, row: Row, time: number, changes: Change[]): void {
+  #add(table: Table, row: Row, time: number, changes: Change[], isStep: boolean): void {
     const parent = row.parent && this.#entities.get(row.parent);
     if (row.parent && !parent) return;
     const siblings = parent && childrenOf(parent, table);
     let entity = siblings ? siblings.get(row.key) : this.root;
     // Only damaged bytes repeat a key.
     if (parent && entity?.isThere) return;
-    if (entity) {
+    if (entity && !(isStep && table.key !== "index" && table.key !== "none")) {
       entity.isThere = true;
       this.#update(entity, table, row, time, changes);
     } else {

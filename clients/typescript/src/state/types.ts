@@ -16,7 +16,10 @@ export type AnyState = any;
 /** A map's key, a set's member or a list's index. A table with at most one row under its parent has none. */
 export type Key = number | string | undefined;
 
-/** `parents` are the keys of the rows above a row of a nested table, the outermost first. */
+/**
+ * `parents` are the keys of the rows above a row of a nested table, the outermost first. For a list, `add` and `remove` name the item that
+ * came or went, and their `key` is the index that the list gains or loses, at its end. `change` names each index that has other values.
+ */
 export interface TableHandlers<Row, K = Key> {
   /** A row has appeared. It also runs at once for the rows that exist. */
   add?(row: Row, key: K, parents: Key[]): void;

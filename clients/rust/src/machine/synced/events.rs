@@ -11,12 +11,16 @@ use rookery_state::{Change, Key, Mirror, Schema};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use super::items::{Items, gone_and_came};
 use super::{Reader, StateError, paths};
 
 /// When so many events wait, those of each row are merged into one.
 const MERGED_FROM: usize = 4096;
 
 /// A row has appeared, changed or gone. `key` is 0 in a table without keys. `parents` are the keys of the rows above, the outermost first.
+///
+/// For a list, `Add` and `Remove` name the item that came or went, and their `key` is the index that the list gains or loses, at its end.
+/// `Change` names each index that has other values.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(
     missing_docs,
@@ -72,8 +76,8 @@ type Event = (Vec<Key>, Option<Value>, Option<Value>);
 pub(super) struct Events {
     name: String,
     has_key: bool,
-    /// The rows after all events that wait.
-    rows: BTreeMap<Vec<Key>, Value>,
+    /// The rows after all events that wait, each with its [`Mirror::life`].
+    rows: BTreeMap<Vec<Key>, (Value, Option<u64>)>,
     waiting: VecDeque<Event>,
     /// How many events the last merge left.
     merged: usize,
@@ -115,7 +119,8 @@ impl Events {
     pub(super) fn leave_match(&mut self) {
         if !self.name.is_empty() {
             let rows = std::mem::take(&mut self.rows).into_iter();
-            self.waiting.extend(rows.map(|(keys, row)| (keys, Some(row), None)));
+            self.waiting
+                .extend(rows.map(|(keys, (row, _))| (keys, Some(row), None)));
         }
     }
 
@@ -149,30 +154,103 @@ impl Events {
             (Some(table), Some(before), Some(after)) => differs(schema, table, before, after),
             _ => before.is_some() != after.is_some(),
         };
-        let mut others = Vec::new();
+        let (mut touched, mut added) = (Vec::new(), Vec::new());
         for keys in rows {
             let after = table.and_then(|table| mirror.row(table, &keys));
+            let life = table.and_then(|table| mirror.life(table, &keys));
             let before = match &after {
-                Some(row) => self.rows.insert(keys.clone(), row.clone()),
+                Some(row) => self.rows.insert(keys.clone(), (row.clone(), life)),
                 None => self.rows.remove(&keys),
             };
-            match after {
-                _ if !is_news(before.as_ref(), after.as_ref()) => {}
-                None => self.waiting.push_back((keys, before, after)),
-                Some(_) => others.push((keys, before, after)),
+            match before {
+                Some((before, lived)) if life.is_some() && life != lived => {
+                    self.waiting.push_back((keys.clone(), Some(before), None));
+                    added.push((keys, None, after));
+                }
+                before => touched.push((keys, before.map(|(row, _)| row), after)),
             }
         }
-        self.waiting.extend(others);
-        if self.waiting.len() >= MERGED_FROM.max(2 * self.merged) {
-            let mut merged: BTreeMap<Vec<Key>, (Option<Value>, Option<Value>)> = BTreeMap::new();
-            for (keys, before, after) in self.waiting.drain(..) {
-                merged.entry(keys).or_insert((before, None)).1 = after;
+        touched.retain(|(_, before, after)| before != after);
+        let list = table.filter(|table| schema.tables()[*table].key == KeyKind::Index);
+        let in_new_rows: BTreeSet<&[Key]> = added.iter().map(parents_of).collect();
+        let (mut others, mut rest) = (Vec::new(), touched.into_iter().peekable());
+        while let Some(first) = rest.next() {
+            let mut siblings = vec![first];
+            while let Some(next) = rest.next_if(|next| list.is_some() && parents_of(next) == parents_of(&siblings[0])) {
+                siblings.push(next);
             }
-            let merged = merged.into_iter().map(|(keys, (before, after))| (keys, before, after));
-            (self.waiting).extend(merged.filter(|(_, before, after)| is_news(before.as_ref(), after.as_ref())));
+            let list = list.filter(|_| !in_new_rows.contains(parents_of(&siblings[0])));
+            match list.and_then(|list| self.by_items(mirror, list, &siblings)) {
+                Some(events) => others.extend(events),
+                None => {
+                    self.waiting
+                        .extend(siblings.extract_if(.., |(_, _, after)| after.is_none()));
+                    others.append(&mut siblings);
+                }
+            }
+        }
+        let events = added.into_iter().chain(others);
+        (self.waiting).extend(events.filter(|(_, before, after)| is_news(before.as_ref(), after.as_ref())));
+        if self.waiting.len() >= MERGED_FROM.max(2 * self.merged) {
+            // For each row its first values, its last ones, and whether it was replaced by another.
+            let mut merged: BTreeMap<Vec<Key>, (Option<Value>, Option<Value>, bool)> = BTreeMap::new();
+            for (keys, before, after) in self.waiting.drain(..) {
+                let (_, last, is_replaced) = merged.entry(keys).or_insert((before, None, false));
+                *is_replaced |= after.is_none() && list.is_none();
+                *last = after;
+            }
+            for (keys, (mut before, after, is_replaced)) in merged {
+                let removal = before
+                    .take_if(|_| is_replaced)
+                    .map(|row| (keys.clone(), Some(row), None));
+                let events = removal.into_iter().chain([(keys, before, after)]);
+                (self.waiting).extend(events.filter(|(_, before, after)| is_news(before.as_ref(), after.as_ref())));
+            }
             self.merged = self.waiting.len();
         }
     }
+
+    /// The events of one list whose places have changed so. Each is an exact operation on a copy that grows and shrinks at its end: items
+    /// that go are moved there first, and items that come are moved from there. None if the list is gone, or damaged bytes have left gaps.
+    fn by_items(&self, mirror: &Mirror, table: usize, touched: &[Event]) -> Option<Vec<Event>> {
+        let (schema, parents) = (&mirror.schema().tables()[table], parents_of(touched.first()?));
+        mirror.fields(schema.parent?, parents)?;
+        let keys = |place: usize| [parents, &[Key::Int(place as i32)]].concat();
+        let place_of = |keys: &[Key]| match keys.last()? {
+            Key::Int(place) => usize::try_from(*place).ok(),
+            Key::Text(_) => None,
+        };
+        let (mut before, mut after) = (Items::new(), Items::new());
+        for (keys, was, is) in touched {
+            let place = place_of(keys)?;
+            before.extend(was.as_ref().map(|item| (place, item)));
+            after.extend(is.as_ref().map(|item| (place, item)));
+        }
+        let last = self.rows.range(keys(0)..=keys(i32::MAX as usize)).next_back();
+        let len = last.map_or(Some(0), |(keys, _)| Some(place_of(keys)? + 1))?;
+        let (gone, came) = gone_and_came(schema, &before, &after);
+        let end = len.checked_sub(came.len())?;
+        let is = |place: usize| self.rows.get(&keys(place)).map(|(row, _)| row.clone());
+        let was = |place: usize| before.get(&place).map(|item| (*item).clone()).or_else(|| is(place));
+        let mut events = Vec::new();
+        for (nth, place) in gone.into_iter().enumerate().rev() {
+            events.push((keys(end + nth), Some(was(end + nth)?), was(place)));
+            events.push((keys(end + nth), was(place), None));
+        }
+        events.extend((end..).zip(&came).map(|(at, place)| (keys(at), None, is(*place))));
+        for place in after.keys().filter(|place| **place < end) {
+            events.push((keys(*place), Some((*before.get(place)?).clone()), is(*place)));
+        }
+        for (at, place) in (end..).zip(&came) {
+            events.push((keys(at), is(*place), Some(is(at)?)));
+        }
+        Some(events)
+    }
+}
+
+/// The keys of the rows above an item of a list.
+fn parents_of((keys, ..): &Event) -> &[Key] {
+    keys.split_last().map_or(&[], |(_, parents)| parents)
 }
 
 /// Whether two rows differ in their own fields. One of them may be of an earlier schema.

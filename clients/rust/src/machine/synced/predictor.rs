@@ -48,6 +48,8 @@ pub struct Predictor<R, I> {
     /// The copy's version at the last look, and what that look found.
     version: u64,
     found: Option<Found>,
+    /// The [`Mirror::life`](rookery_state::Mirror::life) of the row at the last look.
+    life: Option<u64>,
     overlay: Option<Overlay>,
     row: Option<R>,
     stepped_at: Option<f64>,
@@ -120,6 +122,11 @@ impl<R, I> Predictor<R, I> {
                 _ => vec![self.key.clone().unwrap_or_else(|| copy.seat().into())],
             };
             let row = mirror.row(table, &keys)?;
+            let life = mirror.life(table, &keys);
+            // A new row begins where it is.
+            if std::mem::replace(&mut self.life, life) != life && life.is_some() {
+                self.overlay = None;
+            }
             Some(Found {
                 schema,
                 table,
@@ -207,6 +214,7 @@ impl<R: Serialize + DeserializeOwned, I> Predictor<R, I> {
             pending: VecDeque::new(),
             version: 0,
             found: None,
+            life: None,
             overlay: None,
             row: None,
             stepped_at: None,

@@ -1,7 +1,10 @@
 //! The transcripts of synced state. Here the session routes and confirms frames, and a copy takes them. A frame's last input shows only
 //! in the compact inputs that it settles, so the replay sends some first.
 
-use rookery_client::machine::{CallId, CompactInput, Effect, Input, Message, Places, Session, SyncedCopy};
+use rookery_client::Key;
+use rookery_client::machine::{
+    CallId, CompactInput, Effect, Input, Message, Places, RowEvent, Session, Subscription, SyncedCopy,
+};
 use serde_json::{Value, json};
 
 use super::super::conversation::joined;
@@ -21,6 +24,8 @@ struct Replay {
     copy: SyncedCopy,
     /// How many inputs the frames have settled.
     settled: u64,
+    /// The table whose events the transcript has, and these from the first view on.
+    listens: Option<(String, Option<Subscription>)>,
 }
 
 impl Replay {
@@ -53,6 +58,7 @@ impl Replay {
             session,
             copy: SyncedCopy::new(joined),
             settled: 0,
+            listens: transcript["listens"].as_str().map(|table| (table.to_owned(), None)),
         }
     }
 
@@ -88,11 +94,36 @@ impl Replay {
         compare("the pace", &self.copy.pace().into(), &pace.into())?;
         let Some(state) = step.get("state") else { return Ok(()) };
         compare("the time", &self.copy.time_ms().into(), &step["at"])?;
+        compare("the events", &self.events().into(), &list(&step["events"]).into())?;
         let got = self.copy.value();
         match is_same(&got, state) {
             true => Ok(()),
             false => compare("the state", &got, state),
         }
+    }
+
+    fn events(&mut self) -> Vec<Value> {
+        let Some((table, events)) = &mut self.listens else {
+            return Vec::new();
+        };
+        let events = *events.get_or_insert_with(|| self.copy.subscribe(table).unwrap());
+        let keys = |parents: Vec<Key>, key| {
+            Value::from_iter(parents.into_iter().chain([key]).map(|key| match key {
+                Key::Int(key) => json!(key),
+                Key::Text(key) => json!(*key),
+            }))
+        };
+        let events = std::iter::from_fn(|| self.copy.next_event(events)).map(|event| match event {
+            RowEvent::Add { key, parents, row } => json!(["add", keys(parents, key), row]),
+            RowEvent::Remove { key, parents, row } => json!(["remove", keys(parents, key), row]),
+            RowEvent::Change {
+                key,
+                parents,
+                row,
+                before,
+            } => json!(["change", keys(parents, key), row, before]),
+        });
+        events.collect()
     }
 }
 
