@@ -6,6 +6,7 @@
 
 mod failover;
 mod returning;
+mod rows;
 mod synced;
 mod tabs;
 
