@@ -96,8 +96,10 @@ namespace Rookery.State
                 Row = null;
                 return;
             }
+            // A new row begins where it is.
+            var isSameRow = found == entity;
             entity = found;
-            var earlier = truth.Table == table && Row != null ? before = Row.CopyInto(before) : null;
+            var earlier = isSameRow && truth.Table == table && Row != null ? before = Row.CopyInto(before) : null;
             var earlierRows = earlier is null ? null : Bodies?.Read(Row!);
             if (truth.Table != table && Bodies is null) leaves = truth.Table.FieldsByName.Values.Select(field => new Leaf(field)).ToArray();
             table = truth.Table;
