@@ -27,6 +27,11 @@ macro_rules! ulid_id {
                 Self(Ulid::from_parts(unix_ms, random).0)
             }
 
+            /// When the id was made, in Unix milliseconds.
+            pub fn unix_ms(self) -> u64 {
+                Ulid(self.0).timestamp_ms()
+            }
+
             /// The bits, for compact storage.
             pub fn to_u128(self) -> u128 {
                 self.0

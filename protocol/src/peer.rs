@@ -461,6 +461,8 @@ pub enum PeerRequest {
     Record { target: MatchId },
     /// One piece of a recording that is ready, counted from 0. The recording is dropped after the last one.
     RecordPiece { ticket: u64, piece: u32 },
+    /// Write into the store what the receiver has of a match's whole recording. The answer comes when that is done.
+    WriteRecording { target: MatchId },
     /// Which node runs this match. Asked of a node that stores the match's directory entry.
     WhereIs { target: MatchId },
     /// Which match has this name, and which node runs it.
@@ -776,6 +778,8 @@ pub struct MatchView {
     pub version: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<LastUpgrade>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub label: Vec<(String, String)>,
 }
 
 /// What became of the last upgrade of a match.

@@ -17,6 +17,7 @@ pub mod ring;
 pub mod scan;
 pub mod seats;
 pub mod sender;
+pub mod tape;
 pub mod timers;
 mod varint;
 mod version;

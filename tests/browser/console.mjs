@@ -25,6 +25,8 @@ const LARGE = "18446744073709551615";
 const variablesOf = (name) => ({
   ROOKERY_CLUSTER__PROFILE: "lan",
   ROOKERY_LIMITS__MATCH_FAILURES: "2",
+  ROOKERY_LIMITS__INPUTS: "10000/s burst 10000",
+  ROOKERY_MODULES__TABLE__RECORD: "all",
   ROOKERY_MATCHES__EMPTY_AFTER: "10m",
   ROOKERY_QUEUES__DUEL__MODULE: "table",
   ROOKERY_WORLDS__CASINO__ZONES__HALL: "table",
@@ -98,15 +100,9 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
     return match;
   };
   const final = await seated("final");
-  // A recording begins at a snapshot, which a busy node may take between the bets.
-  const failWithBetsOnRecord = async () => {
-    const match = await seated("semifinal");
-    for (const _ of [1, 2]) await troll.request("match.send", { match, data: { fails: `no such card: ${MARKUP}` } }).catch(() => {});
-    await eventually("the match fails", async () => (await two.ask(`/v1/matches/${match}`)).record);
-    const { events } = await eventually("its recording is stored", () => two.ask(`/v1/timelines/${match}`).catch(() => false));
-    return events.some(({ preview }) => preview.includes("I raise"));
-  };
-  await eventually("a failed match has both bets in its recording", failWithBetsOnRecord, ARRIVE_MS);
+  const semifinal = await seated("semifinal");
+  for (const _ of [1, 2]) await troll.request("match.send", { match: semifinal, data: { fails: `no such card: ${MARKUP}` } }).catch(() => {});
+  await eventually("the match fails", async () => (await two.ask(`/v1/matches/${semifinal}`)).record);
   for (const [game, line] of [[rook, "Good game"], [troll, `Cheap gold at ${MARKUP}`]]) await (await game.channel("room:lobby")).say(line);
   await troll.request("storage.put", { collection: "profile", key: "motto", value: { [MARKUP]: MARKUP } });
   await troll.request("function.call", { module: "table", function: "win", data: MARKUP });
@@ -114,7 +110,7 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
 
   await check("a live match shows its state as each seat sees it, its seats, its label and its log", async () => {
     await tab.go("matches");
-    await inspect("matches", "final");
+    await inspect("matches", new RegExp(`final\\s+table\\s+says: <img src=x.*\\s\\d+ (s|min)\\s`, "s"));
     await tab.follow("final");
     await inspect("match", "Longest call");
     await tab.follow("State");
@@ -155,12 +151,35 @@ await play("console.mjs", ConsoleTab, 800, async (stage, { first: binary, second
     await tab.follow("Timeline");
     await page.getByLabel("Skip ticks").check();
     await page.keyboard.press("Home");
+    await tab.shows("Event 1: start");
     await page.locator(".events button", { hasText: "I raise" }).click();
     await tab.shows("bets 20: I raise");
     await page.keyboard.press("ArrowRight");
     await inspect("timeline", /bets 35: <img.*pot\s+20\s+55.*bets\s+1\s+2/s);
     await page.keyboard.press("ArrowRight");
     await inspect("timeline-failure", new RegExp(`no such card: <img.*match.ts:${FAILING_LINE}:`, "s"));
+  });
+
+  await check("a long match that has ended is listed as recorded, and stepped through from its end to its start", async () => {
+    const match = await seated("marathon");
+    for (let round = 0; round < 22; round++) {
+      await Promise.all(Array.from({ length: 100 }, () => rook.request("match.send", { match, data: { bet: 1, says: "again" } })));
+    }
+    await rook.request("match.send", { match, data: { bet: 1, says: "the last word" } });
+    await eventually("all bets are made", async () => (await two.ask(`/v1/matches/${match}`)).label.says === "the last word");
+    await two.ask(`/v1/matches/${match}/end`, {});
+    await eventually("the match is over", async () => (await two.ask(`/v1/matches/${match}`)).record?.recorded);
+    await tab.go("matches?tab=recorded");
+    await inspect("matches-recorded", /marathon\s+table\s+ended.*KiB/s);
+    await tab.follow("marathon");
+    await tab.follow("Timeline");
+    await page.getByLabel("Skip ticks").check();
+    await page.locator(".events button", { hasText: "the last word" }).click();
+    await tab.shows(/bets 1: the last word.*bets\s+2,?202\s+2,?203/s);
+    await page.keyboard.press("Home");
+    await tab.shows("Event 1: start");
+    await page.locator(".events button", { hasText: "I raise" }).click();
+    await tab.shows("bets 20: I raise");
   });
 
   await check("content and stored values are edited without rounding, and a change in between is not overwritten", async () => {

@@ -62,6 +62,7 @@ mod cluster {
     mod views;
     mod village;
     mod watchers;
+    mod whole_recordings;
     mod wire;
     mod witness;
     mod worlds;

@@ -2,6 +2,7 @@
 
 mod insight;
 mod orders;
+mod recorded;
 mod silent;
 mod state;
 mod views;
@@ -142,8 +143,10 @@ impl Operator {
         let saved = saved.map_err(|error| unavailable(&error))?;
         let failures = self.logged_failures(row.id).await?;
         record.failure = failures.last().filter(|failure| !failure.undone).cloned();
+        record.recorded = self.recordings_of(&[row.id]).await?.remove(&row.id);
         Ok(MatchView {
             failures,
+            recorded: record.recorded.clone(),
             record: Some(record),
             saved: saved.map(saved_view),
             ..self.with_version(view_of_row(row)).await
@@ -370,6 +373,7 @@ impl Operations for Operator {
         // A node of an earlier version ignores the filter.
         matches.retain(|view| page.module.as_ref().is_none_or(|module| *module == view.module));
         self.name_versions(&mut matches).await;
+        self.name_recordings(&mut matches).await;
         Ok(MatchPage { matches, cursor })
     }
 
@@ -448,7 +452,10 @@ impl Operations for Operator {
             before,
             limit,
         };
-        let records = self.parts.context.store().list_records(&query).await;
+        let records = match request.recorded {
+            Some(true) => self.parts.context.store().list_recorded(&query).await,
+            Some(false) | None => self.parts.context.store().list_records(&query).await,
+        };
         let mut records: Vec<RecordView> = records
             .map_err(|error| unavailable(&error))?
             .into_iter()
@@ -458,7 +465,10 @@ impl Operations for Operator {
         let failed: Vec<MatchId> = failed.map(|record| record.id).collect();
         let failures = self.parts.context.store().last_failures(&failed).await;
         let mut failures = failures.map_err(|error| unavailable(&error))?;
+        let ids: Vec<MatchId> = records.iter().map(|record| record.id).collect();
+        let mut recorded = self.recordings_of(&ids).await?;
         for record in &mut records {
+            record.recorded = recorded.remove(&record.id);
             record.failure = failures.remove(&record.id).filter(|failure| !failure.undone);
         }
         let last = records.last().filter(|_| records.len() == limit as usize);
@@ -639,6 +649,11 @@ impl Operations for Operator {
     }
 
     async fn remove_module(&self, reference: &str) -> Result<(), Refusal> {
+        self.unless_recorded(reference).await?;
+        self.force_module_removal(reference).await
+    }
+
+    async fn force_module_removal(&self, reference: &str) -> Result<(), Refusal> {
         let name = self.parts.matches.modules().remove(reference).await?;
         self.announce(&name);
         tracing::info!(module = reference, "module removed");

@@ -69,6 +69,7 @@ declare namespace Api {
     why_over?: string;
   };
   type Budget = { name: string; used: number; limit: number };
+  type Recorded = { bytes: number; stopped?: string };
   type Match = {
     match: string;
     module: string;
@@ -88,6 +89,8 @@ declare namespace Api {
     failures?: Failure[];
     usage?: { events: number; budgets: Budget[] };
     upgrade?: { from: string; state: string; why?: string };
+    label?: Record<string, string>;
+    recorded?: Recorded;
     record?: MatchRecord;
     saved?: { saved_at: number; event: number; bytes: number; state: unknown };
   };
@@ -104,6 +107,7 @@ declare namespace Api {
     created_at: number;
     started_at: number | null;
     ended_at: number;
+    recorded?: Recorded;
   };
   type MatchState = { seats: number[]; state: unknown; tables: { name: string; rows: number; bytes: number; step_bytes: number }[] };
   type Log = { cursor: string; lines: { at_us: number; level: string; text: string; failure?: Failure }[] };
@@ -120,6 +124,8 @@ declare namespace Api {
     events: EventSummary[];
     seats: Seat[];
     label: Record<string, string>;
+    recorded?: Recorded;
+    gaps?: { after: number; next: number | null; kind: string; message: string }[];
   };
   type Event = EventSummary & {
     recording: string;

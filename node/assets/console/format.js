@@ -57,6 +57,14 @@ export function matchTime(ms) {
   return `${Math.floor(ms / 60_000)}:${((ms % 60_000) / 1000).toFixed(3).padStart(6, "0")}`;
 }
 
+/**
+ * Returns when an id was made, in Unix milliseconds: its first ten characters, in Crockford's base 32.
+ * @param {string} id
+ */
+export function createdAt(id) {
+  return [...id.slice(0, 10)].reduce((ms, digit) => ms * 32 + "0123456789abcdefghjkmnpqrstvwxyz".indexOf(digit), 0);
+}
+
 /** @param {string} digest */
 export const short = (digest) => digest.slice(0, 12);
 

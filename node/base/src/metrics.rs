@@ -510,6 +510,30 @@ metrics! {
         "rookery_records_dropped_total",
         "Players whom the record of a match does not name because the store was away for too long.",
     );
+    pub matches_recorded: IntGauge = gauge(
+        "rookery_matches_recorded",
+        "Matches of this node that are being recorded whole.",
+    );
+    pub recording_written_bytes: IntCounter = counter(
+        "rookery_recording_written_bytes_total",
+        "Bytes of whole recordings that this node has written into the store.",
+    );
+    pub recording_waiting_bytes: IntGauge = gauge(
+        "rookery_recording_waiting_bytes",
+        "Bytes of whole recordings that wait for the store. From 64 MiB on, recordings get gaps.",
+    );
+    pub recording_gaps: IntCounter = counter(
+        "rookery_recording_gaps_total",
+        "Times that a whole recording was interrupted because the store did not take it in time.",
+    );
+    pub recordings_stopped: IntCounter = counter(
+        "rookery_recordings_stopped_total",
+        "Whole recordings that stopped at `matches.recording_size` or `matches.recordings_total`.",
+    );
+    pub recordings_evicted: IntCounter = counter(
+        "rookery_recordings_evicted_total",
+        "Whole recordings that were deleted early to stay within `matches.recordings_total`.",
+    );
     pub effects_waiting: IntGauge = gauge(
         "rookery_effects_waiting",
         "Requests of matches to storage, names and chat that have no definite answer yet.",

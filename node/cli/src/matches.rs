@@ -6,19 +6,21 @@ mod upgrade;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::{Duration, SystemTime};
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use rookery_admin::ops::view::{KickRequest, MatchPage, MatchView, MoveRequest, Moved};
+use rookery_protocol::MatchId;
 use rookery_tools::console::say;
 use rookery_tools::operator::{OpsClient, OpsError, OpsOptions, pretty, segment};
 use serde_json::{Value, json};
 
 use self::orders::{Create, Signal};
 use self::upgrade::Upgrade;
-use super::logs::{Logs, failure_lines};
+use super::logs::{Logs, failure_lines, printable};
 use super::profile::Profile;
-use super::records::time;
+use super::records::{shortened, time};
 use super::replay::Replay;
 use super::table::{list, or_dash, table};
 
@@ -97,12 +99,14 @@ impl List {
                 or_dash(game_match.backup.as_deref()),
                 or_dash(game_match.version.as_deref()),
                 upgrade::short(&game_match.digest),
+                age(game_match.id, SystemTime::now()),
+                or_dash(label(game_match).map(|label| shortened(&label))),
             ]
         };
         let rows: Vec<_> = page.matches.iter().map(row).collect();
         say(table(
             &[
-                "MATCH", "MODULE", "NAME", "STATUS", "PLAYERS", "OWNER", "BACKUP", "VERSION", "DIGEST",
+                "MATCH", "MODULE", "NAME", "STATUS", "PLAYERS", "OWNER", "BACKUP", "VERSION", "DIGEST", "AGE", "LABEL",
             ],
             &rows,
         ));
@@ -144,6 +148,27 @@ fn status(game_match: &MatchView) -> String {
     }
 }
 
+/// The time since a match was created, in its largest unit.
+fn age(id: MatchId, now: SystemTime) -> String {
+    let created = SystemTime::UNIX_EPOCH + Duration::from_millis(id.unix_ms());
+    match now.duration_since(created).unwrap_or_default().as_secs() {
+        seconds @ ..60 => format!("{seconds}s"),
+        seconds @ 60..3_600 => format!("{}m", seconds / 60),
+        seconds @ 3_600..172_800 => format!("{}h", seconds / 3_600),
+        seconds => format!("{}d", seconds / 86_400),
+    }
+}
+
+/// The label on one line. It may quote players, so nothing in it controls a terminal.
+fn label(game_match: &MatchView) -> Option<String> {
+    let pairs: Vec<String> = game_match
+        .label
+        .iter()
+        .map(|(key, value)| format!("{key}={value}"))
+        .collect();
+    (!pairs.is_empty()).then(|| printable(&pairs.join(" ").replace('\t', " ")))
+}
+
 /// Show one match; also an ended, lost or failed one. For synced state it has the rows and bytes of each table.
 #[derive(Debug, Args)]
 #[command(
@@ -177,7 +202,7 @@ impl Show {
             say(pretty(&shown));
             return Ok(ExitCode::SUCCESS);
         }
-        let status = status(&shown);
+        let (status, label) = (status(&shown), label(&shown));
         // A match without synced state refuses, and so does a node of an earlier version.
         let tables = (status == "running").then(|| state::fetch(&client, &shown.id.to_string(), "?values=false"));
         let lacks_backup = shown.status == "running" && shown.durability != "memory" && shown.backup.is_none();
@@ -195,6 +220,14 @@ impl Show {
             ("durability", shown.durability),
             ("state_hash", or_dash(shown.state_hash)),
         ];
+        entries.extend(label.map(|label| ("label", label)));
+        entries.extend(shown.recorded.map(|recorded| {
+            let stopped = recorded.stopped.map(|key| format!(", stopped at {key}"));
+            (
+                "recorded",
+                format!("{} bytes{}", recorded.bytes, stopped.unwrap_or_default()),
+            )
+        }));
         entries.extend(lacks_backup.then(|| ("warning", "no other node has a copy of this match".to_owned())));
         entries.extend(shown.unsaved.map(|why| ("warning", format!("not being saved: {why}"))));
         entries.extend(
@@ -306,7 +339,7 @@ impl Move {
     }
 }
 
-/// Write a recording of a match into a file: its component, a state, and all that happened since. Also of one that failed.
+/// Write a recording of a match into a file: all of it if it is recorded whole, else its last moments, also of one that failed.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery match export village/square --out square.recording")]
 struct Export {

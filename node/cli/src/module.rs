@@ -253,13 +253,17 @@ fn nodes(names: &[String]) -> String {
 struct Remove {
     /// The version as NAME@DIGEST; `rookery module list` prints both.
     module: String,
+    /// Also if whole recordings of matches need it.
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     ops: OpsOptions,
 }
 
 impl Remove {
     fn run(self) -> anyhow::Result<ExitCode> {
-        let path = format!("/v1/modules/{}", segment(&self.module));
+        let query = if self.force { "?force=true" } else { "" };
+        let path = format!("/v1/modules/{}{query}", segment(&self.module));
         let removed: Value = self.ops.client()?.delete(&path)?;
         if self.ops.json {
             say(pretty(&removed));

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use clap::Args;
 use rookery_admin::ops::insight::PROFILE_SECONDS;
+use rookery_hosting::recordings::whole::RecordingFile;
 use rookery_protocol::peer::insight::{FunctionTime, MatchProfile, PROFILE_MAX};
 use rookery_runtime::matches::machine::Applied;
-use rookery_runtime::matches::recording::Recording;
 use rookery_runtime::wasm::profile::Samples;
 use rookery_tools::console::say;
 use rookery_tools::operator::{OpsOptions, pretty, segment};
@@ -53,15 +53,22 @@ impl Profile {
 }
 
 fn of_recording(file: &Path, time: Duration) -> anyhow::Result<MatchProfile> {
-    let recording = Recording::decode(&std::fs::read(file)?.into())?;
-    let module = rookery_tools::script::engine()?.compile(&recording.component)?;
+    let RecordingFile { whole, components } = RecordingFile::decode(std::fs::read(file)?.into())?;
+    let mut chapters: Vec<_> = whole
+        .chapters()
+        .iter()
+        .filter(|chapter| chapter.after() < chapter.last())
+        .collect();
+    // The functions of two versions cannot be added up.
+    let digest = chapters
+        .last()
+        .context("the recording has no events; profile the live match")?
+        .digest();
+    chapters.retain(|chapter| chapter.digest() == digest);
+    let module = rookery_tools::script::engine()?.compile(&components[&digest])?;
     let (mut samples, mut applied, began) = (Samples::new(&module)?, Applied::default(), Instant::now());
-    while began.elapsed() < time {
-        let mut player = recording.play_on(&module)?;
-        anyhow::ensure!(
-            player.game().part().event_no() < player.recorded().event_no(),
-            "the recording has no events; profile the live match"
-        );
+    for chapter in chapters.iter().cycle().take_while(|_| began.elapsed() < time) {
+        let mut player = chapter.recording().play_on(&module)?;
         player.game().continue_profile(samples);
         while began.elapsed() < time {
             player.failure_ahead();

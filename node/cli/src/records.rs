@@ -21,6 +21,9 @@ pub(super) struct Records {
     /// Only matches of this module.
     #[arg(long)]
     module: Option<String>,
+    /// Only matches that have a whole recording.
+    #[arg(long)]
+    recorded: bool,
     /// The most that are listed.
     #[arg(long, default_value_t = 100)]
     limit: usize,
@@ -31,7 +34,7 @@ pub(super) struct Records {
 impl Records {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let client = self.ops.client()?;
-        let mut filter = String::new();
+        let mut filter = String::from(if self.recorded { "&recorded=true" } else { "" });
         for (name, value) in [("player", &self.player), ("module", &self.module)] {
             if let Some(value) = value {
                 filter.push_str(&format!("&{name}={}", segment(value)));
@@ -91,7 +94,7 @@ fn row(record: &RecordView) -> Vec<String> {
 }
 
 /// Shortens a text to the width that is left for its column.
-fn shortened(what: &str) -> String {
+pub(super) fn shortened(what: &str) -> String {
     const CHARS_MAX: usize = 60;
     match what.char_indices().nth(CHARS_MAX) {
         None => what.to_owned(),

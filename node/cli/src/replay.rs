@@ -1,6 +1,7 @@
 //! `rookery match replay`: replays a recording without a node, and reports whether the result is the same.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -11,17 +12,18 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use rookery_admin::timeline::shown::{effect_view, output_view};
+use rookery_hosting::recordings::whole::RecordingFile;
 use rookery_runtime::matches::machine::{Applied, Diverged};
 use rookery_runtime::matches::output::Output;
-use rookery_runtime::matches::recording::{Playback, Recording};
-use rookery_runtime::wasm::{Engine, EngineConfig};
+use rookery_runtime::matches::recording::{Playback, UnplayableError};
+use rookery_runtime::wasm::{Engine, EngineConfig, Module};
 
 use super::logs::failure_lines;
 
 /// The exit code if the replay differs from the recording (EX_DATAERR): the data is at fault, not the command.
 const EXIT_DIVERGED: u8 = 65;
 
-/// Play a recording of a match again. Failed calls are shown on stderr, with their stacks. The last line is the state hash and the number of the last event.
+/// Play a recording of a match again. Failed calls are shown on stderr, with their stacks, and so are gaps. The last line is the state hash and the number of the last event.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery match replay arena.recording --until 1200 --effects")]
 pub(super) struct Replay {
@@ -47,13 +49,10 @@ pub(super) struct Replay {
 impl Replay {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let file = std::fs::read(&self.file).with_context(|| format!("reading {}", self.file.display()))?;
-        let recording = Recording::decode(&file.into()).with_context(|| self.file.display().to_string())?;
-        let engine = Engine::new(EngineConfig::default())?;
-        let mut player = recording
-            .play(&engine)
-            .with_context(|| self.file.display().to_string())?;
+        let named = || self.file.display().to_string();
+        let file = RecordingFile::decode(file.into()).with_context(named)?;
         let mut out = std::io::stdout().lock();
-        let played = self.play(&mut player, &mut out)?;
+        let (mut player, played) = self.play_chapters(&file, &mut out).with_context(named)?;
         if self.diff {
             print_differences(&mut player, &mut out)?;
         }
@@ -92,6 +91,42 @@ impl Replay {
             Some(seat) => Ok(state.view(seat)),
             None => Ok(state.value()),
         }
+    }
+
+    /// Replays one chapter after the other. Returns the last one that was begun, and what came of it.
+    fn play_chapters(
+        &self,
+        file: &RecordingFile,
+        out: &mut impl Write,
+    ) -> anyhow::Result<(Playback, Result<String, Diverged>)> {
+        let (engine, chapters) = (Engine::new(EngineConfig::default())?, file.whole.chapters());
+        // The last moments of a match that is not recorded whole lack its start as a matter of course.
+        let mut gaps = file.whole.gaps().into_iter().filter(|gap| gap.after > 0).peekable();
+        let (mut modules, mut outcome) = (BTreeMap::<_, Module>::new(), None);
+        for chapter in chapters {
+            let module = match modules.entry(chapter.digest()) {
+                Entry::Occupied(compiled) => compiled.into_mut(),
+                Entry::Vacant(new) => {
+                    let compiled = engine.compile(&file.components[new.key()]);
+                    new.insert(compiled.map_err(UnplayableError::Module)?)
+                }
+            };
+            let mut player = chapter.recording().play_on(module)?;
+            let played = self.play(&mut player, out)?;
+            let is_over = played.is_err() || self.until.is_some_and(|until| until <= chapter.last());
+            outcome = Some((player, played));
+            if is_over {
+                break;
+            }
+            while let Some(gap) = gaps.next_if(|gap| gap.after <= chapter.last()) {
+                let next = gap.next.map_or("nothing".into(), |next| format!("event {next}"));
+                eprintln!(
+                    "gap: the recording is interrupted after event {}, and {next} follows",
+                    gap.after
+                );
+            }
+        }
+        outcome.context("it has no events")
     }
 
     /// Replays to the end, or to the requested event. Returns the state hash at that point.
@@ -149,7 +184,11 @@ fn print_effects(applied: &Applied, out: &mut impl Write) -> std::io::Result<()>
 
 fn print_differences(player: &mut Playback, out: &mut impl Write) -> std::io::Result<()> {
     let replayed: BTreeMap<u64, Arc<Output>> = numbered(player.game().part().recent());
-    let last = player.game().part().last_seq();
+    // A chapter after which the match went on has only the outputs before its base.
+    let last = match player.has_end() {
+        true => player.game().part().last_seq(),
+        false => 0,
+    };
     let recorded = numbered(player.recorded().recent());
     // Only outputs that both sides have are compared.
     let first = |outputs: &BTreeMap<u64, Arc<Output>>| outputs.keys().next().copied().unwrap_or(u64::MAX);

@@ -10,6 +10,7 @@ mod outside;
 mod providers;
 mod raw;
 mod reachable;
+mod record;
 mod reference;
 mod rules;
 mod secrets;
@@ -31,7 +32,7 @@ use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use rookery_protocol::NodeName;
+use rookery_protocol::{MatchId, NodeName};
 
 pub use faults::{Fault, Faults, Problem, Source};
 pub use key_source::KeySource;
@@ -40,6 +41,7 @@ pub use outside::{
     signing_key,
 };
 pub use providers::{Provider, ProviderKind, ProvidersSection, SteamRefusal};
+pub use record::RecordShare;
 pub use rules::{CONTENT_BYTES_MAX, MODULE_BYTES_MAX, SECRET_BYTES_MIN};
 pub use sections::{
     AdvertiseSection, AuthSection, BackendSection, ClusterSection, Config, DrainSection, LimitsSection, ListenSection,
@@ -151,6 +153,19 @@ impl Config {
     pub fn namespace<'a>(&'a self, module: &'a str) -> &'a str {
         let rules = self.modules.by_name.get(module);
         rules.and_then(|rules| rules.namespace.as_deref()).unwrap_or(module)
+    }
+
+    /// Whether this match of a module is recorded whole.
+    pub fn records(&self, module: &str, match_id: MatchId) -> bool {
+        let own = self.modules.by_name.get(module).and_then(|rules| rules.record);
+        own.unwrap_or(self.matches.record).includes(match_id)
+    }
+
+    /// Whether any match can be recorded whole.
+    pub fn records_any(&self) -> bool {
+        let own = self.modules.by_name.values().filter_map(|rules| rules.record);
+        own.chain([self.matches.record])
+            .any(|share| share != RecordShare::FAILED)
     }
 
     /// The files of `cluster.ca`, `cluster.cert` and `cluster.key`, if all are set.

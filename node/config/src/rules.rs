@@ -491,6 +491,18 @@ fn check_limits(config: &Config, faults: &mut Faults) {
     if config.matches.log.bytes() > 256 << 10 {
         faults.rule("matches.log", "must be at most 256KiB");
     }
+    if !(64 << 10..=256 << 20).contains(&config.matches.recording_size.bytes()) {
+        faults.rule("matches.recording_size", "must be 64KiB to 256MiB");
+    }
+    if config.matches.recordings_total.bytes() < 64 << 10 {
+        faults.rule("matches.recordings_total", "must be at least 64KiB");
+    }
+    if config.matches.recordings_for.is_zero() {
+        faults.rule(
+            "matches.recordings_for",
+            "must be more than 0s; `record = \"failed\"` turns whole recordings off",
+        );
+    }
     if config.matches.image_rate.bytes() < 64 << 10 {
         faults.rule("matches.image_rate", "must be at least 64KiB");
     }

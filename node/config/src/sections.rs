@@ -12,6 +12,7 @@ use rookery_protocol::NodeName;
 
 use super::outside::{EndpointsSection, HooksSection, JobsSection};
 use super::providers::ProvidersSection;
+use super::record::RecordShare;
 use super::setting::{section, words};
 use super::social::SocialSection;
 use super::tables::{Module, Queue, World};
@@ -354,6 +355,16 @@ section! {
         /// The newest log lines of a match that are kept for `rookery match logs`, for as long as its record; 256 KiB at most. With `0B`
         /// nothing is written to the database, and records do not say how calls have failed.
         log: Size = Size::kib(64),
+        /// Which matches are recorded from start to end, of modules without a `record` of their own: `"all"`, a share such as `"10%"`, or
+        /// `"failed"`, which keeps only the last moments of those that fail. `rookery dev` sets `"all"`.
+        record: RecordShare = RecordShare::FAILED,
+        /// The largest whole recording of one match, 256 MiB at most. It stops at this size, and the match plays on. Raise it for long matches.
+        recording_size: Size = Size::mib(64),
+        /// The size of all whole recordings in the database. The oldest of ended matches make room for new ones. If running matches fill it,
+        /// their recordings stop.
+        recordings_total: Size = Size::mib(4_096),
+        /// How long a whole recording is kept after its match has ended or it has stopped; no longer than `records_for`.
+        recordings_for: Duration = Duration::from_secs(3 * 86_400),
         /// Threads that run match logic; 0 is one a processor. Lower it to leave processors to other programs.
         threads: u32 = 0,
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::faults::Faults;
 use super::raw::{Node, Raw};
+use super::record::RecordShare;
 use super::setting::{KeyDoc, Setting, child, section, table_of, words};
 
 section! {
@@ -15,6 +16,9 @@ section! {
         /// Where the module keeps its values, counters, leaderboards and the keys of its commits; its own name when it is not set. Give
         /// modules the same one if a shop shall spend what a duel awards. What was stored under another stays there.
         namespace: Option<String> = None,
+        /// Which of its matches are recorded from start to end: `"all"`, a share such as `"10%"`, or `"failed"`, which keeps only the last
+        /// moments of those that fail. When it is not set, `matches.record` applies, which is `"failed"` by default.
+        record: Option<RecordShare> = None,
     }
 }
 

@@ -141,6 +141,10 @@ pub const MIGRATIONS: &[Migration] = &[
         sql: migration!("0023_webhook_players"),
         min_build: 1,
     },
+    Migration {
+        sql: migration!("0024_whole_recordings"),
+        min_build: 1,
+    },
 ];
 
 /// On PostgreSQL, nodes that start at the same time wait here for each other, for longer than a statement may usually

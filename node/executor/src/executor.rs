@@ -35,9 +35,9 @@ use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, PlayerId};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::task::TaskTracker;
 
-pub use self::callbacks::{Callbacks, EffectOf, ImageToSave};
+pub use self::callbacks::{Callbacks, EffectOf, ImageToSave, Taped};
 use self::command::{Command, ControlCommand, EachMatch, MailCommand, NodeEvent, RoomCommand, busy};
-pub use self::command::{Frozen, Seats, Switch};
+pub use self::command::{Frozen, Seats, Switch, TapeOrder};
 pub use self::new_match::{NewMatch, Origin, Restored};
 pub use self::shard::Listing;
 use rookery_cluster::directory::Tenure;
@@ -463,6 +463,11 @@ impl Executor {
         tokio::time::sleep(time).await;
         drop(ending);
         samples.await.map_err(|_| busy())
+    }
+
+    /// Gives an order about the tape of a match, and returns when it is carried out. It is lost if too many commands wait.
+    pub async fn order_tape(&self, match_id: MatchId, order: TapeOrder) {
+        self.ask(match_id, |reply| ControlCommand::Tape { order, reply }).await;
     }
 
     /// Has the recording of a match kept that others have marked as lost.

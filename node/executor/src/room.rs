@@ -33,6 +33,7 @@ mod saving;
 mod schedule;
 mod senders;
 mod signals;
+mod taping;
 mod tick_pace;
 mod watch;
 
@@ -163,6 +164,8 @@ pub struct Room {
     failed_inputs: VecDeque<FailedInput>,
     /// Something has changed that a backup must know, and that follows from no event.
     is_changed: bool,
+    /// See [`Room::is_tape_due`].
+    is_tape_due: bool,
     /// Until then the ring keeps what gateways have confirmed, too.
     keeps_outputs_until_ms: u64,
     /// The last upgrade, if there was one.
@@ -226,6 +229,7 @@ impl Room {
             incidents: Incidents::default(),
             failed_inputs: VecDeque::new(),
             is_changed: false,
+            is_tape_due: false,
             keeps_outputs_until_ms: 0,
             upgraded: None,
             failed_timers: BTreeMap::new(),
@@ -583,6 +587,7 @@ impl Room {
             waits: None,
             version: Some(self.config.version.to_string()),
             upgrade: self.upgraded.as_ref().map(|upgraded| upgraded.last.clone()),
+            label: part.label().to_vec(),
         }
     }
 }

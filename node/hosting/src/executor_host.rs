@@ -12,7 +12,7 @@ use rookery_cluster::directory::{ClusterDirectory, Tenure};
 use rookery_cluster::member::node_id;
 use rookery_cluster::retry;
 use rookery_executor::Executor;
-use rookery_executor::executor::{Callbacks, EffectOf, ImageToSave};
+use rookery_executor::executor::{Callbacks, EffectOf, ImageToSave, Taped};
 use rookery_executor::lanes::Lanes;
 use rookery_executor::log_limit::one_line;
 use rookery_executor::primary::PrimaryIo;
@@ -32,6 +32,7 @@ use super::commits;
 use super::forgetting::Forgetting;
 use super::logs::Logs;
 use super::mail::MailRouter;
+use super::recordings::recorder::Recorder;
 use super::recordings::{self, Recordings};
 use super::records::Records;
 use super::replication::Replicator;
@@ -68,6 +69,7 @@ pub struct ExecutorHostParts {
     pub records: Arc<Records>,
     pub logs: Arc<Logs>,
     pub recordings: Arc<Recordings>,
+    pub recorder: Arc<Recorder>,
     pub saver: Saver,
     pub replicator: Arc<Replicator>,
 }
@@ -100,8 +102,15 @@ impl ExecutorHost {
         let (rollbacks, failing) = mpsc::unbounded_channel();
         let context = &parts.context;
         let (records, executor) = (Arc::clone(&parts.records), parts.executor.clone());
-        let logs = Arc::clone(&parts.logs);
-        context.spawn(write_ends(Arc::clone(context), records, logs, executor, ending));
+        let (logs, recorder) = (Arc::clone(&parts.logs), Arc::clone(&parts.recorder));
+        context.spawn(write_ends(
+            Arc::clone(context),
+            records,
+            logs,
+            recorder,
+            executor,
+            ending,
+        ));
         let forgetting = Forgetting::start(context);
         context.spawn(keep(Arc::clone(context), Arc::clone(&parts.recordings), keeping));
         let host = Self {
@@ -250,6 +259,18 @@ impl Callbacks for ExecutorHost {
         }
     }
 
+    fn is_recorded(&self, module: &str, match_id: MatchId) -> bool {
+        self.parts.context.config().records(module, match_id)
+    }
+
+    fn taped(&self, taped: Taped) {
+        self.parts.recorder.add(taped);
+    }
+
+    fn tape_ended(&self, match_id: MatchId) {
+        self.parts.recorder.forget(match_id);
+    }
+
     fn roll_back(&self, match_id: MatchId) {
         // Nobody receives while the node stops.
         let _ = self.rollbacks.send(match_id);
@@ -315,6 +336,7 @@ async fn write_ends(
     context: Arc<NodeContext>,
     records: Arc<Records>,
     logs: Arc<Logs>,
+    recorder: Arc<Recorder>,
     executor: Executor,
     mut ending: mpsc::Receiver<End>,
 ) {
@@ -323,10 +345,10 @@ async fn write_ends(
         tokio::select! {
             Some(end) = ending.recv(), if writing.len() < ENDS_AT_ONCE => {
                 let (context, records, executor) = (Arc::clone(&context), Arc::clone(&records), executor.clone());
-                let logs = Arc::clone(&logs);
+                let (logs, recorder) = (Arc::clone(&logs), Arc::clone(&recorder));
                 writing.spawn(async move {
                     let (match_id, epoch) = (end.match_id, end.epoch);
-                    logs.write_of(match_id).await;
+                    tokio::join!(logs.write_of(match_id), recorder.write_of(match_id));
                     let commits = write_end(&context, &records, &logs, end).await;
                     executor.end_written_with(match_id, epoch, commits);
                 });

@@ -160,6 +160,7 @@ impl Matches {
             .ok_or_else(|| unusable("it has no snapshot"))?;
         let (journal, ahead) = (promotion.copy.journal.clone(), promotion.ahead.take());
         let (versions, capacity, executor) = (modules.clone(), self.capacity().clone(), self.executor.clone());
+        let context = Arc::clone(&self.context);
         let rebuild = move || {
             if let Some(rebuilt) = ahead.and_then(|ahead| ahead.take()) {
                 return Ok(rebuilt);
@@ -167,10 +168,11 @@ impl Matches {
             let mut reservation = capacity
                 .reserve_start(executor.owned(), image.rebuild_bytes())
                 .ok_or(NotRebuilt::NoRoom)?;
-            let rebuilt = Rebuilt::new(
+            let rebuilt = Rebuilt::recording(
                 &image.into_snapshot(),
                 journal.iter().map(|batch| &batch.records),
                 &versions,
+                &|start| context.config().records(&start.module, start.match_id),
             );
             reservation.settle();
             match rebuilt {

@@ -1,11 +1,16 @@
 //! Recordings of matches: of live ones when an operator asks, and of those that failed or were lost. These are kept in
 //! the store, or on this node's disk if the store does not take them.
-//! The format is in `matches::recording`.
+//! The format is in `matches::recording`. Matches that are recorded whole are written by `recorder`, and put together by `reading`.
 //!
 //! Invariants: the number and size of the recordings on disk are bounded, and the oldest are deleted first. A recording
 //! that nobody fetches is dropped.
 
-use std::collections::BTreeMap;
+mod backlog;
+pub mod reading;
+pub mod recorder;
+pub mod whole;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -15,10 +20,12 @@ use parking_lot::Mutex;
 use rookery_boxed::boxed;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{PeerAnswer, PeerRequest};
-use rookery_protocol::{MatchId, NodeName};
-use rookery_runtime::matches::recording::{MatchCapture, Recording};
+use rookery_protocol::{Digest, MatchId, NodeName};
+use rookery_runtime::matches::recording::MatchCapture;
 use rookery_store::{MatchRow, Store};
 
+use self::reading::Stored;
+use self::whole::RecordingFile;
 use crate::matches::Matches;
 use crate::modules::unavailable;
 
@@ -191,13 +198,28 @@ async fn recording_here(
     }
 }
 
-/// Fetches the recording of a match, from the store or from the node that has or had the match, and adds the component.
+/// Returns the recording of a match as a file, with the components of its versions.
 ///
 /// # Errors
 /// `match.not_found` if there is no recording, `match.closed` if the match cannot be recorded, `unavailable`.
 #[boxed]
 pub async fn fetch(matches: &Matches, row: &MatchRow) -> Result<Bytes, Refusal> {
-    unless_erased(matches.context.store(), row).await?;
+    let (whole, _) = reading::read(matches, row, Stored::default()).await?;
+    let digests: BTreeSet<Digest> = whole.chapters().iter().map(|chapter| chapter.digest()).collect();
+    let mut components = BTreeMap::new();
+    for digest in digests {
+        let stored = matches.context.store().get_module(&digest).await;
+        let stored = stored.map_err(|error| unavailable(&error))?;
+        let message = "the match's module is not stored any more";
+        let stored = stored.ok_or_else(|| Refusal::new(ErrorCode::ModuleNotFound, message))?;
+        components.insert(digest, stored.component);
+    }
+    let file = tokio::task::spawn_blocking(move || RecordingFile { whole, components }.encode()).await;
+    file.map_err(|_| lost())
+}
+
+/// Fetches the last base of a match and the records since, from the store or from the node that has or had the match.
+async fn last_moments(matches: &Matches, row: &MatchRow) -> Result<Bytes, Refusal> {
     let kept = match row.status.is_live() {
         true => None,
         false => matches
@@ -207,23 +229,15 @@ pub async fn fetch(matches: &Matches, row: &MatchRow) -> Result<Bytes, Refusal> 
             .await
             .map_err(|error| unavailable(&error))?,
     };
-    let file = match kept {
-        Some(file) => file,
-        None => fetch_from(matches, &row.configuration.owner.name, row.id).await?,
-    };
-    let unreadable = |error: &dyn std::error::Error| {
-        let message = "the recording cannot be read by this version";
-        Refusal::new(ErrorCode::Internal, message).with("reason", error.to_string())
-    };
-    let mut recording = Recording::decode(&file).map_err(|error| unreadable(&error))?;
-    let digest = recording.digest().map_err(|error| unreadable(&error))?;
-    let stored = matches.context.store().get_module(&digest).await;
-    let stored = stored.map_err(|error| unavailable(&error))?;
-    let message = "the match's module is not stored any more";
-    let stored = stored.ok_or_else(|| Refusal::new(ErrorCode::ModuleNotFound, message))?;
-    recording.component = stored.component;
-    let whole = tokio::task::spawn_blocking(move || recording.encode()).await;
-    whole.map_err(|_| lost())
+    match kept {
+        Some(file) => Ok(file),
+        None => fetch_from(matches, &row.configuration.owner.name, row.id).await,
+    }
+}
+
+fn unreadable(error: &dyn std::error::Error) -> Refusal {
+    let message = "the recording cannot be read by this version";
+    Refusal::new(ErrorCode::Internal, message).with("reason", error.to_string())
 }
 
 /// Refuses the recording of a match whose record an erasure has emptied. Nodes may still have a copy, in memory or on disk.

@@ -351,7 +351,12 @@ impl Replicator {
             && probe::check(&self.parts.context, &member.peer).await
         {
             let replays = self.with_copies(|copies| copies.expect_take_over(&owner));
-            ahead::replay(replays, &self.parts.capacity, self.parts.executor.owned()).await;
+            let context = Arc::clone(&self.parts.context);
+            let (capacity, owned) = (&self.parts.capacity, self.parts.executor.owned());
+            ahead::replay(replays, capacity, owned, move |start| {
+                context.config().records(&start.module, start.match_id)
+            })
+            .await;
         }
         owner
     }

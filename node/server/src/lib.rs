@@ -501,7 +501,7 @@ impl Node {
                 context.cluster().leave().await;
                 return;
             }
-            self.parts.logs.write_all().await;
+            tokio::join!(self.parts.logs.write_all(), self.parts.recorder.write_all());
             if let Err(error) = records.write_all().await {
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,

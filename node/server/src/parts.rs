@@ -28,6 +28,7 @@ use rookery_hosting::mail::MailRouter;
 use rookery_hosting::matches::{Matches, MatchesParts};
 use rookery_hosting::modules::Modules;
 use rookery_hosting::recordings::Recordings;
+use rookery_hosting::recordings::recorder::Recorder;
 use rookery_hosting::records::Records;
 use rookery_hosting::replication::{Replicator, ReplicatorParts};
 use rookery_services::chat::{Chat, ChatParts};
@@ -58,6 +59,7 @@ pub(super) struct Parts {
     pub matches: Arc<Matches>,
     pub records: Arc<Records>,
     pub logs: Arc<Logs>,
+    pub recorder: Arc<Recorder>,
     pub hub: Arc<Hub>,
     pub services: Arc<Services>,
     pub balancer: Arc<Balancer>,
@@ -134,6 +136,7 @@ pub(super) fn build(
     let records = Records::start(context);
     let logs = Logs::start(context);
     let recordings = Arc::new(Recordings::new(&context.config().node.data_dir));
+    let recorder = Recorder::start(context, &executor);
     let (callbacks, requests) = ExecutorHost::start(ExecutorHostParts {
         context: Arc::clone(context),
         executor: executor.clone(),
@@ -143,6 +146,7 @@ pub(super) fn build(
         records: Arc::clone(&records),
         logs: Arc::clone(&logs),
         recordings: Arc::clone(&recordings),
+        recorder: Arc::clone(&recorder),
         saver,
         replicator,
     });
@@ -248,6 +252,7 @@ pub(super) fn build(
         matches: Arc::clone(&matches),
         mail,
         recordings,
+        recorder: Arc::clone(&recorder),
         logs: Arc::clone(&logs),
         hub: Arc::clone(&hub),
         services: Arc::clone(&services),
@@ -263,6 +268,7 @@ pub(super) fn build(
         matches,
         records,
         logs,
+        recorder,
         hub,
         services,
         balancer,

@@ -21,6 +21,7 @@ use rookery_gossip::{BoxFuture, Channel, Inbound, LinkEvent, Peer};
 use rookery_hosting::logs::Logs;
 use rookery_hosting::mail::MailRouter;
 use rookery_hosting::matches::Matches;
+use rookery_hosting::recordings::recorder::Recorder;
 use rookery_hosting::recordings::{self, Recordings};
 use rookery_hosting::{moving, upgrading};
 use rookery_protocol::MatchId;
@@ -45,6 +46,7 @@ pub(super) struct Receivers {
     pub matches: Arc<Matches>,
     pub mail: Arc<MailRouter>,
     pub recordings: Arc<Recordings>,
+    pub recorder: Arc<Recorder>,
     pub logs: Arc<Logs>,
     pub hub: Arc<Hub>,
     pub services: Arc<Services>,
@@ -287,6 +289,10 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             Some(bytes) => PeerAnswer::Piece(bytes),
             None => PeerAnswer::NotHere,
         },
+        PeerRequest::WriteRecording { target } => {
+            node.recorder.write_of(target).await;
+            PeerAnswer::Done
+        }
         PeerRequest::Log { target, after_us } => PeerAnswer::Log(node.logs.waiting(target, after_us)),
         PeerRequest::Profile { target, for_ms } => profile(&node.matches, target, Duration::from_millis(for_ms)).await,
         PeerRequest::State { target } => {

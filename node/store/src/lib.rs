@@ -45,6 +45,7 @@ pub mod personal;
 mod players;
 mod provider_tokens;
 mod pulse;
+mod recorded;
 mod recordings;
 mod records;
 mod relations;
@@ -106,6 +107,7 @@ pub use self::players::{
 pub use self::provider_tokens::{DueToken, ProviderToken};
 pub use self::pulse::PULSE_EVERY;
 pub use self::pulse::sign::{Pulse, Sign};
+pub use self::recorded::{Appended, NewPiece, RecordedMatch, RecordingBound, RecordingLimits, StoredPiece};
 pub use self::records::{RECORD_PLAYERS_MAX, RecordQuery, RecordRow};
 pub use self::relations::{
     BadGroup, GroupRow, Limit, Paging, Relate, RelateRefusal, Related, RelationChange, Shown, SocialLimits, Target,

@@ -6,6 +6,7 @@ pub const OPERATIONS: &[&str] = &[
     "append_audit",
     "append_line",
     "append_logs",
+    "append_recordings",
     "apply_effects",
     "batch",
     "change_jobs",

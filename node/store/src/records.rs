@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::matches::{MatchRow, columns, match_row};
 use super::personal::marks::mark;
-use super::sql::{Arg, Sql, args};
+use super::sql::{Arg, Row, Sql, args};
 use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
@@ -72,6 +72,16 @@ const LIST_OF_PLAYER: Sql = Sql::both(concat!(
       order by m.ended_at desc, m.id desc limit $3"
 ));
 
+/// By their ids, the newest first.
+const LIST_RECORDED: Sql = Sql::both(concat!(
+    "select ",
+    columns!(),
+    " from recorded_matches r cross join matches m
+      where m.id = r.match_id and r.match_id < $1 and r.written_at <> 0 and m.ended_at is not null and ($3 is null or m.module = $3)
+          and ($4 is null or (select 1 from match_players p where p.match_id = m.id and p.player = $4) is not null)
+      order by r.match_id desc limit $2"
+));
+
 /// The first $2 players of each match. A zone may have had a hundred thousand.
 const PLAYERS: Sql = Sql {
     sqlite: "select p.match_id, p.player from json_each($1) as r cross join match_players p on p.match_id = r.value
@@ -126,6 +136,19 @@ impl Store {
         };
         let args = [args![ended_at, id, query.limit], filters].concat();
         let rows = self.read("list_records", sql, args).await?;
+        self.with_players(&rows).await
+    }
+
+    /// Ended matches that have a whole recording, the last created first.
+    pub async fn list_recorded(&self, query: &RecordQuery) -> Result<Vec<RecordRow>, StoreError> {
+        let before = query.before.map_or(MatchId::from_u128(u128::MAX), |(_, id)| id);
+        let player = query.player.map(|player| player.to_string());
+        let args = args![before.to_string(), query.limit, query.module.as_deref(), player];
+        self.with_players(&self.read("list_records", &LIST_RECORDED, args).await?)
+            .await
+    }
+
+    async fn with_players(&self, rows: &[Row]) -> Result<Vec<RecordRow>, StoreError> {
         let rows: Vec<MatchRow> = rows.iter().map(match_row).collect::<Result<_, _>>()?;
         let ids: Vec<MatchId> = rows.iter().map(|row| row.id).collect();
         let mut players = self.players_of(&ids).await?;

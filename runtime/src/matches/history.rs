@@ -14,6 +14,7 @@ use super::event::{Outcome, Record};
 use super::journal::{Checksum, Journal, JournalError};
 use super::machine::{Applied, Diverged, Divergence, Match};
 use super::part::HostPart;
+use super::tape::TapePiece;
 use crate::wasm::{Image, Module};
 
 /// The journal's size at which a new base is made in any case.
@@ -115,6 +116,16 @@ impl History {
         Cow::Owned(whole)
     }
 
+    /// The base and the records since, to begin a chapter of a whole recording.
+    pub(super) fn for_tape(&self) -> TapePiece {
+        TapePiece {
+            image: self.image.clone(),
+            base: Some(self.part.clone()),
+            journal: self.journal.clone(),
+            end: None,
+        }
+    }
+
     /// Adds the time that the last events took. Returns whether a new base is due. After an undo, which has just made
     /// one, the time does not count.
     pub(super) fn is_base_due(&mut self, took: Duration, is_idle: bool) -> bool {
@@ -126,6 +137,10 @@ impl History {
         let is_due =
             self.event_time > EVENT_TIME_MAX || is_idle && self.journal.len() > JOURNAL_BYTES_IDLE - TICK_BYTES_MAX;
         is_due && self.event_time > self.base_time * EVENT_TIME_PER_BASE_TIME || self.journal.len() > JOURNAL_BYTES_MAX
+    }
+
+    pub(super) fn event_time(&self) -> Duration {
+        self.event_time
     }
 
     pub(super) fn set_base_time(&mut self, took: Duration) {

@@ -218,6 +218,13 @@ impl Records {
         (self.no, self.at_ms)
     }
 
+    /// The encoded records that follow, up to the event `last`. Those of a journal can be appended to the encoding of the one before it.
+    pub fn encoded_to(mut self, last: u64) -> Bytes {
+        let from = self.reader.at;
+        while self.no < last && self.next().is_some() {}
+        self.reader.bytes.slice(from..self.reader.at)
+    }
+
     fn record(&mut self) -> Result<Recorded, &'static str> {
         let reader = &mut self.reader;
         let first = reader.byte()?;

@@ -29,6 +29,7 @@ use super::history::History;
 use super::journal::{Journal, Recorded};
 use super::part::{HostPart, StartRecord};
 use super::ring::Ring;
+use super::tape::Tape;
 use crate::prefetch::Region;
 use crate::wasm::host::HostState;
 use crate::wasm::host::bindings::MatchLogic;
@@ -47,6 +48,7 @@ mod events;
 mod insight;
 mod seating;
 mod syncing;
+mod taping;
 mod undo;
 mod upgrade;
 
@@ -71,6 +73,8 @@ pub struct Match {
     history: Result<History, Arc<str>>,
     /// Records that were not taken for a copy on another node yet; none if the match is not copied.
     uncopied: Option<Box<Journal>>,
+    /// None unless the match is recorded whole.
+    tape: Option<Box<Tape>>,
 }
 
 /// How calls of the guest are made.
@@ -135,6 +139,7 @@ impl Match {
             undo_time: UndoTime::default(),
             history: Err("nothing is kept of this match".into()),
             uncopied: None,
+            tape: None,
         })
     }
 
@@ -259,6 +264,9 @@ impl Match {
             history.note(&applied.record, sum);
             if let Some(uncopied) = &mut self.uncopied {
                 uncopied.push(&applied.record, sum.value());
+            }
+            if let Some(tape) = &mut self.tape {
+                tape.note(&applied.record, sum.value());
             }
         }
         if let Some(failure) = &mut applied.failure {

@@ -14,6 +14,7 @@ use super::event::Outcome;
 use super::journal::{JournalError, Records};
 use super::machine::{Applied, Diverged, Divergence, Match};
 use super::part::{DecodeError, HostPart};
+use super::tape::TapePiece;
 use crate::wasm::{Engine, Failure, Image, ImageError, Module, ModuleError};
 
 /// The start of every recording. The last byte is the version.
@@ -46,18 +47,33 @@ impl MatchCapture {
     }
 }
 
+impl TapePiece {
+    /// Encodes it as a recording whose sections are empty where it has nothing.
+    pub fn record(&self) -> Recording {
+        let encoded = |part: &HostPart| Bytes::from(part.encode());
+        Recording {
+            component: Bytes::new(),
+            image: self.image.as_ref().map_or(Bytes::new(), |image| image.encode().into()),
+            base: self.base.as_deref().map_or(Bytes::new(), encoded),
+            journal: self.journal.encode().into(),
+            last: self.end.as_ref().map_or(Bytes::new(), |(last, _)| encoded(last)),
+            hash: self.end.as_ref().and_then(|(_, hash)| *hash),
+        }
+    }
+}
+
 /// The sections of a recording, not decoded yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recording {
     /// Empty while the recording is sent between nodes.
     pub component: Bytes,
     /// The guest of the base; empty for a fresh instance.
-    image: Bytes,
-    /// The host's part of the base.
-    base: Bytes,
-    journal: Bytes,
-    /// The host's part at the end, with its ring.
-    last: Bytes,
+    pub image: Bytes,
+    /// The host's part of the base; empty in a piece that continues a chapter of a whole recording.
+    pub base: Bytes,
+    pub journal: Bytes,
+    /// The host's part at the end, with its ring; empty in a chapter after which the match went on.
+    pub last: Bytes,
     /// The state hash at the end; none if the match failed and could not be rebuilt.
     pub hash: Option<Digest>,
 }
@@ -167,7 +183,8 @@ impl Recording {
     /// The same with the recording's component, compiled.
     pub fn play_on(&self, module: &Module) -> Result<Playback, UnplayableError> {
         let base = HostPart::decode(&self.base).map_err(UnplayableError::Part)?;
-        let last = HostPart::decode(&self.last).map_err(UnplayableError::Part)?;
+        let has_end = !self.last.is_empty();
+        let last = HostPart::decode(if has_end { &self.last } else { &self.base }).map_err(UnplayableError::Part)?;
         let image = match self.image.is_empty() {
             true => None,
             false => Some(Image::decode(&self.image).map_err(UnplayableError::Image)?),
@@ -185,6 +202,7 @@ impl Recording {
             game,
             records,
             last,
+            has_end,
             hash: self.hash,
         })
     }
@@ -214,6 +232,7 @@ pub struct Playback {
     game: Match,
     records: Records,
     last: HostPart,
+    has_end: bool,
     hash: Option<Digest>,
 }
 
@@ -244,9 +263,14 @@ impl Playback {
         &mut self.game
     }
 
-    /// The host's part at the end of the recording.
+    /// The host's part at the end of the recording, or that of its base if it has no other.
     pub fn recorded(&self) -> &HostPart {
         &self.last
+    }
+
+    /// Whether the recording has the state at its end.
+    pub fn has_end(&self) -> bool {
+        self.has_end
     }
 
     /// Checks, after the last event, that the match came to the recorded state.
@@ -256,7 +280,7 @@ impl Playback {
     pub fn finish(&mut self) -> Result<Option<Digest>, Diverged> {
         let hash = self.game.state_hash();
         let event = self.game.part().event_no();
-        let is_same = event == self.last.event_no() && (self.hash.is_none() || self.hash == hash);
+        let is_same = (!self.has_end || event == self.last.event_no()) && (self.hash.is_none() || self.hash == hash);
         match is_same {
             true => Ok(hash),
             false => Err(Diverged {

@@ -119,6 +119,7 @@ mod pairs;
 mod personal;
 mod players;
 mod pulse;
+mod recorded;
 mod records;
 mod relations;
 mod roll;

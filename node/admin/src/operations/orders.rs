@@ -74,6 +74,7 @@ impl Operator {
 
     pub(super) async fn with_version(&self, mut view: MatchView) -> MatchView {
         self.name_versions(std::slice::from_mut(&mut view)).await;
+        self.name_recordings(std::slice::from_mut(&mut view)).await;
         view
     }
 }

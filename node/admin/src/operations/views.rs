@@ -32,6 +32,7 @@ pub(super) fn record_view(record: RecordRow) -> RecordView {
         created_at: row.created_at_ms,
         started_at: row.started_at_ms,
         ended_at: row.ended_at_ms.unwrap_or_default(),
+        recorded: None,
     }
 }
 
@@ -72,6 +73,8 @@ pub(super) fn view_of_row(row: MatchRow) -> MatchView {
         saved: None,
         version: None,
         upgrade: None,
+        label: Default::default(),
+        recorded: None,
     }
 }
 
@@ -105,6 +108,8 @@ pub(super) fn view_of_peer(view: peer::MatchView) -> MatchView {
         saved: None,
         version: view.version,
         upgrade: view.upgrade,
+        label: view.label.into_iter().collect(),
+        recorded: None,
     }
 }
 

@@ -3,8 +3,8 @@
 
 use axum::Json;
 use axum::body::Bytes;
-use axum::extract::rejection::{BytesRejection, PathRejection};
-use axum::extract::{Path, State};
+use axum::extract::rejection::{BytesRejection, PathRejection, QueryRejection};
+use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, HeaderName, Method};
 use rookery_config::MODULE_BYTES_MAX;
 use rookery_hosting::modules::Publication;
@@ -13,7 +13,7 @@ use super::api::{Api, BYTES, Class, Done, Route};
 use super::failure::Answer;
 use super::operations::Operations;
 use super::request::Node;
-use super::view::{ModulesView, Published};
+use super::view::{ModulesView, Published, RemovalRequest};
 
 /// The header with the signature of the component in the body.
 pub const SIGNATURE: HeaderName = HeaderName::from_static("x-rookery-signature");
@@ -42,7 +42,8 @@ pub(super) fn api<O: Operations>() -> Api<O> {
                 "/v1/modules/{reference}",
                 Class::Deploy,
                 "Removes a version, `name@digest`",
-            ),
+            )
+            .query::<RemovalRequest>(),
             remove::<O>,
         )
 }
@@ -67,8 +68,15 @@ async fn publish<O: Operations>(
     Ok(Json(node.publish(publication).await?))
 }
 
-async fn remove<O: Operations>(State(node): Node<O>, reference: Result<Path<String>, PathRejection>) -> Answer<Done> {
+async fn remove<O: Operations>(
+    State(node): Node<O>,
+    reference: Result<Path<String>, PathRejection>,
+    request: Result<Query<RemovalRequest>, QueryRejection>,
+) -> Answer<Done> {
     let Path(reference) = reference?;
-    node.remove_module(&reference).await?;
+    match request?.force {
+        Some(true) => node.force_module_removal(&reference).await?,
+        Some(false) | None => node.remove_module(&reference).await?,
+    }
     Ok(Json(Done {}))
 }

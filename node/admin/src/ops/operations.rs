@@ -112,6 +112,10 @@ pub trait Operations: Send + Sync + 'static {
     fn publish(&self, publication: Publication) -> impl Future<Output = Result<Published, Refusal>> + Send;
     /// Removes a version of a module, `name@digest`, that no match uses.
     fn remove_module(&self, reference: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
+    /// Removes a version also if whole recordings need it.
+    fn force_module_removal(&self, reference: &str) -> impl Future<Output = Result<(), Refusal>> + Send {
+        self.remove_module(reference)
+    }
     /// Joins a cluster through the peer at `host:port`. Fails if it does not answer, but keeps it as a seed and retries.
     fn join_peer(&self, peer: &str) -> impl Future<Output = Result<(), Refusal>> + Send;
     /// Orders a node to leave the cluster; `*` is the node that gets the request. Returns when the drain begins.

@@ -61,6 +61,8 @@ fn known_match() -> MatchView {
         saved: None,
         version: None,
         upgrade: None,
+        label: Default::default(),
+        recorded: None,
     }
 }
 
@@ -247,6 +249,7 @@ impl Operations for Node {
             module,
             cursor,
             limit,
+            ..
         } = request;
         self.tell(format!("records {player:?} {module:?} {cursor:?} {limit:?}"));
         Ok(RecordPage::default())

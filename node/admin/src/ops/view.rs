@@ -1,5 +1,7 @@
 //! The requests and responses of the operators' HTTP interface. The node writes them and the commands read them.
 
+use std::collections::BTreeMap;
+
 use rookery_protocol::client::PayloadCodec;
 use rookery_protocol::peer::{AffectedMatches, LastUpgrade, MatchFailure, MatchUsage};
 use rookery_protocol::{Digest, MatchId, PlayerId};
@@ -281,6 +283,38 @@ pub struct MatchView {
     /// What became of its last upgrade, as long as its owner has the match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<LastUpgrade>,
+    /// The label of a live match, which its logic sets and which may quote players. Absent if it is empty, or the owner could not be asked.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub label: BTreeMap<String, String>,
+    /// Its whole recording, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorded: Option<RecordedView>,
+}
+
+/// The recording of a match from its start.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RecordedView {
+    /// Its size in the database.
+    pub bytes: u64,
+    /// The setting at whose bound it has stopped: `matches.recording_size` or `matches.recordings_total`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopped: Option<String>,
+}
+
+impl From<rookery_store::RecordedMatch> for RecordedView {
+    fn from(recorded: rookery_store::RecordedMatch) -> Self {
+        Self {
+            bytes: recorded.bytes,
+            stopped: recorded.stopped.map(|bound| bound.key().into()),
+        }
+    }
+}
+
+/// How to remove a version of a module.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct RemovalRequest {
+    /// Also if whole recordings need it. Their events under this version can then be listed, and not replayed.
+    pub force: Option<bool>,
 }
 
 /// The last saved state of a match.
@@ -330,6 +364,9 @@ pub struct RecordView {
     /// None if the match was never started.
     pub started_at: Option<u64>,
     pub ended_at: u64,
+    /// Its whole recording, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorded: Option<RecordedView>,
 }
 
 /// `GET /v1/records`, the newest first.
@@ -346,6 +383,8 @@ pub struct RecordPage {
 pub struct RecordRequest {
     pub player: Option<String>,
     pub module: Option<String>,
+    /// Only matches that have a whole recording, the last created first.
+    pub recorded: Option<bool>,
     pub cursor: Option<String>,
     pub limit: Option<u32>,
 }

@@ -8,6 +8,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::ops::view::RecordedView;
+
 /// Selects a page of a timeline.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 pub struct TimelineRequest {
@@ -27,7 +29,7 @@ pub struct EventRequest {
     pub seat: Option<Seat>,
 }
 
-/// The recording of a match: its events since its last snapshot.
+/// The recording of a match: all its events if it is recorded whole, else those since its last snapshot.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct TimelineView {
     #[serde(rename = "match")]
@@ -37,9 +39,9 @@ pub struct TimelineView {
     /// The numbers of its first and its last event. It has none if `first` is the greater.
     pub first: u64,
     pub last: u64,
-    /// The events whose calls were aborted, 1,000 at most.
+    /// The events whose calls were aborted, the last 1,000 at most.
     pub failed: Vec<u64>,
-    /// The event at which the replay differs from the recording, and stops.
+    /// The event at which the replay of the last chapter differs from the recording, and stops.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diverged: Option<u64>,
     pub events: Vec<EventSummary>,
@@ -47,6 +49,25 @@ pub struct TimelineView {
     pub seats: Vec<SeatView>,
     /// The match's label at its end.
     pub label: BTreeMap<String, String>,
+    /// Present if the match is recorded whole.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recorded: Option<RecordedView>,
+    /// Where a whole recording is interrupted, in order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<GapView>,
+}
+
+/// A place at which a whole recording does not simply go on.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct GapView {
+    /// The last event before it; 0 if the recording lacks the match's start.
+    pub after: u64,
+    /// The first event after it; null if nothing follows.
+    pub next: Option<u64>,
+    /// `stopped` at a bound, `restored` if the match continued from a save, or `missing`.
+    pub kind: String,
+    /// The same for people.
+    pub message: String,
 }
 
 /// An event in a list.

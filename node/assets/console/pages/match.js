@@ -3,7 +3,7 @@
 import { ask, button, typedJson } from "../actions.js";
 import { call, download, LONG_MS, path, withQuery } from "../api.js";
 import { h } from "../dom.js";
-import { bytes, duration, number, short, time } from "../format.js";
+import { bytes, createdAt, duration, number, short, time } from "../format.js";
 import { tree } from "../json.js";
 import { EVERY_MS, ONCE, read, watch } from "../live.js";
 import {
@@ -55,6 +55,18 @@ const BUDGETS = new Map([
 const isLive = (match) => match.status === "starting" || match.status === "running";
 
 /** @param {Api.Match} match */
+const hasRecording = (match) => match.status !== "ended" || match.recorded !== undefined;
+
+/**
+ * Links to the timeline of a match that is recorded whole.
+ * @param {{ match: string, recorded?: Api.Recorded }} match
+ */
+export function recording({ match, recorded }) {
+  const stopped = recorded?.stopped && [" ", badge("waits", "stopped")];
+  return recorded && [link(path`#/matches/${match}/timeline`, bytes(recorded.bytes)), stopped];
+}
+
+/** @param {Api.Match} match */
 export function status({ status, waits }) {
   return waits ? badge("waits", `waits for ${waits === "store" ? "the database" : `its ${waits}`}`) : badge(status);
 }
@@ -79,10 +91,9 @@ export function matchPage(id) {
 
 /** @param {Api.Match} match */
 function actions(match) {
-  const hasRecording = match.status !== "ended";
   return [
-    hasRecording && h("a.button", { href: path`#/matches/${match.match}/timeline` }, "Timeline"),
-    hasRecording &&
+    hasRecording(match) && h("a.button", { href: path`#/matches/${match.match}/timeline` }, "Timeline"),
+    hasRecording(match) &&
       button("deploy", "Download recording", () => download(path`matches/${match.match}/recording`, `${match.match}.recording`)),
     isLive(match) && [
       button("moderate", "Move", () => move(match)),
@@ -98,7 +109,7 @@ function overview(match) {
   const { record, upgrade, usage } = match;
   const failures = (match.failures ?? []).toReversed().map((failed) => {
     const step = link(withQuery(path`#/matches/${match.match}/timeline`, { event: failed.event }), "See it on the timeline");
-    return failure(failed, match.status !== "ended" && step);
+    return failure(failed, hasRecording(match) && step);
   });
   const about = facts([
     ["Id", code(match.match)],
@@ -109,8 +120,9 @@ function overview(match) {
     ["Players", record?.players.length ?? match.players],
     ["Events", usage && number(usage.events)],
     ["Last upgrade", upgrade && [badge(upgrade.state), " from ", code(short(upgrade.from)), upgrade.why && `: ${upgrade.why}`]],
-    ["Created", moment(record?.created_at)],
+    ["Created", moment(record?.created_at ?? createdAt(match.match))],
     ["Ended", moment(record?.ended_at)],
+    ["Recording", recording(match)],
     ["Reason", match.reason],
     ["Outcome", match.outcome !== undefined && tree("outcome", match.outcome)],
   ]);

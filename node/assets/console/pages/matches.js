@@ -2,7 +2,7 @@
 
 import { ask, button, typedJson } from "../actions.js";
 import { call, path, withQuery } from "../api.js";
-import { duration, number } from "../format.js";
+import { createdAt, duration, number } from "../format.js";
 import { preview } from "../json.js";
 import { read, remember, SLOW_MS } from "../live.js";
 import {
@@ -22,10 +22,14 @@ import {
   version,
 } from "../parts.js";
 import { go, here } from "../place.js";
-import { matchPage, status } from "./match.js";
+import { matchPage, recording, status } from "./match.js";
 import { timelinePage } from "./timeline.js";
 
 /** @import { Source } from "../live.js" */
+
+/** The characters of a label's entry that a list shows. The match's page has all. */
+const LABEL_CHARS = 40;
+const LABEL_ENTRIES = 4;
 
 /**
  * @param {string} [id]
@@ -34,11 +38,13 @@ import { timelinePage } from "./timeline.js";
 export function matchesPage(id, view) {
   if (id) return view === "timeline" ? timelinePage(id) : matchPage(id);
   const { module, player } = here().query;
+  const overFilters = () => filters({ module: "Module", player: "Player's id" });
   return [
     heading("Matches", { actions: [button("view", "Go to a match", open), button("deploy", "New match", create)] }),
     tabs([
       ["Live", () => card("Live matches", [filters({ module: "Module" }), liveMatches(module)])],
-      ["Over", () => card("Matches that are over", [filters({ module: "Module", player: "Player's id" }), records({ module, player })])],
+      ["Over", () => card("Matches that are over", [overFilters(), records({ module, player })])],
+      ["Recorded", () => card("Recorded matches that are over", [overFilters(), records({ module, player, recorded: "true" })])],
     ]),
   ];
 }
@@ -62,11 +68,14 @@ export function liveMatches(module) {
       [
         ["Match", (match) => matchLink(match.match, match.name), "wide"],
         ["Module", (match) => moduleLink(match.module)],
+        matches.some(({ label = {} }) => Object.keys(label).length > 0) && ["Label", labelOf, "wide"],
         ["Version", version],
         ["Status", (match) => [status(match), match.failures && [" ", badge("failed", "failed calls")]]],
         ["Players", (match) => number(match.players), "number"],
+        ["Age", age, "number"],
         ["Node", owner],
         ["Backup", (match) => match.backup ?? quiet("none")],
+        matches.some(({ recorded }) => recorded) && ["Recording", recording],
       ],
       "No match is running.",
     ),
@@ -74,7 +83,20 @@ export function liveMatches(module) {
   ]);
 }
 
-/** @param {{ module?: string, player?: string }} filter */
+/** @param {Api.Match} match */
+function labelOf({ label = {} }) {
+  const entries = Object.entries(label).map(([key, value]) => [...`${key}: ${value}`]);
+  const shown = entries.slice(0, LABEL_ENTRIES).map((text) => text.slice(0, LABEL_CHARS).join("") + (text.length > LABEL_CHARS ? "…" : ""));
+  return [shown.join(", "), entries.length > LABEL_ENTRIES && quiet(` and ${entries.length - LABEL_ENTRIES} more`)];
+}
+
+/** @param {Api.Match} match */
+function age({ match }) {
+  // The browser's clock may be behind the node's.
+  return duration(Math.max(1000, Date.now() - createdAt(match)));
+}
+
+/** @param {{ module?: string, player?: string, recorded?: string }} filter */
 export function records(filter) {
   /** @type {Source<{ records: Api.MatchRecord[], cursor?: string }>} */
   const page = read(withQuery("records", { ...filter, cursor: here().query.cursor, limit: PAGE_LEN }), SLOW_MS);
@@ -90,8 +112,9 @@ export function records(filter) {
         ["Lasted", (record) => duration(record.ended_at - (record.started_at ?? record.ended_at)), "number"],
         ["Players", (record) => record.players.length, "number"],
         ["Outcome", (record) => record.failure?.message ?? record.reason ?? (record.outcome !== null && preview(record.outcome)), "wide"],
+        records.some(({ recorded }) => recorded) && ["Recording", recording],
       ],
-      "No match that is over is on record.",
+      filter.recorded ? "None. The setting modules.<name>.record says which matches are recorded." : "No match that is over is on record.",
     ),
     pager(cursor),
   ]);

@@ -224,8 +224,12 @@ function remove({ name, version, digest }) {
   ask({
     title: `Remove ${name} ${version}?`,
     text: "Its component is deleted from the database, and you can no longer roll back to it.",
+    fields: [{ name: "force", label: "Also if recordings of matches need it", type: "checkbox" }],
     action: "Remove",
     danger: true,
-    run: () => call("DELETE", path`modules/${name}@${digest}`).then(() => `${name} ${version} is removed.`),
+    async run({ force }) {
+      await call("DELETE", `${path`modules/${name}@${digest}`}${force ? "?force=true" : ""}`);
+      return `${name} ${version} is removed.`;
+    },
   });
 }

@@ -2,7 +2,7 @@
 
 import { call, LONG_MS, path, withQuery } from "../api.js";
 import { h } from "../dom.js";
-import { count, matchTime, number } from "../format.js";
+import { count, matchTime, number, sentence } from "../format.js";
 import { changes, preview, tree } from "../json.js";
 import { ONCE, refresh, watch } from "../live.js";
 import { badge, callout, card, choice, code, empty, failure, heading, link, loaded, playerLink, quiet, table } from "../parts.js";
@@ -10,9 +10,9 @@ import { changed, here, replace } from "../place.js";
 
 /** @import { Source } from "../live.js" */
 
-/** Each page of events is a replay, so only the last pages of a long recording are listed. */
+/** A recording may have millions of events. The page of the chosen one is loaded, and the pages beside it. */
 const PAGE_LEN = 1000;
-const PAGES_MAX = 10;
+const GAPS_MAX = 5;
 /** The events that are listed around the chosen one. */
 const LISTED = 13;
 const CHANGES_MAX = 50;
@@ -21,7 +21,8 @@ const CHANGES_MAX = 50;
 
 /** @param {string} id */
 export function timelinePage(id) {
-  const source = watch(`timeline ${id}`, () => loadTimeline(id), ONCE);
+  /** @type {Source<Api.Timeline>} */
+  const source = watch(`timeline ${id}`, () => loadTimeline(id, { limit: 1 }), ONCE);
   const again = () => {
     replace(changed({ event: null }));
     refresh();
@@ -37,37 +38,67 @@ export function timelinePage(id) {
 
 /**
  * @param {string} id
+ * @param {import("../api.js").Query} query
  * @returns {Promise<Api.Timeline>}
  */
-async function loadTimeline(id) {
-  /** @type {(query: import("../api.js").Query) => Promise<Api.Timeline>} */
-  const page = (query) => call("GET", withQuery(path`timelines/${id}`, { ...query, limit: PAGE_LEN }), { withinMs: LONG_MS });
-  const timeline = await page({});
-  const { recording, first, last } = timeline;
-  const start = Math.max(first + PAGE_LEN, last + 1 - PAGES_MAX * PAGE_LEN);
-  const events = start > first + PAGE_LEN ? [] : timeline.events;
-  for (let from = start; from <= last; from += PAGE_LEN) events.push(...(await page({ recording, from })).events);
-  return { ...timeline, events };
+function loadTimeline(id, query) {
+  return call("GET", withQuery(path`timelines/${id}`, query), { withinMs: LONG_MS });
+}
+
+/**
+ * Returns the events around this one, or none while they are being loaded.
+ * @param {Api.Timeline} timeline
+ * @param {number} at
+ */
+function eventsAround({ match, recording, first, last }, at) {
+  const middle = at - ((at - first) % PAGE_LEN);
+  const starts = [middle - PAGE_LEN, middle, middle + PAGE_LEN].filter((from) => from >= first && from <= last);
+  /** @type {Source<Map<string, Api.EventSummary[]>>} */
+  const source = watch(
+    `${recording} ${middle}`,
+    async (known) => {
+      const pages = new Map();
+      for (const from of starts) {
+        const key = `${recording} ${from}`;
+        const events = known?.get(key) ?? (await loadTimeline(match, { recording, from, limit: PAGE_LEN })).events;
+        const own = events.filter(({ event }) => event < from + PAGE_LEN && event <= last);
+        pages.set(key, own);
+      }
+      return pages;
+    },
+    ONCE,
+    `events ${match}`,
+  );
+  return source.value?.has(`${recording} ${middle}`) ? [...source.value.values()].flat() : [];
 }
 
 /** @param {Api.Timeline} timeline */
 function player(timeline) {
   const { query } = here();
-  const { events, failed } = timeline;
-  const [first, last] = [events[0].event, events[events.length - 1].event];
-  const wanted = query.event ? Number(query.event) : (failed.findLast((event) => event >= first) ?? last);
-  const current = events[wanted - first] ?? events[wanted > last ? last - first : 0];
-  const at = current.event;
+  const { first, failed, gaps = [], recorded } = timeline;
+  const last = timeline.diverged === undefined ? timeline.last : timeline.diverged - 1;
+  /** @param {number} event */
+  const gapAt = (event) => gaps.find(({ after, next }) => event > after && event < (next ?? 0));
+  /** @param {number} event */
+  const atOrAfter = (event) => (event > last ? undefined : (gapAt(event)?.next ?? event));
+  /** @param {number} event */
+  const atOrBefore = (event) => (event < first ? undefined : (gapAt(event)?.after ?? event));
+  const wanted = query.event ? Number(query.event) : (failed.at(-1) ?? last);
+  const at = atOrAfter(Math.max(first, Math.trunc(wanted) || first)) ?? last;
+  const events = eventsAround(timeline, at);
   const isSkipping = query.ticks === "skip";
-  const stops = events.filter((event) => !isSkipping || event.kind !== "tick" || event.outcome === "failed" || event === current);
-  const index = stops.indexOf(current);
+  const stops = events.filter(({ event, kind, outcome }) => !isSkipping || kind !== "tick" || outcome === "failed" || event === at);
+  const index = stops.findIndex(({ event }) => event === at);
+  // Where only ticks are loaded, a step goes to the first event beyond them.
+  const previous = stops[index - 1]?.event ?? atOrBefore((events[0]?.event ?? at) - 1);
+  const next = stops[index + 1]?.event ?? atOrAfter((events.at(-1)?.event ?? at) + 1);
   /** @param {number | undefined} event */
   const goTo = (event) => event !== undefined && replace(changed({ event }));
   /** @type {[string, string, number | undefined][]} */
   const moves = [
     ["First", "Home", at > first ? first : undefined],
-    ["Previous", "ArrowLeft", stops[index - 1]?.event],
-    ["Next", "ArrowRight", stops[index + 1]?.event],
+    ["Previous", "ArrowLeft", previous],
+    ["Next", "ArrowRight", next],
     ["Last", "End", at < last ? last : undefined],
     ["Next failure", "f", failed.find((event) => event > at) ?? failed.find((event) => event >= first && event !== at)],
   ];
@@ -117,17 +148,20 @@ function player(timeline) {
   ];
   const from = Math.max(0, Math.min(index - (LISTED >> 1), stops.length - LISTED));
   const list = stops.slice(from, from + LISTED).map((event) => {
-    const props = { type: "button", class: event.outcome, "aria-current": event === current && "step", onclick: () => goTo(event.event) };
+    const props = { type: "button", class: event.outcome, "aria-current": event.event === at && "step", onclick: () => goTo(event.event) };
     const what = [event.kind, event.outcome !== "applied" && ` (${event.outcome})`];
     return h("li", { key: event.event }, h("button", props, quiet(event.event), h("strong", {}, what), code(event.preview)));
   });
   return [
-    at !== wanted && callout("warn", `Event ${query.event} is not in this recording, which begins at the match's last snapshot.`),
-    first > timeline.first && callout("warn", `The recording begins at event ${timeline.first}. Only its last events are listed.`),
+    at !== wanted &&
+      callout("warn", `Event ${query.event} is not in this recording${recorded ? "" : ", which begins at the last snapshot"}.`),
+    recorded?.stopped && callout("warn", `The recording has stopped at the bound ${recorded.stopped}.`),
+    gaps.slice(0, GAPS_MAX).map(({ message }) => callout("warn", sentence(message))),
+    gaps.length > GAPS_MAX && callout("warn", `And ${count(gaps.length - GAPS_MAX, "more gap")}.`),
     timeline.diverged !== undefined &&
       callout("bad", `The replay differs from the recording at event ${timeline.diverged}, and stops there.`),
     card("Recording", scrubber, quiet(`events ${number(first)} to ${number(last)}, ${count(failed.length, "failure")}`)),
-    h("div.timeline", {}, step(timeline, at, query.seat), card("Events", h("ol.events", {}, list))),
+    h("div.timeline", {}, step(timeline, at, atOrBefore(at - 1) === at - 1, query.seat), card("Events", h("ol.events", {}, list))),
   ];
 }
 
@@ -138,9 +172,10 @@ addEventListener("keydown", (event) => document.querySelector(".scrubber") && ke
 /**
  * @param {Api.Timeline} timeline
  * @param {number} at
+ * @param {boolean} hasBefore Whether the recording has the event before.
  * @param {string} [seat]
  */
-function step({ match, recording, first }, at, seat) {
+function step({ match, recording }, at, hasBefore, seat) {
   /** @type {(event: number, known?: Step) => Promise<Api.Event>} */
   const load = async (event, known) =>
     [known?.event, known?.before].find((had) => had?.event === event && had.recording === recording && known?.seat === seat) ??
@@ -148,7 +183,8 @@ function step({ match, recording, first }, at, seat) {
   /** @type {Source<Step>} */
   const source = watch(
     `${recording} ${at} ${seat}`,
-    async (known) => ({ seat, event: await load(at, known), before: at > first ? await load(at - 1, known) : undefined }),
+    // In this order the node replays both in one go.
+    async (known) => ({ seat, before: hasBefore ? await load(at - 1, known) : undefined, event: await load(at, known) }),
     ONCE,
     `event ${match}`,
   );

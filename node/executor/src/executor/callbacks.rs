@@ -10,6 +10,7 @@ use rookery_protocol::{MatchId, NodeLife, PlayerId};
 use rookery_runtime::matches::effect::{Effect, EffectId};
 use rookery_runtime::matches::machine::{Failure, LogLevel};
 use rookery_runtime::matches::recording::MatchCapture;
+use rookery_runtime::matches::tape::TapePiece;
 use rookery_runtime::wasm::Image;
 use rookery_store::Save;
 
@@ -69,6 +70,15 @@ pub trait Callbacks: Send + Sync + 'static {
     fn match_gone(&self, match_id: MatchId);
     /// The match failed for good: its recording is kept for the author of the module.
     fn keep_recording(&self, match_id: MatchId, taken: MatchCapture);
+    /// Whether a match that comes to this node is recorded whole.
+    fn is_recorded(&self, _module: &str, _match_id: MatchId) -> bool {
+        false
+    }
+    /// The next pieces of a whole recording. More come on [`Executor::order_tape`](super::Executor::order_tape), with each snapshot
+    /// for a backup, and before the match's end is written.
+    fn taped(&self, _taped: Taped) {}
+    /// The match has left this node. If it was recorded, its last pieces have come.
+    fn tape_ended(&self, _match_id: MatchId) {}
     /// The match keeps failing after an upgrade. It rests until it is rolled back, or told to
     /// [stay](super::Executor::stay).
     fn roll_back(&self, _match_id: MatchId) {}
@@ -87,6 +97,15 @@ pub struct EffectOf {
     pub is_private: bool,
     pub id: EffectId,
     pub effect: Effect,
+}
+
+/// Pieces of a whole recording.
+#[derive(Debug)]
+pub struct Taped {
+    pub match_id: MatchId,
+    /// The epoch under which the match came to this node.
+    pub epoch: u64,
+    pub pieces: Vec<TapePiece>,
 }
 
 /// An image on its way to the store. It shares its pages with the match, and is encoded when its turn has come.

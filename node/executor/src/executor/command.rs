@@ -262,6 +262,10 @@ pub(super) enum ControlCommand {
     EndProfile {
         reply: oneshot::Sender<Option<Samples>>,
     },
+    Tape {
+        order: TapeOrder,
+        reply: oneshot::Sender<()>,
+    },
     /// The match is lost: have its recording kept.
     KeepRecording,
     Seats {
@@ -313,4 +317,15 @@ pub struct Frozen {
 /// The refusal of a thread whose inbox is full, or that has ended.
 pub(super) fn busy() -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "the node has too much to do")
+}
+
+/// What to do with the tape of a match that is recorded whole.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TapeOrder {
+    /// Hand out what it has.
+    Cut,
+    /// Forget what it has, and record no more.
+    Drop,
+    /// Begin again with a base, and hand that out.
+    Restart,
 }

@@ -14,6 +14,7 @@ mod replica_state;
 mod replicating;
 pub(super) mod station;
 mod tallies;
+mod taping;
 mod versions;
 mod wakes;
 mod writes;
@@ -467,6 +468,7 @@ impl Worker {
                     self.callbacks.down(lane, &to, arrived);
                 }
                 RoomEffect::Over(match_end) => {
+                    owned.hand_out_tape(&*self.callbacks);
                     if let Some(ended) = owned.room.for_returning_players() {
                         let now_ms = self.clock.as_millis() as u64;
                         self.threads.last_views.lock().keep(now_ms, match_id, ended);
@@ -524,6 +526,9 @@ impl Worker {
         };
         owned.dirty = false;
         let (now_us, callbacks) = (self.clock.as_micros() as u64, &self.callbacks);
+        if owned.room.is_tape_due() {
+            owned.hand_out_tape(&**callbacks);
+        }
         if owned.is_paused(|| self.lease) {
             return self.set_wake(slot, None);
         }
@@ -613,6 +618,8 @@ impl Worker {
             replicating.removed(owned.match_ms(self.clock.as_micros() as u64), &*self.callbacks);
         }
         let match_id = owned.room.id();
+        owned.hand_out_tape(&*self.callbacks);
+        self.callbacks.tape_ended(match_id);
         let home = self.threads.home_of(match_id);
         if home.listings().remove(&match_id).is_some() {
             self.callbacks.match_gone(match_id);

@@ -17,7 +17,7 @@ use rookery_runtime::matches::event::Outcome;
 use rookery_runtime::matches::history::History;
 use rookery_runtime::matches::journal::{JournalError, Records};
 use rookery_runtime::matches::machine::{Applied, Diverged, Divergence, Failure, Match};
-use rookery_runtime::matches::part::{DecodeError, HostPart};
+use rookery_runtime::matches::part::{DecodeError, HostPart, StartRecord};
 use rookery_runtime::wasm::{Image, ImageError, Module};
 
 use super::apply::FAILED_INPUTS_MAX;
@@ -132,6 +132,19 @@ impl Rebuilt {
         since: impl IntoIterator<Item = &'a Changes>,
         modules: &BTreeMap<Digest, Module>,
     ) -> Result<Self, RebuildError> {
+        Self::recording(snapshot, since, modules, &|_| false)
+    }
+
+    /// Like [`Rebuilt::new`]. A match that `is_recorded` gets what is replayed onto its tape: its owner may have died before it wrote that.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn recording<'a>(
+        snapshot: &'a Snapshot,
+        since: impl IntoIterator<Item = &'a Changes>,
+        modules: &BTreeMap<Digest, Module>,
+        is_recorded: &dyn Fn(&StartRecord) -> bool,
+    ) -> Result<Self, RebuildError> {
         let room = snapshot.since.room.clone().ok_or(RebuildError::Module)?;
         let module_of = |room: &RoomState| modules.get(&room.digest).ok_or(RebuildError::Module);
         let image = (!snapshot.image.is_empty()).then(|| Image::decode(&snapshot.image));
@@ -145,6 +158,9 @@ impl Rebuilt {
             streams: Vec::new(),
             failed_inputs: VecDeque::new(),
         };
+        if is_recorded(rebuilt.part().start()) {
+            rebuilt.game.begin_tape();
+        }
         let mut applied = Applied::default();
         for changes in std::iter::once(&snapshot.since).chain(since) {
             let module = module_of(changes.room.as_ref().unwrap_or(&rebuilt.room))?;
@@ -284,6 +300,8 @@ impl Room {
         if !self.game.history()?.journal().is_empty() {
             self.renew_base();
         }
+        // The backup forgets the records before this snapshot, so the store must get them.
+        self.is_tape_due = self.game.has_tape();
         Some(CapturedRoom {
             history: self.game.history()?.clone(),
             bytes: self.game.base_bytes(),

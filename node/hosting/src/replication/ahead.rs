@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use rookery_executor::capacity::{Capacity, Reservation};
 use rookery_executor::room::Rebuilt;
 use rookery_protocol::peer::replication::Changes;
+use rookery_runtime::matches::part::StartRecord;
 use rookery_runtime::wasm::Module;
 
 use super::image::CopyImage;
@@ -50,7 +51,7 @@ impl ReplayAhead {
         }
     }
 
-    fn run(&self, capacity: &Capacity, owned: u64) {
+    fn run(&self, capacity: &Capacity, owned: u64, is_recorded: &dyn Fn(&StartRecord) -> bool) {
         let mut state = self.0.lock();
         if let State::Due {
             snapshot,
@@ -60,7 +61,7 @@ impl ReplayAhead {
             && let Some(mut reservation) = capacity.reserve_start(owned, snapshot.rebuild_bytes())
         {
             let modules = BTreeMap::from([(module.digest(), module.clone())]);
-            let rebuilt = Rebuilt::new(&snapshot.clone().into_snapshot(), since, &modules);
+            let rebuilt = Rebuilt::recording(&snapshot.clone().into_snapshot(), since, &modules, is_recorded);
             reservation.settle();
             *state = rebuilt.map_or(State::Gone, |rebuilt| State::Done(Box::new(rebuilt), reservation));
         }
@@ -68,10 +69,20 @@ impl ReplayAhead {
 }
 
 /// Runs those replays that are still wanted, in their order, as far as a node with so many matches has room.
-pub(super) async fn replay(replays: Vec<Weak<ReplayAhead>>, capacity: &Capacity, owned: u64) {
+pub(super) async fn replay(
+    replays: Vec<Weak<ReplayAhead>>,
+    capacity: &Capacity,
+    owned: u64,
+    is_recorded: impl Fn(&StartRecord) -> bool + Clone + Send + Sync + 'static,
+) {
+    let is_recorded = &is_recorded;
     let run = |replay: Weak<ReplayAhead>| async move {
-        let capacity = capacity.clone();
-        let running = tokio::task::spawn_blocking(move || replay.upgrade().map(|replay| replay.run(&capacity, owned)));
+        let (capacity, is_recorded) = (capacity.clone(), is_recorded.clone());
+        let running = tokio::task::spawn_blocking(move || {
+            replay
+                .upgrade()
+                .map(|replay| replay.run(&capacity, owned, &is_recorded))
+        });
         // After a panic the take-over replays the copy itself.
         let _ = running.await;
     };

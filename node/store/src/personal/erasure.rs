@@ -135,7 +135,7 @@ impl Store {
                 }
             }
         }
-        while self.empty_records().await? {
+        while self.empty_records().await? || self.delete_void_recordings().await? {
             if Instant::now() >= until {
                 return Ok(progress);
             }

@@ -2,6 +2,7 @@
 //! emptied as a whole, once the match has ended.
 
 use crate::StoreError;
+use crate::recorded::removal::VOID;
 use crate::sql::{Arg, Sql, Transaction};
 
 /// A statement with the condition that a column is in the JSON list $1.
@@ -39,6 +40,8 @@ pub(crate) async fn mark(transaction: &mut Transaction, matches: &[String]) -> R
         let args = vec![Arg::list(matches), Vec::<u8>::new().into()];
         transaction.change(&FORGET_START, args).await?;
         transaction.change(&MARK, vec![Arg::list(matches)]).await?;
+        // A whole recording does not wait for the end, which a zone never has.
+        transaction.change(&VOID, vec![Arg::list(matches)]).await?;
     }
     Ok(())
 }

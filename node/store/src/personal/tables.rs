@@ -6,6 +6,7 @@
 use super::listing::Column::{Json, Newest, Number, Payload, Secret, Text};
 use super::listing::{Column, Listing};
 use super::marks::in_list;
+use crate::recorded::removal::VOID;
 use crate::sql::Sql;
 
 /// A table of the database.
@@ -173,6 +174,9 @@ pub const TABLES: &[Table] = &[
     table("saves", None, &[Step::Record(in_list!("delete from saves where match_id"))]),
     table("images", None, &[Step::Record(in_list!("delete from images where match_id"))]),
     table("recordings", None, &[Step::Record(in_list!("delete from recordings where match_id"))]),
+    table("recorded_matches", None, &[Step::Record(VOID)]),
+    // The pieces of void recordings are deleted after the last step.
+    table("recording_pieces", None, &[]),
     table("match_logs", None, &[Step::Record(in_list!("delete from match_logs where match_id"))]),
     table("applied_effects", None, &[Step::Record(in_list!("delete from applied_effects where match_id"))]),
     // After the matches, whose players move here when a record is deleted.
@@ -197,6 +201,7 @@ pub const TABLES: &[Table] = &[
     impersonal("nodes"),
     impersonal("operator_tokens"),
     impersonal("queue_waits"),
+    impersonal("recordings_total"),
     impersonal("schedules"),
     impersonal("seen_since"),
 ];
@@ -372,7 +377,8 @@ const JOBS: Listing = listing(
 
 const PLAYED: Listing = large(listing(
     "matches",
-    "select m.id, m.module, m.name, m.status, m.outcome, m.created_at, m.ended_at
+    "select m.id, m.module, m.name, m.status, m.outcome, m.created_at, m.ended_at,
+         (select bytes from recorded_matches r where r.match_id = m.id and r.written_at <> 0) as recording_bytes
      from (select match_id from match_players where player = $1 and match_id > $3 order by match_id limit $2) as p
      join matches m on m.id = p.match_id order by m.id",
     &[Text("id")],
@@ -383,6 +389,7 @@ const PLAYED: Listing = large(listing(
         Payload("outcome"),
         Number("created_at"),
         Number("ended_at"),
+        Number("recording_bytes"),
     ],
 ));
 

@@ -23,8 +23,9 @@ use crate::secret;
 /// Long enough to see that matches go on without it.
 const RESTART_AFTER: Duration = Duration::from_secs(6);
 
-/// Every version is published, and a match outlasts a tick that keeps throwing.
-const LIMITS: [(&str, &str); 2] = [
+/// Every version is published, a match outlasts a tick that keeps throwing, and every match is recorded.
+const LIMITS: [(&str, &str); 3] = [
+    ("ROOKERY_MATCHES__RECORD", "all"),
     ("ROOKERY_LIMITS__MODULE_VERSIONS", "100000"),
     ("ROOKERY_LIMITS__MATCH_FAILURES", "10000"),
 ];

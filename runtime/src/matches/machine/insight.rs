@@ -1,5 +1,6 @@
 //! What an author can learn of a match: where a call failed, and where the time goes. Nothing here changes the match.
 
+use bytes::Bytes;
 use rookery_protocol::peer::MatchFailure;
 
 use super::{Applied, CallMode, Failure, Match};
@@ -25,6 +26,15 @@ impl Match {
         copy.name_frames(applied.failure.as_mut()?);
         incidents.note(self.part().start(), &applied);
         incidents.last().cloned()
+    }
+
+    /// What the match logic would save now. A copy is asked, so the match can be replayed further.
+    pub fn saved_on_copy(&mut self) -> Option<Bytes> {
+        let image = self.image(None).ok()?;
+        let mut copy = Self::from_image(&self.module, self.part().clone(), &image).ok()?;
+        let mut applied = Applied::default();
+        copy.step(self.part().now_ms(), Event::Save, &mut applied);
+        applied.saved
     }
 
     /// Samples the match's calls from now on. False if that is being done already.

@@ -99,7 +99,15 @@ impl Match {
             return;
         }
         match self.instance.image(history.image()) {
-            Ok(image) => history.renew(image, self.instance.state().part.clone()),
+            Ok(image) => {
+                let took = history.event_time();
+                history.renew(image, self.instance.state().part.clone());
+                if let Some(tape) = &mut self.tape
+                    && tape.wants_base(history.image(), history.part(), took)
+                {
+                    tape.begin_chapter(history.for_tape());
+                }
+            }
             Err(failure) => self.history = Err(format!("the match could not be captured: {failure}").into()),
         }
     }

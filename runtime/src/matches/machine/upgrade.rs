@@ -66,6 +66,7 @@ impl Match {
         if let Some(uncopied) = &mut next.uncopied {
             uncopied.push(&applied.record, applied.checksum().value());
         }
+        next.continue_tape(self.tape.take());
         *self = next;
         Ok(())
     }

@@ -383,6 +383,12 @@ impl Worker {
                 let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
                 let _ = reply.send(owned.and_then(|owned| owned.room.end_profile()));
             }
+            ControlCommand::Tape { order, reply } => {
+                if let Some(slot) = slot {
+                    self.order_tape(slot, order);
+                }
+                let _ = reply.send(());
+            }
             ControlCommand::KeepRecording => {
                 let owned = slot.and_then(|slot| self.rooms[slot].as_mut());
                 if let Some(Ok(taken)) = owned.map(|owned| owned.room.capture()) {
@@ -519,7 +525,10 @@ impl Worker {
     }
 
     /// Adds a room that is new on this node. Its match's clock continues from `now_ms`.
-    fn add_new(&mut self, room: Room, now_ms: u64, metrics: ModuleMetrics) -> usize {
+    fn add_new(&mut self, mut room: Room, now_ms: u64, metrics: ModuleMetrics) -> usize {
+        if self.callbacks.is_recorded(room.module(), room.id()) {
+            room.begin_tape();
+        }
         self.read_clock();
         metrics.owned.inc();
         self.threads.home_of(room.id()).owned.fetch_add(1, Ordering::Relaxed);

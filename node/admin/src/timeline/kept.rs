@@ -1,0 +1,138 @@
+//! The recordings that a node keeps in memory for timelines.
+//!
+//! A live match renews its recording all the time. So a recording that was fetched is kept for some minutes under an id, and a request
+//! with that id sees the same events. A kept recording goes when a player of its match is erased, and when the store's is deleted.
+
+use std::collections::VecDeque;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use rookery_hosting::matches::Matches;
+use rookery_hosting::modules::unavailable;
+use rookery_hosting::recordings::reading::{self, Stored};
+use rookery_hosting::recordings::whole::WholeRecording;
+use rookery_protocol::MatchId;
+use rookery_protocol::error::Refusal;
+use rookery_store::{MatchRow, Store, StoreError};
+
+use super::{Ending, Replay};
+
+/// The recordings that are kept, and for how long after their last use. The one that was used least recently goes first.
+const KEPT_MAX: usize = 8;
+const KEPT_BYTES_MAX: usize = 256 << 20;
+const KEPT_FOR: Duration = Duration::from_secs(600);
+
+/// A recording, and what replays have made of it.
+pub(super) struct Kept {
+    pub(super) match_id: MatchId,
+    pub(super) id: String,
+    pub(super) whole: WholeRecording,
+    pub(super) stored: Stored,
+    /// That of the match's row when it was read.
+    epoch: u64,
+    bytes: usize,
+    pub(super) ending: OnceLock<Ending>,
+    /// Where the last request has stopped. One for a later event of that chapter goes on from there.
+    pub(super) replay: Mutex<Option<Replay>>,
+}
+
+/// With the time of their last use, and in that order.
+type Recordings = Mutex<VecDeque<(Arc<Kept>, Instant)>>;
+
+pub(super) struct Shelf {
+    store: Store,
+    recordings: Arc<Recordings>,
+}
+
+impl Shelf {
+    pub(super) fn new(store: Store) -> Self {
+        let recordings = Arc::default();
+        Self { store, recordings }
+    }
+
+    /// Returns the kept recording with this id, or else a whole one that has this event, or else a new one of the match.
+    pub(super) async fn get(
+        &self,
+        matches: &Matches,
+        row: &MatchRow,
+        id: Option<&str>,
+        event: Option<u64>,
+    ) -> Result<Arc<Kept>, Refusal> {
+        // Only another owner takes events back.
+        let has_event = |kept: &Kept| {
+            let is_current = kept.stored.recorded.is_some() && kept.epoch == row.configuration.epoch;
+            is_current && event.is_some_and(|event| kept.whole.chapter_of(event).is_some())
+        };
+        let found = self.find(row.id, |kept| Some(&*kept.id) == id);
+        if let Some(kept) = found.or_else(|| self.find(row.id, has_event)) {
+            if !is_void(&self.store, &kept).await.map_err(|error| unavailable(&error))? {
+                return Ok(self.keep(kept));
+            }
+            self.recordings.lock().retain(|(other, _)| other.match_id != row.id);
+        }
+        let known = self.find(row.id, |_| true).map(|kept| kept.stored.clone());
+        let (whole, stored) = reading::read(matches, row, known.unwrap_or_default()).await?;
+        let (epoch, mut hasher) = (row.configuration.epoch, DefaultHasher::new());
+        let stopped = stored.recorded.map(|recorded| recorded.stopped.is_some());
+        let gaps: Vec<_> = whole.gaps().iter().map(|gap| (gap.after, gap.next)).collect();
+        (row.id, epoch, whole.span(), gaps, stopped).hash(&mut hasher);
+        let id = format!("{:016x}", hasher.finish());
+        if let Some(same) = self.find(row.id, |kept| kept.id == id) {
+            return Ok(self.keep(same));
+        }
+        let kept = Arc::new(Kept {
+            match_id: row.id,
+            id,
+            bytes: whole.bytes(),
+            whole,
+            stored,
+            epoch,
+            ending: OnceLock::new(),
+            replay: Mutex::default(),
+        });
+        let (recordings, store) = (Arc::downgrade(&self.recordings), self.store.clone());
+        tokio::spawn(forget(recordings, store, Arc::downgrade(&kept)));
+        Ok(self.keep(kept))
+    }
+
+    fn find(&self, match_id: MatchId, is_wanted: impl Fn(&Kept) -> bool) -> Option<Arc<Kept>> {
+        let recordings = self.recordings.lock();
+        let mut newest_first = recordings.iter().rev().map(|(kept, _)| kept);
+        newest_first
+            .find(|kept| kept.match_id == match_id && is_wanted(kept))
+            .cloned()
+    }
+
+    fn keep(&self, kept: Arc<Kept>) -> Arc<Kept> {
+        let mut recordings = self.recordings.lock();
+        recordings.retain(|(other, _)| other.id != kept.id);
+        while recordings.len() >= KEPT_MAX
+            || recordings.iter().map(|(other, _)| other.bytes).sum::<usize>() > KEPT_BYTES_MAX
+        {
+            recordings.pop_front();
+        }
+        recordings.push_back((Arc::clone(&kept), Instant::now()));
+        kept
+    }
+}
+
+async fn is_void(store: &Store, kept: &Kept) -> Result<bool, StoreError> {
+    match kept.stored.recorded {
+        Some(_) => Ok(store.recorded_matches(&[kept.match_id]).await?.is_empty()),
+        None => store.is_record_erased(kept.match_id).await,
+    }
+}
+
+/// Drops a recording when it is no longer used, or void.
+async fn forget(recordings: Weak<Recordings>, store: Store, kept: Weak<Kept>) -> Option<()> {
+    loop {
+        tokio::time::sleep(KEPT_FOR / 60).await;
+        let kept = kept.upgrade()?;
+        let is_void = is_void(&store, &kept).await.unwrap_or(false);
+        let stays =
+            |(other, used): &(Arc<Kept>, Instant)| used.elapsed() < KEPT_FOR && !(is_void && other.id == kept.id);
+        recordings.upgrade()?.lock().retain(stays);
+    }
+}

@@ -1,0 +1,133 @@
+//! Gathers all that there is of a match's recording, on any node: the pieces in the store, those that nodes have yet to write, and the
+//! match's last moments. A match that is not recorded whole has only these.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rookery_boxed::boxed;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::PeerRequest;
+use rookery_runtime::matches::recording::Recording;
+use rookery_store::{MatchRow, MatchStatus, RecordedMatch, StoredPiece};
+
+use super::recorder::WRITTEN_WITHIN;
+use super::whole::{Piece, WholeRecording};
+use super::{last_moments, lost, unless_erased, unreadable};
+use crate::matches::Matches;
+use crate::modules::unavailable;
+
+const ASK_WITHIN: Duration = WRITTEN_WITHIN.saturating_add(Duration::from_millis(500));
+
+/// What was read of the store. The next reading goes on from it.
+#[derive(Debug, Clone, Default)]
+pub struct Stored {
+    /// None if the match has no whole recording.
+    pub recorded: Option<RecordedMatch>,
+    pieces: Vec<Arc<Piece>>,
+    /// The number of the last one.
+    read: u64,
+}
+
+impl Stored {
+    fn whole(&self) -> WholeRecording {
+        WholeRecording::of(self.pieces.iter().cloned())
+    }
+}
+
+/// Returns a match's recording, which has a chapter.
+///
+/// # Errors
+/// `match.not_found` if there is no recording, `match.closed` if the match cannot be recorded, `unavailable`.
+#[boxed]
+pub async fn read(matches: &Matches, row: &MatchRow, mut stored: Stored) -> Result<(WholeRecording, Stored), Refusal> {
+    unless_erased(matches.context.store(), row).await?;
+    // Before the pieces are written, so that they reach up to its base.
+    let present = match row.status.is_live() {
+        true => Some(recent(matches, row).await),
+        false => None,
+    };
+    read_store(matches, row, &mut stored).await?;
+    let is_wanted = matches.context.config().records(&row.module, row.id);
+    let with = |stored: &Stored, recent: Option<&Result<Arc<Piece>, Refusal>>| {
+        WholeRecording::of(stored.pieces.iter().chain(recent.into_iter().flatten()).cloned())
+    };
+    let is_stopped = stored.recorded.is_some_and(|recorded| recorded.stopped.is_some());
+    if (is_wanted || stored.recorded.is_some()) && !is_stopped {
+        let request = PeerRequest::WriteRecording { target: row.id };
+        if stored.recorded.is_none() || !with(&stored, present.as_ref()).gaps().is_empty() {
+            let _ = matches
+                .peers
+                .ask(&row.configuration.owner.name, &request, ASK_WITHIN)
+                .await;
+            read_store(matches, row, &mut stored).await?;
+        }
+        // An earlier owner may still be writing.
+        let gaps = with(&stored, present.as_ref()).gaps();
+        if gaps.iter().any(|gap| gap.next > Some(gap.after + 1)) {
+            let here = matches.peers.ask_here(request.clone());
+            tokio::join!(here, matches.peers.ask_all_within(&request, ASK_WITHIN));
+            read_store(matches, row, &mut stored).await?;
+        }
+    }
+    let recent = match present {
+        None if !stored.whole().has_end() => Some(recent(matches, row).await),
+        present => present,
+    };
+    let whole = with(&stored, recent.as_ref());
+    match recent {
+        Some(Err(refusal)) if whole.chapters().is_empty() => Err(explained(refusal, row, &stored, is_wanted)),
+        _ => Ok((whole, stored)),
+    }
+}
+
+async fn recent(matches: &Matches, row: &MatchRow) -> Result<Arc<Piece>, Refusal> {
+    let (file, epoch) = (last_moments(matches, row).await?, row.configuration.epoch);
+    let read = tokio::task::spawn_blocking(move || {
+        let sections = Recording::decode(&file).map_err(|error| unreadable(&error))?;
+        Piece::read(sections, epoch).map_err(|error| unreadable(&error))
+    });
+    read.await.map_err(|_| lost())?
+}
+
+/// Reads the pieces that have come since the last time.
+async fn read_store(matches: &Matches, row: &MatchRow, stored: &mut Stored) -> Result<(), Refusal> {
+    let store = matches.context.store();
+    let recorded = store.recorded_matches(&[row.id]).await;
+    let recorded = recorded.map_err(|error| unavailable(&error))?.remove(&row.id);
+    if recorded.map(|now| now.epoch) != stored.recorded.map(|before| before.epoch) {
+        *stored = Stored::default();
+    }
+    stored.recorded = recorded;
+    while stored.read < recorded.map_or(0, |recorded| recorded.pieces) {
+        let page = store.read_recording_pieces(row.id, stored.read).await;
+        let page = page.map_err(|error| unavailable(&error))?;
+        let Some(last) = page.last() else { break };
+        stored.read = last.number;
+        // A piece that this version cannot read leaves a gap.
+        let piece = |row: StoredPiece| Piece::read(Recording::decode(&row.piece).ok()?, row.epoch).ok();
+        let read = tokio::task::spawn_blocking(move || page.into_iter().filter_map(piece).collect::<Vec<_>>());
+        stored.pieces.extend(read.await.map_err(|_| lost())?);
+    }
+    Ok(())
+}
+
+/// Says why a match that has ended has no recording.
+fn explained(refusal: Refusal, row: &MatchRow, stored: &Stored, is_wanted: bool) -> Refusal {
+    if row.status != MatchStatus::Ended || !is_wanted && refusal.code != ErrorCode::MatchNotFound {
+        return refusal;
+    }
+    let why = match stored.recorded.and_then(|recorded| recorded.stopped) {
+        Some(bound) => format!("not even its start fitted into {}", bound.key()),
+        None if is_wanted => {
+            "it was not recorded, or is deleted (matches.recordings_for, matches.recordings_total)".into()
+        }
+        None => format!(
+            "only failed matches keep one, and those that modules.{}.record selects",
+            row.module
+        ),
+    };
+    Refusal::new(
+        ErrorCode::MatchNotFound,
+        format!("match {} has no recording: {why}", row.id),
+    )
+}

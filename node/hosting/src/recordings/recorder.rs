@@ -1,0 +1,236 @@
+//! Brings the whole recordings of this node's matches into the store, and deletes old ones. `backlog` has the rules of the queue.
+//!
+//! No match waits for it. What waits here is lost with the node; a backup that takes over records again what it has replayed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use rookery_boxed::boxed;
+use rookery_cluster::context::NodeContext;
+use rookery_cluster::{retry, turns};
+use rookery_executor::Executor;
+use rookery_executor::executor::Taped;
+use rookery_protocol::MatchId;
+use rookery_runtime::matches::tape::TapePiece;
+use rookery_store::{Appended, NewPiece, RecordingLimits, StoreError};
+use tokio::sync::{Notify, watch};
+
+use super::backlog::{Backlog, Entry};
+
+/// How often tapes are cut. A match without a backup loses so much of its recording with its node.
+const CUT_EVERY: Duration = Duration::from_secs(2);
+
+/// How long a reader, the row of an ended match or a stopping node waits for pieces to be written.
+pub(super) const WRITTEN_WITHIN: Duration = Duration::from_millis(1_500);
+
+const SWEEP_SOONEST: Duration = Duration::from_secs(1);
+const SWEEP_EVERY: Duration = Duration::from_secs(60);
+
+/// The pause between two deleting transactions, in which others get their turn on a SQLite file.
+const DELETE_PAUSE: Duration = Duration::from_millis(5);
+
+/// The whole recordings of this node on their way to the store.
+pub struct Recorder {
+    context: Arc<NodeContext>,
+    executor: Executor,
+    is_on: bool,
+    backlog: Mutex<Backlog<Arc<TapePiece>>>,
+    added: Notify,
+    /// How many pieces have left the backlog.
+    done: watch::Sender<u64>,
+}
+
+#[boxed]
+impl Recorder {
+    pub fn start(context: &Arc<NodeContext>, executor: &Executor) -> Arc<Self> {
+        let recorder = Arc::new(Self {
+            context: Arc::clone(context),
+            executor: executor.clone(),
+            is_on: context.config().records_any(),
+            backlog: Mutex::new(Backlog::new()),
+            added: Notify::new(),
+            done: watch::Sender::new(0),
+        });
+        if recorder.is_on {
+            context.spawn(Arc::clone(&recorder).keep_cutting());
+            context.spawn(Arc::clone(&recorder).keep_writing());
+        }
+        context.spawn(Arc::clone(&recorder).keep_sweeping());
+        recorder
+    }
+
+    /// Takes pieces from an executor thread.
+    pub fn add(&self, taped: Taped) {
+        let Taped {
+            match_id,
+            epoch,
+            pieces,
+        } = taped;
+        for piece in pieces {
+            let entry = Entry {
+                match_id,
+                epoch,
+                bytes: piece.bytes(),
+                has_base: piece.begins().is_some(),
+                piece: Arc::new(piece),
+            };
+            let is_broken = self.backlog.lock().add(entry);
+            if is_broken {
+                self.context.metrics().recording_gaps.inc();
+                tracing::warn!(target = %match_id, "the recording of a match gets a gap: too much waits for the store");
+            }
+            self.added.notify_one();
+        }
+    }
+
+    /// A match has left this node.
+    pub fn forget(&self, match_id: MatchId) {
+        if self.is_on {
+            self.backlog.lock().forget(match_id);
+        }
+    }
+
+    /// Writes what this node has of a match's recording. Gives up after a short time; the pieces are written later then.
+    pub async fn write_of(&self, match_id: MatchId) {
+        if self.is_on {
+            self.write_now(&[match_id], |other| other == match_id).await;
+        }
+    }
+
+    /// Writes all recordings, before the node stops.
+    pub async fn write_all(&self) {
+        let matches = self.backlog.lock().matches();
+        self.write_now(&matches, |_| true).await;
+    }
+
+    async fn write_now(&self, matches: &[MatchId], is_wanted: impl Fn(MatchId) -> bool) {
+        let written = async {
+            self.cut(matches).await;
+            let count = self.backlog.lock().done_after(is_wanted);
+            let _ = self.done.subscribe().wait_for(|done| *done >= count).await;
+        };
+        let _ = tokio::time::timeout(WRITTEN_WITHIN, written).await;
+    }
+
+    async fn cut(&self, matches: &[MatchId]) {
+        let order = |match_id: &MatchId| {
+            let order = self.backlog.lock().order(*match_id)?;
+            Some(self.executor.order_tape(*match_id, order))
+        };
+        let orders: Vec<_> = matches.iter().filter_map(order).collect();
+        join_all(orders).await;
+    }
+
+    async fn keep_cutting(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(CUT_EVERY).await;
+            let matches = self.backlog.lock().matches();
+            // One slow match must not hold up the orders of the others.
+            let _ = tokio::time::timeout(CUT_EVERY, self.cut(&matches)).await;
+            let metrics = self.context.metrics();
+            metrics.matches_recorded.set(matches.len() as i64);
+            metrics.recording_waiting_bytes.set(self.backlog.lock().bytes() as i64);
+        }
+    }
+
+    async fn keep_writing(self: Arc<Self>) {
+        loop {
+            let batch = self.backlog.lock().batch();
+            if batch.is_empty() {
+                self.added.notified().await;
+                continue;
+            }
+            let matches: Vec<MatchId> = batch.iter().map(|entry| entry.match_id).collect();
+            let appended = self.write(batch).await;
+            let (metrics, mut backlog) = (self.context.metrics(), self.backlog.lock());
+            match appended {
+                Some(appended) => {
+                    appended.closed.into_iter().for_each(|id| backlog.close(id));
+                    metrics.recording_written_bytes.inc_by(appended.bytes);
+                    metrics.recordings_stopped.inc_by(appended.stopped);
+                    metrics.recordings_evicted.inc_by(appended.evicted);
+                }
+                None => {
+                    let broken = matches.iter().filter(|id| backlog.refused(**id));
+                    metrics.recording_gaps.inc_by(broken.count() as u64);
+                }
+            }
+            self.done.send_replace(backlog.finish(matches.len()));
+        }
+    }
+
+    /// Waits for the store as long as it is away. None if it will never take these pieces.
+    async fn write(&self, batch: Vec<Entry<Arc<TapePiece>>>) -> Option<Appended> {
+        let encode = |entry: Entry<Arc<TapePiece>>| NewPiece {
+            match_id: entry.match_id,
+            epoch: entry.epoch,
+            digest: entry.piece.begins(),
+            piece: entry.piece.record().encode(),
+        };
+        let encoding = tokio::task::spawn_blocking(move || batch.into_iter().map(encode).collect::<Vec<_>>());
+        let (pieces, rules) = (encoding.await.ok()?, &self.context.config().matches);
+        let limits = RecordingLimits {
+            match_bytes: rules.recording_size.bytes(),
+            total_bytes: rules.recordings_total.bytes(),
+        };
+        let waits = |error: &StoreError| {
+            tracing::debug!(error = error as &dyn std::error::Error, "recordings wait for the store");
+        };
+        let append = || self.context.store().append_recordings(&pieces, limits);
+        match retry::until_answered(append, waits).await {
+            Ok(appended) => {
+                // What has made room must go as fast as new pieces come. What is left is the next sweep's.
+                if appended.evicted > 0 {
+                    let _ = self.delete_void().await;
+                }
+                Some(appended)
+            }
+            Err(error) => {
+                let error = &error as &dyn std::error::Error;
+                tracing::error!(error, "recordings get a gap: the store refuses their pieces");
+                None
+            }
+        }
+    }
+
+    /// Where nothing is recorded, this ends with the last recording of an earlier configuration.
+    async fn keep_sweeping(self: Arc<Self>) {
+        let rules = &self.context.config().matches;
+        let kept_for = rules.recordings_for.min(rules.records_for);
+        loop {
+            tokio::time::sleep(kept_for.clamp(SWEEP_SOONEST, SWEEP_EVERY)).await;
+            if !turns::is_youngest(&self.context) {
+                continue;
+            }
+            match self.sweep(kept_for).await {
+                Ok(false) if !self.is_on => return,
+                Ok(_) => {}
+                Err(error) => tracing::debug!(
+                    error = &error as &dyn std::error::Error,
+                    "old recordings were not swept"
+                ),
+            }
+        }
+    }
+
+    /// Returns whether there were any recordings.
+    async fn sweep(&self, kept_for: Duration) -> Result<bool, StoreError> {
+        let store = self.context.store();
+        if !store.has_recordings().await? {
+            return Ok(false);
+        }
+        while store.expire_recordings(kept_for.as_millis() as u64).await? {
+            self.delete_void().await?;
+        }
+        self.delete_void().await.map(|()| true)
+    }
+
+    async fn delete_void(&self) -> Result<(), StoreError> {
+        while self.context.store().delete_void_recordings().await? {
+            tokio::time::sleep(DELETE_PAUSE).await;
+        }
+        Ok(())
+    }
+}

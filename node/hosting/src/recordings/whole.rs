@@ -1,0 +1,244 @@
+//! A whole recording: chapters, each a base and the records after it, put together from the pieces that a match's owners have written.
+//! The last moments of a match that is not recorded whole are one chapter.
+//!
+//! Pure. Invariant: chapters do not overlap. Where pieces do, the later owner's count, since the match went on from them.
+
+#![deny(clippy::disallowed_methods)]
+
+mod file;
+
+use std::sync::Arc;
+
+use rookery_protocol::Digest;
+use rookery_runtime::matches::event::Outcome;
+use rookery_runtime::matches::journal::{Journal, Recorded, Records};
+use rookery_runtime::matches::part::{HostPart, StartRecord};
+use rookery_runtime::matches::recording::{Recording, UnplayableError};
+
+pub use self::file::{FileError, RecordingFile};
+
+/// Records that were written together, with a base if they begin a chapter.
+#[derive(Debug)]
+pub struct Piece {
+    sections: Recording,
+    epoch: u64,
+    /// That of its base.
+    start: Option<Box<StartRecord>>,
+    records: Records,
+    after: u64,
+    last: u64,
+    failed: Vec<u64>,
+}
+
+impl Piece {
+    /// Reads a piece of the owner that got the match under `epoch`. A damaged record ends it; a replay says so.
+    ///
+    /// # Errors
+    /// Its base or the head of its journal cannot be read.
+    pub fn read(sections: Recording, epoch: u64) -> Result<Arc<Self>, UnplayableError> {
+        let base = (!sections.base.is_empty()).then(|| HostPart::decode(&sections.base));
+        let base = base.transpose().map_err(UnplayableError::Part)?;
+        let records = Records::read(sections.journal.clone()).map_err(UnplayableError::Journal)?;
+        let (after, _) = records.after();
+        let (mut last, mut failed) = (after, Vec::new());
+        for recorded in records.clone().flatten() {
+            last = recorded.no;
+            failed.extend(matches!(recorded.outcome, Outcome::Trapped(_)).then_some(last));
+        }
+        Ok(Arc::new(Self {
+            sections,
+            epoch,
+            start: base.map(|base| Box::new(base.start().clone())),
+            records,
+            after,
+            last,
+            failed,
+        }))
+    }
+
+    fn bytes(&self) -> usize {
+        let sections = &self.sections;
+        size_of::<Self>() + sections.image.len() + sections.base.len() + sections.journal.len() + sections.last.len()
+    }
+}
+
+/// Events that can be replayed without those before them.
+#[derive(Debug)]
+pub struct Chapter {
+    /// The first has the base. The last may have events beyond `last`, which do not count.
+    pieces: Vec<Arc<Piece>>,
+    last: u64,
+}
+
+impl Chapter {
+    /// The number of the event before its first.
+    pub fn after(&self) -> u64 {
+        self.pieces[0].after
+    }
+
+    pub fn last(&self) -> u64 {
+        self.last
+    }
+
+    pub fn start(&self) -> &StartRecord {
+        self.pieces[0].start.as_ref().expect("a chapter begins with a base")
+    }
+
+    pub fn digest(&self) -> Digest {
+        self.start().digest
+    }
+
+    /// The piece that has the state after the chapter's last event.
+    fn end(&self) -> Option<&Piece> {
+        let piece = self.pieces.last()?;
+        (piece.last == self.last && !piece.sections.last.is_empty()).then_some(piece)
+    }
+
+    /// The chapter as a recording of its own, without a component.
+    pub fn recording(&self) -> Recording {
+        let (first, end) = (&self.pieces[0], self.end());
+        if self.pieces.len() == 1 && first.last == self.last {
+            return first.sections.clone();
+        }
+        let (after, at_ms) = first.records.after();
+        let mut journal = Journal::after(after, at_ms).encode();
+        for piece in &self.pieces {
+            journal.extend_from_slice(&piece.records.clone().encoded_to(self.last));
+        }
+        Recording {
+            journal: journal.into(),
+            last: end.map(|end| end.sections.last.clone()).unwrap_or_default(),
+            hash: end.and_then(|end| end.sections.hash),
+            ..first.sections.clone()
+        }
+    }
+
+    fn cut_off(&mut self, last: u64) {
+        if last < self.last {
+            let kept = self.pieces.partition_point(|piece| piece.after < last);
+            self.pieces.truncate(kept.max(1));
+            self.last = last;
+        }
+    }
+}
+
+/// A place at which a recording does not simply go on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Gap {
+    /// The last event before it; 0 if the recording lacks the match's start.
+    pub after: u64,
+    /// The first event after it; none if the recording lacks the match's end or present.
+    pub next: Option<u64>,
+    /// If the match continued from a save here: how many recorded events that has undone. They are left out.
+    pub undone: Option<u64>,
+}
+
+#[derive(Debug, Default)]
+pub struct WholeRecording {
+    chapters: Vec<Chapter>,
+    /// The events after which the match continued from a save, each with the number of undone events.
+    restorations: Vec<(u64, u64)>,
+}
+
+impl WholeRecording {
+    /// Puts pieces together. Those of one epoch come in the order in which they were written; some may be missing, or come twice.
+    pub fn of(pieces: impl IntoIterator<Item = Arc<Piece>>) -> Self {
+        let mut pieces: Vec<Arc<Piece>> = pieces.into_iter().collect();
+        pieces.sort_by_key(|piece| piece.epoch);
+        let mut whole = Self::default();
+        for piece in pieces {
+            if let Some(start) = &piece.start {
+                whole.go_back(piece.after, start.incarnation);
+                whole.chapters.push(Chapter {
+                    last: piece.last,
+                    pieces: vec![piece],
+                });
+            } else if let Some(chapter) = whole.chapters.last_mut()
+                && (chapter.pieces[0].epoch, chapter.last) == (piece.epoch, piece.after)
+            {
+                chapter.last = piece.last;
+                chapter.pieces.push(piece);
+            }
+        }
+        whole
+    }
+
+    /// Drops all that came after this event, from which the match goes on as this incarnation.
+    fn go_back(&mut self, event: u64, incarnation: u32) {
+        let Some(before) = self.chapters.last() else { return };
+        self.restorations.retain(|(after, _)| *after <= event);
+        if before.start().incarnation != incarnation {
+            self.restorations.retain(|(after, _)| *after < event);
+            self.restorations.push((event, before.last.saturating_sub(event)));
+        }
+        while self.chapters.pop_if(|chapter| chapter.after() >= event).is_some() {}
+        if let Some(chapter) = self.chapters.last_mut() {
+            chapter.cut_off(event);
+        }
+    }
+
+    pub fn chapters(&self) -> &[Chapter] {
+        &self.chapters
+    }
+
+    /// The numbers of the first and the last event. There is none if the first is the greater.
+    pub fn span(&self) -> (u64, u64) {
+        let first = self.chapters.first().map_or(0, Chapter::after) + 1;
+        (first, self.chapters.last().map_or(0, Chapter::last))
+    }
+
+    /// The index of the chapter that has this event.
+    pub fn chapter_of(&self, event: u64) -> Option<usize> {
+        let index = self.chapters.partition_point(|chapter| chapter.last < event);
+        (self.chapters.get(index)?.after() < event).then_some(index)
+    }
+
+    /// The records from this event on, each with its chapter. Nothing is replayed, and earlier pieces are not read.
+    pub fn records(&self, from: u64) -> impl Iterator<Item = (&Chapter, Recorded)> {
+        let chapters = self.chapters.iter().skip_while(move |chapter| chapter.last < from);
+        chapters.flat_map(move |chapter| {
+            let pieces = chapter.pieces.iter().skip_while(move |piece| piece.last < from);
+            let records = pieces.flat_map(|piece| piece.records.clone().flatten());
+            let wanted = records.filter(move |recorded| (from..=chapter.last).contains(&recorded.no));
+            wanted.map(move |recorded| (chapter, recorded))
+        })
+    }
+
+    /// The events whose calls were aborted.
+    pub fn failed(&self) -> impl DoubleEndedIterator<Item = u64> {
+        self.chapters.iter().flat_map(|chapter| {
+            let failed = chapter.pieces.iter().flat_map(|piece| &piece.failed);
+            failed.copied().filter(|event| *event <= chapter.last)
+        })
+    }
+
+    /// Whether it has the match's state after its last event: at the end, or when the owner was asked.
+    pub fn has_end(&self) -> bool {
+        self.chapters.last().is_some_and(|chapter| chapter.end().is_some())
+    }
+
+    pub fn gaps(&self) -> Vec<Gap> {
+        let (mut gaps, mut after) = (Vec::new(), 0);
+        for chapter in &self.chapters {
+            let restored = self.restorations.iter().find(|(event, _)| *event == chapter.after());
+            let undone = restored.map(|(_, undone)| *undone);
+            if chapter.after() > after || undone.is_some() {
+                let next = Some(chapter.after() + 1);
+                gaps.push(Gap { after, next, undone });
+            }
+            after = chapter.last;
+        }
+        let (next, undone) = (None, None);
+        gaps.extend((!self.has_end()).then_some(Gap { after, next, undone }));
+        gaps
+    }
+
+    /// Its approximate size in memory.
+    pub fn bytes(&self) -> usize {
+        let pieces = self.chapters.iter().flat_map(|chapter| &chapter.pieces);
+        pieces.map(|piece| piece.bytes()).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,206 @@
+//! Adds pieces to whole recordings, those of many matches in one transaction.
+//!
+//! Invariants: no recording and not their total outgrows its bound by a piece. A recording that has stopped or is void gets no further piece.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use rookery_boxed::boxed;
+use rookery_protocol::{Digest, MatchId};
+
+use super::removal::{add_to_total, evict};
+use super::{RecordedMatch, RecordingBound, recorded_match};
+use crate::personal::marks::in_list;
+use crate::sql::{Arg, Sql, Transaction, args};
+use crate::text::hex;
+use crate::{Store, StoreError, transact};
+
+/// What a row takes besides its piece. It counts against the bounds, which so limit the number of rows too.
+const ROW_BYTES: u64 = 128;
+
+/// A larger piece gets a statement of its own, in which it is not spelled out in hex.
+const LISTED_BYTES_MAX: usize = 32 << 10;
+
+#[derive(Debug, Clone)]
+pub struct NewPiece {
+    pub match_id: MatchId,
+    pub epoch: u64,
+    /// The version of the module, if the piece begins a chapter.
+    pub digest: Option<Digest>,
+    pub piece: Bytes,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct RecordingLimits {
+    pub match_bytes: u64,
+    pub total_bytes: u64,
+}
+
+/// What came of adding pieces.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Appended {
+    pub bytes: u64,
+    /// The matches of which no further piece is taken: their recordings have stopped, a player is erased, or they are gone.
+    pub closed: BTreeSet<MatchId>,
+    /// How many recordings have stopped at a bound just now.
+    pub stopped: u64,
+    /// How many recordings of ended matches were made void, to make room.
+    pub evicted: u64,
+}
+
+const READ: Sql = in_list!(
+    "select m.id, r.epoch, r.pieces, r.bytes, r.stopped, r.written_at,
+         (select count(*) from erased_matches e where e.match_id = m.id) as erased
+     from matches m left join recorded_matches r on r.match_id = m.id where m.id"
+);
+
+/// Each row `[match, epoch, pieces, bytes, stopped]`. An erasure may have made the recording void since it was read.
+const WRITE: Sql = Sql {
+    sqlite: "insert into recorded_matches (match_id, epoch, pieces, bytes, stopped, written_at)
+             select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, (select now_ms from clock)
+             from json_each($1) as r where true
+             on conflict (match_id) do update set pieces = excluded.pieces, bytes = excluded.bytes, stopped = excluded.stopped,
+                 written_at = case when recorded_matches.written_at = 0 then 0 else excluded.written_at end",
+    postgres: "insert into recorded_matches (match_id, epoch, pieces, bytes, stopped, written_at)
+               select r.v ->> 0, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, (r.v ->> 3)::bigint, r.v ->> 4, (select now_ms from clock)
+               from jsonb_array_elements($1::jsonb) as r (v)
+               on conflict (match_id) do update set pieces = excluded.pieces, bytes = excluded.bytes, stopped = excluded.stopped,
+                   written_at = case when recorded_matches.written_at = 0 then 0 else excluded.written_at end",
+};
+
+/// Each row `[match, number, epoch, digest, piece in hex]`.
+const INSERT_LISTED: Sql = Sql {
+    sqlite: "insert into recording_pieces (match_id, number, epoch, digest, piece)
+             select r.value ->> 0, r.value ->> 1, r.value ->> 2, r.value ->> 3, unhex(r.value ->> 4)
+             from json_each($1) as r where true on conflict do nothing",
+    postgres: "insert into recording_pieces (match_id, number, epoch, digest, piece)
+               select r.v ->> 0, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, r.v ->> 3, decode(r.v ->> 4, 'hex')
+               from jsonb_array_elements($1::jsonb) as r (v) on conflict do nothing",
+};
+
+const INSERT: Sql = Sql::both(
+    "insert into recording_pieces (match_id, number, epoch, digest, piece) values ($1, $2, $3, $4, $5) on conflict do nothing",
+);
+
+#[boxed]
+impl Store {
+    /// Adds pieces in this order. Recordings of ended matches make room if that is needed, the oldest first.
+    pub async fn append_recordings(
+        &self,
+        pieces: &[NewPiece],
+        limits: RecordingLimits,
+    ) -> Result<Appended, StoreError> {
+        let work = transact(&self.inner.database, async |transaction| {
+            append(transaction, pieces, limits).await
+        });
+        self.large("append_recordings", Box::pin(work)).await
+    }
+}
+
+async fn append(
+    transaction: &mut Transaction,
+    pieces: &[NewPiece],
+    limits: RecordingLimits,
+) -> Result<Appended, StoreError> {
+    // This locks the total, so the nodes take turns.
+    let before = add_to_total(transaction, 0).await?;
+    let ids: BTreeSet<MatchId> = pieces.iter().map(|piece| piece.match_id).collect();
+    let mut open = open_recordings(transaction, &ids).await?;
+    let (mut appended, mut total, mut may_evict) = (Appended::default(), before, true);
+    let mut taken = Vec::new();
+    for new in pieces {
+        let Some(recorded) = open.get_mut(&new.match_id) else {
+            continue;
+        };
+        let recorded = recorded.get_or_insert_with(|| {
+            total += ROW_BYTES;
+            RecordedMatch {
+                epoch: new.epoch,
+                pieces: 0,
+                bytes: ROW_BYTES,
+                stopped: None,
+            }
+        });
+        if recorded.stopped.is_some() {
+            continue;
+        }
+        let bytes = ROW_BYTES + new.piece.len() as u64;
+        let fits = recorded.bytes + bytes <= limits.match_bytes;
+        while fits && may_evict && total + bytes > limits.total_bytes {
+            let (count, freed) = evict(transaction, total + bytes - limits.total_bytes, &ids).await?;
+            (may_evict, total) = (count > 0, total.saturating_sub(freed));
+            appended.evicted += count;
+        }
+        if !fits || total + bytes > limits.total_bytes {
+            recorded.stopped = Some(if fits {
+                RecordingBound::Total
+            } else {
+                RecordingBound::Size
+            });
+            appended.stopped += 1;
+            continue;
+        }
+        (recorded.pieces, recorded.bytes, total) = (recorded.pieces + 1, recorded.bytes + bytes, total + bytes);
+        appended.bytes += bytes;
+        taken.push((recorded.pieces, new));
+    }
+    insert(transaction, &taken).await?;
+    let written: BTreeMap<MatchId, RecordedMatch> = open.into_iter().filter_map(|(id, row)| Some((id, row?))).collect();
+    let rows = written.iter().map(|(id, row)| {
+        (
+            id,
+            row.epoch,
+            row.pieces,
+            row.bytes,
+            row.stopped.map(RecordingBound::key),
+        )
+    });
+    let rows = Arg::list(rows);
+    transaction.change(&WRITE, vec![rows]).await?;
+    add_to_total(transaction, total as i64 - before as i64).await?;
+    appended.closed = ids;
+    appended
+        .closed
+        .retain(|id| written.get(id).is_none_or(|row| row.stopped.is_some()));
+    Ok(appended)
+}
+
+/// Those of these matches whose recordings take pieces, each with its row if it has one.
+async fn open_recordings(
+    transaction: &mut Transaction,
+    ids: &BTreeSet<MatchId>,
+) -> Result<BTreeMap<MatchId, Option<RecordedMatch>>, StoreError> {
+    let (mut open, mut erased) = (BTreeMap::new(), Vec::new());
+    for row in transaction.rows(&READ, vec![Arg::list(ids)]).await? {
+        let (id, written_at) = (row.parse("id")?, row.unsigned_opt("written_at")?);
+        let recorded = written_at.map(|_| recorded_match(&row)).transpose()?;
+        if row.unsigned("erased")? > 0 {
+            erased.push(id);
+        } else if written_at != Some(0) && recorded.is_none_or(|recorded| recorded.stopped.is_none()) {
+            open.insert(id, recorded);
+        }
+    }
+    if !erased.is_empty() {
+        transaction
+            .change(&super::removal::VOID, vec![Arg::list(erased)])
+            .await?;
+    }
+    Ok(open)
+}
+
+async fn insert(transaction: &mut Transaction, numbered: &[(u64, &NewPiece)]) -> Result<(), StoreError> {
+    let mut listed = Vec::new();
+    for &(number, new) in numbered {
+        let (id, digest) = (new.match_id.to_string(), new.digest.map(|digest| digest.to_string()));
+        if new.piece.len() <= LISTED_BYTES_MAX {
+            listed.push((id, number, new.epoch, digest, hex(&new.piece)));
+        } else {
+            let args = args![id, number, new.epoch, digest, new.piece.to_vec()];
+            transaction.large_rows(&INSERT, args).await?;
+        }
+    }
+    if !listed.is_empty() {
+        transaction.change(&INSERT_LISTED, vec![Arg::list(listed)]).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,119 @@
+//! Deletes whole recordings: those that are too old, those that must make room, and those of erased players.
+//!
+//! Invariant: the total is the sum of all rows' bytes. Whoever changes a row's bytes has locked the total before.
+
+use std::collections::BTreeSet;
+
+use rookery_boxed::boxed;
+use rookery_protocol::MatchId;
+
+use crate::by_clock::DELETION_PAUSE;
+use crate::personal::marks::in_list;
+use crate::sql::{Arg, Row, Sql, Transaction, args};
+use crate::{Store, StoreError};
+
+/// The recordings that one transaction makes void or deletes, and the pieces that it deletes.
+const MATCHES_AT_ONCE: u32 = 100;
+const PIECES_AT_ONCE: u64 = 200;
+
+pub(crate) const VOID: Sql = in_list!("update recorded_matches set written_at = 0 where match_id");
+
+/// The bytes of a recording that makes room are free at once.
+const EVICT: Sql = in_list!("update recorded_matches set written_at = 0, bytes = 0 where match_id");
+
+const ADD_TO_TOTAL: Sql = Sql::both(
+    "insert into recordings_total (one, bytes) values (1, $1)
+     on conflict (one) do update set bytes = recordings_total.bytes + excluded.bytes returning bytes",
+);
+
+const OLDEST: Sql = Sql::both(
+    "select match_id, bytes from recorded_matches r
+     where bytes > 0 and (select 1 from matches m where m.id = r.match_id and m.ended_at is null) is null
+     order by written_at limit $1",
+);
+
+const EXPIRED: Sql = Sql::both(
+    "select match_id from recorded_matches r where written_at > 0 and written_at < (select now_ms from clock) - $1
+         and (stopped is not null or (select 1 from matches m where m.id = r.match_id and m.ended_at is null) is null)
+     order by written_at limit $2",
+);
+
+const VOIDED: Sql =
+    Sql::both("select match_id, pieces, bytes from recorded_matches where written_at = 0 order by written_at limit $1");
+
+const ANY: Sql = Sql::both("select written_at from recorded_matches order by written_at limit 1");
+
+const DELETE_PIECES: Sql = Sql::both("delete from recording_pieces where match_id = $1 and number > $2");
+const SHORTEN: Sql = Sql::both("update recorded_matches set pieces = $2 where match_id = $1");
+const DELETE: Sql = Sql::both("delete from recorded_matches where match_id = $1");
+
+#[boxed]
+impl Store {
+    /// Makes some recordings void that have ended or stopped longer ago than this. Returns whether there were any.
+    pub async fn expire_recordings(&self, kept_for_ms: u64) -> Result<bool, StoreError> {
+        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+            let rows = transaction.rows(&EXPIRED, args![kept_for_ms, MATCHES_AT_ONCE]).await?;
+            let ids: Vec<String> = rows.iter().map(id_of).collect::<Result<_, _>>()?;
+            Ok(!ids.is_empty() && transaction.change(&VOID, vec![Arg::list(ids)]).await? > 0)
+        })
+        .await
+    }
+
+    /// Deletes some pieces of void recordings, and the recordings that have no more. Returns whether there were any.
+    pub async fn delete_void_recordings(&self) -> Result<bool, StoreError> {
+        if self.read("sweep", &VOIDED, args![1_u32]).await?.is_empty() {
+            return Ok(false);
+        }
+        self.write("sweep", async |transaction| {
+            add_to_total(transaction, 0).await?;
+            let (mut allowed, mut freed) = (PIECES_AT_ONCE, 0);
+            for row in transaction.rows(&VOIDED, args![MATCHES_AT_ONCE]).await? {
+                let (id, pieces) = (id_of(&row)?, row.unsigned("pieces")?);
+                let left = pieces.saturating_sub(allowed);
+                transaction.change(&DELETE_PIECES, args![id.as_str(), left]).await?;
+                if left > 0 {
+                    transaction.change(&SHORTEN, args![id, left]).await?;
+                    break;
+                }
+                transaction.change(&DELETE, args![id]).await?;
+                (allowed, freed) = (allowed - pieces, freed + row.unsigned("bytes")?);
+            }
+            add_to_total(transaction, -(freed as i64)).await?;
+            Ok(true)
+        })
+        .await
+    }
+
+    /// Whether the store has any whole recording, void or not.
+    pub async fn has_recordings(&self) -> Result<bool, StoreError> {
+        Ok(!self.read("sweep", &ANY, args![]).await?.is_empty())
+    }
+}
+
+/// Returns the new total, which stays locked.
+pub(super) async fn add_to_total(transaction: &mut Transaction, bytes: i64) -> Result<u64, StoreError> {
+    let total = transaction.row(&ADD_TO_TOTAL, args![bytes]).await?;
+    total.ok_or(StoreError::Damaged { column: "bytes" })?.unsigned("bytes")
+}
+
+/// Makes some of the oldest recordings of ended matches void, as many as free the `wanted` bytes. Returns their number and their bytes,
+/// which the caller takes off the total.
+pub(super) async fn evict(
+    transaction: &mut Transaction,
+    wanted: u64,
+    spared: &BTreeSet<MatchId>,
+) -> Result<(u64, u64), StoreError> {
+    let (mut ids, mut freed) = (Vec::new(), 0);
+    for row in transaction.rows(&OLDEST, args![MATCHES_AT_ONCE]).await? {
+        let id: MatchId = row.parse("match_id")?;
+        if freed < wanted && !spared.contains(&id) {
+            freed += row.unsigned("bytes")?;
+            ids.push(id);
+        }
+    }
+    Ok((transaction.change(&EVICT, vec![Arg::list(ids)]).await?, freed))
+}
+
+fn id_of(row: &Row) -> Result<String, StoreError> {
+    row.get("match_id")
+}
