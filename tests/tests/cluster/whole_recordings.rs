@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use rookery_tests::harness::placed::{command, move_to, output, pair, seated};
+use rookery_tests::harness::placed::{command, metric_becomes, move_to, output, pair, seated};
 use rookery_tests::harness::{
     Builder, Client, Encoding, PATIENCE, SqlConnection, TestCluster, eventually, rookery_binary, until,
 };
@@ -104,12 +104,11 @@ async fn a_match_is_recorded_through_all_that_happens_to_it(builder: Builder) {
         pair(&cluster, 2, &id).await == (1, 2)
     })
     .await;
-    eventually("the store has the events so far", async || {
-        has_cards(&timeline(&cluster, 2, &id).await.1, 32)
-    })
-    .await;
-    // The owner dies before it has written these.
     deal(&ana, &id, 33..=35, 0).await;
+    let is_whole = async || has_cards(&timeline(&cluster, 2, &id).await.1, 35);
+    eventually("the store has the events up to the last base", is_whole).await;
+    // What came before the backup's snapshot is written then. The last cards are still on the owner's tape, unless it was just cut.
+    metric_becomes(&cluster, 1, "rookery_recording_waiting_bytes", 0.0).await;
     cluster.node_mut(1).kill();
     ana.send(&id, 36, json!({"card": 36, "says": "\u{1b}[2J\nred"})).await;
     output(&ana, &id, |dealt| dealt["card"] == 36).await;

@@ -76,7 +76,13 @@ impl Recorder {
                 has_base: piece.begins().is_some(),
                 piece: Arc::new(piece),
             };
-            let is_broken = self.backlog.lock().add(entry);
+            let mut backlog = self.backlog.lock();
+            let is_broken = backlog.add(entry);
+            self.context
+                .metrics()
+                .recording_waiting_bytes
+                .set(backlog.bytes() as i64);
+            drop(backlog);
             if is_broken {
                 self.context.metrics().recording_gaps.inc();
                 tracing::warn!(target = %match_id, "the recording of a match gets a gap: too much waits for the store");
@@ -129,9 +135,7 @@ impl Recorder {
             let matches = self.backlog.lock().matches();
             // One slow match must not hold up the orders of the others.
             let _ = tokio::time::timeout(CUT_EVERY, self.cut(&matches)).await;
-            let metrics = self.context.metrics();
-            metrics.matches_recorded.set(matches.len() as i64);
-            metrics.recording_waiting_bytes.set(self.backlog.lock().bytes() as i64);
+            self.context.metrics().matches_recorded.set(matches.len() as i64);
         }
     }
 
@@ -158,6 +162,7 @@ impl Recorder {
                 }
             }
             self.done.send_replace(backlog.finish(matches.len()));
+            metrics.recording_waiting_bytes.set(backlog.bytes() as i64);
         }
     }
 
