@@ -175,8 +175,9 @@ export class World<V, Input = unknown> {
     const truth = (root: Entity) => {
       const found = root.children?.get(find()?.id ?? "")?.get(isOwn ? this.#match.seat : (key as Key));
       if (!found) return undefined;
+      // A new row begins where it is.
+      if (found !== entity || scope?.parts[0]?.table !== found.table) scope = rowScope(found.table);
       entity = found;
-      if (scope?.parts[0]?.table !== found.table) scope = rowScope(found.table);
       return { row: this.#tree.slots.get(found)?.value as Struct, scope };
     };
     return this.#predict(truth, { step, hz }, (screen, _, drawing) => entity && screen.coverRow(entity, drawing?.motions[0]?.drawn));
