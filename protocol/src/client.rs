@@ -15,6 +15,7 @@ mod message;
 mod msgpack;
 mod notification;
 mod payload;
+mod player;
 mod presence;
 mod queue;
 mod region;
@@ -37,6 +38,7 @@ pub use matches::{Departure, JoinRole, LastCommits, LeaveReason, ListedMatch, Ma
 pub use message::ServerMessage;
 pub use notification::{Notification, NotificationMessage, NotificationPage, NotificationRequest};
 pub use payload::{Encoding, Payload, PayloadCodec, PayloadOut};
+pub use player::{FoundPlayer, PlayerMessage, PlayerRequest};
 pub use presence::{PlayerPresence, PresenceMessage, PresenceRequest};
 pub use queue::{MatchedPlayer, PartyRequest, PartyState, QueueMessage, QueueRequest, TicketState};
 pub use region::{Region, RegionMessage, RegionRequest};

@@ -60,7 +60,7 @@ namespace Rookery
 
             Identity Keep(Identity? before, Json tokens)
             {
-                var (made, now) = (new Identity(tokens, who["name"].AsStringOrNull(), who), Kept);
+                var (made, now) = (new Identity(tokens, tokens["name"].AsStringOrNull() ?? who["name"].AsStringOrNull(), who), Kept);
                 var hasOtherSignedIn = now != null && now.Player != before?.Player;
                 if (hasOtherSignedIn || logoutsBefore != logouts || (now != null && !isWanted())) return made;
                 Kept = made;
@@ -97,6 +97,14 @@ namespace Rookery
                 EndTurn(done, holder.Identity);
             }
         }
+
+        /// <summary>Notes the name that the holder has taken.</summary>
+        public void Renamed(SignedIn holder, string name, Action<string> done) => InTurn(() =>
+        {
+            holder.Identity = new Identity(holder.Identity.ToJson(), name, holder.Identity.Guest);
+            if (Kept is { } kept && kept.Player == holder.Identity.Player) Kept = new Identity(kept.ToJson(), name, kept.Guest);
+            EndTurn(done, name);
+        });
 
         /// <summary>Gives the holder a fresh access token. An account that the server does not know any more is forgotten.</summary>
         public void Renew(SignedIn holder, Action<Identity> done, Action<RookeryException> failed) => InTurn(() =>

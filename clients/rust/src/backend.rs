@@ -2,6 +2,7 @@
 //! is requests of the session, with types.
 
 pub(crate) mod leaderboard;
+pub(crate) mod names;
 pub(crate) mod notifications;
 mod regions;
 mod relations;

@@ -49,6 +49,7 @@ mod world;
 
 pub use account::{Account, TokenSource};
 pub use backend::leaderboard::Leaderboard;
+pub use backend::names::FoundPlayers;
 pub use backend::notifications::Inbox;
 pub use command::Status;
 pub use error::{Code, Error};
@@ -59,7 +60,7 @@ pub use matches::{Applied, Match};
 pub use payload::Payload;
 pub use rookery::{Connect, Rookery, Room, token_source};
 pub use rookery_protocol::client::{
-    Encoding, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, ListedMatch, Notification,
+    Encoding, FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, ListedMatch, Notification,
     NotificationPage, PayloadCodec as Codec, Region, Relation, RelationKind, RelationPage, RelationState,
 };
 pub use rookery_state::Key;

@@ -134,7 +134,7 @@ export class Accounts {
       const isSame = before?.guest && (!who.device || (before.guest.device ?? who.device) === who.device);
       if (isSame && (await this.claim(before))) return before;
       if (!isWanted()) throw overtaken();
-      const made = { ...(await this.#post("guest", who)), ...(who.name === undefined ? {} : { name: who.name }), guest: who };
+      const made = { ...(who.name === undefined ? {} : { name: who.name }), ...(await this.#post("guest", who)), guest: who };
       const now = this.kept;
       // Somebody signed in meanwhile, without the lock.
       if (now && now.player !== before?.player) return this.keep === "browser" && now.guest ? now : made;
@@ -166,6 +166,15 @@ export class Accounts {
     await this.#locked(async () => {
       holder.account = { ...tokens, name };
       if (this.kept?.player === tokens.player) this.kept = holder.account;
+    });
+  }
+
+  /** Notes the name that the holder has taken. */
+  renamed(holder: Holder, name: string): Promise<void> {
+    return this.#locked(async () => {
+      const { kept } = this;
+      holder.account = { ...holder.account, name };
+      if (kept?.player === holder.account.player) this.kept = { ...kept, name };
     });
   }
 

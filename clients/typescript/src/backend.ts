@@ -7,14 +7,14 @@ import { Inbox, type Notification, Notifications } from "./backend/notifications
 import { roundTrips } from "./backend/regions.js";
 import { Groups, Relations } from "./backend/relations.js";
 import { Events } from "./events.js";
-import type { Region, Relation } from "./protocol.js";
+import type { FoundPlayer, Region, Relation } from "./protocol.js";
 import type { Rookery } from "./rookery.js";
 
 export type { Credential } from "./backend/account.js";
 export type { BoardOptions, Entry, LeaderboardPage } from "./backend/leaderboard.js";
 export type { NotificationPage } from "./backend/notifications.js";
 export type { PageOptions } from "./backend/relations.js";
-export type { Groups, Leaderboard, Notification, Notifications, PlayerAccount, Relations };
+export type { FoundPlayer, Groups, Leaderboard, Notification, Notifications, PlayerAccount, Relations };
 
 export interface BackendEvents {
   /** A notification that is not read yet. Each arrives once, in order, beginning with those that waited. They wait for a handler. */
@@ -61,6 +61,12 @@ export class Backend extends Events<BackendEvents> {
   /** Returns the player's counters in a module's namespace. A counter that was never changed is absent. */
   async counters(module: string, signal?: AbortSignal): Promise<Record<string, number>> {
     return (await this.#game.request("counter.list", { module }, signal)).counters;
+  }
+
+  /** Finds the players who have exactly this name, in any letter case: the one who has registered it, then the newest, 20 at most. */
+  async findPlayers(name: string, signal?: AbortSignal): Promise<{ players: FoundPlayer[]; more: boolean }> {
+    const { players, more } = await this.#game.request("player.find", { name }, signal);
+    return { players, more };
   }
 
   /** Returns one of the boards that a module declares. `D` is the type of the `data` of its scores. */

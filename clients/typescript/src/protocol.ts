@@ -275,6 +275,16 @@ export interface LeaderboardEntry {
   data?: Payload;
 }
 
+/** A player who was found by name. */
+export interface FoundPlayer {
+  /** The player's id. */
+  player: string;
+  /** The name as the player writes it. */
+  name: string;
+  /** Whether the player signs in with this name and a password. Any other player can take the same name. */
+  registered: boolean;
+}
+
 /** A friendship, a block, or a membership in a group. */
 export interface Relation {
   /** The kind of relation. */
@@ -607,6 +617,16 @@ export interface Requests {
     /** The largest number of entries. Default: as leaderboards.md says. */
     limit?: number;
   };
+  /** Changes the player's name. A player with a password signs in with the new name from then on. accounts.md has the rules and the limit. Refused with `name.taken`, `forbidden`. */
+  "player.rename": {
+    /** The new name. The name that the player has already changes nothing, so the request may be repeated. */
+    name: string;
+  };
+  /** Finds the players who have a name. Banned players are left out, and so are those on the other side of a block. */
+  "player.find": {
+    /** The whole name, in any letter case and Unicode form. */
+    name: string;
+  };
   /** Lists the player's relations of one kind, invitations included, or the members of a group. Refused with `group.not_found`, `forbidden`. */
   "relation.list": {
     /** The kind of relation. */
@@ -741,6 +761,8 @@ export interface AnswerTo {
   "leaderboard.top": "leaderboard.entries";
   "leaderboard.around": "leaderboard.entries";
   "leaderboard.friends": "leaderboard.entries";
+  "player.rename": "player.renamed";
+  "player.find": "player.found";
   "relation.list": "relation.listed";
   "friend.add": "relation.state";
   "friend.remove": "relation.state";
@@ -972,6 +994,18 @@ export interface Answers {
     until?: number;
     /** The cursor for the next page of `leaderboard.top`. Absent on the last page. */
     cursor?: string;
+  };
+  /** Answer to `player.rename`. The player has the name. */
+  "player.renamed": {
+    /** The name as others see it. */
+    name: string;
+  };
+  /** Answer to `player.find`. The players who have the name. */
+  "player.found": {
+    /** At most 20: the one who has registered the name, and then the newest. */
+    players: FoundPlayer[];
+    /** Whether further players may have the name. */
+    more: boolean;
   };
   /** Answer to `friend.add`, `friend.remove`, `block.add`, `block.remove`, `group.join`, `group.leave`, `group.add`, `group.remove`, `group.set_role`. The relation after the request. */
   "relation.state": {

@@ -150,6 +150,16 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     return this.#whenSignedIn((signedIn) => until(promote(signedIn), signal), signal);
   }
 
+  /** Changes the player's name, and returns it as others see it. A player with a password signs in with the new name from then on. */
+  rename(name: string, signal?: AbortSignal): Promise<string> {
+    const change = async (signedIn: SignedIn) => {
+      const renamed = await this.request("player.rename", { name }, signal);
+      await this.#accounts.renamed(signedIn, renamed.name);
+      return renamed.name;
+    };
+    return this.#whenSignedIn(change, signal);
+  }
+
   async login(name: string, password: string, signal?: AbortSignal): Promise<void> {
     await this.#signInNamed("login", { name, password }, signal);
   }

@@ -67,6 +67,20 @@ describe("the backend on real nodes", { skip: BINARY ? false : "ROOKERY_BIN does
     return { game, backend: new Backend(game) };
   }
 
+  test("a player who has changed their name keeps it, and is found by it on another node", async () => {
+    const [ana, again] = [new Rookery(one.url, { WebSocket }), new Rookery(two.url, { WebSocket })];
+    games.push(ana, again);
+    const device = "the phone of a player who is renamed";
+    await ana.guest("Ana", { device });
+    assert.equal(await ana.rename(" Ana  Lee"), "Ana Lee");
+    await assert.rejects(ana.rename(""), { code: "bad_message" });
+    await again.guest("Ana", { device });
+    assert.deepEqual([ana.name, again.name], ["Ana Lee", "Ana Lee"]);
+    const { backend } = await guest(two, "Ben", "msgpack");
+    const players = [{ player: ana.player, name: "Ana Lee", registered: false }];
+    assert.deepEqual(await backend.findPlayers("ANA LEE"), { players, more: false });
+  });
+
   for (const encoding of ["json", "msgpack"] as const) {
     test(`a call counts once, and shows in counters and boards, in ${encoding}`, async () => {
       const { game, backend } = await guest(two, "Ana", encoding);

@@ -11,7 +11,7 @@ mod linking;
 mod sanctions;
 
 use std::collections::{HashMap, HashSet};
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -41,6 +41,7 @@ use super::key::TokenKeys;
 use super::name;
 use super::password::Passwords;
 use super::providers::Providers;
+use super::rates::rate_limit_key;
 use super::revoked::Revoked;
 use super::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, REVOKED_FOR, RefreshToken, ResumeToken, Tokens};
 
@@ -603,14 +604,6 @@ pub(super) fn check_password(password: &str) -> Result<(), AuthError> {
         Err(AuthError::BadRequest(format!(
             "password must have {min} to {max} characters"
         )))
-    }
-}
-
-/// The address whose rate a call counts for. An IPv6 subscriber has a whole /64.
-fn rate_limit_key(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V4(address) => address.into(),
-        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
     }
 }
 

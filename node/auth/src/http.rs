@@ -77,11 +77,15 @@ pub(super) struct LogoutRequest {
 async fn guest(State(accounts): State<Arc<Accounts>>, address: Address, body: Body) -> Result<Response, AuthError> {
     accounts.admit(ip(address))?;
     let request: GuestRequest = read(body)?;
-    Ok(answer(
-        accounts
-            .guest(request.device.as_deref(), request.name.as_deref())
-            .await?,
-    ))
+    let tokens = accounts
+        .guest(request.device.as_deref(), request.name.as_deref())
+        .await?;
+    let mut answer = tokens_json(&tokens);
+    // A player who has a password, or has renamed themselves, keeps their name.
+    if request.name.is_some_and(|name| name != tokens.player.name) {
+        answer["name"] = tokens.player.name.into();
+    }
+    Ok(uncached(answer))
 }
 
 async fn register(State(accounts): State<Arc<Accounts>>, address: Address, body: Body) -> Result<Response, AuthError> {

@@ -15,9 +15,10 @@ pub mod fuzzing;
 mod http;
 mod issuer;
 mod key;
-mod name;
+pub mod name;
 mod password;
 mod providers;
+mod rates;
 mod revoked;
 mod token;
 
@@ -28,4 +29,5 @@ pub use self::external::ExternalOptions;
 pub use self::http::routes;
 pub use self::key::TokenKeys;
 pub use self::providers::Providers;
-pub use self::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, ResumeToken, Tokens};
+pub use self::rates::{Rates, rate_limit_key};
+pub use self::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, REVOKED_FOR, ResumeToken, Tokens};

@@ -21,7 +21,7 @@ const VIRAMA: u8 = 9;
 ///
 /// # Errors
 /// What is wrong with it, as a message for the player.
-pub(super) fn display(name: &str) -> Result<String, String> {
+pub fn display(name: &str) -> Result<String, String> {
     // Keyboards of right-to-left scripts insert these marks. They have no effect by themselves.
     let typed = name
         .chars()
@@ -37,13 +37,22 @@ pub(super) fn display(name: &str) -> Result<String, String> {
     Ok(name)
 }
 
+/// The name that somebody looks for. Text that is pasted often has invisible characters, which no name has.
+///
+/// # Errors
+/// Why no player can have it.
+pub fn sought(typed: &str) -> Result<String, String> {
+    let is_kept = |c: &char| is_tag(*c) || is_selector(*c) || !(is_hidden(*c) || matches!(c, '\u{202a}'..='\u{202e}'));
+    display(&typed.chars().filter(is_kept).collect::<String>())
+}
+
 /// The key of an account. Names that count as the same have the same key.
-pub(super) fn key(name: &str) -> String {
+pub fn key(name: &str) -> String {
     fold(name)
 }
 
 /// The key by which nodes of 0.2.0 look for an account. An account has it too, where it differs.
-pub(super) fn lower_case_key(name: &str) -> String {
+pub fn lower_case_key(name: &str) -> String {
     let is_seen = |c: &char| !is_joiner(*c) && !is_selector(*c);
     let one_form: String = name.chars().filter(is_seen).nfkc().collect();
     let one_form: String = one_form.to_lowercase().nfkc().collect();
@@ -52,7 +61,7 @@ pub(super) fn lower_case_key(name: &str) -> String {
 
 /// The keys under which the account of this name may be stored, the most likely one first. Earlier versions stored
 /// names in the form in which they were typed, so an exact match comes first.
-pub(super) fn keys(name: &str) -> Vec<String> {
+pub fn keys(name: &str) -> Vec<String> {
     let as_typed = name.trim().to_lowercase();
     let (composed, decomposed) = (as_typed.nfc().collect(), as_typed.nfd().collect());
     let mut keys: Vec<String> = Vec::new();

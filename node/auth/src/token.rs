@@ -32,7 +32,7 @@ const LEEWAY_S: u64 = 5 * 60;
 
 /// How long a revocation is remembered. After that no node accepts a token that was issued before it, even if the
 /// issuer's clock was ahead and the reader's is behind.
-pub(super) const REVOKED_FOR: Duration = Duration::from_secs(RESUME_LIFETIME.as_secs() + 2 * LEEWAY_S);
+pub const REVOKED_FOR: Duration = Duration::from_secs(RESUME_LIFETIME.as_secs() + 2 * LEEWAY_S);
 
 /// Tokens of this cluster have less than 1 KiB; those of an external issuer may be longer. Beyond this they are refused
 /// without decoding.

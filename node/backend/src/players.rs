@@ -22,7 +22,7 @@ impl Player {
     pub fn of(session: &Session) -> Self {
         Self {
             id: session.player(),
-            name: session.name().to_owned(),
+            name: session.current_name(),
         }
     }
 }

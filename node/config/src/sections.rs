@@ -256,6 +256,11 @@ section! {
         /// Erases guests who have had no session for this long, with all their data; at least `2d`. Players with a password or a provider
         /// never expire. Set it on all nodes where many try the game once. Without it guests stay.
         guests_expire_after: Option<Duration> = None,
+        /// How many times in a row a player may change their name by `player.rename`. With 0 nobody may.
+        renames: u32 = 5,
+        /// After each such time a player gets one of `auth.renames` back. Raise it where players should be known by their names; `0s`
+        /// lifts the limit.
+        rename_every: Duration = Duration::from_secs(86_400),
     }
 }
 
@@ -290,6 +295,8 @@ section! {
         time_per_player: Option<Duration> = None,
         /// Account calls, an address. Raise it where many players share one address.
         accounts: Rate = Rate { per_second: 20, burst: 200 },
+        /// Searches by `player.find`, a player on a node. Raise it where bots share an account.
+        searches: Rate = Rate { per_second: 10, burst: 50 },
         /// One inbound frame.
         frame: Size = Size::kib(64),
         /// What may wait for a client that reads slowly; past it the socket is closed with `slow_consumer`.

@@ -29,7 +29,7 @@ use super::StoreError;
 use super::sql::{Database, Sql, Transaction, args, transact};
 
 /// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
-pub const BUILD: u64 = 8;
+pub const BUILD: u64 = 9;
 
 /// One migration. Its number is its position in the list, counted from 1.
 pub struct Migration {
@@ -143,6 +143,10 @@ pub const MIGRATIONS: &[Migration] = &[
     },
     Migration {
         sql: migration!("0024_whole_recordings"),
+        min_build: 1,
+    },
+    Migration {
+        sql: migration!("0025_renames"),
         min_build: 1,
     },
 ];

@@ -230,6 +230,7 @@ impl<H: SessionHost> Intake<H> {
             | Request::Leaderboard(_)
             | Request::Relation(_)
             | Request::Notification(_)
+            | Request::Player(_)
             | Request::Region(_)) => session.request(id, request),
         }
         Turn::Idle
@@ -327,6 +328,6 @@ fn class_of(request: &Request) -> Class {
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) => Class::Control,
         Request::Presence(_) | Request::Storage(_) | Request::World(_) => Class::Control,
         Request::Function(_) | Request::Counter(_) | Request::Leaderboard(_) => Class::Control,
-        Request::Relation(_) | Request::Notification(_) | Request::Region(_) => Class::Control,
+        Request::Player(_) | Request::Relation(_) | Request::Notification(_) | Request::Region(_) => Class::Control,
     }
 }

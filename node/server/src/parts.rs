@@ -36,6 +36,7 @@ use rookery_services::content::Content;
 use rookery_services::dispatch::Services;
 use rookery_services::effects::Effects;
 use rookery_services::matchmaker::{Matchmaker, MatchmakerParts};
+use rookery_services::names::Names;
 use rookery_services::party::Parties;
 use rookery_services::presence::Presence;
 use rookery_services::social::{Social, SocialParts};
@@ -198,6 +199,7 @@ pub(super) fn build(
         presence,
         chat,
         worlds: Worlds::start(context, &peers, &matches, &leader),
+        names: Names::new(&backend),
         parties,
         social,
         matchmaker,

@@ -21,6 +21,7 @@ use rookery_session::services::{GateAnswer, SessionServices};
 use super::chat::Chat;
 use super::content::Content;
 use super::matchmaker::Matchmaker;
+use super::names::Names;
 use super::party::Parties;
 use super::presence::Presence;
 use super::social::Social;
@@ -35,6 +36,7 @@ pub struct Services {
     pub worlds: Arc<Worlds>,
     pub matchmaker: Arc<Matchmaker>,
     pub parties: Arc<Parties>,
+    pub names: Arc<Names>,
     pub social: Arc<Social>,
     pub content: Arc<Content>,
     pub storage: Arc<PlayerStorage>,
@@ -171,6 +173,10 @@ impl SessionServices for Services {
                 });
             }
 
+            Request::Player(request) => {
+                let service = Arc::clone(&self.names);
+                session.run_in_background(id, |_, session| service.request(session, request));
+            }
             Request::Relation(request) => {
                 let (service, backend) = (Arc::clone(&self.social), Arc::clone(&self.backend));
                 session.run_in_background(id, |_, session| async move {
@@ -211,6 +217,7 @@ fn service_of(request: &Request) -> Option<Service> {
         Request::Function(_)
         | Request::Counter(_)
         | Request::Leaderboard(_)
+        | Request::Player(_)
         | Request::Relation(_)
         | Request::Notification(_)
         | Request::Region(_)

@@ -10,6 +10,7 @@ pub mod dispatch;
 pub mod effects;
 pub mod keys;
 pub mod matchmaker;
+pub mod names;
 pub mod party;
 pub mod presence;
 pub mod social;

@@ -349,7 +349,7 @@ impl Matchmaker {
             name: name.to_owned(),
         };
         let (party, players) = match fields.party {
-            None => (None, vec![ticket_of(session.player(), session.name())]),
+            None => (None, vec![ticket_of(session.player(), &session.current_name())]),
             Some(party) => {
                 let found = self.context.store().find_party(&party).await;
                 let found = found.map_err(|error| unavailable(&error))?;

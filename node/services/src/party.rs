@@ -184,7 +184,7 @@ impl Parties {
             let id = PartyId::from_parts(self.context.unix_ms(), rand::random());
             let (store, player) = (self.context.store(), session.player());
             let created = store
-                .create_party(id, &new_code(rand::random()), player, session.name())
+                .create_party(id, &new_code(rand::random()), player, &session.current_name())
                 .await;
             if let Some(party) = created.map_err(|error| unavailable(&error))? {
                 return Ok(party);
@@ -195,7 +195,9 @@ impl Parties {
 
     async fn join(&self, session: &Session, code: &str) -> Result<PartyRow, Refusal> {
         let (store, player) = (self.context.store(), session.player());
-        let joined = store.join_party(code, player, session.name(), MEMBERS_MAX).await;
+        let joined = store
+            .join_party(code, player, &session.current_name(), MEMBERS_MAX)
+            .await;
         match joined.map_err(|error| unavailable(&error))? {
             PartyOutcome::Joined { party, left } => {
                 if let Some(left) = left {

@@ -235,11 +235,12 @@ impl SessionHost for Host {
     type Session = Session;
 
     async fn open(&self, open: SessionOpen, socket: SocketInfo) -> Result<(Arc<Session>, ServerMessage), Refusal> {
-        let admission = self.identify(&open).await?;
-        let Admission { identity, resumed, .. } = &admission;
+        let mut admission = self.identify(&open).await?;
         let hub = &self.hub;
-        let share = hub.context().shares().of(identity.player);
-        let place = share.open_session(resumed.is_some())?;
+        let share = hub.context().shares().of(admission.identity.player);
+        let place = share.open_session(admission.resumed.is_some())?;
+        hub.update_name(&mut admission).await;
+        let Admission { identity, resumed, .. } = &admission;
         let payer = share.request()?;
         let gated = payer.clone().run(self.accounts.gate_session(&admission)).await;
         gated.map_err(|error| error.refusal())?;

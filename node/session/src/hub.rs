@@ -2,7 +2,8 @@
 //!
 //! By file: `links` passes frames between owners and links and wakes the links, `lookup` finds a match whose owner has
 //! changed, `join` joins a match by id or name, `resume` takes back the seats that a session had before, `quick` serves `match.quick`, `room_code` has the codes of
-//! private rooms, `shortcuts` offers clients the owner of their matches, and `player` finds the match in which a player is.
+//! private rooms, `shortcuts` offers clients the owner of their matches, `player` finds the match in which a player is, and `names` follows
+//! the changes of players' names.
 //! The rules of a match are in `session::link` on this side and in `hosting::owner::room` on the owner's.
 //! The database is not on the path of a message: it is asked when a match is joined for the first time, or when its
 //! owner has changed.
@@ -12,6 +13,7 @@ mod join;
 mod last_view;
 mod links;
 mod lookup;
+mod names;
 mod player;
 pub(super) mod quick;
 mod resume;
@@ -59,6 +61,7 @@ pub struct Hub {
     lookups: mpsc::Sender<MatchId>,
     /// Calls of `match.quick` that wait for a match.
     quick_queues: quick::QuickQueues,
+    renames: names::RecentRenames,
 }
 
 impl Hub {
@@ -75,10 +78,12 @@ impl Hub {
             next_stream: AtomicU64::new(generation << 10),
             lookups,
             quick_queues: quick::QuickQueues::default(),
+            renames: names::RecentRenames::default(),
         });
         hub.context().spawn(Arc::clone(&hub).look_up(criteria));
         hub.context().spawn(Arc::clone(&hub).locate_lost(lost));
         hub.context().spawn(Arc::clone(&hub).wake_links());
+        hub.context().spawn(Arc::clone(&hub).follow_names());
         if hub.context().config().cluster.direct {
             hub.context().spawn(Arc::clone(&hub).offer_shortcuts());
         }

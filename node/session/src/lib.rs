@@ -57,6 +57,8 @@ type SharedLink = Arc<Mutex<MatchLink<Session>>>;
 pub struct Session {
     player: PlayerId,
     name: String,
+    /// The name that the player has taken since the session was opened, after the time of that change.
+    renamed: Mutex<Option<(u64, Box<str>)>>,
     /// The sign-in to which the session belongs, as the tokens name it; none for players of an external issuer.
     family: Option<Box<str>>,
     /// When the player has to show a valid access token again, in Unix seconds.
@@ -130,6 +132,7 @@ impl Session {
         Self {
             player: identity.player,
             name: identity.name,
+            renamed: Mutex::default(),
             family: identity.family.map(String::into_boxed_str),
             signed_in_until_s: u64::MAX,
             number: AtomicU64::new(identity.attachment.number),
@@ -354,6 +357,11 @@ impl Listener for Session {
 
     fn name(&self) -> &str {
         &self.name
+    }
+
+    fn current_name(&self) -> String {
+        let renamed = self.renamed.lock();
+        renamed.as_ref().map_or(&*self.name, |(_, name)| name).to_owned()
     }
 
     fn attachment(&self) -> &Attachment {

@@ -42,8 +42,12 @@ pub struct JoinId {
 /// A client's session, as links see it. No method blocks, and none calls back into the link.
 pub trait Listener: Send + Sync + 'static {
     fn player(&self) -> PlayerId;
-    /// The player's display name.
+    /// The display name with which the session was opened.
     fn name(&self) -> &str;
+    /// The display name that the player has now.
+    fn current_name(&self) -> String {
+        self.name().to_owned()
+    }
     /// The attachment with which the session was opened.
     fn attachment(&self) -> &Attachment;
     /// The highest attachment number that the session has had in any match. It proposes this one when it asks for a

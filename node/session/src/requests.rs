@@ -156,6 +156,7 @@ impl SessionHandle for Session {
             | Request::Leaderboard(_)
             | Request::Relation(_)
             | Request::Notification(_)
+            | Request::Player(_)
             | Request::Region(_) => self.hub.services().request(self, id, request),
         }
     }

@@ -22,7 +22,7 @@ pub enum AccountClaim {
 /// Locks the player, so that two claims at the same moment do not both succeed.
 pub(super) const LOCK_PLAYER: Sql = Sql::both("update players set name = name where id = $1 returning id");
 
-const PASSWORDS_OF: Sql = Sql::both("select key from credentials where player = $1 and kind = 'password'");
+pub(super) const PASSWORDS_OF: Sql = Sql::both("select key from credentials where player = $1 and kind = 'password'");
 
 #[boxed]
 impl Store {

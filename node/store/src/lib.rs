@@ -35,6 +35,7 @@ mod logs;
 mod matches;
 mod modules;
 mod names;
+mod namesakes;
 mod nodes;
 mod openings;
 mod operations;
@@ -49,6 +50,7 @@ mod recorded;
 mod recordings;
 mod records;
 mod relations;
+mod renames;
 mod roll;
 mod roster;
 mod samples;
@@ -95,6 +97,7 @@ pub use self::modules::{
     ModuleLimits, ModulePut, ModuleRemoval, ModuleRow, NewModule, NewSignature, StoredModule, StoredSignature,
 };
 pub use self::names::ClaimError;
+pub use self::namesakes::Namesakes;
 pub use self::nodes::{NodeLife, NodeRow, Registration};
 pub use self::openings::GatedOpening;
 pub use self::operations::OPERATIONS;
@@ -112,6 +115,7 @@ pub use self::records::{RECORD_PLAYERS_MAX, RecordQuery, RecordRow};
 pub use self::relations::{
     BadGroup, GroupRow, Limit, Paging, Relate, RelateRefusal, Related, RelationChange, Shown, SocialLimits, Target,
 };
+pub use self::renames::{Rename, RenameLimit, RenameOutcome, Renamed};
 pub use self::roll::{PairCount, Renewed, Report, RollRow};
 pub use self::roster::{PlayerRow, Roster};
 pub use self::samples::{SAMPLES_KEPT_MS, SampleRow};

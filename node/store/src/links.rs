@@ -74,9 +74,9 @@ pub fn split_provider_key(key: &str) -> Option<(&str, &str)> {
 const HELD: Sql =
     Sql::both("select kind, key, created_at from credentials where player = $1 order by created_at, kind, key");
 
-const DELETE: Sql = Sql::both("delete from credentials where kind = $1 and key = $2");
+pub(super) const DELETE: Sql = Sql::both("delete from credentials where kind = $1 and key = $2");
 
-const SPELL: Sql = Sql::both(
+pub(super) const SPELL: Sql = Sql::both(
     "insert into credentials (kind, key, player, secret, created_at)
      select kind, $2, player, secret, created_at from credentials where kind = 'password' and key = $1 on conflict do nothing",
 );

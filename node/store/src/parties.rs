@@ -61,10 +61,12 @@ pub struct LeftParty {
     pub players: Vec<PlayerId>,
 }
 
+/// A member's row has the name with which they joined, which may have changed since.
 macro_rules! members {
     ($from:literal) => {
         concat!(
-            "select p.id, p.code, p.leader, p.version, m.player, m.name from ",
+            "select p.id, p.code, p.leader, p.version, m.player,
+                 coalesce((select name from players where id = m.player), m.name) as name from ",
             $from,
             " join party_members m on m.party = p.id "
         )

@@ -88,7 +88,7 @@ pub struct NewAccount {
     pub player: PlayerId,
     /// The name if the player is new.
     pub name: String,
-    /// Whether an existing player gets the name, too. One who signs in by name and password keeps theirs.
+    /// Whether an existing player gets the name, too. One who has a password, or has renamed themselves, keeps theirs.
     pub rename: bool,
     pub credential: Option<NewCredential>,
     pub on_existing: OnExisting,
@@ -150,11 +150,11 @@ pub(super) const INSERT_CREDENTIALS: Sql = Sql {
 };
 
 const READ_CREDENTIALS: Sql = Sql {
-    sqlite: "select c.kind, c.key, p.id, p.name,
+    sqlite: "select c.kind, c.key, p.id, p.name, p.renames_until,
                  (select count(*) from credentials o where o.player = p.id and o.kind = 'password') as passwords
              from json_each($1) as r
              join credentials c on c.kind = r.value ->> 0 and c.key = r.value ->> 1 join players p on p.id = c.player",
-    postgres: "select c.kind, c.key, p.id, p.name,
+    postgres: "select c.kind, c.key, p.id, p.name, p.renames_until,
                    (select count(*) from credentials o where o.player = p.id and o.kind = 'password') as passwords
                from jsonb_array_elements($1::jsonb) as r (v)
                join credentials c on c.kind = r.v ->> 0 and c.key = r.v ->> 1 join players p on p.id = c.player",
@@ -172,9 +172,10 @@ const INSERT_PLAYERS: Sql = Sql {
 
 /// Each row `[id, name]`.
 pub(super) const RENAME_PLAYERS: Sql = Sql {
-    sqlite: "update players set name = r.value ->> 1 from json_each($1) as r where players.id = r.value ->> 0",
-    postgres: "update players set name = r.v ->> 1 from jsonb_array_elements($1::jsonb) as r (v)
-               where players.id = r.v ->> 0",
+    sqlite: "update players set name = r.value ->> 1, renamed_at = max((select now_ms from clock), coalesce(renamed_at, 0) + 1)
+             from json_each($1) as r where players.id = r.value ->> 0",
+    postgres: "update players set name = r.v ->> 1, renamed_at = greatest((select now_ms from clock), renamed_at + 1)
+               from jsonb_array_elements($1::jsonb) as r (v) where players.id = r.v ->> 0",
 };
 
 /// Each row `[family, player, hash, lifetime]`.
@@ -439,7 +440,7 @@ pub(super) async fn open(
             }
             Some(holder) => holder.player.clone(),
         };
-        let may_rename = holder.is_none_or(|holder| !holder.has_password);
+        let may_rename = holder.is_none_or(|holder| !holder.keeps_name);
         if account.rename && may_rename && player.name != account.name {
             renamed.push(json!([player.id, account.name]));
             player.name.clone_from(&account.name);
@@ -467,7 +468,8 @@ pub(super) async fn open(
 /// The player who has a credential.
 struct Holder {
     player: Player,
-    has_password: bool,
+    /// A sign-in does not change the name.
+    keeps_name: bool,
 }
 
 /// Inserts the credentials that are free, and returns the players who have the others.
@@ -515,7 +517,7 @@ async fn claim_credentials<'a>(
             if let Some(&key) = taken.get(&key) {
                 let holder = Holder {
                     player: player_row(&row)?,
-                    has_password: row.get::<i64>("passwords")? > 0,
+                    keeps_name: keeps_name(&row)?,
                 };
                 existing.insert(key, holder);
             }
@@ -526,6 +528,11 @@ async fn claim_credentials<'a>(
         }
     }
     Ok(existing)
+}
+
+/// Reads the columns `passwords` and `renames_until`.
+pub(super) fn keeps_name(row: &Row) -> Result<bool, StoreError> {
+    Ok(row.get::<i64>("passwords")? > 0 || row.unsigned_opt("renames_until")?.is_some())
 }
 
 fn player_row(row: &Row) -> Result<Player, StoreError> {

@@ -220,7 +220,7 @@ impl Store {
 
 /// Folds case and Unicode forms letter by letter, so that the key of a name's beginning is the beginning of its key: `ß` is `ss`, both
 /// Greek sigmas are one, and so are the Turkish i with and without a dot.
-fn search_key(name: &str) -> String {
+pub(super) fn search_key(name: &str) -> String {
     let key = GroupRow::key_of(&GroupRow::key_of(name).to_uppercase());
     key.replace('ς', "σ").replace("i\u{307}", "i")
 }

@@ -13,6 +13,7 @@ use super::matches::{Departure, ListedMatch, MatchJoined, PlayerInfo};
 use super::message::ServerMessage;
 use super::msgpack;
 use super::payload::{Encoding, PayloadCodec, PayloadOut};
+use super::player::PlayerMessage;
 use super::region::RegionMessage;
 use super::session::{GoneMatch, ResumedMatch};
 use super::world::WorldMessage;
@@ -156,6 +157,7 @@ impl ServerMessage {
             Self::Leaderboard(said) => backend::leaderboard(said, encoding, kind, id),
             Self::Relation(said) => backend::relation(said, encoding, kind, id),
             Self::Notification(said) => backend::notification(said, encoding, kind, id),
+            Self::Player(said) => backend::player(said, encoding, kind, id),
             Self::Region(said) => backend::region(said, encoding, kind, id),
             Self::MatchEnded {
                 target,
@@ -211,6 +213,8 @@ impl ServerMessage {
             Self::Leaderboard(_) => "leaderboard.entries",
             Self::Relation(said) => backend::relation_kind(said),
             Self::Notification(said) => backend::notification_kind(said),
+            Self::Player(PlayerMessage::Renamed { .. }) => "player.renamed",
+            Self::Player(PlayerMessage::Found { .. }) => "player.found",
             Self::Region(RegionMessage::Listed { .. }) => "region.listed",
         }
     }

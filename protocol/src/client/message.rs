@@ -9,6 +9,7 @@ use super::leaderboard::LeaderboardPage;
 use super::matches::{Departure, LastCommits, ListedMatch, MatchJoined, PlayerInfo};
 use super::notification::NotificationMessage;
 use super::payload::PayloadOut;
+use super::player::PlayerMessage;
 use super::presence::PresenceMessage;
 use super::queue::{PartyState, QueueMessage};
 use super::region::RegionMessage;
@@ -237,6 +238,7 @@ pub enum ServerMessage {
     Function(FunctionMessage),
     Counter(CounterMessage),
     Leaderboard(LeaderboardPage),
+    Player(PlayerMessage),
     Relation(RelationMessage),
     Notification(NotificationMessage),
     Region(RegionMessage),

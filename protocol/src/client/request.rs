@@ -9,6 +9,7 @@ use super::leaderboard::LeaderboardRequest;
 use super::matches::JoinRole;
 use super::notification::NotificationRequest;
 use super::payload::Payload;
+use super::player::PlayerRequest;
 use super::presence::PresenceRequest;
 use super::queue::{PartyRequest, QueueRequest};
 use super::region::RegionRequest;
@@ -142,6 +143,7 @@ pub enum Request {
     Function(FunctionRequest),
     Counter(CounterRequest),
     Leaderboard(LeaderboardRequest),
+    Player(PlayerRequest),
     Relation(RelationRequest),
     Notification(NotificationRequest),
     Region(RegionRequest),
@@ -170,6 +172,7 @@ impl Request {
             Self::Function(_) => "function",
             Self::Counter(_) => "counter",
             Self::Leaderboard(_) => "leaderboard",
+            Self::Player(_) => "player",
             Self::Relation(_) => "relation",
             Self::Notification(_) => "notification",
             Self::Region(_) => "region",

@@ -189,6 +189,7 @@ fn family_lines(family: &str) -> (&'static str, Vec<Line>) {
             "Ana invites Ben to be her friend, and he accepts:",
             backend::relations(),
         ),
+        "player" => ("Ana changes her name, and looks for Ben:", backend::players()),
         "notification" => (
             "Ana got a gift while she was away. She hears of it when her session opens:",
             backend::notifications(),

@@ -21,7 +21,7 @@ pub(crate) struct Reference {
 }
 
 /// The parts of the page: what their `type`s have before the dot, and their headings.
-pub(crate) const FAMILIES: [(&[&str], &str); 13] = [
+pub(crate) const FAMILIES: [(&[&str], &str); 14] = [
     (&["session"], "Sessions"),
     (&["match"], "Matches"),
     (&["queue"], "Queues"),
@@ -32,6 +32,7 @@ pub(crate) const FAMILIES: [(&[&str], &str); 13] = [
     (&["world"], "Worlds"),
     (&["function", "counter"], "Functions"),
     (&["leaderboard"], "Leaderboards"),
+    (&["player"], "Names"),
     (&["relation", "friend", "block", "group"], "Relations"),
     (&["notification"], "Notifications"),
     (&["region"], "Regions"),

@@ -112,6 +112,7 @@ mod links;
 mod matches;
 mod migrations;
 mod modules;
+mod names;
 mod opening;
 mod operators;
 mod owned;

@@ -5,6 +5,7 @@ mod cases;
 mod contention;
 mod functions;
 mod gates;
+mod names;
 mod rewards;
 mod seats;
 mod shares;

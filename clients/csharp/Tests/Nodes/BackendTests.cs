@@ -42,6 +42,7 @@ match_on = ['mode']
             var parts = new Action<Cluster, RookeryClient, RookeryClient>[]
             {
                 Storage, CountersAndBoards, Chat, TwoJoinsOfAChannel, Presence, FriendsAndBlocks, Groups, Notifications, Parties, Tickets, Regions, Account,
+                Names,
             };
             var failures = new List<string>();
             foreach (var part in parts)
@@ -94,6 +95,16 @@ match_on = ['mode']
             Check.Equal(2, cluster.Wait(board.AroundAsync()).Items.Count);
             Check.Equal(ben.Player, cluster.Wait(board.FriendsAsync()).Items.Single().Owner);
             Check.Equal(0, cluster.Wait(ben.Leaderboard("shop", "wins", "other").TopAsync()).Items.Count);
+        }
+
+        private static void Names(Cluster cluster, RookeryClient ana, RookeryClient ben)
+        {
+            Check.Equal("Ana Lee", cluster.Wait(ana.RenameAsync(" Ana  Lee")));
+            Check.Equal("bad_message", cluster.Refusal(ana.RenameAsync("")).Code);
+            Check.Equal("Ana Lee", ana.Name);
+            var found = cluster.Wait(ben.FindPlayersAsync("ANA LEE"));
+            var her = found.Players.Single();
+            Check.Equal((ana.Player, "Ana Lee", false, false), (her.Player, her.Name, her.IsRegistered, found.HasMore));
         }
 
         private static void Chat(Cluster cluster, RookeryClient ana, RookeryClient ben)

@@ -217,3 +217,25 @@ async fn round_trips_are_measured_to_regions_that_answer_and_may_be_reached() {
     let shy = Rookery::connect(server.url()).learn_nodes(false).token("t").unwrap();
     assert!(shy.round_trips().await.unwrap().is_empty());
 }
+
+#[tokio::test]
+async fn a_player_is_renamed_and_others_are_found() {
+    let found = json!([{"player": "01k6e4v7q2x9c8d3f5g0h1j2m4", "name": "Ben", "registered": true}]);
+    let server = Server::start(
+        move |connection, asked| match (asked["type"].as_str(), asked["name"].as_str()) {
+            (Some("player.rename"), Some(" Zoë")) => answers(asked, json!({"type": "player.renamed", "name": "Zoë"})),
+            (Some("player.find"), Some("ben")) => {
+                answers(asked, json!({"type": "player.found", "players": found, "more": true}))
+            }
+            _ => opens(connection, asked),
+        },
+    )
+    .await;
+    let game = server.guest().await;
+    assert_eq!(game.rename(" Zoë").await.unwrap(), "Zoë");
+    let found = game.find_players("ben").await.unwrap();
+    assert_eq!(
+        (&*found.players[0].name, found.players[0].registered, found.more),
+        ("Ben", true, true)
+    );
+}

@@ -155,7 +155,7 @@ impl Accounts {
         account: NewAccount,
         method: &'static str,
     ) -> Result<AccountOutcome, AuthError> {
-        if account.rename && known.name != account.name {
+        if account.rename && known.name != account.name && !self.store.keeps_name(known.id).await? {
             self.gate_name(known.clone(), &account.name).await?;
         }
         self.gate_sign_in(&known, method).await?;

@@ -30,7 +30,10 @@ macro_rules! labels {
 
 labels! {
     /// The rate limit that refused a client.
-    pub RateClass { Inputs = "inputs", Control = "control", Chat = "chat", Accounts = "accounts", }
+    pub RateClass {
+        Inputs = "inputs", Control = "control", Chat = "chat", Accounts = "accounts",
+        Searches = "searches", Renames = "renames",
+    }
 }
 labels! {
     /// The part of a player's share that refused them.

@@ -358,7 +358,7 @@ impl<L: Listener> MatchLink<L> {
             PendingKind::Join(options) => UpBody::Join(Box::new(JoinRequest {
                 req,
                 player: session.player(),
-                name: session.name().to_owned(),
+                name: session.current_name(),
                 role: options.role,
                 ctx: options.ctx.clone(),
                 attachment: Attachment {

@@ -18,6 +18,8 @@ pub enum Sign {
     Running,
     /// When a token was last revoked, or a player banned, unbanned or erased.
     Access,
+    /// When a player's name was last changed.
+    Renames,
     /// The sum of [`OperatorRow::mark`](crate::OperatorRow::mark).
     Operators,
     /// Changes whenever a name gets another version, or is removed.
@@ -43,6 +45,7 @@ impl Sign {
             Self::Leases => (0, "no_mark"),
             Self::Starting => (1, "starting"),
             Self::Access => (2, "access"),
+            Self::Renames => (2048, "renames"),
             Self::Operators => (4, "operators"),
             Self::Publications => (8, "publications"),
             Self::Schedules => (16, "schedules"),

@@ -7,6 +7,7 @@ use crate::client::fault::Fault;
 use crate::client::function::{CounterRequest, FunctionRequest};
 use crate::client::leaderboard::{LeaderboardQuery, LeaderboardRequest};
 use crate::client::notification::NotificationRequest;
+use crate::client::player::PlayerRequest;
 use crate::client::region::RegionRequest;
 use crate::client::relation::{GroupRole, RelationKind, RelationRequest};
 use crate::client::request::Request;
@@ -37,6 +38,12 @@ impl Fields<'_> {
             }),
             "notification.read" => Request::Notification(NotificationRequest::Read {
                 number: self.need(Field::Number)?.unsigned("number")?,
+            }),
+            "player.rename" => Request::Player(PlayerRequest::Rename {
+                name: self.text(Field::Name)?,
+            }),
+            "player.find" => Request::Player(PlayerRequest::Find {
+                name: self.text(Field::Name)?,
             }),
             "region.list" => Request::Region(RegionRequest::List),
             _ => return Ok(self.relation_request(kind)?.map(Request::Relation)),

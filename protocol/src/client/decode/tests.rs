@@ -408,7 +408,7 @@ fn as_raw(mut envelope: Envelope) -> Envelope {
         Request::World(WorldRequest::Enter { ctx, .. }) => raw(ctx),
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) | Request::Presence(_) => {}
         Request::Storage(_) | Request::World(_) | Request::Counter(_) | Request::Leaderboard(_) => {}
-        Request::Relation(_) | Request::Notification(_) | Request::Region(_) => {}
+        Request::Player(_) | Request::Relation(_) | Request::Notification(_) | Request::Region(_) => {}
     }
     envelope
 }

@@ -9,6 +9,7 @@ use crate::client::leaderboard::{LeaderboardEntry, LeaderboardPage};
 use crate::client::msgpack;
 use crate::client::notification::{Notification, NotificationMessage};
 use crate::client::payload::Encoding;
+use crate::client::player::PlayerMessage;
 use crate::client::region::RegionMessage;
 use crate::client::relation::{Group, Relation, RelationMessage};
 
@@ -55,6 +56,22 @@ pub(super) fn leaderboard(page: &LeaderboardPage, encoding: Encoding, kind: &'st
             map.unsigned("until", until);
         }
         map.maybe_text("cursor", page.cursor.as_deref());
+    })
+}
+
+pub(super) fn player(said: &PlayerMessage, encoding: Encoding, kind: &'static str, id: Option<i64>) -> Bytes {
+    message(encoding, 256, kind, id, |map| match said {
+        PlayerMessage::Renamed { name } => map.text("name", name),
+        PlayerMessage::Found { players, more } => {
+            map.list("players", players, |found, out| {
+                out.map(|map| {
+                    map.display("player", &found.player);
+                    map.text("name", &found.name);
+                    map.boolean("registered", found.registered);
+                });
+            });
+            map.boolean("more", *more);
+        }
     })
 }
 

@@ -2,8 +2,9 @@
 
 use rookery_protocol::ErrorCode;
 use rookery_protocol::client::{
-    CounterMessage, FunctionMessage, JsonText, LeaderboardEntry, LeaderboardPage, Notification, NotificationMessage,
-    Region, RegionMessage, Relation, RelationKind, RelationMessage, RelationState, ServerMessage,
+    CounterMessage, FoundPlayer, FunctionMessage, JsonText, LeaderboardEntry, LeaderboardPage, Notification,
+    NotificationMessage, PlayerMessage, Region, RegionMessage, Relation, RelationKind, RelationMessage, RelationState,
+    ServerMessage,
 };
 use rookery_protocol::error::Refusal;
 
@@ -78,6 +79,24 @@ pub(super) fn relations() -> Vec<Line> {
         Node(
             None,
             ServerMessage::Relation(RelationMessage::Changed { relation: active }),
+        ),
+    ]
+}
+
+pub(super) fn players() -> Vec<Line> {
+    let name = "Ana Lee".into();
+    let players = vec![FoundPlayer {
+        player: ben(),
+        name: "Ben".into(),
+        registered: true,
+    }];
+    vec![
+        client(r#"{"type":"player.rename","id":1,"name":"Ana Lee"}"#),
+        Node(Some(1), ServerMessage::Player(PlayerMessage::Renamed { name })),
+        client(r#"{"type":"player.find","id":2,"name":"ben"}"#),
+        Node(
+            Some(2),
+            ServerMessage::Player(PlayerMessage::Found { players, more: false }),
         ),
     ]
 }

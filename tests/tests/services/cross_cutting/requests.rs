@@ -170,6 +170,8 @@ impl Scene<'_> {
 
     async fn ask_about_relations(&self) {
         let (ana, his, hers) = (self.ana.id(), self.prop("his group"), self.prop("her group"));
+        self.ask("player.find", json!({"name": self.name})).await;
+        self.ask("player.rename", json!({"name": "Benjamin"})).await;
         self.ask("relation.list", json!({"kind": "friend"})).await;
         self.ask("relation.list with group", json!({"kind": "member", "group": his}))
             .await;

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::client::{
-    CounterRequest, GroupRole, LeaderboardQuery, LeaderboardRequest, NotificationRequest, RegionRequest, RelationKind,
-    RelationRequest,
+    CounterRequest, GroupRole, LeaderboardQuery, LeaderboardRequest, NotificationRequest, PlayerRequest, RegionRequest,
+    RelationKind, RelationRequest,
 };
 
 /// Every request in the least and in the fullest form.
@@ -84,6 +84,14 @@ pub(super) fn requests() -> Vec<(&'static str, Envelope)> {
         (
             r#"{"type":"notification.read","number":7}"#,
             Request::Notification(NotificationRequest::Read { number: 7 }),
+        ),
+        (
+            r#"{"type":"player.rename","name":"Zoë"}"#,
+            Request::Player(PlayerRequest::Rename { name: "Zoë".into() }),
+        ),
+        (
+            r#"{"type":"player.find","name":"ana"}"#,
+            Request::Player(PlayerRequest::Find { name: "ana".into() }),
         ),
         (r#"{"type":"region.list"}"#, Request::Region(RegionRequest::List)),
         (

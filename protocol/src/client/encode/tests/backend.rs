@@ -5,8 +5,9 @@ use serde::de::DeserializeOwned;
 
 use super::*;
 use crate::client::{
-    Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, Notification, NotificationMessage,
-    NotificationPage, Region, Relation, RelationKind, RelationMessage, RelationPage, RelationState,
+    FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, Notification,
+    NotificationMessage, NotificationPage, Region, Relation, RelationKind, RelationMessage, RelationPage,
+    RelationState,
 };
 use crate::peer;
 
@@ -17,6 +18,11 @@ pub(super) fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
     let (relation, notification) = (ServerMessage::Relation, ServerMessage::Notification);
     let [friend, member] = relations();
     let [gift, plain] = notifications();
+    let players = vec![FoundPlayer {
+        player: friend.player,
+        name: "Zoë".into(),
+        registered: true,
+    }];
     let counters = vec![("gold".into(), 9_007_199_254_740_991), ("debt".into(), -300)];
     let regions = vec![Region {
         region: "eu".into(),
@@ -92,6 +98,16 @@ pub(super) fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
             "region_listed",
             Some(11),
             ServerMessage::Region(RegionMessage::Listed { regions }),
+        ),
+        (
+            "player_renamed",
+            Some(12),
+            ServerMessage::Player(PlayerMessage::Renamed { name: "Zoë".into() }),
+        ),
+        (
+            "player_found",
+            Some(13),
+            ServerMessage::Player(PlayerMessage::Found { players, more: false }),
         ),
     ]
 }

@@ -1,0 +1,36 @@
+//! The player's own name, and other players by theirs.
+
+use rookery_protocol::client::FoundPlayer;
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::error::Error;
+use crate::rookery::Rookery;
+
+/// The result of [`Rookery::find_players`].
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct FoundPlayers {
+    /// At most 20: the one who has registered the name, and then the newest.
+    pub players: Vec<FoundPlayer>,
+    /// Whether further players may have the name.
+    pub more: bool,
+}
+
+impl Rookery {
+    /// Changes the player's name, and returns it as others see it. A player with a password signs in with the new name from then on.
+    ///
+    /// # Errors
+    /// The name is against the rules, taken, or refused by the game; `rate_limited` after too many changes.
+    pub async fn rename(&self, name: &str) -> Result<String, Error> {
+        self.read_field("player.rename", json!({"name": name}), "name").await
+    }
+
+    /// Finds the players who have exactly this name, in any letter case.
+    ///
+    /// # Errors
+    /// No player can have the name, or the server refuses.
+    pub async fn find_players(&self, name: &str) -> Result<FoundPlayers, Error> {
+        self.read("player.find", json!({"name": name})).await
+    }
+}
