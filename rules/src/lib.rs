@@ -15,6 +15,7 @@ pub mod memory;
 pub mod names;
 pub mod notifications;
 pub mod op;
+pub mod read_only;
 pub mod relations;
 pub mod requests;
 pub mod schedule;

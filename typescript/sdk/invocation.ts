@@ -104,6 +104,7 @@ export class Invocation {
     ctx.attempt = call.attempt;
     ctx.due = call.due;
     ctx.headers = call.headers;
+    if (call.caller === "read") this.#commit.close("a public read changes nothing, so it has no commit");
     const table = this.declared[CALLED[call.kind]] as Record<string, (ctx: CallContext, data: unknown) => unknown>;
     try {
       const data = this.#dataOf(call, await table[call.name](ctx, call.data));

@@ -90,6 +90,13 @@ export class MockBackend<S extends Script = Script> {
     return this.#call({ kind, name, data, caller, ...own }, options) as AnswerOf<Named<S>[K]>;
   }
 
+  /** Calls a function as a public read does: without a player, and with the fields of a query as texts. Nothing is cached. */
+  read<K extends string & keyof Field<S, "functions">>(name: K, query: Record<string, string> = {}): AnswerOf<Field<S, "functions">[K]> {
+    if (!Object.hasOwn(this.declared.functions ?? {}, name)) throw new Error(`the script has no function ${name}`);
+    const data = Object.fromEntries(Object.entries(query).map(([field, value]) => [field, String(value)]));
+    return this.#call({ kind: "function", name, data, caller: "read" }, {}) as AnswerOf<Field<S, "functions">[K]>;
+  }
+
   /** Asks a gate as the node does, and returns what it has changed. */
   gate<K extends keyof Gates>(name: K, data: Parameters<Required<Gates>[K]>[1], options: Pick<CallOptions, "player"> = {}): unknown {
     if (!this.declared.gates?.[name]) throw new Error(`the script has no gate ${name}`);
@@ -209,7 +216,7 @@ export class MockBackend<S extends Script = Script> {
     try {
       for (let interlude = meanwhile; !receipt; interlude = undefined) {
         const run = next();
-        const last = this.#run(run, json, made);
+        const last = this.#run(run, json, made, call.caller);
         interlude?.();
         // In an array, an answer that is undefined stays apart from null.
         const wrapped = last.op === "return" ? { ...last, data: "data" in last ? [last.data] : [] } : last;
@@ -228,7 +235,7 @@ export class MockBackend<S extends Script = Script> {
   }
 
   /** Returns the request that has ended the run. `made` has the answers that later runs get again. */
-  #run(run: number, json: string, made: Map<string, string>): Fields {
+  #run(run: number, json: string, made: Map<string, string>, caller: Call["caller"]): Fields {
     const node = this.#node;
     const awaited = new Awaited(() => node.unit());
     const invocation = new Invocation(node, awaited, this.declared);
@@ -243,8 +250,11 @@ export class MockBackend<S extends Script = Script> {
       if (last) return last.fields;
       const { request: number, fields: request } = node.asked.shift() as Asked;
       const text = JSON.stringify(request);
-      const answer =
-        made.get(text) ?? answerOf(() => (request.op === "create_match" ? this.#create(request) : this.store.read(request, run)));
+      const perform = (): unknown => {
+        if (caller === "read") this.#order({ readOnly: text });
+        return request.op === "create_match" ? this.#create(request) : this.store.read(request, run);
+      };
+      const answer = made.get(text) ?? answerOf(perform);
       if (request.op === "create_match" || request.op === "http") made.set(text, answer);
       awaited.answer(number as number, [["", answer, ""]]);
     }

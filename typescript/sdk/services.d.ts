@@ -98,7 +98,8 @@ export interface Services {
 
 /** The API of a function. It reads, and then commits when it returns. If what it read has changed by then, it runs again. */
 export interface CallContext extends Services {
-  caller: "player" | "operator" | "job" | "hook" | "gate";
+  /** In a public `read`, `commit`, `http` and `createMatch` throw. */
+  caller: "player" | "operator" | "job" | "hook" | "gate" | "read";
   /** The key under which this call counts once. */
   key: string | undefined;
   /** Collects the writes. The function's own reads do not see them. */
@@ -122,7 +123,7 @@ export interface Identity {
 }
 
 export interface FunctionContext extends CallContext {
-  /** The caller. It is `undefined` if an operator calls without naming a player. */
+  /** The caller. It is `undefined` in a public read, and if an operator calls without naming a player. */
   readonly player: Identity;
 }
 

@@ -28,6 +28,7 @@ use rookery_cluster::retry;
 use rookery_hosting::commits::count;
 use rookery_protocol::SessionId;
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_rules::read_only;
 use rookery_store::{Commit, CommitKey, Committed, Seen};
 use tokio::sync::SemaphorePermit;
 use tokio::time::{Instant, timeout_at};
@@ -169,6 +170,11 @@ impl Backend {
                 Verdict::Repeat(first) => return Ok(Outcome::Kept(first)),
                 Verdict::Commit(commit) => commit,
             };
+            if call.is_read_only() {
+                return read_only::answer(*commit)
+                    .map(Outcome::Unkept)
+                    .map_err(CallError::bad_output);
+            }
             let receipt = commit.receipt.clone().expect("a run gives its commit the answer");
             if !commit.writes() {
                 return Ok(Outcome::Unkept(receipt));

@@ -9,6 +9,7 @@ pub mod hooks;
 pub mod jobs;
 pub mod leaderboards;
 pub mod players;
+pub mod public_reads;
 pub mod requests;
 pub mod schedules;
 mod signing;

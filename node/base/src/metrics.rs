@@ -28,7 +28,7 @@ pub use labels::{
     Publishing, RateClass, ResumedFrom, SaveOutcome, UpgradeOutcome,
 };
 use labels::{DIRECTIONS, DirectoryKind, GroupPlace, LOOKUP_ANSWERS, MEMBER_STATES, PROBES, ROLES, ZONE_STATES};
-pub use labels::{EndpointOutcome, HookOutcome, JobOutcome, OpsRefusal, ProviderOutcome};
+pub use labels::{EndpointOutcome, HookOutcome, JobOutcome, OpsRefusal, ProviderOutcome, ReadOutcome};
 pub use labels::{GateOutcome, ShareLimit, SharePause};
 pub use mesh::MeshFigures;
 
@@ -626,6 +626,12 @@ metrics! {
         "outcome",
         HookOutcome::LABELS,
     );
+    public_reads: IntCounterVec = counters_from(
+        "rookery_public_reads_total",
+        "Requests of `GET /v1/reads/NAME` within their rate, by what came of them. `cached` includes those that shared another's run.",
+        "outcome",
+        ReadOutcome::LABELS,
+    );
 
     pub chat_lines: IntCounter = counter("rookery_chat_lines_total", "Chat lines that this node wrote.");
     pub chat_copies: IntCounter = counter(
@@ -900,6 +906,11 @@ impl Metrics {
     /// Counts an attempt to revoke a provider's token.
     pub fn provider_revocation(&self, outcome: JobOutcome) {
         self.provider_revocations.with_label_values(&[outcome.label()]).inc();
+    }
+
+    /// Counts a public read.
+    pub fn public_read(&self, outcome: ReadOutcome) {
+        self.public_reads.with_label_values(&[outcome.label()]).inc();
     }
 
     /// Counts a request to a hook.

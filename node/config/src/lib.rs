@@ -10,6 +10,7 @@ mod outside;
 mod providers;
 mod raw;
 mod reachable;
+mod reads;
 mod record;
 mod reference;
 mod rules;
@@ -41,6 +42,7 @@ pub use outside::{
     signing_key,
 };
 pub use providers::{Provider, ProviderKind, ProvidersSection, SteamRefusal};
+pub use reads::{PublicRead, ReadsSection};
 pub use record::RecordShare;
 pub use rules::{CONTENT_BYTES_MAX, MODULE_BYTES_MAX, SECRET_BYTES_MIN};
 pub use sections::{
@@ -103,6 +105,7 @@ impl Config {
         providers::complete(&mut config, &mut faults);
         rules::check(&config, &mut faults);
         outside::check(&config, &mut faults);
+        config.reads.check(&mut faults);
         providers::check(&config, &mut faults);
         if faults.is_empty() {
             Ok((config, faults.warnings().to_vec()))

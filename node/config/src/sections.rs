@@ -12,6 +12,7 @@ use rookery_protocol::NodeName;
 
 use super::outside::{EndpointsSection, HooksSection, JobsSection};
 use super::providers::ProvidersSection;
+use super::reads::ReadsSection;
 use super::record::RecordShare;
 use super::setting::{section, words};
 use super::social::SocialSection;
@@ -42,6 +43,7 @@ section! {
         jobs: JobsSection = JobsSection::default(),
         endpoints: EndpointsSection = EndpointsSection::default(),
         hooks: HooksSection = HooksSection::default(),
+        reads: ReadsSection = ReadsSection::default(),
         social: SocialSection = SocialSection::default(),
         drain: DrainSection = DrainSection::default(),
         telemetry: TelemetrySection = TelemetrySection::default(),
@@ -295,6 +297,8 @@ section! {
         time_per_player: Option<Duration> = None,
         /// Account calls, an address. Raise it where many players share one address.
         accounts: Rate = Rate { per_second: 20, burst: 200 },
+        /// Requests of `GET /v1/reads/NAME`, an address. Raise it where many visitors share one address.
+        reads: Rate = Rate { per_second: 20, burst: 200 },
         /// Searches by `player.find`, a player on a node. Raise it where bots share an account.
         searches: Rate = Rate { per_second: 10, burst: 50 },
         /// One inbound frame.

@@ -294,6 +294,7 @@ impl Node {
         context.spawn(Arc::clone(&host).close_expired());
         let mut routes = rookery_auth::routes(accounts).merge(players::http::routes(players));
         routes = routes.merge(rookery_backend::hooks::routes(&parts.services.backend));
+        routes = routes.merge(rookery_backend::public_reads::routes(&parts.services.backend));
         if config.node.demo_page {
             routes = routes
                 .merge(rookery_admin::pages::routes())

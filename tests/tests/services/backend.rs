@@ -6,6 +6,7 @@ mod contention;
 mod functions;
 mod gates;
 mod names;
+mod reads;
 mod rewards;
 mod seats;
 mod shares;

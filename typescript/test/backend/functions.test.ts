@@ -147,3 +147,21 @@ test("a schedule fires in its time zone, among the jobs, until the test calls it
 test("a declaration that is partly wrong is refused", () => {
   assertThrows(() => new MockBackend({ functions: { buy() {}, price: 3 as never } }), "but `price` in it is 3");
 });
+
+test("a public read has its query and no player, and changes nothing", () => {
+  const backend = new MockBackend({ functions: { look: (_ctx: FunctionContext, query: unknown) => query, run: script.functions.run } });
+  const read = (next: typeof act): unknown => {
+    act = next;
+    return backend.read("run");
+  };
+  backend.endpoint("studio", () => ({ status: 200 }));
+  assertEqual(
+    read(async (ctx) => [ctx.caller, ctx.player === undefined, await ctx.counter(null, "gold")]),
+    ["read", true, 0],
+  );
+  assertEqual(backend.read("look", { limit: "3" }), { limit: "3" });
+  assertThrows(() => read((ctx) => ctx.commit.add(null, "gold", 1)), "has no commit");
+  assertThrows(() => read((ctx) => ctx.http("studio")), "has no http");
+  assertThrows(() => read((ctx) => ctx.createMatch()), "has no create_match");
+  assertEqual([backend.counter(null, "gold"), backend.created], [0, []]);
+});

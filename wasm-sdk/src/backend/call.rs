@@ -47,6 +47,8 @@ pub enum Caller {
     Hook,
     /// The node, before it admits a sign-in, a name, a chat line, a ticket or a join.
     Gate,
+    /// Anybody, by a public read. A commit fails the call, and `http` and `create_match` fail with `read_only`.
+    Read,
     /// A caller that this version of the SDK does not know.
     #[serde(other)]
     Unknown,

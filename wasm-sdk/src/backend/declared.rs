@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::call::{Call, Error, Invocation, Log};
+use super::call::{Call, Caller, Error, Invocation, Log};
 use super::executor::{Awaited, Running, Task};
 use super::json::{self, Object};
 use crate::context::Context;
@@ -123,7 +123,7 @@ impl Backend {
     ) -> Self {
         let begin = move |mut call: Call, input: String| -> Task {
             Box::pin(async move {
-                let result = match serde_json::from_str(&input) {
+                let result = match decode(&call, &input) {
                     Ok(input) => f(&mut call, input).await.map(answer).map_err(Into::into),
                     Err(error) => Err(Refusal::new(format!("bad input: {error}")).into()),
                 };
@@ -203,6 +203,14 @@ impl Backend {
 fn by_name<T>(declared: &[(String, T)], object: fn(&T) -> Object) -> String {
     let texts: Vec<_> = declared.iter().map(|(name, one)| (name, object(one).text())).collect();
     json::object(texts.iter().map(|(name, text)| (name.as_str(), text.as_str())))
+}
+
+/// A public read without a query also fits a function that takes `()`.
+fn decode<I: DeserializeOwned>(call: &Call, input: &str) -> serde_json::Result<I> {
+    serde_json::from_str(input).or_else(|error| match (call.caller(), input) {
+        (Caller::Read, "{}") => serde_json::from_str("null").map_err(|_| error),
+        _ => Err(error),
+    })
 }
 
 fn answer<O: Serialize>(output: O) -> Object {

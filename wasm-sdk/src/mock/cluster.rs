@@ -172,6 +172,12 @@ impl Cluster {
         self.run(call)
     }
 
+    /// Calls a function as a public read does, with the fields of a query. Nothing is cached.
+    pub fn read(&self, name: &str, query: &[(&str, &str)]) -> Result<Value, CallError> {
+        let fields = query.iter().map(|(name, value)| ((*name).into(), json!(value)));
+        self.run(call("function", name, "read", None, Value::Object(fields.collect())))
+    }
+
     /// Asks the gate `signIn`, `name`, `chat`, `ticket` or `join` about a player. `data` has the fields of the gate's input. The answer is
     /// `null`, or `{"text": ..}`, `{"properties": ..}` or `{"data": ..}` with a replacement.
     pub fn gate(&self, player: &str, name: &str, data: Value) -> Result<Value, CallError> {
@@ -241,6 +247,9 @@ impl Cluster {
             }
             let (last, seen) = runs.run()?;
             let commit = services.memory().read_end(MODULE, &last, seen).map_err(failed)?;
+            if text("caller") == "read" {
+                return rookery_rules::read_only::answer(commit).map_err(failed);
+            }
             let interruption = lock(&self.0.interruptions).pop_front_if(|_| commit.writes());
             interruption.into_iter().for_each(|meanwhile| meanwhile(self));
             if let Some((receipt, _)) = services.memory().end_call(key.as_ref(), commit).map_err(failed)? {

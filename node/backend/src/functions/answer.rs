@@ -64,7 +64,7 @@ impl<'a> CallKey<'a> {
         let asker = match call.caller {
             Caller::Player(_) => Asker::Player(session.map(origin)),
             Caller::Operator(_) => Asker::Operator,
-            Caller::Job { .. } | Caller::Hook { .. } | Caller::Gate(_) => Asker::Service,
+            Caller::Job { .. } | Caller::Hook { .. } | Caller::Gate(_) | Caller::Read => Asker::Service,
         };
         // No attempt can commit under a name that no function can have, and the store could not hold its key.
         let is_name = |name: &str| op::check_text("a name", name, 0..=NAME_BYTES_MAX).is_ok();

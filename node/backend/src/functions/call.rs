@@ -54,6 +54,8 @@ pub enum Caller {
         body: String,
     },
     Gate(Option<Player>),
+    /// Anybody, by a public read. The call changes nothing.
+    Read,
 }
 
 /// A player, as a function gets it.
@@ -88,7 +90,7 @@ impl Caller {
         match self {
             Self::Player(player) => Some(player),
             Self::Operator(player) | Self::Gate(player) => player.as_ref(),
-            Self::Job { .. } | Self::Hook { .. } => None,
+            Self::Job { .. } | Self::Hook { .. } | Self::Read => None,
         }
     }
 
@@ -96,7 +98,7 @@ impl Caller {
     pub(super) fn erased_with(&self) -> Option<PlayerId> {
         match self {
             Self::Job { player, .. } => *player,
-            Self::Player(_) | Self::Operator(_) | Self::Hook { .. } | Self::Gate(_) => {
+            Self::Player(_) | Self::Operator(_) | Self::Hook { .. } | Self::Gate(_) | Self::Read => {
                 self.player().map(|player| player.id)
             }
         }
@@ -116,12 +118,13 @@ impl Caller {
             Self::Job { .. } => "job",
             Self::Hook { .. } => "hook",
             Self::Gate(_) => "gate",
+            Self::Read => "read",
         }
     }
 
     fn kinds(&self) -> &'static [Kind] {
         match self {
-            Self::Player(_) => &[Kind::Function],
+            Self::Player(_) | Self::Read => &[Kind::Function],
             Self::Operator(_) => &[Kind::Function, Kind::Job, Kind::Hook],
             Self::Job { .. } => &[Kind::Job],
             Self::Hook { .. } => &[Kind::Hook],
@@ -136,6 +139,11 @@ impl Call {
         matches!(self.caller, Caller::Gate(_)).then_some(&self.function)
     }
 
+    /// Whether the call may change nothing.
+    pub(super) fn is_read_only(&self) -> bool {
+        matches!(self.caller, Caller::Read)
+    }
+
     /// The key under which the call counts once.
     pub(super) fn key(&self, module: &str, config: &Config) -> Result<Option<CommitKey>, CallError> {
         let Some(key) = &self.key else { return Ok(None) };
@@ -147,7 +155,7 @@ impl Call {
             }
             Caller::Operator(Some(player)) => format!("operator/{}/{module}/{function}", player.id),
             Caller::Hook { name, .. } => format!("hook/{name}"),
-            caller @ (Caller::Operator(None) | Caller::Job { .. } | Caller::Gate(_)) => {
+            caller @ (Caller::Operator(None) | Caller::Job { .. } | Caller::Gate(_) | Caller::Read) => {
                 format!("{}/{module}/{function}", caller.name())
             }
         };
@@ -164,7 +172,7 @@ impl Call {
     pub(super) fn due_ms(&self) -> Option<u64> {
         match &self.caller {
             Caller::Job { due_ms, .. } => Some(*due_ms),
-            Caller::Player(_) | Caller::Operator(_) | Caller::Hook { .. } | Caller::Gate(_) => None,
+            Caller::Player(_) | Caller::Operator(_) | Caller::Hook { .. } | Caller::Gate(_) | Caller::Read => None,
         }
     }
 
@@ -203,7 +211,7 @@ impl Call {
         let (attempt, due, headers) = match &self.caller {
             Caller::Job { attempt, due_ms, .. } => (Some(*attempt), Some(*due_ms), None),
             Caller::Hook { headers, .. } => (None, None, Some(headers)),
-            Caller::Player(_) | Caller::Operator(_) | Caller::Gate(_) => (None, None, None),
+            Caller::Player(_) | Caller::Operator(_) | Caller::Gate(_) | Caller::Read => (None, None, None),
         };
         let body = match &self.caller {
             Caller::Hook { body, .. } => Some(body.as_str()),

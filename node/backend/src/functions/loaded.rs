@@ -35,6 +35,8 @@ pub(crate) struct Loaded {
 #[derive(Default)]
 struct Shares {
     functions: Arc<Share>,
+    /// A slow public read must not send the players' calls to threads.
+    reads: Arc<Share>,
     /// By the gates' names, which the node chooses. A sign-in waits neither for functions nor for the gate of chat.
     gates: Mutex<HashMap<String, Arc<Share>>>,
 }
@@ -95,10 +97,11 @@ impl LoadedModules {
 }
 
 impl Loaded {
-    /// The share in which this gate runs, or else a function.
-    pub(super) fn share(&self, gate: Option<&str>) -> Arc<Share> {
-        match gate {
+    /// The share in which a call runs.
+    pub(super) fn share(&self, call: &Call) -> Arc<Share> {
+        match call.gate() {
             Some(gate) => Arc::clone(self.shares.gates.lock().entry(gate.to_owned()).or_default()),
+            None if call.is_read_only() => Arc::clone(&self.shares.reads),
             None => Arc::clone(&self.shares.functions),
         }
     }

@@ -13,6 +13,7 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use rookery_base::share::{self, Payer};
 use rookery_rules::commit::BadEnd;
+use rookery_rules::read_only;
 use rookery_runtime::matches::event::TrapKind;
 use rookery_runtime::wasm::function::Run;
 use rookery_runtime::wasm::module::digest_of;
@@ -90,7 +91,7 @@ impl<'a> Runs<'a> {
             backend,
             call,
             loaded,
-            share: loaded.share(call.gate()),
+            share: loaded.share(call),
             key,
             may_be_repeat: true,
             json: call.json(&loaded.declared)?.into(),
@@ -184,7 +185,7 @@ impl<'a> Runs<'a> {
         }
         let (backend, module) = (self.backend, self.loaded.name.as_str());
         let mut performing = Vec::new();
-        let due_ms = self.call.due_ms();
+        let (due_ms, is_read_only) = (self.call.due_ms(), self.call.is_read_only());
         for (request, json) in asked {
             let id = (Way::of(&json) == Way::Outside).then(|| spent.id_of(self.key.of_commit(), &json));
             let known = id.as_ref().and_then(|id| self.outside.get(id)).cloned();
@@ -195,6 +196,7 @@ impl<'a> Runs<'a> {
                 let mut seen = Vec::new();
                 let answer = match (known, &id) {
                     (Some(known), _) => known,
+                    (None, Some(_)) if is_read_only => answer_json(Err(read_only::rejection(&json))),
                     (None, Some(id)) => answer_json(backend.act(module, id, &json).await),
                     (None, None) => match backend.read_for(module, &json, due_ms, &mut seen).await {
                         Ok(result) => answer_json(Ok(result)),

@@ -32,7 +32,7 @@ labels! {
     /// The rate limit that refused a client.
     pub RateClass {
         Inputs = "inputs", Control = "control", Chat = "chat", Accounts = "accounts",
-        Searches = "searches", Renames = "renames",
+        Reads = "reads", Searches = "searches", Renames = "renames",
     }
 }
 labels! {
@@ -137,6 +137,10 @@ labels! {
 labels! {
     /// The outcome of a request to a hook.
     pub HookOutcome { Done = "done", Unverified = "unverified", Invalid = "invalid", Refused = "refused", Failed = "failed", }
+}
+labels! {
+    /// The outcome of a public read.
+    pub ReadOutcome { Ran = "ran", Cached = "cached", Invalid = "invalid", Refused = "refused", Failed = "failed", }
 }
 labels! {
     /// Why a match was paused.

@@ -7,7 +7,7 @@ use rookery_rules::boards::Definition;
 use rookery_rules::commit::{BadEnd, Seen};
 use rookery_rules::memory::Memory;
 use rookery_rules::op::{self, Rejection};
-use rookery_rules::requests::{answer_json, json_of};
+use rookery_rules::requests::{Way, answer_json, json_of};
 use rookery_rules::schedule::Schedule;
 use rookery_rules::values::{Expect, ValueChange, ValueRow};
 use serde::{Deserialize, Serialize};
@@ -36,6 +36,8 @@ enum Order {
     Content(String, String, String),
     /// A request, and the run that makes it.
     Read(String, Option<u32>),
+    /// Checks a request of a public read.
+    ReadOnly(String),
     /// A match and its request.
     Commit(String, String),
     Receipt(CallKey),
@@ -96,6 +98,10 @@ impl MockBackends {
             }
             Order::Read(json, Some(run)) => memory.read(&json, self.runs.entry(run).or_default())?,
             Order::Read(json, None) => memory.read(&json, &mut Vec::new())?,
+            Order::ReadOnly(json) if Way::of(&json) == Way::Outside => {
+                return Err(rookery_rules::read_only::rejection(&json));
+            }
+            Order::ReadOnly(_) => "null".into(),
             Order::Commit(match_id, json) => memory.commit(&module, &match_id, &json)?,
             Order::Receipt(key) => json_of(&memory.receipt(call_key(key)?.as_ref())?),
             Order::Fail(key) => {

@@ -61,8 +61,7 @@ impl Services {
                 Outside::CreateMatch(new) => self.create_match(new),
             }),
         };
-        let (key, data, version) = (String::new(), answer_json(answer).into_bytes().into(), String::new());
-        Ok(vec![Entry { key, data, version }])
+        outcome_of(answer)
     }
 
     fn create_match(&self, new: CreatedMatch) -> Result<String, Rejection> {
@@ -164,4 +163,10 @@ fn check_path(path: &str) -> Result<(), Rejection> {
         return Err(Rejection::new("refused", "the path leaves the endpoint's URL"));
     }
     Ok(())
+}
+
+/// An answer as the guest gets it.
+pub(super) fn outcome_of(answer: Result<String, Rejection>) -> Outcome {
+    let (key, data, version) = (String::new(), answer_json(answer).into_bytes().into(), String::new());
+    Ok(vec![Entry { key, data, version }])
 }

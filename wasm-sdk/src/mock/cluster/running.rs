@@ -6,10 +6,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
 use rookery_rules::commit::Seen;
+use rookery_rules::read_only;
 use rookery_rules::requests::Way;
 use serde_json::Value;
 
-use super::answering::{Outcome, Services};
+use super::answering::{Outcome, Services, outcome_of};
 use crate::backend::Backend;
 use crate::backend::executor::Running;
 use crate::context::{Context, Level};
@@ -43,6 +44,7 @@ pub(super) struct Runs<'a> {
     backend: &'a Backend,
     services: &'a Services,
     call: String,
+    is_read_only: bool,
     seed: u64,
     /// By the request, and how often its run had made it before.
     outside: BTreeMap<(String, u32), Outcome>,
@@ -56,6 +58,7 @@ impl<'a> Runs<'a> {
             backend,
             services,
             call: call.to_string(),
+            is_read_only: call["caller"] == "read",
             seed: services.memory().serial(),
             outside: BTreeMap::new(),
             log: Vec::new(),
@@ -104,7 +107,10 @@ impl<'a> Runs<'a> {
                     Way::Outside => {
                         has_acted = true;
                         let count = *made.entry(json.clone()).and_modify(|count| *count += 1).or_default();
-                        let act = || self.services.answer(&json, "", &mut seen);
+                        let act = || match self.is_read_only {
+                            true => outcome_of(Err(read_only::rejection(&json))),
+                            false => self.services.answer(&json, "", &mut seen),
+                        };
                         self.outside.entry((json.clone(), count)).or_insert_with(act).clone()
                     }
                     Way::Read | Way::Commit => self.services.answer(&json, "", &mut seen),

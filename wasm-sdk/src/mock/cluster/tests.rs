@@ -91,3 +91,29 @@ fn fits(answer: &Value, expected: &Value, bound: &mut BTreeMap<String, String>) 
         _ => answer == expected,
     }
 }
+
+#[test]
+fn a_public_read_has_its_query_and_no_player_and_changes_nothing() {
+    async fn look(ctx: &mut Call, (): ()) -> Result<(bool, String), Error> {
+        let created = ctx.create_match(crate::backend::NewMatch::of("duel")).await;
+        Ok((
+            ctx.caller() == crate::backend::Caller::Read && ctx.player().is_err(),
+            created.unwrap_err().code,
+        ))
+    }
+    async fn give(ctx: &mut Call, query: BTreeMap<String, String>) -> Result<String, Error> {
+        if query.contains_key("write") {
+            ctx.commit.add(None, "purse", 1);
+        }
+        Ok(query["to"].clone())
+    }
+    let cluster = Cluster::new(Backend::new().function("look", look).function("give", give));
+    assert_eq!(cluster.read("look", &[]), Ok(json!([true, "read_only"])));
+    assert_eq!(cluster.read("give", &[("to", "ana")]), Ok(json!("ana")));
+    let written = cluster.read("give", &[("to", "ana"), ("write", "")]);
+    assert!(matches!(written, Err(CallError::Failed(why)) if why.contains("no commit")));
+    assert_eq!(
+        (cluster.counter(None, "purse"), cluster.created_matches().len()),
+        (0, 0)
+    );
+}
