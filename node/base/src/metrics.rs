@@ -16,7 +16,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use prometheus::core::Desc;
 use prometheus::{
-    Counter, Encoder, Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry, TextEncoder,
+    Counter, CounterVec, Encoder, Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Registry,
+    TextEncoder,
 };
 use rookery_config::ProviderKind;
 use rookery_gossip::DirectoryStats;
@@ -328,8 +329,8 @@ metrics! {
         "Paced inputs that were applied, each as one step of its seat.",
         &["module"],
     );
-    match_paced_wait: IntCounterVec = counters(
-        "rookery_match_paced_wait_milliseconds_total",
+    match_paced_wait: CounterVec = seconds_by(
+        "rookery_match_paced_wait_seconds_total",
         "How long paced inputs waited for their tick, summed.",
         &["module"],
     );
@@ -708,7 +709,7 @@ pub struct ModuleMetrics {
     pub rest_seconds: Histogram,
     pub log_dropped: IntCounter,
     pub paced_inputs: IntCounter,
-    pub paced_wait_ms: IntCounter,
+    pub paced_wait_seconds: Counter,
     pub paced_missed: IntCounter,
     pub mail_refused: IntCounter,
     traps: [IntCounter; TrapKind::ALL.len()],
@@ -767,7 +768,7 @@ impl Metrics {
             tick_late_seconds: self.match_tick_late_seconds.with_label_values(&[module]),
             rest_seconds: self.match_rest_seconds.with_label_values(&[module]),
             paced_inputs: self.match_paced_inputs.with_label_values(&[module]),
-            paced_wait_ms: self.match_paced_wait.with_label_values(&[module]),
+            paced_wait_seconds: self.match_paced_wait.with_label_values(&[module]),
             paced_missed: self.match_paced_missed.with_label_values(&[module]),
             mail_refused: self.match_mail_refused.with_label_values(&[module]),
             log_dropped: self.match_log_dropped.with_label_values(&[module]),

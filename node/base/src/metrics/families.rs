@@ -2,7 +2,8 @@
 
 use prometheus::core::{Collector, Desc};
 use prometheus::{
-    Counter, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
+    Counter, CounterVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec,
+    Opts, Registry,
 };
 
 /// For calls of match logic: from one microsecond, an empty tick, to 100 ms, ten times the default budget.
@@ -64,6 +65,10 @@ impl Families {
     /// A counter with fractions.
     pub(super) fn seconds(&mut self, name: &str, help: &str) -> Counter {
         self.add(Counter::new(name, help), "counter")
+    }
+
+    pub(super) fn seconds_by(&mut self, name: &str, help: &str, labels: &[&str]) -> CounterVec {
+        self.add(CounterVec::new(Opts::new(name, help), labels), "counter")
     }
 
     pub(super) fn counters(&mut self, name: &str, help: &str, labels: &[&str]) -> IntCounterVec {

@@ -135,8 +135,9 @@ impl Room {
         out: &mut Vec<RoomEffect>,
     ) -> bool {
         while let Some(due) = self.pacing.as_mut().and_then(|pacing| pacing.next(now_ms, due_ms)) {
-            self.apply_due(now_ms, due, out);
-            if !self.drain_follow_ups(now_ms, has_time, out)
+            let at_ms = self.tick_time_ms(now_ms);
+            self.apply_due(at_ms, due, out);
+            if !self.drain_follow_ups(at_ms, has_time, out)
                 || self.phase != Phase::Running
                 || self.game.part().is_finishing()
                 || !has_time()
@@ -150,6 +151,20 @@ impl Room {
             }
         }
         true
+    }
+
+    /// The match time of a tick that runs now, and of its steps. A paced tick moves rows by whole steps, so it has the time at which it was
+    /// due: with the time at which it runs, clients would draw a late one slow and the next one fast.
+    pub(super) fn tick_time_ms(&self, now_ms: u64) -> u64 {
+        let part = self.game.part();
+        let hz = u64::from(part.start().tick_hz);
+        match self.pacing {
+            Some(_) => (now_ms * hz / 1_000 * 1_000)
+                .div_ceil(hz)
+                .max(part.now_ms())
+                .min(now_ms),
+            None => now_ms,
+        }
     }
 
     fn apply_due(&mut self, now_ms: u64, due: Due, out: &mut Vec<RoomEffect>) {

@@ -162,13 +162,9 @@ impl Room {
                 self.counts.ticks_skipped += (now_ms - due.due_ms) / self.tick_ms;
             }
             self.counts.tick_late_ms = Some(now_ms.saturating_sub(due.due_ms));
-            self.apply(
-                now_ms,
-                Event::Tick {
-                    elapsed_ms: due.elapsed_ms,
-                },
-                out,
-            );
+            let at_ms = self.tick_time_ms(now_ms);
+            let elapsed_ms = due.elapsed_ms.saturating_sub((now_ms - at_ms) as u32);
+            self.apply(at_ms, Event::Tick { elapsed_ms }, out);
             let hz = self.game.part().start().tick_hz;
             if let Some((level, line)) = self.tick_pace.ticked(now_ms, self.applied.cpu, hz) {
                 out.push(RoomEffect::Log { level, line });

@@ -71,7 +71,7 @@ impl Tallies {
         }
         if counts.paced > 0 {
             tally.metrics.paced_inputs.inc_by(counts.paced);
-            tally.metrics.paced_wait_ms.inc_by(counts.paced_wait_ms);
+            (tally.metrics.paced_wait_seconds).inc_by(counts.paced_wait_ms as f64 / 1_000.0);
             tally.metrics.paced_missed.inc_by(counts.paced_missed);
         }
         // The rest is rare.

@@ -68,6 +68,15 @@ fn an_input_is_acknowledged_only_with_its_tick_and_a_failed_one_uses_up_its_step
 }
 
 #[test]
+fn a_late_tick_and_its_steps_have_the_time_at_which_it_was_due() {
+    let (mut room, seat) = waiting(&["a", "b", "c"]);
+    for (n, (now_ms, due_ms)) in (1..).zip([(67, 50), (101, 100), (249, 200)]) {
+        tick(&mut room, now_ms);
+        assert_eq!((applied(&room, seat), room.game().part().now_ms()), (n, due_ms));
+    }
+}
+
+#[test]
 fn a_tick_that_runs_out_of_time_goes_on_without_further_steps() {
     let (mut room, seat) = waiting(&["a", "b"]);
     for _ in 0..5 {
