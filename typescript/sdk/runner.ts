@@ -190,7 +190,10 @@ export class Runner {
   /** Makes the first call of the match's object. */
   private begin(call: () => unknown): string | undefined {
     this.synced?.begin(this.game);
-    return this.refusalOf(call);
+    const refusal = this.refusalOf(call);
+    // A match that refuses to begin may have made no state, which is no fault.
+    if (refusal !== undefined && this.synced) this.synced.isDue = false;
+    return refusal;
   }
 
   /** The reason of a `Refusal` that the call throws, also in an `async` method. `seat` is that of a `join`. */

@@ -23,7 +23,7 @@ export function assertEqual<V>(actual: V, expected: NoInfer<V>): void {
   if (!isEqual(actual, expected)) throw new Error(`expected ${inspect(expected)}, got ${inspect(actual)}`);
 }
 
-export function assertThrows(call: () => unknown, words: string): void {
+export function assertThrows(call: () => unknown, words = ""): void {
   try {
     call();
   } catch (error) {

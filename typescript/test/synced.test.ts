@@ -163,6 +163,22 @@ test("a match without the field state is told so", () => {
   assertEqual(host.node.lines.at(-1), "a match with `static schema = State` needs the field `state = State.create()`");
 });
 
+test("a match that refuses to begin before it has made its state gets no warning", () => {
+  class Game {
+    static manifest = { name: "game" };
+    static schema = t.struct({ n: t.int() });
+    load(): void {
+      throw new Refusal("not this one");
+    }
+    save(): null {
+      return null;
+    }
+  }
+  const host = playing(Game.schema).host;
+  assertThrows(() => host.upgrade(Game), "not this one");
+  assertEqual(host.node.lines, []);
+});
+
 test("beyond the limits the largest table is cut, and the others stay whole", () => {
   const { host, run, told } = playing(t.struct({ many: t.list(t.int()), wide: t.list(t.text()), few: t.list(t.int()) }));
   const seen = run((state) => Object.assign(state, { wide: new Array(2_000).fill("w".repeat(1_000)), few: [1, 2, 3] }));

@@ -42,6 +42,9 @@ impl Build {
             None if self.compile.no_compile => {
                 Err(BadArgument::OnlyFor("--no-compile", "a project in TypeScript").into())
             }
+            None if self.dir.join("package.json").is_file() && !self.dir.join("Cargo.toml").exists() => {
+                Err(BadArgument::NoProject(self.dir.display().to_string()).into())
+            }
             None => self.build_crate(),
         }
     }

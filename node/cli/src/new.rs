@@ -181,7 +181,7 @@ impl Sdk {
         }
         if !self.dir.join("Cargo.toml").is_file() {
             bail!(
-                "{} has no Cargo.toml: name the directory of a match-logic crate",
+                "{} has no match.ts and no Cargo.toml: name the file of your script, or the directory of a crate",
                 self.dir.display()
             );
         }

@@ -269,12 +269,10 @@ impl DryRun<'_> {
             self.add_finding(Severity::Error, format!("{name} failed, {failure}{frames}"));
         } else if applied.record.outcome == Outcome::Refused {
             let reason = applied.refused.unwrap_or_default();
-            let severity = if name == "start" {
-                Severity::Error
-            } else {
-                Severity::Warning
-            };
-            self.add_finding(severity, format!("{name} was refused without any params: {reason}"));
+            self.add_finding(
+                Severity::Warning,
+                format!("{name} was refused without any params: {reason}"),
+            );
             return (name != "start").then_some(());
         } else if applied.ended.is_some() {
             self.add_finding(Severity::Note, format!("the match ended at {name}"));

@@ -350,7 +350,7 @@ fn a_check_finds_what_breaks_in_play() {
         (
             "start",
             "(call $refuse @'params wanted')",
-            "error: start was refused without any params: params wanted",
+            "warning: start was refused without any params: params wanted",
         ),
         ("join", "unreachable", "error: join failed, trap: "),
         (

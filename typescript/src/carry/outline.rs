@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use oxc_ast::ast::{
     Argument, ArrayExpressionElement, ArrowFunctionExpression, AssignmentExpression, AwaitExpression, CallExpression,
     Class, ClassElement, Expression, FormalParameters, Function, IfStatement, ImportDeclarationSpecifier,
-    NewExpression, ObjectPropertyKind, Program, ReturnStatement, Statement, VariableDeclarator,
+    NewExpression, ObjectPropertyKind, Program, ReturnStatement, SimpleAssignmentTarget, Statement, UpdateExpression,
+    VariableDeclarator,
 };
 use oxc_ast_visit::{Visit, walk};
 use oxc_semantic::{ScopeFlags, Scoping, SymbolId};
@@ -60,6 +61,8 @@ pub(super) struct Member {
     pub(super) calls: Vec<(Callee, bool)>,
     pub(super) refusals: Vec<(Place, bool)>,
     pub(super) timers: Vec<(Place, &'static str)>,
+    /// The variables of the top level that it assigns, each with whether that counts up or down.
+    pub(super) writes: Vec<(Place, String, bool)>,
     /// It looks for the signal that follows a `load`.
     pub(super) knows_resuming: bool,
     pub(super) stored: Vec<Stored>,
@@ -459,6 +462,15 @@ impl<'a> Reader<'_> {
         parts.into_iter().flat_map(|part| self.holds(part)).collect()
     }
 
+    fn note_write(&mut self, target: &SimpleAssignmentTarget<'a>, is_count: bool) {
+        if let SimpleAssignmentTarget::AssignmentTargetIdentifier(name) = target
+            && symbol_of(self.scoping, name).is_some_and(|symbol| is_top_level(self.scoping, symbol))
+        {
+            let place = self.place(name.span.start);
+            self.body.member.writes.push((place, name.name.to_string(), is_count));
+        }
+    }
+
     fn note_call_of_namespace(&mut self, callee: &Expression<'a>) {
         if let Some([variable]) = self.path(callee).as_deref()
             && let Some((_, None)) = self.outline.imports.get(variable)
@@ -543,10 +555,18 @@ impl<'a> Visit<'a> for Reader<'_> {
             return self.field(name, &it.right, it.operator.is_logical());
         }
         walk::walk_assignment_expression(self, it);
+        if let Some(target) = it.left.as_simple_assignment_target() {
+            self.note_write(target, it.operator.is_arithmetic());
+        }
         if let Some(member) = it.left.as_member_expression() {
             let holds = self.holds(&it.right);
             self.put(member.object(), holds);
         }
+    }
+
+    fn visit_update_expression(&mut self, it: &UpdateExpression<'a>) {
+        walk::walk_update_expression(self, it);
+        self.note_write(&it.argument, true);
     }
 
     fn visit_new_expression(&mut self, it: &NewExpression<'a>) {

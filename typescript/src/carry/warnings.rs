@@ -39,6 +39,7 @@ pub(super) fn of(outlines: &[Outline], script: &str) -> Vec<String> {
     for class in review.matches(script) {
         let has_save = !review.methods(class, "save").is_empty();
         review.timers(class, has_save);
+        review.counters(class);
         review.late_refusals(class);
         if !has_save {
             review.fields(class);
@@ -211,6 +212,26 @@ impl<'o> Review<'o> {
                 );
                 self.warn("timers that an upgrade drops", id.0.0, *place, text);
             }
+        }
+    }
+
+    /// A counter of ids that begins again hands them out twice. Other variables of the top level are mostly caches.
+    fn counters(&mut self, class: UnitId) {
+        let writes = |id: MemberId| self.member(id).writes.iter().map(move |write| (id.0.0, write));
+        let set_again = self.reached(class, self.resuming(class)).into_iter().flat_map(writes);
+        let mut known: BTreeSet<(usize, &String)> = (set_again.filter(|(_, (.., is_count))| !is_count))
+            .map(|(module, (_, name, _))| (module, name))
+            .collect();
+        let all = self.chain(class).into_iter().flat_map(|one| self.members(one));
+        let counted: Vec<_> = (self.reached(class, all.collect()).into_iter().flat_map(writes))
+            .filter(|(module, (_, name, is_count))| *is_count && known.insert((*module, name)))
+            .collect();
+        for (module, (place, name, _)) in counted {
+            let text = format!(
+                "`{name}` is outside of the match, and begins again when that is upgraded or restored. Count in a field, or in a \
+                 static number of a class"
+            );
+            self.warn("counters that an upgrade resets", module, *place, text);
         }
     }
 

@@ -51,6 +51,16 @@ fn check(words: &str, head: &str, members: &str) {
 }
 
 #[test]
+fn a_counter_that_an_upgrade_resets_is_named_once() {
+    let lib =
+        "let uid = 0, cache;\nexport const next = () => uid++; /*!*/\nexport function skip() { uid += 5; cache = 1; }";
+    check("`uid` is outside", lib, "start() { lib.next(); lib.skip(); }");
+    let lib = "let uid = 0; export const next = () => ++uid; export function from(n) { uid = n; }";
+    check("", lib, "start() { lib.next(); } load() { lib.from(this.last); }");
+    check("", lib, "start() { let count = 0; count++; }");
+}
+
+#[test]
 fn a_timer_that_an_upgrade_drops_is_named_if_the_match_can_reach_it() {
     let (every, after) = ("Use `ctx.every(", "Use `ctx.after(");
     let lib = "export const sleep = () => new Promise((go) => setTimeout(go, 1)); /*!*/\nexport function ofThePage() { setTimeout(f) }";

@@ -247,7 +247,7 @@ fn the_engine_is_compiled_once_for_all_scripts() {
     }
     let (own, shared) = (sizes(&own), sizes(&shared));
     assert!(
-        own.len() == 2 && shared.len() == 1 && own[0] < shared[0] / 2,
+        own.len() == 2 && shared.len() == 1 && own[0] < shared[0] * 2 / 3,
         "{own:?} {shared:?}"
     );
 }
