@@ -64,7 +64,8 @@ pub enum Request {
         code: bool,
     },
     /// Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any
-    /// nodes, never create a match while another has a free seat.
+    /// nodes, never create a match while another has a free seat. Only matches of the version that a new
+    /// one would have count.
     ///
     /// Answered by `match.joined`. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `match.too_many`,
     /// `match.refused`, `match.input_failed`.
