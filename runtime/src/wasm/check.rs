@@ -122,6 +122,7 @@ fn check(engine: &Engine, component: &[u8]) -> Report {
             findings: &mut report.findings,
             at_ms: 0,
             has_images: module.captures().is_ok(),
+            has_join_gate: module.has_join_gate(),
         }
         .play(),
         Err(failure) => {
@@ -158,6 +159,7 @@ struct DryRun<'a> {
     findings: &'a mut Vec<Finding>,
     at_ms: u64,
     has_images: bool,
+    has_join_gate: bool,
 }
 
 impl DryRun<'_> {
@@ -255,6 +257,13 @@ impl DryRun<'_> {
     fn step(&mut self, name: &str, event: Event) -> Option<()> {
         let mut applied = Applied::default();
         self.game_match.apply(self.at_ms, event, &mut applied);
+        let is_unseated = applied.failure.is_some() || applied.record.outcome == Outcome::Refused;
+        if name == "join" && is_unseated && self.has_join_gate {
+            // The gate needs a database, so it is not run here, and `join` may rely on what it returns.
+            let text = "join takes no player without the data of its gate, so the match was not played further";
+            self.add_finding(Severity::Note, text.into());
+            return None;
+        }
         if let Some(failure) = applied.failure {
             let frames = failure.frames();
             // `save` refuses by a trap with a reason. Where images can be taken, only an upgrade needs it.

@@ -111,6 +111,21 @@ fn only_a_script_that_uses_the_backend_imports_it() {
 }
 
 #[test]
+fn a_join_that_needs_the_data_of_its_gate_passes_the_check() {
+    let engine = engine().unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("match.ts");
+    let logic = class("", "join(ctx, player, data) { this.level = data.level }");
+    let gate = "export const gates = { join: () => ({ data: { level: 1 } }) };";
+    for (more, finding) in [("", "error: join failed"), (gate, "note: join takes no player without")] {
+        std::fs::write(&file, format!("{logic}{more}")).unwrap();
+        let report = check(&engine, &read_module_in(Mode::Interpreted, &file).unwrap());
+        assert!(report.to_string().contains(finding), "{report}");
+        assert_eq!(report.is_ok(), more == gate, "{report}");
+    }
+}
+
+#[test]
 fn functions_alone_are_named_by_their_manifest_their_file_or_their_directory() {
     let engine = engine().unwrap();
     let more = "export const manifest = { name: 'till', cpuMs: 900 }, jobs = { tidy() {} },
