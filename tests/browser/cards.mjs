@@ -96,7 +96,7 @@ async function online({ stage, shop, out }) {
   await check("the README's commands install, test, check and build it", async () => {
     await shop.run("rookery new eights --template cards && cd eights && npm install --no-audit --no-fund --prefer-offline");
     shop.edit("eights/world.toml", ":7790", `:${studioPort}`);
-    const said = await shop.run("cd eights && npm test && npm run check && npm run build");
+    const said = await shop.run("cd eights && npm test && npm run check && npm run build -- --base /game/");
     expect(said.includes("10 passed"), said);
     const assets = readdirSync(path.join(shop.dir, "eights/dist/assets"));
     expect(assets.length > 0 && assets.every((file) => /-[0-9a-f]{16}\.(js|css)$/.test(file)), String(assets));
@@ -107,7 +107,7 @@ async function online({ stage, shop, out }) {
     response.setHeader("connection", "close").end();
   });
   studio.listen(studioPort, "127.0.0.1").unref();
-  const { url, ops } = await shop.behindNginx("eights/dist", "--config eights/world.toml");
+  const { url, ops } = await shop.behindNginx("eights/dist", "--config eights/world.toml --page-fallback index.html");
   await shop.run(`rookery module publish eights/eights.wasm --ops ${ops}`);
   await check("the production build plays under nginx's path, and its script is cached for good", async () => {
     const { page } = await stage.tab("production", SIZE);
@@ -118,11 +118,16 @@ async function online({ stage, shop, out }) {
     await page.getByLabel("Room code").fill("AAAA-AAAA");
     await press(page, "Join");
     await shows(page, "[role=status]", /no room with this code/);
+    expect(page.url() === `${url}play/AAAAAAAA`, page.url());
+    await page.reload();
+    await shows(page, "[role=status]", /no room with this code/);
+    await page.goBack();
+    await page.getByLabel("Room code").waitFor();
     await page.close();
   });
-  await shop.run("cd eights && NODE_ENV=development npx vite build");
+  await shop.run("cd eights && NODE_ENV=development npx vite build --base /game/");
 
-  const visit = async (name, hash = "") => (await stage.tab(name, SIZE, Visitor)).open(`${url}?name=${name}${hash}`);
+  const visit = async (name, room = "") => (await stage.tab(name, SIZE, Visitor)).open(`${url}${room}?name=${name}`);
   const [rook, wren] = [await visit("Rook"), await visit("Wren")];
   let owl;
   let code;
@@ -166,7 +171,7 @@ async function online({ stage, shop, out }) {
     [code] = await shows(rook.page, ".code", /^\w{8}$/);
     await wren.page.getByLabel("Room code").fill(` ${code.toLowerCase().replace(/..../, "$&-")}`);
     await press(wren.page, "Join");
-    owl = await visit("Owl", `#watch/${code}`);
+    owl = await visit("Owl", `watch/${code}`);
     await shows(owl.page, ".seat strong", /Rook.*Wren/);
     await shows(wren.page, "footer", /1 watching/);
     const { matches } = await (await fetch(`http://${ops}/v1/matches`)).json();
@@ -225,6 +230,24 @@ async function online({ stage, shop, out }) {
     await press(seated.page, "blue");
     await shows(seated.page, "[aria-label=Shop] h2", new RegExp(`^Shop ${10 * wins - 10} gold`));
     await seated.page.screenshot({ path: path.join(out, "cards-lobby.png"), fullPage: true });
+  });
+  await check("a player changes their name, and anybody can read the best players", async () => {
+    wren.page.once("dialog", (dialog) => dialog.accept("Jenny"));
+    await press(wren.page, "Rename");
+    await shows(wren.page, "[aria-label=Rating] .own", /Jenny/);
+    await wren.page.reload();
+    await shows(wren.page, ".panel p", /You play as Jenny/);
+    const best = await (await fetch(`${url}v1/reads/best`)).json();
+    expect(String(best.map(({ name }) => name)) === "Rook,Jenny", JSON.stringify(best));
+  });
+  await check("the lobby's list shows a table that opens, and leads to it", async () => {
+    await shows(wren.page, "[aria-label=Tables]", /Nobody is playing/);
+    await seated.page.getByRole("link", { name: "Quick game" }).click();
+    await shows(wren.page, "[aria-label=Tables] li", /^Rook 1\/4 Join$/);
+    await wren.page.screenshot({ path: path.join(out, "cards-tables.png"), fullPage: true });
+    await wren.page.getByRole("link", { name: "Join" }).click();
+    await shows(seated.page, ".seat strong", /Rook.*Jenny/);
+    for (const page of players()) await page.getByRole("link", { name: "Leave" }).click();
   });
   await check("the queue seats both for a ranked game, with their ratings and the back that was bought", async () => {
     for (const page of players()) await page.getByRole("link", { name: "Ranked game" }).click();
@@ -289,7 +312,11 @@ async function developing({ stage, shop, out }) {
       const hand = await cardsIn(frame, ".hand");
       const [, shown] = await shows(cards[index], ".value summary", /"hand":(\[".*?\])/);
       expect(String(JSON.parse(shown).sort()) === String(hand.sort()), `${shown} for ${hand}`);
-      await shows(cards[index], ".traffic", /↓ [1-9][\d.]* k?B\/s/);
+      // Nothing is sent while a player thinks.
+      await eventually("the view shows traffic", async () => {
+        await inFrame(index, async () => (await import("/src/game.ts")).game.ping());
+        return /↓ [1-9][\d.]* k?B\/s/.test(await cards[index].locator(".traffic").textContent());
+      });
     }
   });
   await check("the view shows the time of a tick against its period", async () => {
@@ -322,7 +349,9 @@ async function developing({ stage, shop, out }) {
     expect(await inFrame(0, () => window.wasHere), "the page was loaded again");
     expect(String(await cardsIn(frames[0], ".hand")) === hand, "the hand has changed");
     shop.edit("eights/match.ts", "TURN_SECONDS = 20", "TURN_SECONDS = 90");
-    await shows(cards[1], ".value summary", /"of":90/);
+    await job.says(/^eights .* is live; 1 matches upgraded/m);
+    await move(frames);
+    await shows(cards[1], ".value summary", /"seconds":90/);
     const { matches } = await (await fetch(`http://${ops}/v1/matches?module=eights`)).json();
     expect(matches.length === 1 && matches[0].players === 2, JSON.stringify(matches));
   });

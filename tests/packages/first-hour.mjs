@@ -77,7 +77,7 @@ async function racers(scene) {
   });
   const fault = "if (this.state.racers.size > 1) throw new Error('<b>boom</b>');";
   await check("a version whose tick throws is refused with file and line, and the match plays on", async () => {
-    const line = author.edit("racers/match.ts", "const countdown", `${fault} const countdown`);
+    const line = author.edit("racers/match.ts", "this.state.laps", `${fault} this.state.laps`);
     await shows(page, "#log", new RegExp(`failed on a copy of the match.*Error: <b>boom</b>\\n +at tick \\(match.ts:${line}:`));
     author.edit("racers/match.ts", fault, "const LAPS = 11;");
     await both("#status", /of 11/);

@@ -4,7 +4,7 @@ import { distance, FULL_HP, STEP_HZ } from "./shared/flying.ts";
 import { SIGHT } from "./shared/state.ts";
 import type { Controls } from "./shared/types.ts";
 
-const IDLE: Controls = { x: 0, y: 0, aim: 0, fire: false };
+const IDLE: Controls = { type: "fly", x: 0, y: 0, aim: 0, fire: false };
 const FIRE: Controls = { ...IDLE, fire: true };
 
 /** Two players without bots or orbs. Rook's gun points at Wren. */
@@ -43,6 +43,7 @@ test("a beam hits where the shooter saw a ship, and not where it has flown since
       host.advance(1000 / STEP_HZ);
     }
     host.message(rook, FIRE, { seenAtMs: host.node.nowMs - lateMs });
+    host.advance(1000 / STEP_HZ);
     assertEqual(target.hp, hp);
   }
 });
@@ -51,6 +52,7 @@ test("a wreck scores for the shooter, and comes back with a shield", () => {
   const { host, rook, wren, gunner, target } = duel();
   [gunner.charges, target.hp] = [1, 2 * DAMAGE];
   host.message(rook, FIRE);
+  host.advance(100);
   assertEqual(host.heard(wren), [{ news: "Rook shot down Wren" }]);
   host.advance(WRECK_MS + 100);
   const { pilots, ships } = host.view(wren);
@@ -61,8 +63,10 @@ test("inputs that are no controls do nothing, and a flood makes nobody faster", 
   const { host, rook, gunner } = duel();
   for (const input of [null, 7, {}, { ...IDLE, x: 99 }, { ...IDLE, x: "1" }, { ...FIRE, aim: 1e300 }])
     host.message(rook, input as Controls);
-  assertEqual([gunner.x, gunner.reload], [500, 0]);
+  host.advance(300);
+  assertEqual([gunner.x, gunner.reload, host.misfits.length], [500, 0, 6]);
   for (let sent = 0; sent < 500; sent++) host.message(rook, { ...IDLE, x: 1 });
+  host.advance(1000);
   assert(gunner.x > 500 && gunner.x < 900, `it has flown to ${gunner.x}`);
 });
 
@@ -75,6 +79,7 @@ test("bots fight each other, also across a new version, and a player is sent onl
   const { pilots, ships, orbs } = host.view(rook);
   assertEqual(pilots.size, BOTS + 1);
   assert([...pilots.values()].some(({ score }) => score >= 100));
+  assertEqual(host.node.lines, []);
   const own = ships.get(rook);
   assert(own && orbs.size > 0 && [...ships.values(), ...orbs.values()].every((thing) => distance(thing, own) <= 1.1 * SIGHT));
 });

@@ -2,23 +2,9 @@
 
 import type { Context, Manifest, Match, Player, Seat } from "rookery";
 import { autopilot, chooseFoe } from "./shared/autopilot.ts";
-import {
-  CELL,
-  CELLS,
-  CHARGES_MAX,
-  cellAt,
-  distance,
-  FULL_HP,
-  fires,
-  fly,
-  type Point,
-  SIZE,
-  STEP_HZ,
-  targetsOf,
-  trace,
-} from "./shared/flying.ts";
-import { Ship, State } from "./shared/state.ts";
-import type { Controls, Types } from "./shared/types.ts";
+import { act, CELL, CELLS, CHARGES_MAX, cellAt, distance, FULL_HP, type Point, SIZE, STEP_HZ, targetsOf, trace } from "./shared/flying.ts";
+import { Ship, type Shot, State } from "./shared/state.ts";
+import { type Controls, Inputs, type Types } from "./shared/types.ts";
 
 // Change these while you play.
 export const BOTS = 30;
@@ -28,21 +14,25 @@ export const WRECK_MS = 2000;
 /** An orb is taken from this distance. It lies as far from the edges of its cell, so a ship looks into its own cell only. */
 const REACH = 45;
 const SHOT_MS = 200;
-/** Inputs that were held up may come at once, but no more than those of this time. */
-const CATCH_UP_MS = 1000;
 const NAMES = ["Vega", "Lyra", "Orion", "Nova", "Rigel", "Mira", "Altair", "Draco", "Sirius", "Atlas"];
 
 export default class Arena implements Match<Types> {
-  static manifest: Manifest = { name: "template-game", tickHz: STEP_HZ, maxPlayers: 64, durability: "replicated", accepts: "namespace" };
+  static manifest: Manifest = {
+    name: "template-game",
+    tickHz: STEP_HZ,
+    // Each ship makes one step in each tick, however unevenly its inputs arrive. Sending more of them makes nobody faster.
+    pace: true,
+    maxPlayers: 64,
+    durability: "replicated",
+    accepts: "namespace",
+  };
   static schema = State;
+  static inputs = Inputs;
 
   state = State.create();
   // The other fields stay on the server.
   /** The seats that the match plays, each with that of its foe. */
   bots = new Map<Seat, Seat>();
-  /** Up to when each ship has flown. Sending more inputs makes nobody faster. */
-  flownMs = new Map<Seat, number>();
-  shotsFired = 0;
 
   start(ctx: Context<Types>): void {
     for (let cell = 0; cell < CELLS * CELLS; cell++) this.growOrb(ctx, cell);
@@ -53,16 +43,11 @@ export default class Arena implements Match<Types> {
     this.launch(ctx, seat);
   }
 
-  leave(ctx: Context<Types>, seat: Seat): void {
-    for (const bySeat of [this.state.pilots, this.state.ships, this.bots, this.flownMs]) bySeat.delete(seat);
-    ctx.cancelTimer(seat);
+  leave(_ctx: Context<Types>, seat: Seat): void {
+    for (const bySeat of [this.state.pilots, this.state.ships, this.bots]) bySeat.delete(seat);
   }
 
   message(ctx: Context<Types>, from: Seat, input: Controls): void {
-    if (!isControls(input)) return;
-    const flownMs = Math.max(this.flownMs.get(from) ?? -Infinity, ctx.nowMs - CATCH_UP_MS);
-    if (flownMs > ctx.nowMs) return;
-    this.flownMs.set(from, flownMs + 1000 / STEP_HZ);
     this.step(ctx, from, input);
   }
 
@@ -80,17 +65,20 @@ export default class Arena implements Match<Types> {
     }
   }
 
-  /** A wreck's timer has the number of its seat. */
-  timer(ctx: Context<Types>, seat: Seat): void {
-    this.launch(ctx, seat);
+  /** A player's new ship is shielded until it fires. */
+  launch(ctx: Context<Types>, seat: Seat): void {
+    const { pilots, ships } = this.state;
+    if (!pilots.has(seat)) return;
+    const [x, y] = [CELL + ctx.random.below(SIZE - 2 * CELL), CELL + ctx.random.below(SIZE - 2 * CELL)];
+    ships.set(seat, Ship.create({ x, y, hp: FULL_HP, fired: ships.get(seat)?.fired, isShielded: !this.bots.has(seat) }));
   }
 
   private step(ctx: Context<Types>, seat: Seat, controls: Controls): void {
     const ship = this.state.ships.get(seat);
     if (!ship?.hp) return;
-    if (fires(ship, controls)) this.shoot(ctx, seat, ship, controls.aim);
-    // This flies and then rounds to the schema, as the client's prediction does.
-    Ship.step(ship, controls, fly);
+    // This acts and then rounds to the schema, as the client's prediction does.
+    const shot = State.stepRows(this.state, act, controls, seat);
+    if (shot) this.shoot(ctx, ship, shot);
     const cell = cellAt(ship);
     const orb = this.state.orbs.get(cell);
     if (!orb || distance(ship, orb) > REACH) return;
@@ -99,17 +87,15 @@ export default class Arena implements Match<Types> {
     ship.hp = Math.min(ship.hp + 5, FULL_HP);
   }
 
-  private shoot(ctx: Context<Types>, by: Seat, ship: Ship, angle: number): void {
+  private shoot(ctx: Context<Types>, ship: Ship, shot: Shot): void {
     // Lag compensation: the beam meets the others where the shooter's screen showed them.
     const targets: [Seat, Point][] = [];
-    for (const [seat] of targetsOf(by, this.state.ships)) {
+    for (const [seat] of targetsOf(shot.by, this.state.ships)) {
       const seen = ctx.asSeen("ships", seat);
       if (seen) targets.push([seat, seen]);
     }
-    const gun = { x: ship.x, y: ship.y, angle };
-    const { hit, length } = trace(gun, targets);
-    this.state.shots.set(++this.shotsFired, { ...gun, length, by, hit, firedMs: ctx.nowMs });
-    if (hit) this.hurt(ctx, hit, by, ship.charges > 0 ? 2 * DAMAGE : DAMAGE);
+    Object.assign(shot, trace(shot, targets), { firedMs: ctx.nowMs });
+    if (shot.hit) this.hurt(ctx, shot.hit, shot.by, ship.charges > 0 ? 2 * DAMAGE : DAMAGE);
     ship.charges = Math.max(0, ship.charges - 1);
     ship.isShielded = false;
   }
@@ -123,13 +109,7 @@ export default class Arena implements Match<Types> {
     if (ship.hp > 0) return;
     victim.score = Math.floor(victim.score / 2);
     ctx.send([seat, by], { news: `${shooter.name} shot down ${victim.name}` });
-    ctx.setTimer(seat, WRECK_MS);
-  }
-
-  /** A player's new ship is shielded until it fires. */
-  private launch(ctx: Context<Types>, seat: Seat): void {
-    const [x, y] = [CELL + ctx.random.below(SIZE - 2 * CELL), CELL + ctx.random.below(SIZE - 2 * CELL)];
-    this.state.ships.set(seat, Ship.create({ x, y, hp: FULL_HP, isShielded: !this.bots.has(seat) }));
+    ctx.after(WRECK_MS, "launch", seat);
   }
 
   private growOrb(ctx: Context<Types>, cell: number): void {
@@ -148,10 +128,4 @@ export default class Arena implements Match<Types> {
     this.bots.set(seat, 0);
     this.join(ctx, { seat, name });
   }
-}
-
-/** A client can send any JSON, whatever the type says. */
-function isControls(input: Controls | null): boolean {
-  const isWithin = (value: unknown, most: number): boolean => typeof value === "number" && Math.abs(value) <= most;
-  return isWithin(input?.x, 1) && isWithin(input?.y, 1) && isWithin(input?.aim, 10) && typeof input?.fire === "boolean";
 }

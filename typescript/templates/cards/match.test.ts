@@ -2,14 +2,13 @@ import { assert, assertEqual, assertThrows, MockBackend, MockHost, test } from "
 import * as script from "./match.ts";
 import Eights, { HAND_SIZE, PRIZE, TURN_SECONDS } from "./match.ts";
 import { type Card, DECK } from "./shared/cards.ts";
-import type { Input } from "./shared/types.ts";
 
 /** A round that has begun. `seats[0]` has the turn. */
 function dealt({ seed = 1, names = ["Rook", "Wren"], backend = new MockBackend(script) } = {}) {
   const host = new MockHost(Eights, { seed, backend });
   const seats = names.map((name) => host.join(name));
   const spectator = host.join("Owl", { role: "spectator" });
-  for (const seat of seats) host.message(seat, { do: "ready" });
+  for (const seat of seats) host.message(seat, { type: "ready" });
   seats.push(...seats.splice(0, seats.indexOf(host.game.state.turn)));
   return { host, backend, seats, spectator };
 }
@@ -29,7 +28,7 @@ test("a card fits by suit or rank, and an eight names the suit", () => {
   ] as const) {
     const { host, seats } = dealt();
     arrange(host, [card, "2C"]);
-    host.message(seats[0], { do: "play", card, suit: "D" });
+    host.message(seats[0], { type: "play", card, suit: "D" });
     const table = host.view(seats[1]);
     assertEqual([table.top, table.suit, table.turn], [card, suit, seats[1]]);
   }
@@ -40,27 +39,27 @@ test("what is no legal move is refused and changes nothing", () => {
   arrange(host, ["2C", "8C"]);
   const before = structuredClone(host.game.state);
   for (const [seat, input, refused] of [
-    [seats[1], { do: "draw" }, "It is not your turn"],
-    [spectator, { do: "draw" }, "Spectators only watch"],
-    [seats[0], { do: "play", card: "KS" }, "You do not have that card"],
-    [seats[0], { do: "play", card: "2C" }, "That card does not fit"],
-    [seats[0], { do: "play", card: "8C", suit: "X" }, "An eight names a suit"],
-    [seats[0], { do: "ready" }, "The round has begun"],
-    [seats[0], null, "That is no move"],
+    [seats[1], { type: "draw" }, "It is not your turn"],
+    [spectator, { type: "draw" }, "Spectators only watch"],
+    [seats[0], { type: "play", card: "KS" }, "You do not have that card"],
+    [seats[0], { type: "play", card: "2C" }, "That card does not fit"],
+    [seats[0], { type: "play", card: "8C" }, "An eight names a suit"],
+    [seats[0], { type: "ready" }, "The round has begun"],
   ] as const) {
-    host.message(seat, input as Input);
+    host.message(seat, input);
     assertEqual(host.heard(seat), [{ refused }]);
   }
   assertEqual(host.game.state, before);
 });
 
-test("the clock counts down, and then moves for the player", () => {
+test("when the time is up, the match moves for the player", () => {
   const { host, seats } = dealt();
   arrange(host, ["2C"]);
-  host.advance((TURN_SECONDS - 1) * 1000);
-  assertEqual([host.view(seats[1]).clock.left, host.game.state.turn], [1, seats[0]]);
-  host.advance(1000);
-  assertEqual([host.view(seats[1]).clock.left, host.game.state.turn], [TURN_SECONDS, seats[1]]);
+  const { endsAt } = host.view(seats[1]).clock;
+  host.advance(TURN_SECONDS * 1000 - 1);
+  assertEqual(host.game.state.turn, seats[0]);
+  host.advance(1);
+  assertEqual([host.view(seats[1]).clock.endsAt, host.game.state.turn], [endsAt + TURN_SECONDS * 1000, seats[1]]);
   assertEqual(host.view(seats[0]).players.get(seats[0])?.hand.length, 2);
 });
 
@@ -88,10 +87,10 @@ test("a rematch begins when all want it, and the wins are kept", () => {
   const { host, seats } = dealt();
   assertThrows(() => host.join("Late"), "closed");
   arrange(host, ["KS"]);
-  host.message(seats[0], { do: "play", card: "KS" });
-  host.message(seats[0], { do: "ready" });
+  host.message(seats[0], { type: "play", card: "KS" });
+  host.message(seats[0], { type: "ready" });
   assertEqual(host.game.state.turn, 0);
-  host.message(seats[1], { do: "ready" });
+  host.message(seats[1], { type: "ready" });
   const players = seats.map((seat) => host.view(seats[0]).players.get(seat));
   assertEqual(
     players.map((player) => [player?.cards, player?.wins]),
@@ -116,13 +115,13 @@ test("each round pays, rates and reports its players, also one who has left it",
   host.leave(seats[2]);
   host.upgrade();
   arrange(host, ["KS"]);
-  host.message(seats[0], { do: "play", card: "KS" });
+  host.message(seats[0], { type: "play", card: "KS" });
   assertEqual(
     backend.top("rating").map(({ owner, score }) => `${owner} ${score}`),
     [`${winner} 1016`, `${second} 1000`, `${leaver} 984`],
   );
   assertEqual([backend.counter(winner, "gold"), host.view(seats[1]).players.get(seats[0])?.rating], [PRIZE, 1016]);
-  for (const seat of seats.slice(0, 2)) host.message(seat, { do: "ready" });
+  for (const seat of seats.slice(0, 2)) host.message(seat, { type: "ready" });
   host.leave(seats[1]);
   assertEqual([backend.top("wins")[0].score, backend.webhooks.map(({ type }) => type)], [2, ["round.won", "round.won"]]);
 });

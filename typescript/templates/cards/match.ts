@@ -1,9 +1,9 @@
 // Crazy Eights for two to four. The stock never leaves the server, and each hand goes to its own seat only: see shared/state.ts.
 
-import { type Context, elo, type Leaderboards, type Manifest, type Match, type Player, type Seat } from "rookery";
-import { type Card, DECK, fits, rankOf, SUITS, suitOf, WILD } from "./shared/cards.ts";
+import { type Context, elo, type Gates, type Leaderboards, type Manifest, type Match, type Player, type Seat } from "rookery";
+import { type Card, DECK, fits, rankOf, suitOf, WILD } from "./shared/cards.ts";
 import { Seated, State } from "./shared/state.ts";
-import type { Input, Types } from "./shared/types.ts";
+import { type Input, Inputs, type Types } from "./shared/types.ts";
 import { lookOf } from "./shop.ts";
 
 export { functions } from "./shop.ts";
@@ -13,12 +13,21 @@ export const TURN_SECONDS = 20;
 export const HAND_SIZE = 5;
 export const PRIZE = 10;
 const FIRST_RATING = 1000;
-const CLOCK = 1;
 
 export const leaderboards = {
   rating: { keep: "sum", initial: FIRST_RATING },
   wins: { keep: "sum", period: "week" },
 } satisfies Leaderboards;
+
+export const gates = {
+  /** Runs before a player is seated, and may wait for the database. The match's `join` gets this data in place of the client's. */
+  async join(ctx, { role }) {
+    if (role === "spectator") return;
+    const { id } = ctx.player;
+    const [[rating], { worn }] = await Promise.all([ctx.leaderboard("rating").scores([id]), lookOf(ctx, id)]);
+    return { data: { rating: rating ?? FIRST_RATING, back: worn } };
+  },
+} satisfies Gates;
 
 export default class Eights implements Match<Types> {
   static manifest: Manifest = {
@@ -32,29 +41,29 @@ export default class Eights implements Match<Types> {
     accepts: "namespace",
   };
   static schema = State;
+  static inputs = Inputs;
 
   /** Every client has a live copy of what it may see of this. The other fields stay on the server. */
   state = State.create();
   stock: Card[] = [];
   pile: Card[] = [];
   round = 0;
+  turnTimer = 0;
   /** The players of this round, also those who have left it. */
   dealt: { seat: Seat; player: Seated }[] = [];
 
-  async join(ctx: Context<Types>, { seat, id, name, role }: Player): Promise<void> {
+  join(ctx: Context<Types>, { seat, id, name, role }: Player, data: unknown): void {
     if (role === "spectator") return;
-    const player = Seated.create({ id, name, rating: FIRST_RATING });
-    this.state.players.set(seat, player);
-    // The match goes on while the database answers.
-    const [[rating], { worn }] = await Promise.all([ctx.leaderboard("rating").scores([id]), lookOf(ctx, id)]);
-    player.rating = rating ?? FIRST_RATING;
-    player.back = worn;
+    const { rating, back } = data as Pick<Seated, "rating" | "back">;
+    this.state.players.set(seat, Seated.create({ id, name, rating, back }));
+    this.label(ctx);
   }
 
   leave(ctx: Context<Types>, seat: Seat): void {
     const player = this.state.players.get(seat);
     if (!player) return;
     this.state.players.delete(seat);
+    this.label(ctx);
     this.stock = ctx.random.shuffle([...this.stock, ...player.hand]);
     if (!this.state.turn) this.dealIfReady(ctx);
     else if (this.state.players.size === 1) this.endRound(ctx, [...this.state.players.values()][0]);
@@ -68,40 +77,36 @@ export default class Eights implements Match<Types> {
     else this.show();
   }
 
-  /** Called each second of a turn. When the time is up, the first card that fits is played, or one is drawn. */
-  timer(ctx: Context<Types>): void {
-    if (this.state.clock.left > 1) {
-      this.setClock(ctx, this.state.clock.left - 1);
-      return;
-    }
+  /** When the time is up, the first card that fits is played, or one is drawn. */
+  timeUp(ctx: Context<Types>): void {
     const card = this.state.players.get(this.state.turn)?.hand.find((card) => this.fits(card));
-    this.message(ctx, this.state.turn, card ? { do: "play", card, suit: suitOf(card) } : { do: "draw" });
+    this.message(ctx, this.state.turn, card ? { type: "play", card, suit: suitOf(card) } : { type: "draw" });
   }
 
-  /** Applies an input, or returns why not. A client can send any JSON, whatever the type says. */
-  private act(ctx: Context<Types>, seat: Seat, input: Input | null): string | undefined {
+  /** Applies an input, or returns why not. */
+  private act(ctx: Context<Types>, seat: Seat, input: Input): string | undefined {
     const player = this.state.players.get(seat);
     if (!player) return "Spectators only watch";
-    if (input?.do === "ready") {
+    if (input.type === "ready") {
       if (this.state.turn) return "The round has begun";
       player.isReady = true;
       this.dealIfReady(ctx);
     } else if (seat !== this.state.turn) return "It is not your turn";
-    else if (input?.do === "draw") {
+    else if (input.type === "draw") {
       this.draw(ctx, player);
       this.passTurn(ctx);
-    } else if (input?.do === "play") {
+    } else {
       const { card } = input;
       if (!player.hand.includes(card)) return "You do not have that card";
       if (!this.fits(card)) return "That card does not fit";
-      const suit = rankOf(card) === WILD ? SUITS.find((suit) => suit === input.suit) : suitOf(card);
+      const suit = rankOf(card) === WILD ? input.suit : suitOf(card);
       if (!suit) return "An eight names a suit";
       player.hand = player.hand.filter((other) => other !== card);
       this.pile.push(card);
       this.state.suit = suit;
       if (player.hand.length === 0) this.endRound(ctx, player);
       else this.passTurn(ctx);
-    } else return "That is no move";
+    }
     return undefined;
   }
 
@@ -125,22 +130,27 @@ export default class Eights implements Match<Types> {
     this.pile = this.stock.splice(0, 1);
     this.state.suit = suitOf(this.pile[0]);
     this.state.winner = undefined;
-    this.state.turn = ctx.random.pick([...this.state.players.keys()]) ?? 0;
-    this.setClock(ctx, TURN_SECONDS);
+    this.giveTurn(ctx, ctx.random.pick([...this.state.players.keys()]) ?? 0);
     ctx.setJoinable(false);
   }
 
   private passTurn(ctx: Context<Types>): void {
     const seats = [...this.state.players.keys()];
-    this.state.turn = seats.find((seat) => seat > this.state.turn) ?? seats[0];
-    this.setClock(ctx, TURN_SECONDS);
+    this.giveTurn(ctx, seats.find((seat) => seat > this.state.turn) ?? seats[0]);
+  }
+
+  private giveTurn(ctx: Context<Types>, seat: Seat): void {
+    this.state.turn = seat;
+    this.state.clock = { endsAt: Date.now() + TURN_SECONDS * 1000, seconds: TURN_SECONDS };
+    clearTimeout(this.turnTimer);
+    this.turnTimer = ctx.after(TURN_SECONDS * 1000, "timeUp");
   }
 
   private endRound(ctx: Context<Types>, winner: Seated): void {
     winner.wins += 1;
     this.state.winner = winner.name;
     this.state.turn = 0;
-    ctx.cancelTimer(CLOCK);
+    clearTimeout(this.turnTimer);
     ctx.setJoinable(true);
     this.reward(ctx, winner);
   }
@@ -159,10 +169,10 @@ export default class Eights implements Match<Types> {
     commit.webhook("studio", "round.won", { winner: winner.id, players: this.dealt.map(({ player }) => player.id) });
   }
 
-  /** The server counts the seconds, so whoever joins late or has a wrong clock sees the same time. */
-  private setClock(ctx: Context<Types>, seconds: number): void {
-    this.state.clock = { left: seconds, of: TURN_SECONDS };
-    ctx.setTimer(CLOCK, 1000);
+  /** The lobby's list names a table after the player who has sat there longest. */
+  private label(ctx: Context<Types>): void {
+    const [first] = this.state.players.values();
+    ctx.setLabel(first ? { host: first.name } : {});
   }
 
   /** Puts into the state what everybody may know of the hidden cards. */

@@ -1,4 +1,4 @@
-// The shop: functions that the page calls by `game.call`. They run on the server, outside of any match.
+// The functions: the shop, which the page calls by `game.call`, and a public list. They run on the server, outside of any match.
 
 import { type FunctionContext, type Functions, Refusal } from "rookery";
 import { BACKS, type Back, type Look, PRICES } from "./shared/backs.ts";
@@ -24,5 +24,11 @@ export const functions = {
       owned.push(back);
     }
     ctx.commit.put(id, "shop", "look", { owned, worn: back });
+  },
+
+  /** The best players, for a home page. world.toml lets anybody read this without a sign-in. */
+  async best(ctx) {
+    const { entries } = await ctx.leaderboard("rating").top({ limit: 10 });
+    return entries.map(({ name, score }) => ({ name, rating: score }));
   },
 } satisfies Functions;

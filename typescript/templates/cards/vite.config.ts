@@ -6,8 +6,6 @@ const HASHED = "assets/[name]-[hash:16]";
 
 export default defineConfig({
   plugins: [react()],
-  // Relative links work under any path.
-  base: "./",
   clearScreen: false,
   // `@rookery/client` and `rookery/game` are in .rookery/, as tsconfig.json says.
   resolve: { tsconfigPaths: true },

@@ -14,13 +14,14 @@ test("whoever drives all laps first wins, and the next race begins", () => {
   host.advance(100);
   assertEqual(host.heard(wren), [{ winner: "Rook" }]);
   assertEqual(host.view(wren).countdown, 3);
+  assertEqual(host.misfits, []);
 });
 
 test("a flood of inputs makes nobody faster", () => {
   const host = new MockHost(Race);
   const rook = host.join("Rook");
   host.advance(3100);
-  for (let step = 1; step <= 500; step++) host.message(rook, { turn: 0, gas: true });
+  for (let step = 1; step <= 500; step++) host.message(rook, { type: "drive", turn: 0, gas: true });
   host.advance(100);
   assertEqual(host.game.state.racers.get(rook)?.passed, 0);
 });

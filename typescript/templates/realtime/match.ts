@@ -3,11 +3,11 @@
 import type { Context, Manifest, Match, Player, Seat } from "rookery";
 import { drive, lapsOf, onGrid, STEP_HZ } from "./shared/driving.ts";
 import { Racer, State } from "./shared/state.ts";
-import type { Types } from "./shared/types.ts";
+import { type Controls, Inputs, type Types } from "./shared/types.ts";
 
 // Change this while you play.
 const LAPS = 3;
-const COUNTDOWN_MS = 3000;
+const COUNTDOWN_SECONDS = 3;
 
 export default class Race implements Match<Types> {
   static manifest: Manifest = {
@@ -20,10 +20,14 @@ export default class Race implements Match<Types> {
     accepts: "namespace",
   };
   static schema = State;
+  static inputs = Inputs;
 
-  /** Every client has a live copy of this. The other fields stay on the server. */
+  /** Every client has a live copy of this. Any other field stays on the server. */
   state = State.create();
-  startsAtMs = COUNTDOWN_MS;
+
+  start(ctx: Context<Types>): void {
+    this.countDown(ctx, COUNTDOWN_SECONDS);
+  }
 
   join(_ctx: Context<Types>, { seat, name }: Player): void {
     this.state.racers.set(seat, { name, wins: 0, ...onGrid(this.state.racers.size) });
@@ -33,28 +37,30 @@ export default class Race implements Match<Types> {
     this.state.racers.delete(seat);
   }
 
-  message(ctx: Context<Types>, from: Seat, input: Types["input"]): void {
+  message(ctx: Context<Types>, from: Seat, input: Controls): void {
     const racer = this.state.racers.get(from);
-    if (!racer || typeof input?.turn !== "number" || Math.abs(input.turn) > 1) return;
-    if (ctx.nowMs < this.startsAtMs) return;
+    if (!racer || this.state.countdown > 0) return;
     // This drives and then rounds to the schema, as the client's prediction does.
     Racer.step(racer, input, drive);
     if (lapsOf(racer) >= LAPS) this.win(ctx, racer);
   }
 
-  tick(ctx: Context<Types>): void {
-    const countdown = Math.max(0, Math.ceil((this.startsAtMs - ctx.nowMs) / 1000));
-    this.state.countdown = countdown;
+  tick(): void {
     this.state.laps = LAPS;
+  }
+
+  countDown(ctx: Context<Types>, seconds: number): void {
+    this.state.countdown = seconds;
+    if (seconds > 0) ctx.after(1000, "countDown", seconds - 1);
   }
 
   private win(ctx: Context<Types>, winner: Racer): void {
     winner.wins += 1;
-    console.log(`${winner.name} wins in ${((ctx.nowMs - this.startsAtMs) / 1000).toFixed(1)} s`);
+    console.log(`${winner.name} wins`);
     ctx.send("everyone", { winner: winner.name });
     // The last one starts in front.
     const order = [...this.state.racers.values()].sort((one, other) => one.passed - other.passed);
     for (const [place, racer] of order.entries()) Object.assign(racer, onGrid(place));
-    this.startsAtMs = ctx.nowMs + COUNTDOWN_MS;
+    this.countDown(ctx, COUNTDOWN_SECONDS);
   }
 }

@@ -1,6 +1,6 @@
 import { assertEqual, MockHost, test } from "rookery/testing";
 import Boxes from "./match.ts";
-import { freeLines, SIDE } from "./shared/board.ts";
+import { emptyBoard, freeLines, SIDE } from "./shared/board.ts";
 
 function table() {
   const host = new MockHost(Boxes);
@@ -11,15 +11,15 @@ function table() {
 
 test("whoever closes a box gets it and draws again", () => {
   const { host, second } = table();
-  for (const line of [1, SIDE, SIDE + 2, 2 * SIDE + 1]) host.message(host.game.state.turn, { line });
+  for (const line of [1, SIDE, SIDE + 2, 2 * SIDE + 1]) host.message(host.game.state.turn, { type: "draw", line });
   assertEqual(host.view(second).board[SIDE + 1], second);
   assertEqual(host.view(second).turn, second);
 });
 
 test("a move out of turn or beside the lines is refused", () => {
   const { host, first, second } = table();
-  host.message(second, { line: 1 });
-  host.message(first, { line: 0 });
+  host.message(second, { type: "draw", line: 1 });
+  host.message(first, { type: "draw", line: 0 });
   assertEqual(host.heard(second), [{ refused: "It is not your turn" }]);
   assertEqual(host.heard(first), [{ refused: "That is no free line" }]);
 });
@@ -29,4 +29,6 @@ test("a round ends even if nobody moves, also across a new version", () => {
   host.upgrade();
   while (freeLines(host.game.state.board).length > 0) host.advance(1000);
   assertEqual(host.heard(first).map(Object.keys), [["winners"]]);
+  host.advance(5000);
+  assertEqual(freeLines(host.game.state.board), freeLines(emptyBoard()));
 });

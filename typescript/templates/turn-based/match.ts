@@ -3,19 +3,21 @@
 import type { Context, Manifest, Match, Player, Seat } from "rookery";
 import { boxesAt, boxesOf, emptyBoard, freeLines } from "./shared/board.ts";
 import { State } from "./shared/state.ts";
-import type { Types } from "./shared/types.ts";
+import { Inputs, type Types } from "./shared/types.ts";
 
 // Change this while you play.
 const TURN_MS = 20_000;
 const BETWEEN_ROUNDS_MS = 4000;
-const CLOCK = 1;
 
 export default class Boxes implements Match<Types> {
   static manifest: Manifest = { name: "template-game", minPlayers: 2, maxPlayers: 4, durability: "stored", accepts: "namespace" };
   static schema = State;
+  static inputs = Inputs;
 
   /** Every client has a live copy of this. */
   state = State.create({ board: emptyBoard() });
+  /** The timer of the turn, or of the pause between two rounds. */
+  clock = 0;
 
   join(ctx: Context<Types>, { seat, name }: Player): void {
     this.state.players.set(seat, { name });
@@ -26,24 +28,22 @@ export default class Boxes implements Match<Types> {
     this.state.players.delete(seat);
     if (this.state.players.size < 2) {
       this.state.turn = 0;
-      ctx.cancelTimer(CLOCK);
+      clearTimeout(this.clock);
     } else if (seat === this.state.turn) this.giveTurn(ctx, this.next());
   }
 
-  message(ctx: Context<Types>, from: Seat, input: Types["input"]): void {
+  message(ctx: Context<Types>, from: Seat, { line }: Types["input"]): void {
     if (from !== this.state.turn) ctx.send(from, { refused: "It is not your turn" });
-    else if (!freeLines(this.state.board).includes(input?.line)) ctx.send(from, { refused: "That is no free line" });
-    else this.draw(ctx, input.line);
-  }
-
-  /** Chance moves for whoever takes too long. On a full board the next round begins. */
-  timer(ctx: Context<Types>): void {
-    const line = ctx.random.pick(freeLines(this.state.board));
-    if (line === undefined) this.beginRound(ctx);
+    else if (!freeLines(this.state.board).includes(line)) ctx.send(from, { refused: "That is no free line" });
     else this.draw(ctx, line);
   }
 
-  private beginRound(ctx: Context<Types>): void {
+  /** Chance moves for whoever takes too long. */
+  drawAnyLine(ctx: Context<Types>): void {
+    this.draw(ctx, ctx.random.shuffle(freeLines(this.state.board))[0]);
+  }
+
+  beginRound(ctx: Context<Types>): void {
     this.state.board = emptyBoard();
     this.giveTurn(ctx, ctx.random.pick([...this.state.players.keys()]) ?? 0);
   }
@@ -60,12 +60,14 @@ export default class Boxes implements Match<Types> {
     const most = Math.max(...players.map(({ boxes }) => boxes));
     ctx.send("everyone", { winners: players.filter(({ boxes }) => boxes === most).map(({ name }) => name) });
     this.state.turn = 0;
-    ctx.setTimer(CLOCK, BETWEEN_ROUNDS_MS);
+    clearTimeout(this.clock);
+    this.clock = ctx.after(BETWEEN_ROUNDS_MS, "beginRound");
   }
 
   private giveTurn(ctx: Context<Types>, seat: Seat): void {
     this.state.turn = seat;
-    ctx.setTimer(CLOCK, TURN_MS);
+    clearTimeout(this.clock);
+    this.clock = ctx.after(TURN_MS, "drawAnyLine");
   }
 
   private next(): Seat {

@@ -2,14 +2,13 @@
 
 import type { Context, Manifest, Match, Outcome, Player, Seat, Setup } from "rookery";
 import { State, Walker } from "./shared/state.ts";
-import type { Types } from "./shared/types.ts";
-import { beside, DIRECTIONS, distance, isWall, PLACES, type Tile, towards, WALK_MS, WIDTH } from "./shared/world.ts";
+import { Inputs, type Types } from "./shared/types.ts";
+import { beside, distance, isWall, PLACES, type Tile, towards, WALK_MS, WIDTH } from "./shared/world.ts";
 
-// Change these while you play.
+// Change this while you play.
 const GEMS = 4;
-const GHOST_MS = 900;
 
-const GHOST_TIMER = 1;
+const GHOST_MS = 900;
 /** The number of requests whose answers do not matter. A purse is read under its player's seat. */
 const IGNORED = 0;
 
@@ -22,10 +21,12 @@ interface Luggage {
 export default class Zone implements Match<Types> {
   static manifest: Manifest = { name: "template-game", maxPlayers: 32, quickPlay: false, durability: "stored", accepts: "namespace" };
   static schema = State;
+  static inputs = Inputs;
 
   /** Every client in the zone has a live copy of this. */
   state = State.create({ zone: "meadow", ghost: { x: 1, y: 1 } });
   world = "";
+  ghostTimer = 0;
 
   start(_ctx: Context<Types>, { name }: Setup): void {
     if (name?.includes("/")) [this.world, this.state.zone] = name.split("/");
@@ -37,7 +38,7 @@ export default class Zone implements Match<Types> {
     const place = { x: isWall(PLACES[this.state.zone], { x, y: 4 }) ? 6 : x, y: 4 };
     this.state.walkers.set(seat, Walker.create({ id, name, gems, ...place, hasPurse: Boolean(transferredFrom) }));
     if (!transferredFrom) ctx.storageOf(id, "purse").read(seat, "gems");
-    if (this.state.walkers.size === 1) ctx.setTimer(GHOST_TIMER, GHOST_MS);
+    if (this.state.walkers.size === 1) this.ghostTimer = ctx.every(GHOST_MS / PLACES[this.state.zone].danger, "haunt");
     this.settle(ctx);
   }
 
@@ -52,28 +53,43 @@ export default class Zone implements Match<Types> {
 
   leave(ctx: Context<Types>, seat: Seat): void {
     this.state.walkers.delete(seat);
+    // An empty zone sleeps.
+    if (this.state.walkers.size === 0) clearInterval(this.ghostTimer);
     this.settle(ctx);
   }
 
-  message(ctx: Context<Types>, from: Seat, input: Types["input"]): void {
+  message(ctx: Context<Types>, from: Seat, { heading }: Types["input"]): void {
     const walker = this.state.walkers.get(from);
-    if (!walker?.hasPurse || !Object.keys(DIRECTIONS).includes(input?.walk) || walker.walkedMs > ctx.nowMs) return;
-    walker.walkedMs = Math.max(walker.walkedMs, ctx.nowMs - 3 * WALK_MS) + WALK_MS;
-    const [place, to] = [PLACES[this.state.zone], beside(walker, input.walk)];
+    if (!walker) return;
+    walker.heading = heading;
+    walker.tapped = heading ?? walker.tapped;
+    if (!walker.isWalking) this.step(ctx, from);
+  }
+
+  /** The zone times the steps, so sending more inputs makes nobody faster. */
+  step(ctx: Context<Types>, seat: Seat): void {
+    const walker = this.state.walkers.get(seat);
+    if (!walker) return;
+    const way = walker.heading ?? walker.tapped;
+    walker.tapped = undefined;
+    walker.isWalking = way !== undefined;
+    if (!way) return;
+    ctx.after(WALK_MS, "step", seat);
+    const [place, to] = [PLACES[this.state.zone], beside(walker, way)];
+    if (!walker.hasPurse || isWall(place, to)) return;
     if (to.x < 0 || to.x >= WIDTH) {
       const luggage: Luggage = { gems: walker.gems, x: (to.x + WIDTH) % WIDTH };
-      ctx.mail.transfer(IGNORED, from, `${this.world}/${place.exits[input.walk]}`, luggage);
-    } else if (!isWall(place, to)) {
+      ctx.mail.transfer(IGNORED, seat, `${this.world}/${place.exits[way]}`, luggage);
+    } else {
       Object.assign(walker, to);
       this.settle(ctx);
     }
   }
 
-  /** The ghost goes through walls, after those who have gems. An empty zone sleeps. */
-  timer(ctx: Context<Types>): void {
+  /** The ghost goes through walls, after those who have gems. */
+  haunt(ctx: Context<Types>): void {
     const rich = [...this.state.walkers.values()].filter(({ gems }) => gems > 0);
     if (rich.length > 0) this.state.ghost = beside(this.state.ghost, towards(this.state.ghost, rich));
-    if (this.state.walkers.size > 0) ctx.setTimer(GHOST_TIMER, GHOST_MS / PLACES[this.state.zone].danger);
     this.settle(ctx);
   }
 

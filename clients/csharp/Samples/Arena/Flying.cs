@@ -19,7 +19,7 @@ namespace Arena
 
         /// <summary>The input of one step. The thrust is from -1 to 1 each way, and the aim in radians.</summary>
         public static Json Controls(double x, double y, double aim, bool fire) =>
-            new Json { ["x"] = x, ["y"] = y, ["aim"] = aim, ["fire"] = fire };
+            new Json { ["type"] = "fly", ["x"] = x, ["y"] = y, ["aim"] = aim, ["fire"] = fire };
 
         public static void Fly(ShipsRow ship, Json controls)
         {

@@ -41,6 +41,7 @@ namespace Arena
         public double Vy { get => row.GetDouble("vy"); set { row.Set("vy", value); } }
         public double Angle { get => row.GetDouble("angle"); set { row.Set("angle", value); } }
         public int Reload { get => row.GetInt("reload"); set { row.Set("reload", value); } }
+        public int Fired { get => row.GetInt("fired"); set { row.Set("fired", value); } }
         public int Hp { get => row.GetInt("hp"); set { row.Set("hp", value); } }
         public bool IsShielded { get => row.GetBool("isShielded"); set { row.Set("isShielded", value); } }
         public int? Charges { get => row.Child("charges") is { } row1 ? row1.GetInt("") : default(int?); set { if (value is { } some) row.Set("charges", some); else row.Unset("charges"); } }

@@ -52,11 +52,13 @@ const CARDS: Files = files!(
     "src/App.tsx",
     "src/Card.tsx",
     "src/Lobby.tsx",
+    "src/OpenTables.tsx",
     "src/Ranking.tsx",
     "src/Shop.tsx",
     "src/Table.tsx",
     "src/game.ts",
     "src/main.tsx",
+    "src/router.tsx",
     "src/style.css",
     "tsconfig.json",
     "vite.config.ts",
@@ -88,8 +90,8 @@ fn game(template: Template) -> (Files, &'static str) {
                 "client/draw.ts",
                 "client/effects.ts"
             ),
-            "An arena of ships, orbs and beams, with 30 bots. Each player is sent only what is near (`shared/state.ts`). Your own ship answers at\n\
-             once (`client/main.ts`), and a beam hits what you saw, up to half a second late (`shoot` in `match.ts`).",
+            "An arena of ships, orbs and beams, with 30 bots. Each player is sent only what is near (`shared/state.ts`). Your own ship and shots\n\
+             answer at once (`client/main.ts`), and a beam hits what you saw, up to half a second late (`shoot` in `match.ts`).",
         ),
         Template::Cards => (CARDS, ""),
     }

@@ -22,6 +22,7 @@ export function readControls(): Controls {
   const fire = isHeld || wasClicked || keys.has("Space");
   wasClicked = false;
   return {
+    type: "fly",
     x: brief(stick.x + holds("KeyD", "ArrowRight") - holds("KeyA", "ArrowLeft"), 1),
     y: brief(stick.y + holds("KeyS", "ArrowDown") - holds("KeyW", "ArrowUp"), 1),
     aim: brief(aim, Math.PI),

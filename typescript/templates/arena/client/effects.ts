@@ -13,13 +13,10 @@ interface Streak extends Point {
   lifeMs: number;
 }
 
-/** A hidden tab draws nothing, but still hears of shots. */
-const STREAKS_MAX = 1500;
-
 let streaks: Streak[] = [];
 
 function add(streak: Omit<Streak, "bornMs">): void {
-  if (streaks.length < STREAKS_MAX) streaks.push({ ...streak, bornMs: performance.now() });
+  streaks.push({ ...streak, bornMs: performance.now() });
 }
 
 export function beam({ x, y, angle }: Point & { angle: number }, length: number, colour: string): void {
@@ -51,7 +48,8 @@ export function drawEffects(pen: CanvasRenderingContext2D): void {
 }
 
 const TRAIL_MS = 900;
-const trails = new Map<number, (Point & { atMs: number })[]>();
+/** By seat, for the ships that are drawn. */
+export const trails = new Map<number, (Point & { atMs: number })[]>();
 
 /** Draws a band through the places where a ship has just been. */
 export function drawTrail(pen: CanvasRenderingContext2D, seat: number, { x, y }: Point, colour: string): void {
@@ -70,8 +68,4 @@ export function drawTrail(pen: CanvasRenderingContext2D, seat: number, { x, y }:
     pen.stroke();
   }
   pen.restore();
-}
-
-export function forgetTrail(seat: number): void {
-  trails.delete(seat);
 }

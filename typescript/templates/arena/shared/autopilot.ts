@@ -29,6 +29,7 @@ export function autopilot(ship: SeenShip, foe: SeenShip | undefined, orbs: Reado
   const wanted = isFighting ? towards + Math.random() * 0.5 - 0.25 : towards + veer;
   const off = Math.atan2(Math.sin(wanted - ship.angle), Math.cos(wanted - ship.angle));
   return {
+    type: "fly",
     x: 0.85 * Math.cos(towards + veer),
     y: 0.85 * Math.sin(towards + veer),
     aim: ship.angle + Math.min(Math.max(off, -TURN), TURN),

@@ -1,6 +1,7 @@
 // How ships move and beams hit. The match runs this to decide, and each client runs it to predict.
 
-import type { SeenShip, Ship } from "./state.ts";
+import type { Infer } from "rookery";
+import { type SeenShip, type Ship, Shot, type State } from "./state.ts";
 import type { Controls } from "./types.ts";
 
 export const STEP_HZ = 30;
@@ -34,11 +35,11 @@ export function canBeHit(ship: SeenShip): boolean {
 }
 
 /** Whether the next step with these controls fires. */
-export function fires(ship: SeenShip, { fire }: Controls): boolean {
+function fires(ship: SeenShip, { fire }: Controls): boolean {
   return fire && ship.hp > 0 && ship.reload === 0;
 }
 
-/** One step. It uses only fields of the schema, so a client comes to exactly the same result as the match. */
+/** Moves a ship. It uses only fields of the schema, so a client comes to exactly the same result as the match. */
 export function fly(ship: Omit<Ship, "charges">, controls: Controls): void {
   if (ship.hp === 0) return;
   const { x, y, aim } = controls;
@@ -50,6 +51,17 @@ export function fly(ship: Omit<Ship, "charges">, controls: Controls): void {
   ship.vy = Math.trunc((ship.vy + y * thrust) * GLIDE * 16) / 16;
   ship.x = Math.min(Math.max(ship.x + ship.vx, RADIUS), SIZE - RADIUS);
   ship.y = Math.min(Math.max(ship.y + ship.vy, RADIUS), SIZE - RADIUS);
+}
+
+/** One step of a seat: its ship fires, and then moves. Returns the new shot, if there is one. */
+export function act({ ships, shots }: Infer<typeof State>, controls: Controls, seat: number): Shot | undefined {
+  const ship = ships.get(seat);
+  if (!ship) return undefined;
+  const shot = fires(ship, controls) ? Shot.create({ x: ship.x, y: ship.y, angle: controls.aim, by: seat }) : undefined;
+  // A shot is long gone when its key comes round again.
+  if (shot) shots.set(seat * 100 + (++ship.fired % 100), shot);
+  fly(ship, controls);
+  return shot;
 }
 
 /** The ships that a shot from this seat can hit. */

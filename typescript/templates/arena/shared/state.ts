@@ -16,6 +16,8 @@ export const Ship = t.struct({
   angle: t.angle(10).smooth(),
   /** Steps until it can fire again. */
   reload: t.int(),
+  /** How many shots its pilot has fired. The match and the page make the same key of it. */
+  fired: t.int(),
   /** At 0 it is a wreck. */
   hp: t.int(),
   isShielded: t.bool(),
@@ -27,7 +29,7 @@ export const Pilot = t.struct({ name: t.text(), score: t.int() });
 
 export const Orb = t.struct({ x: t.int(), y: t.int() });
 
-/** A beam that has been fired. `by` and `hit` are seats; `hit` is 0 for a miss. */
+/** A beam that has been fired. `by` and `hit` are seats. The match fills in `length` and `hit`, which is 0 for a miss. */
 export const Shot = t.struct({
   x: t.int(),
   y: t.int(),
@@ -53,4 +55,5 @@ export const State = t.struct({
 export type Ship = Infer<typeof Ship>;
 /** A ship as a client has it, perhaps without `charges`. */
 export type SeenShip = Seen<typeof Ship>;
+export type Shot = Infer<typeof Shot>;
 export type Scene = Seen<typeof State>;

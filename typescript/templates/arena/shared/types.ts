@@ -1,21 +1,19 @@
 // What the match and its clients say to each other, besides the state.
 
-import type { Infer } from "rookery";
+import { type Infer, t } from "rookery";
+import type Arena from "../match.ts";
 import type { State } from "./state.ts";
 
-/** One for each step of the client. */
-export interface Controls {
-  /** The thrust, from -1 to 1 each. */
-  x: number;
-  y: number;
-  /** Where the gun points, in radians. */
-  aim: number;
-  fire: boolean;
-}
+const thrust = t.float().min(-1).max(1);
+
+/** One input for each step of the client. The match gets only those that fit. `aim` is where the gun points, in radians. */
+export const Inputs = t.tagged({ fly: t.struct({ x: thrust, y: thrust, aim: t.float(), fire: t.bool() }) });
+export type Controls = Infer<typeof Inputs>;
 
 export interface Types {
   input: Controls;
   data: { news: string };
-  /** Gives `ctx.asSeen` its types. */
+  /** These give `ctx.asSeen` and `ctx.after` their types. */
   synced: Infer<typeof State>;
+  match: Arena;
 }

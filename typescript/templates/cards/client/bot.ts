@@ -27,7 +27,7 @@ export async function play(game: Rookery<Modules>): Promise<void> {
     if (!me || match.isOver) return;
     if (turn === match.seat) {
       const card = me.hand?.find((card) => top && fits(card, top, suit));
-      await match.send(card ? { do: "play", card, suit: suitOf(card) } : { do: "draw" });
-    } else if (!turn && !me.isReady) await Promise.all([match.send({ do: "ready" }), visitLobby()]);
+      await match.send(card ? { type: "play", card, suit: suitOf(card) } : { type: "draw" });
+    } else if (!turn && !me.isReady) await Promise.all([match.send({ type: "ready" }), visitLobby()]);
   }, THINK_MS);
 }

@@ -18,8 +18,8 @@ export const Seated = t.struct({
 });
 export type Seated = Infer<typeof Seated>;
 
-/** Seconds of the turn. */
-export const Clock = t.struct({ left: t.int(), of: t.int() });
+/** When the turn ends, in Unix milliseconds, and how long it is. Pages count down by `game.now()`, the server's time. */
+export const Clock = t.struct({ endsAt: t.double(), seconds: t.int() });
 
 export const State = t.struct({
   players: t.bySeat(Seated),

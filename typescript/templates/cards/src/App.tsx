@@ -1,11 +1,12 @@
-// The URL says where the player is, so a reload or a link leads back there: #quick, #ranked, #play/CODE or #watch/CODE.
+// The URL says where the player is, so a reload or a link leads back there: /quick, /ranked, /play/CODE or /watch/CODE.
 
 import { RookeryError } from "@rookery/client";
 import { useLink, useMatch } from "@rookery/client/react";
-import { type ReactNode, useState, useSyncExternalStore } from "react";
+import { type ReactNode, useState } from "react";
 import { name, type Types } from "rookery/game";
 import { game } from "./game.ts";
 import { Lobby } from "./Lobby.tsx";
+import { Link, urlOf, usePath } from "./router.tsx";
 import { Table } from "./Table.tsx";
 
 /** The longest text that is shown as a code. A quick or ranked game has only its id. */
@@ -18,13 +19,8 @@ const REFUSALS: Record<string, string> = {
   "queue.expired": "No opponent was found.",
 };
 
-function onHashChange(changed: () => void): () => void {
-  addEventListener("hashchange", changed);
-  return () => removeEventListener("hashchange", changed);
-}
-
 export function App() {
-  const [, way, code] = /^#(quick|ranked|play|watch)\/?(.*)/.exec(useSyncExternalStore(onHashChange, () => location.hash)) ?? [];
+  const [, way, code] = /^(quick|ranked|play|watch)\/?([^/]*)/.exec(usePath()) ?? [];
   const link = useLink(game);
   return (
     <>
@@ -54,12 +50,12 @@ function Room({ way, code }: { way: string; code: string }) {
       {text}
     </button>
   );
-  const leave = <a href="#lobby">Leave</a>;
+  const leave = <Link to="">Leave</Link>;
   if (error) {
     return (
       <Notice text={(error instanceof RookeryError && REFUSALS[error.code]) || error.message}>
         {again("Try again")}
-        {way === "play" && <a href={`#watch/${code}`}>Watch</a>}
+        {way === "play" && <Link to={`watch/${code}`}>Watch</Link>}
         {leave}
       </Notice>
     );
@@ -83,7 +79,7 @@ function Room({ way, code }: { way: string; code: string }) {
         ) : (
           <p>{way === "ranked" ? "Ranked game" : "Quick game"}</p>
         )}
-        <a href={`#watch/${code || match.id}`} onClick={(event) => share(event.currentTarget.href, event)}>
+        <a href={urlOf(`watch/${code || match.id}`)} onClick={(event) => share(event.currentTarget.href, event)}>
           Link for spectators
         </a>
         {leave}
@@ -96,7 +92,7 @@ function Room({ way, code }: { way: string; code: string }) {
 /** Shows a link to copy. Following it would give up the seat. */
 function share(url: string, click: { preventDefault(): void }): void {
   click.preventDefault();
-  prompt("Whoever opens this link watches the game:", url.replace(location.search, ""));
+  prompt("Whoever opens this link watches the game:", url);
 }
 
 export function Notice({ text, children }: { text: string; children: ReactNode }) {

@@ -2,18 +2,29 @@ import { type SubmitEvent, useState } from "react";
 import { name } from "rookery/game";
 import { CardFace } from "./Card.tsx";
 import { game } from "./game.ts";
+import { OpenTables } from "./OpenTables.tsx";
 import { Ranking } from "./Ranking.tsx";
+import { go, Link } from "./router.tsx";
 import { Shop } from "./Shop.tsx";
 
 export function Lobby() {
   const [typed, setTyped] = useState("");
   const [trouble, setTrouble] = useState("");
   const [isOpening, setOpening] = useState(false);
+  const [ownName, setOwnName] = useState(game.name);
+
+  async function rename(): Promise<void> {
+    const wanted = prompt("Your name:", ownName);
+    if (!wanted || wanted === ownName) return;
+    setTrouble("");
+    await game.rename(wanted).catch((error: Error) => setTrouble(error.message));
+    setOwnName(game.name);
+  }
 
   async function openRoom(): Promise<void> {
     setOpening(true);
     try {
-      location.hash = `play/${(await game.createRoom(name)).code}`;
+      go(`play/${(await game.createRoom(name)).code}`);
     } catch (error) {
       setTrouble((error as Error).message);
     }
@@ -23,7 +34,7 @@ export function Lobby() {
   function enter(event: SubmitEvent<HTMLFormElement>): void {
     event.preventDefault();
     const way = event.nativeEvent.submitter?.getAttribute("value") ?? "play";
-    location.hash = `${way}/${typed.normalize("NFKC").replace(/[^a-z0-9]/gi, "")}`;
+    go(`${way}/${typed.normalize("NFKC").replace(/[^a-z0-9]/gi, "")}`);
   }
 
   return (
@@ -34,12 +45,17 @@ export function Lobby() {
         ))}
       </div>
       <h1>Crazy Eights</h1>
-      <p>You play as {game.name}.</p>
+      <p className="row">
+        You play as {ownName}.
+        <button type="button" onClick={rename}>
+          Rename
+        </button>
+      </p>
       <div className="row">
-        <a className="primary" href="#quick">
+        <Link className="primary" to="quick">
           Quick game
-        </a>
-        <a href="#ranked">Ranked game</a>
+        </Link>
+        <Link to="ranked">Ranked game</Link>
         <button type="button" onClick={openRoom} disabled={isOpening}>
           Open a private room
         </button>
@@ -54,7 +70,8 @@ export function Lobby() {
         </button>
       </form>
       {trouble && <p role="alert">{trouble}</p>}
-      <div className="boxes">
+      <div className="boxes" key={ownName}>
+        <OpenTables />
         <Ranking board="rating" title="Rating" />
         <Ranking board="wins" title="Wins this week" />
         <Shop />

@@ -3,12 +3,13 @@
 import type { Match } from "@rookery/client";
 import { usePlayers } from "@rookery/client/react";
 import { useSynced, useWorld } from "@rookery/client/state/react";
-import { useEffect, useState } from "react";
+import { useEffect, useState, useSyncExternalStore } from "react";
 import type { Seen } from "rookery";
+import type { Types } from "rookery/game";
 import { type Card, DECK, fits, rankOf, SUITS, WILD } from "../shared/cards.ts";
 import { type Clock, type Seated, State } from "../shared/state.ts";
-import type { Input, Types } from "../shared/types.ts";
 import { CardFace, SIGNS, SUIT_NAMES } from "./Card.tsx";
+import { game } from "./game.ts";
 
 const BACKS_SHOWN = 10;
 const HURRY_SECONDS = 5;
@@ -30,8 +31,8 @@ export function Table({ match }: { match: Match<Types> }) {
   const { players, turn, top, suit, stock, clock } = table;
   const me = players.get(match.seat);
   const isMyTurn = turn === match.seat;
-  const send = (input: Input) => match.send(input).catch((error: Error) => setRefusal({ text: error.message, at: moment }));
-  const play = (card: Card) => (rankOf(card) === WILD ? setEight({ card, at: moment }) : send({ do: "play", card }));
+  const send = (input: Types["input"]) => match.send(input).catch((error: Error) => setRefusal({ text: error.message, at: moment }));
+  const play = (card: Card) => (rankOf(card) === WILD ? setEight({ card, at: moment }) : send({ type: "play", card }));
 
   return (
     <div className="table">
@@ -42,7 +43,7 @@ export function Table({ match }: { match: Match<Types> }) {
       </ul>
       {top && (
         <div className="middle">
-          <button type="button" className="card back" disabled={!isMyTurn} onClick={() => send({ do: "draw" })}>
+          <button type="button" className="card back" disabled={!isMyTurn} onClick={() => send({ type: "draw" })}>
             Draw <small>{stock} left</small>
           </button>
           <span className="pile">
@@ -62,13 +63,13 @@ export function Table({ match }: { match: Match<Types> }) {
               type="button"
               className={`suit ${SUIT_NAMES[suit]}`}
               aria-label={`Name ${SUIT_NAMES[suit]}`}
-              onClick={() => send({ do: "play", card: eight.card, suit })}
+              onClick={() => send({ type: "play", card: eight.card, suit })}
             >
               {SIGNS[suit]}
             </button>
           ))}
         {me && !turn && !me.isReady && (
-          <button type="button" className="primary" onClick={() => send({ do: "ready" })}>
+          <button type="button" className="primary" onClick={() => send({ type: "ready" })}>
             {top ? "Rematch" : "Ready"}
           </button>
         )}
@@ -91,6 +92,22 @@ function statusOf({ players, turn, winner }: TableView, own: number): string {
   return players.size < 2 ? "Waiting for a second player" : "Waiting until all are ready";
 }
 
+/** It goes by the server's time, so a device with a wrong clock shows the same. */
+function Countdown({ endsAt, seconds }: Seen<typeof Clock>) {
+  const left = useSyncExternalStore(everyMoment, () => Math.min(Math.max(Math.ceil((endsAt - game.now()) / 1000), 0), seconds));
+  return (
+    <span role="timer" className={left <= HURRY_SECONDS ? "hurry" : undefined}>
+      {left} s
+      <i style={{ width: `${(100 * left) / seconds}%` }} />
+    </span>
+  );
+}
+
+function everyMoment(changed: () => void): () => void {
+  const timer = setInterval(changed, 100);
+  return () => clearInterval(timer);
+}
+
 function Seat({ player, isMe, clock }: { player: PlayerView; isMe: boolean; clock: Seen<typeof Clock> | undefined }) {
   const { name, rating, back, cards, wins, isReady } = player;
   return (
@@ -98,12 +115,7 @@ function Seat({ player, isMe, clock }: { player: PlayerView; isMe: boolean; cloc
       <strong>
         {name} {isMe && <small>you</small>} <small title="Rating">{rating}</small>
       </strong>
-      {clock && (
-        <span role="timer" className={clock.left <= HURRY_SECONDS ? "hurry" : undefined}>
-          {clock.left} s
-          <i style={{ width: `${(100 * clock.left) / clock.of}%` }} />
-        </span>
-      )}
+      {clock && <Countdown {...clock} />}
       <span className="backs" aria-hidden="true">
         {DECK.slice(0, Math.min(cards, BACKS_SHOWN)).map((key) => (
           <i key={key} className={`back ${back}`} />

@@ -6,7 +6,8 @@ import { type Modules, server } from "rookery/game";
 
 const BIRDS = ["Rook", "Wren", "Finch", "Heron", "Swift", "Jay", "Kite", "Lark", "Raven", "Tern", "Owl", "Crane"];
 
-const url: string = import.meta.env.VITE_SERVER ?? (import.meta.hot ? server : new URL(".", location.href).href);
+// Vite's `base` is the path at which a node serves the page, whichever room the URL names.
+const url: string = import.meta.env.VITE_SERVER ?? (import.meta.hot ? server : import.meta.env.BASE_URL);
 
 // Behind a proxy the nodes' own addresses are of no use. Without one, `learnNodes` lets players leave a node that has died.
 export const game = new Rookery<Modules>(url, { keep: "browser", learnNodes: import.meta.hot !== undefined });

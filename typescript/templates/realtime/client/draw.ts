@@ -1,11 +1,32 @@
 import { ahead, type Car, PAD, PADS, type Point, ROAD, TRACK } from "../shared/driving.ts";
-import type { Racer } from "../shared/state.ts";
-import { colourOf, element } from "./page.ts";
+import { element } from "./page.ts";
 
 const pen = element<HTMLCanvasElement>("field").getContext("2d") as CanvasRenderingContext2D;
 const road = new Path2D(`M${TRACK.map(({ x, y }) => `${x},${y}`).join("L")}Z`);
+const BODY = new Path2D("M-15,-9H8L17,-4V4L8,9H-15Z");
 
-export function draw(racers: ReadonlyMap<number, Racer>, own: number): void {
+/** What the page keeps for one car. With a library such as PixiJS it would be an object on the stage. */
+export class Sprite {
+  constructor(
+    readonly car: Readonly<Car>,
+    readonly colour: string,
+    readonly name: string,
+  ) {}
+
+  draw(): void {
+    pen.save();
+    pen.translate(this.car.x, this.car.y);
+    Object.assign(pen, { fillStyle: this.colour, font: "600 18px system-ui", textAlign: "center" });
+    pen.fillText(this.name, 0, -20);
+    pen.rotate(this.car.angle);
+    pen.fill(BODY);
+    pen.fillStyle = "#1b2026";
+    pen.fillRect(0, -6, 6, 12);
+    pen.restore();
+  }
+}
+
+export function draw(sprites: ReadonlyMap<number, Sprite>, own: number): void {
   pen.fillStyle = "#24503a";
   pen.fillRect(0, 0, pen.canvas.width, pen.canvas.height);
   stroke(road, "#dfe5dc", 2 * ROAD + 8);
@@ -13,22 +34,10 @@ export function draw(racers: ReadonlyMap<number, Racer>, own: number): void {
   stroke(road, "#6b737d", 2, [14, 18]);
   stroke(new Path2D(`M${TRACK[0].x},${TRACK[0].y - ROAD}v${2 * ROAD}`), "#fff", 10, [8, 8]);
   for (const pad of PADS) dot(pad, PAD, "#f08a24");
-  for (const [seat, racer] of racers) {
-    if (seat === own) dot(ahead(racer, 3), 4, colourOf(own));
-    drawCar(racer, colourOf(seat), seat === own ? "you" : racer.name);
+  for (const [seat, sprite] of sprites) {
+    if (seat === own) dot(ahead(sprite.car, 3), 4, sprite.colour);
+    sprite.draw();
   }
-}
-
-function drawCar({ x, y, angle }: Car, colour: string, name: string): void {
-  pen.save();
-  pen.translate(x, y);
-  Object.assign(pen, { fillStyle: colour, font: "600 18px system-ui", textAlign: "center" });
-  pen.fillText(name, 0, -20);
-  pen.rotate(angle);
-  pen.fill(new Path2D("M-15,-9H8L17,-4V4L8,9H-15Z"));
-  pen.fillStyle = "#1b2026";
-  pen.fillRect(0, -6, 6, 12);
-  pen.restore();
 }
 
 function stroke(path: Path2D, strokeStyle: string, lineWidth: number, dashes: number[] = []): void {

@@ -1,14 +1,22 @@
 import { sync } from "@rookery/client/state";
-import { type Controls, drive, lapsOf } from "../shared/driving.ts";
+import { drive, lapsOf } from "../shared/driving.ts";
 import { State } from "../shared/state.ts";
-import { draw } from "./draw.ts";
-import { findMatch, showScores, showStatus, signIn } from "./page.ts";
+import type { Controls } from "../shared/types.ts";
+import { draw, Sprite } from "./draw.ts";
+import { colourOf, findMatch, showScores, showStatus, signIn } from "./page.ts";
 
 const game = await signIn();
 const match = await findMatch(game);
 const synced = await sync(match, State);
 // The player's own car answers at once: each input moves it here, as it will in the match.
 const me = synced.predict("racers", match.seat, drive);
+
+// `onShown` follows what is drawn, so a sprite comes and goes in the same frame as its car.
+const sprites = new Map<number, Sprite>();
+synced.onShown("racers", {
+  add: (racer, seat) => sprites.set(seat, new Sprite(racer, colourOf(seat), seat === match.seat ? "you" : racer.name)),
+  remove: (_racer, seat) => sprites.delete(seat),
+});
 
 let news = "";
 match.on("data", ({ winner }) => {
@@ -34,12 +42,13 @@ addEventListener("blur", () => pressed.clear());
 
 function readControls(): Controls | undefined {
   if (synced.state.countdown) return undefined;
-  return { turn: holds("ArrowRight", "KeyD") - holds("ArrowLeft", "KeyA"), gas: holds("ArrowUp", "KeyW") > 0 };
+  return { type: "drive", turn: holds("ArrowRight", "KeyD") - holds("ArrowLeft", "KeyA"), gas: holds("ArrowUp", "KeyW") > 0 };
 }
 
 requestAnimationFrame(function frame(nowMs: number): void {
   me.advance(nowMs, readControls);
-  // The own car as predicted, and the others a moment ago, between two ticks.
-  draw(synced.at(nowMs).racers, match.seat);
+  // This moves the cars that the sprites hold: the own one as predicted, and the others as they were a moment ago, between two ticks.
+  synced.at(nowMs);
+  draw(sprites, match.seat);
   requestAnimationFrame(frame);
 });

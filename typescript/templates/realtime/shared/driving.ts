@@ -1,5 +1,7 @@
 // The track, and how a car moves. The match runs this to decide, and each client runs it to predict.
 
+import type { Controls } from "./types.ts";
+
 export const STEP_HZ = 30;
 export const ROAD = 46;
 export const PAD = 20;
@@ -17,12 +19,6 @@ export interface Car extends Point {
   angle: number;
   /** How many points of the track it has passed. */
   passed: number;
-}
-
-export interface Controls {
-  /** From -1, which is left, to 1. */
-  turn: number;
-  gas: boolean;
 }
 
 /** The middle of the road. */
@@ -65,5 +61,5 @@ export function drive(car: Car, { turn, gas }: Controls): void {
 export function autopilot(car: Car): Controls {
   const to = ahead(car, 3);
   const off = Math.atan2(to.y - car.y - 5 * car.vy, to.x - car.x - 5 * car.vx) - car.angle;
-  return { turn: Math.min(Math.max(4 * Math.atan2(Math.sin(off), Math.cos(off)), -1), 1), gas: true };
+  return { type: "drive", turn: Math.min(Math.max(4 * Math.atan2(Math.sin(off), Math.cos(off)), -1), 1), gas: true };
 }

@@ -1,9 +1,15 @@
 // What the match and its clients say to each other, besides the state.
 
-import type { Controls } from "./driving.ts";
+import { type Infer, t } from "rookery";
+import type Race from "../match.ts";
+
+/** One input for each step of the client. The match gets only those that fit. A `turn` of -1 is to the left. */
+export const Inputs = t.tagged({ drive: t.struct({ turn: t.float().min(-1).max(1), gas: t.bool() }) });
+export type Controls = Infer<typeof Inputs>;
 
 export interface Types {
-  /** One for each step of the client. */
   input: Controls;
   data: { winner: string };
+  /** Gives `ctx.after` its types. */
+  match: Race;
 }

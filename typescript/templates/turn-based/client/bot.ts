@@ -13,6 +13,6 @@ export async function play(game: Rookery): Promise<void> {
     if (turn !== match.seat || match.isOver) return;
     const worth = (line: number): number => 3 * boxesAt(board, line, 3).length - boxesAt(board, line, 2).length;
     const rated = freeLines(board).map((line) => ({ line, worth: worth(line) + Math.random() }));
-    match.send({ line: rated.sort((one, other) => other.worth - one.worth)[0].line });
+    match.send({ type: "draw", line: rated.sort((one, other) => other.worth - one.worth)[0].line });
   }, 700);
 }

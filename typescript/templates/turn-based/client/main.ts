@@ -18,8 +18,8 @@ const cells = Array.from({ length: SIDE * SIDE }, (_, cell) => {
   const shape = { x: edge(column), y: edge(row), width: column % 2 ? 5 : 1, height: row % 2 ? 5 : 1, rx: 0.5 };
   for (const [key, value] of Object.entries(shape)) rect.setAttribute(key, String(value));
   rect.ariaLabel = `row ${row}, column ${column}`;
-  rect.addEventListener("click", () => match.send({ line: cell }));
-  rect.addEventListener("keydown", ({ key }) => key === "Enter" && match.send({ line: cell }));
+  rect.addEventListener("click", () => match.send({ type: "draw", line: cell }));
+  rect.addEventListener("keydown", ({ key }) => key === "Enter" && match.send({ type: "draw", line: cell }));
   return rect;
 });
 

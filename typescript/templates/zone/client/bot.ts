@@ -12,6 +12,6 @@ export async function play(game: Rookery): Promise<void> {
     const own = synced.state.walkers.get(match.seat);
     if (!own) return;
     const anywhere = Object.keys(DIRECTIONS)[Math.floor(Math.random() * 4)] as Direction;
-    match.latest("walk", { walk: Math.random() < 0.4 ? anywhere : towards(own, synced.state.gems) });
-  }, 2 * WALK_MS);
+    match.latest("walk", { type: "walk", heading: Math.random() < 0.4 ? anywhere : towards(own, synced.state.gems) });
+  }, WALK_MS);
 }

@@ -1,7 +1,7 @@
 import { sync } from "@rookery/client/state";
 import { name, type Types } from "rookery/game";
 import { State } from "../shared/state.ts";
-import { type Direction, PLACES, type Tile, WALK_MS } from "../shared/world.ts";
+import { type Direction, PLACES, type Tile } from "../shared/world.ts";
 import { colourOf, element, showScores, showStatus, signIn } from "./page.ts";
 
 const TILE = 64;
@@ -52,13 +52,13 @@ function show(): void {
   showScores([...walkers].map(([seat, { name, gems }]) => ({ seat, text: `${name}: ${gems}` })));
 }
 
-let walking: { code: string; timer: number } | undefined;
-addEventListener("keydown", ({ code, repeat }) => {
-  const walk = KEYS[code];
-  if (!walk || repeat) return;
-  clearInterval(walking?.timer);
-  match.latest("walk", { walk });
-  walking = { code, timer: setInterval(() => match.latest("walk", { walk }), WALK_MS) };
-});
-addEventListener("keyup", ({ code }) => code === walking?.code && clearInterval(walking.timer));
-addEventListener("blur", () => clearInterval(walking?.timer));
+let held = "";
+function hold(code: string): void {
+  held = code;
+  match.latest("walk", { type: "walk", heading: KEYS[code] });
+}
+addEventListener("keydown", ({ code, repeat }) => KEYS[code] && !repeat && hold(code));
+addEventListener("keyup", ({ code }) => code === held && hold(""));
+addEventListener("blur", () => held && hold(""));
+// The next zone does not know which key is down.
+match.on("moved", () => hold(held));

@@ -1,6 +1,7 @@
 // The state that the node keeps in sync. The zones and the page both import this file.
 
 import { t } from "rookery";
+import type { Direction } from "./world.ts";
 
 const Tile = t.struct({ x: t.int(), y: t.int() });
 
@@ -11,7 +12,10 @@ export const Walker = t.struct({
   y: t.int(),
   // These stay on the server.
   id: t.local(""),
-  walkedMs: t.local(0),
+  heading: t.local<Direction | undefined>(undefined),
+  /** A key that was pressed and released between two steps counts too. */
+  tapped: t.local<Direction | undefined>(undefined),
+  isWalking: t.local(false),
   hasPurse: t.local(false),
 });
 
