@@ -95,9 +95,11 @@ impl Match for Game {
         }
     }
 
-    fn message(&mut self, _ctx: &mut Context, from: Seat, input: Payload) {
-        // What cannot be read is a client of another version: the game goes on without its wish.
-        if let (Ok(Input::Steer { x, y }), Some(mover)) = (input.msgpack(), self.movers.get_mut(&from)) {
+    fn message(&mut self, ctx: &mut Context, from: Seat, input: Payload) {
+        // An input that does not fit is logged and dropped, and so is one with a number that is not finite.
+        if let (Some(Input::Steer { x, y }), Some(mover)) =
+            (ctx.input_msgpack(from, &input), self.movers.get_mut(&from))
+        {
             mover.steer(x, y);
         }
     }
@@ -115,12 +117,8 @@ impl Match for Game {
 
 impl Mover {
     fn steer(&mut self, x: f32, y: f32) {
-        let length = x.hypot(y);
-        // The client's numbers may be anything, also none.
-        if length.is_finite() {
-            let scale = length.max(1.0);
-            self.heading = (x / scale, y / scale);
-        }
+        let scale = x.hypot(y).max(1.0);
+        self.heading = (x / scale, y / scale);
     }
 
     fn run(&mut self, seconds: f32) {

@@ -91,9 +91,9 @@ impl Match for Game {
     }
 
     fn message(&mut self, ctx: &mut Context, from: Seat, input: Payload) {
-        let placed = input
-            .json::<Move>()
-            .map_err(|_| Illegal::NotAMove)
+        let placed = ctx
+            .input_json(from, &input)
+            .ok_or(Illegal::NotAMove)
             .and_then(|Move { cell }| self.place(from, cell));
         match placed {
             Err(illegal) => ctx.send_json(from, &json!({ "error": illegal })),

@@ -131,10 +131,10 @@ impl Match for Game {
     }
 
     fn message(&mut self, ctx: &mut Context, from: Seat, input: Payload) {
-        match input.json() {
-            Ok(Input::Say(text)) => self.say(ctx, from, &text),
-            Ok(Input::Go(exit)) => self.walk(ctx, from, &exit),
-            Err(error) => ctx.send_json(from, &json!({ "error": error.to_string() })),
+        match ctx.input_json(from, &input) {
+            Some(Input::Say(text)) => self.say(ctx, from, &text),
+            Some(Input::Go(exit)) => self.walk(ctx, from, &exit),
+            None => ctx.send_json(from, &json!({ "error": "send {\"say\": TEXT} or {\"go\": EXIT}" })),
         }
     }
 
