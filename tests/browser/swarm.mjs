@@ -1,4 +1,4 @@
-// The template `arena` on three nodes, 150 ms of round trip away: prediction, lag compensation, and a killed owner.
+// The template `arena` on three nodes, 150 ms of round trip away: prediction, lag compensation, and a killed owner. Then sprites.mjs on the same nodes.
 // Usage: node swarm.mjs BINARY EMPTY_DIR OUT_DIR
 // With LONG set it checks 3,000 predictions and 30 shots, and then the same shots in a version without lag compensation.
 
@@ -6,6 +6,7 @@ import { appendFileSync } from "node:fs";
 import path from "node:path";
 import { Cluster } from "../games/cluster.mjs";
 import { delayLine } from "../games/delay-line.mjs";
+import { playSprites } from "./sprites.mjs";
 import { ARRIVE_MS, eventually, expect, play, Tab } from "./stage.mjs";
 import { Workshop } from "./workshop.mjs";
 
@@ -62,8 +63,9 @@ async function hunt([count, withinMs]) {
     const own = ships.get(match.seat);
     frames = [performance.now(), ...frames.slice(0, 2)];
     const isSteady = frames[0] - frames[2] < 2 * FRAME_MS_MAX;
-    if (me.row.reload > reload) fired = { seat: aimed?.seat, isSteady, atMs: frames[0] };
-    reload = me.row.reload;
+    const predicted = me.state.ships.get(match.seat);
+    if (predicted.reload > reload) fired = { seat: aimed?.seat, isSteady, atMs: frames[0] };
+    reload = predicted.reload;
     if (own.hp === 0) fired = undefined;
     const others = [...ships].filter(([seat, { hp }]) => seat !== match.seat && hp > 0).map(([seat, { x, y }]) => {
       const [away, angle, last] = [Math.hypot(x - own.x, y - own.y), Math.atan2(y - own.y, x - own.x), before.get(seat)];
@@ -72,7 +74,7 @@ async function hunt([count, withinMs]) {
       return { seat, away, angle, crossing: last ? Math.abs((1000 * across) / (synced.shownTime - last.time)) : 0 };
     });
     const isCovered = (one) => others.some(({ seat, away, angle }) => seat !== one.seat && away < one.away + 60 && away * Math.abs(Math.sin(angle - one.angle)) < 60);
-    const isStill = Math.hypot(me.row.vx, me.row.vy) < 1;
+    const isStill = Math.hypot(predicted.vx, predicted.vy) < 1;
     aimed = isStill ? others.find((one) => one.away < 480 && one.crossing > CROSSING && one.crossing < 400 && !isCovered(one)) : undefined;
     // Most bots fly around the middle.
     const isAlone = !others.some(({ away }) => away < 480);
@@ -89,6 +91,26 @@ async function hunt([count, withinMs]) {
   return results;
 }
 
+/** In the page: fires once, and says how often that shot was added to the drawing, and whether that was before the match had sent it. */
+async function fireOnce() {
+  const until = async (isDone) => {
+    for (const endMs = performance.now() + 20000; !isDone() && performance.now() < endMs; ) await new Promise(requestAnimationFrame);
+  };
+  const hasOwn = ({ shots }) => [...shots.values()].some(({ by }) => by === match.seat);
+  const added = [];
+  let wasSent = false;
+  const offs = [
+    synced.onShown("shots", { add: ({ by }) => by === match.seat && added.push(wasSent ? "late" : "early") }),
+    synced.on("shots", { add: ({ by }) => (wasSent ||= by === match.seat) }),
+  ];
+  dispatchEvent(new KeyboardEvent("keydown", { code: "Space" }));
+  await until(() => added.length > 0);
+  dispatchEvent(new KeyboardEvent("keyup", { code: "Space" }));
+  await until(() => wasSent && !hasOwn(synced.state) && !hasOwn(shown()));
+  for (const off of offs) off();
+  return { added, wasSent };
+}
+
 await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, out }) => {
   const { check } = stage;
   const shop = new Workshop(binary, dir);
@@ -100,7 +122,8 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
   appendFileSync(path.join(shop.dir, "swarm/client/main.ts"), EXPOSE);
   await shop.run("rookery build swarm");
   process.env.ROOKERY_NODE__PAGE_DIR = path.join(shop.dir, "swarm/dist");
-  const { nodes } = await Cluster.start(path.resolve(binary), shop.dir);
+  const cluster = await Cluster.start(path.resolve(binary), shop.dir);
+  const { nodes } = cluster;
   const [gateway, other] = nodes;
   await shop.run(`rookery module publish swarm/swarm.wasm --ops ${gateway.ops}`);
 
@@ -113,7 +136,7 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
   const id = await page.evaluate(() => match.id);
   const show = () => gateway.ask(`/v1/matches/${id}`);
   // The owner is to be killed, and the player's connection is to stay as slow as it is.
-  if ((await show()).owner === gateway.name) await gateway.ask(`/v1/matches/${id}/move`, { to: other.name });
+  await gateway.handOver(id, other);
 
   await check("of about 200 entities a player is sent those nearby, and only their own ship's charges", async () => {
     const seen = await page.evaluate(() => {
@@ -131,6 +154,10 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
     const { predictions, mispredictions, places } = await page.evaluate(roam, PREDICTIONS);
     console.log(`      ${mispredictions} of ${predictions}, at a round trip of ${Math.round(pingMs)} ms`);
     expect(predictions >= PREDICTIONS && places > 15 && mispredictions < predictions / 1000, `seen at ${places} places`);
+  });
+  await check("the player's own shot is drawn before the match has sent it, and once", async () => {
+    const { added, wasSent } = await page.evaluate(fireOnce);
+    expect(wasSent && String(added) === "early", JSON.stringify({ added, wasSent }));
   });
   await check("one thumb flies the ship, and the other fires", async () => {
     const touch = await page.context().newCDPSession(page);
@@ -180,6 +207,10 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
   await check("every socket took the slow way", () => {
     expect(sockets.length > 0 && sockets.every((socket) => socket.replace("ws", "http").startsWith(url)), String(sockets));
   });
+  await page.close();
+  await gateway.ask(`/v1/matches/${id}/end`, {});
+  await cluster.startStopped();
+  await playSprites(stage, shop, cluster, process.env.ROOKERY_NODE__PAGE_DIR);
   await stage.nobodyComplained();
   await Promise.all(nodes.map((node) => node.stop("SIGKILL")));
 });

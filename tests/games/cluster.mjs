@@ -70,6 +70,18 @@ export class Node {
   }
 
   /**
+   * Moves a match to another node if this one owns it. A busy node may not answer in time, so the move is repeated.
+   * @param {string} id
+   * @param {Node} other
+   */
+  async handOver(id, other) {
+    await eventually(`${this.name} does not own the match`, async () => {
+      const { owner } = await this.ask(`/v1/matches/${id}`);
+      return owner !== this.name || this.ask(`/v1/matches/${id}/move`, { to: other.name });
+    });
+  }
+
+  /**
    * A request of the operators' interface; with a body, a POST.
    * @param {string} path
    * @param {object} [body]
