@@ -1,7 +1,7 @@
 import { assert, assertEqual, MockHost, test } from "rookery/testing";
 import Arena, { BOTS, DAMAGE, WRECK_MS } from "./match.ts";
-import { distance, FULL_HP, STEP_HZ } from "./shared/flying.ts";
-import { SIGHT } from "./shared/state.ts";
+import { distance, STEP_HZ } from "./shared/flying.ts";
+import { FULL_HP, SIGHT } from "./shared/state.ts";
 import type { Controls } from "./shared/types.ts";
 
 const IDLE: Controls = { type: "fly", x: 0, y: 0, aim: 0, fire: false };

@@ -2,8 +2,8 @@
 
 import type { Context, Manifest, Match, Player, Seat } from "rookery";
 import { autopilot, chooseFoe } from "./shared/autopilot.ts";
-import { act, CELL, CELLS, CHARGES_MAX, cellAt, distance, FULL_HP, type Point, SIZE, STEP_HZ, targetsOf, trace } from "./shared/flying.ts";
-import { Ship, type Shot, State } from "./shared/state.ts";
+import { act, CELL, CELLS, CHARGES_MAX, cellAt, distance, type Point, SIZE, STEP_HZ, targetsOf, trace } from "./shared/flying.ts";
+import { FULL_HP, Ship, type Shot, State } from "./shared/state.ts";
 import { type Controls, Inputs, type Types } from "./shared/types.ts";
 
 // Change these while you play.
@@ -70,7 +70,7 @@ export default class Arena implements Match<Types> {
     const { pilots, ships } = this.state;
     if (!pilots.has(seat)) return;
     const [x, y] = [CELL + ctx.random.below(SIZE - 2 * CELL), CELL + ctx.random.below(SIZE - 2 * CELL)];
-    ships.set(seat, Ship.create({ x, y, hp: FULL_HP, fired: ships.get(seat)?.fired, isShielded: !this.bots.has(seat) }));
+    ships.set(seat, Ship.create({ x, y, fired: ships.get(seat)?.fired, isShielded: !this.bots.has(seat) }));
   }
 
   private step(ctx: Context<Types>, seat: Seat, controls: Controls): void {

@@ -1,7 +1,7 @@
 // Draws a scene around the player's ship, with nothing but the canvas.
 
-import { CELL, CHARGES_MAX, FULL_HP, type Point, RADIUS, RELOAD_STEPS, SIZE } from "../shared/flying.ts";
-import { type Scene, type SeenShip, SIGHT } from "../shared/state.ts";
+import { CELL, CHARGES_MAX, type Point, RADIUS, RELOAD_STEPS, SIZE } from "../shared/flying.ts";
+import { FULL_HP, type Scene, type SeenShip, SIGHT } from "../shared/state.ts";
 import { drawEffects, drawTrail } from "./effects.ts";
 import { colourOf, element } from "./page.ts";
 

@@ -11,7 +11,6 @@ export const CELL = 186;
 export const SIZE = CELLS * CELL;
 export const RADIUS = 20;
 export const RANGE = 520;
-export const FULL_HP = 100;
 export const CHARGES_MAX = 5;
 export const RELOAD_STEPS = 9;
 const THRUST = 1.3;

@@ -4,6 +4,7 @@ import { type Infer, type Seen, t } from "rookery";
 
 /** A player is sent only the ships, orbs and shots within this distance. */
 export const SIGHT = 900;
+export const FULL_HP = 100;
 
 /** Clients blend a smooth field between two ticks, but not over the jump to a new start. */
 const coordinate = t.fixed(1 / 16).smooth({ jump: 100 });
@@ -19,7 +20,7 @@ export const Ship = t.struct({
   /** How many shots its pilot has fired. The match and the page make the same key of it. */
   fired: t.int(),
   /** At 0 it is a wreck. */
-  hp: t.int(),
+  hp: t.int().default(FULL_HP),
   isShielded: t.bool(),
   /** Shots that do double damage. The number reaches no other player's socket. */
   charges: t.int().owner(),
