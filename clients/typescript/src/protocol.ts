@@ -374,7 +374,7 @@ export interface Requests {
     /** Whether the node draws a room code for the match: 8 letters and digits, by which it can be joined while it lives. The match is then private, and cannot have a `name`. Default: `false`. */
     code?: boolean;
   };
-  /** Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any nodes, never create a match while another has a free seat. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `match.too_many`, `match.refused`, `match.input_failed`. */
+  /** Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any nodes, never create a match while another has a free seat. Only matches of the version that a new one would have count. Refused with `module.not_found`, `module.unsigned`, `module.invalid`, `forbidden`, `match.too_many`, `match.refused`, `match.input_failed`. */
   "match.quick": {
     /** As in `match.create`. */
     module: string;
@@ -395,6 +395,8 @@ export interface Requests {
     limit?: number;
     /** The `cursor` of the previous page. Default: the first match. */
     cursor?: string;
+    /** Whether an answer that is up to 2 s old will do. The node then asks the others once for all who send the same query. Set it when polling. Nodes of earlier versions ignore it. Default: `false`. */
+    shared?: boolean;
   };
   /** Takes a seat in a match, on whichever node it runs. Published values follow the answer. A player has at most one seat in a match. Joining again returns the same seat, which moves to the session that joined last, even if that session is the older one. The session that had the seat gets `match.kicked` with the reason `replaced`. Refused with `match.not_found`, `match.closed`, `match.full`, `match.refused`, `match.too_many`, `match.input_failed`, `forbidden`. */
   "match.join": {
@@ -806,6 +808,8 @@ export interface Answers {
     heartbeat_ms: number;
     /** The largest frame that the node takes, in bytes (`limits.frame`). A larger one closes the socket with 1009. Nodes of earlier versions do not send it. */
     frame_max?: number;
+    /** The node's time, in Unix milliseconds, as in `session.pong`. Nodes of earlier versions do not send it. */
+    now?: number;
   };
   /** Answer to `session.ping`. The node is reachable. */
   "session.pong": {
