@@ -50,7 +50,11 @@ test("a frame of an unknown kind or channel is passed over", ({ name }) => {
 
 test("a pace is bounded, is not counted, and holds for a second of the match or until a new schema", ({ name }) => {
   const [encoder, frames] = begin();
-  const pace = (thousandths: number, channel = 1) => new Bits().bits(0xc1, 8).varint(channel * 8 + 5).varint(thousandths).bytes;
+  const pace = (thousandths: number, channel = 1) =>
+    new Bits()
+      .bits(0xc1, 8)
+      .varint(channel * 8 + 5)
+      .varint(thousandths).bytes;
   frames.push(pace(500, 2), pace(980), encoder.frame("step", { round: 1 }, 1050), encoder.frame("step", { round: 2 }, 1051));
   frames.push(...Array.from({ length: 16 }, () => pace(0)), pace(1e6), encoder.schemaFrame(MATCH));
   const steps = play(name, frames);

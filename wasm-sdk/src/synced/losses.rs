@@ -82,8 +82,8 @@ impl Losses {
     /// Notes the exact value with which a step has moved a field.
     pub(super) fn arrive(&mut self, spot: &Spot<'_>, value: f64) {
         self.arrivals.resize(ARRIVALS, 0);
-        let (at, hash) = arrival(spot, value);
-        self.arrivals[at] = hash;
+        let (places, hash) = arrival(spot, value);
+        places.into_iter().for_each(|at| self.arrivals[at] = hash);
     }
 
     /// Notes that `wanted` became `rounded`.
@@ -112,8 +112,8 @@ impl Losses {
         });
         let run = &mut self.runs[position];
         // `ship.angle = aim` looks like `v *= 0.95` that is stuck, but loses nothing. Only the first moves and then rests by one value.
-        let (at, hash) = arrival(spot, wanted);
-        run.is_over |= when == When::Within && self.arrivals.get(at) == Some(&hash);
+        let (places, hash) = arrival(spot, wanted);
+        run.is_over |= when == When::Within && places.iter().any(|at| self.arrivals.get(*at) == Some(&hash));
         if run.is_over {
             return;
         }
@@ -141,7 +141,8 @@ impl Losses {
     }
 }
 
-fn arrival(spot: &Spot<'_>, value: f64) -> (usize, u64) {
+/// An arrival has two places, since another field of the same step may take one of them.
+fn arrival(spot: &Spot<'_>, value: f64) -> ([usize; 2], u64) {
     let hash = mixed(spot.field, value.to_bits());
-    ((hash >> 56) as usize % ARRIVALS, hash)
+    ([56, 48].map(|shift| (hash >> shift) as usize % ARRIVALS), hash)
 }

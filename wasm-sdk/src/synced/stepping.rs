@@ -78,7 +78,8 @@ pub(super) fn step<T: Part + ?Sized, R>(row: &mut T, drive: impl FnOnce(&mut T) 
         name: "",
         above: None,
         id: 0,
-        field: std::any::type_name::<T>().as_ptr().addr() as u64,
+        // No address: in a test that would differ from run to run, and so would the warnings.
+        field: mixed(std::any::type_name::<T>().len() as u64, size_of_val(row) as u64),
     };
     let mut before = Rounder {
         held: Vec::with_capacity(8),

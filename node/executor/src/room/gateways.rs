@@ -17,7 +17,7 @@ use rookery_protocol::{NodeLife, NodeName, PlayerId, Seat, SessionId};
 
 use self::claims::{Claim, Holder};
 use super::admission::refused;
-use super::inputs::Input;
+use super::pacing::Input;
 use super::{Phase, Room, RoomEffect, mail, missed};
 use crate::stream::Stream;
 use rookery_runtime::matches::event::{Event, Occupant, Topic};

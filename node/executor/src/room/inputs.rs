@@ -5,28 +5,13 @@
 
 #![deny(clippy::disallowed_methods)]
 
-use bytes::Bytes;
 use rookery_protocol::client::LeaveReason;
 use rookery_protocol::peer::Item;
 use rookery_protocol::{NodeLife, PlayerId, Seat};
 use rookery_runtime::matches::event::{Event, Outcome};
 
-use super::pacing::{Due, Offered, Pacing};
+use super::pacing::{Due, Input, Offered, Pacing};
 use super::{Phase, Room, RoomEffect};
-
-/// One input of a seat, as the gateway sent it.
-#[derive(Debug)]
-pub(super) struct Input {
-    pub(super) seat: Seat,
-    pub(super) attachment: u64,
-    pub(super) n: u64,
-    pub(super) id: Option<i64>,
-    pub(super) data: Bytes,
-    /// It came in a frame of synced state, so the step that shows it acknowledges it.
-    pub(super) is_in_frame: bool,
-    /// The match time that its client was showing.
-    pub(super) seen_ms: Option<u64>,
-}
 
 impl Room {
     pub(super) fn input(&mut self, now_ms: u64, from: &NodeLife, number: u64, input: Input, out: &mut Vec<RoomEffect>) {

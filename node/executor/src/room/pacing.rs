@@ -10,11 +10,11 @@ mod governor;
 
 use std::collections::{BTreeMap, VecDeque};
 
+use bytes::Bytes;
 use rookery_protocol::Seat;
 use rookery_state::steps::StepRule;
 
 use self::governor::{Governor, JITTER_MAX_MS};
-use super::inputs::Input;
 
 /// The most bytes that wait for one seat. Its gateway sends no more than 64 KiB of numbered inputs, and those without a number are
 /// dropped from half of this on.
@@ -28,6 +28,20 @@ const UNNUMBERED_WAIT_MAX_MS: f32 = 1_000.0;
 
 /// A client that predicts is at most a second ahead. With a longer wait than this it sends faster than the pace, and the author is told.
 const OVERRUN_MS: f32 = 2_000.0;
+
+/// One input of a seat, as the gateway sent it.
+#[derive(Debug)]
+pub(super) struct Input {
+    pub(super) seat: Seat,
+    pub(super) attachment: u64,
+    pub(super) n: u64,
+    pub(super) id: Option<i64>,
+    pub(super) data: Bytes,
+    /// It came in a frame of synced state, so the step that shows it acknowledges it.
+    pub(super) is_in_frame: bool,
+    /// The match time that its client was showing.
+    pub(super) seen_ms: Option<u64>,
+}
 
 /// The buffers of one match.
 #[derive(Debug)]

@@ -1,6 +1,5 @@
 //! Buffers and governor in a closed loop with a client that follows its pace, over a line with seeded delays.
 
-use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use rookery_state::steps::{EXCEPT_KEY, HZ_KEY};

@@ -70,6 +70,8 @@ fn an_input_is_acknowledged_only_with_its_tick_and_a_failed_one_uses_up_its_step
 #[test]
 fn a_late_tick_and_its_steps_have_the_time_at_which_it_was_due() {
     let (mut room, seat) = waiting(&["a", "b", "c"]);
+    // The first save is an event too.
+    tick(&mut room, 2);
     for (n, (now_ms, due_ms)) in (1..).zip([(67, 50), (101, 100), (249, 200)]) {
         tick(&mut room, now_ms);
         assert_eq!((applied(&room, seat), room.game().part().now_ms()), (n, due_ms));
