@@ -160,13 +160,13 @@ async function commands({ stage: { check }, author }) {
       const said = await author.run(`cd ${game} && npm test && ${TSC} && npx rookery build --server https://play.example.net`);
       const files = readdirSync(path.join(author.home, game, "dist"));
       const isBuilt = files.some((file) => /^main-[0-9a-f]{16}\.js$/.test(file)) && !files.some((file) => /match|\.ts\b/.test(file));
-      expect(said.includes("3 passed") && isBuilt, `${said} ${files}`);
+      expect(said.includes(`${game === "gems" ? 4 : 3} passed`) && isBuilt, `${said} ${files}`);
     });
   }
   await check("a test that fails, and an input of the wrong type, are found", async () => {
     const line = author.edit("boxes/match.test.ts", ").turn, second", ").turn, 99");
     expect((await author.run("cd boxes && npm test", 1)).includes(`match.test.ts:${line}:`), "the test's line is not named");
-    author.edit("boxes/client/main.ts", "{ line: cell }", "{ lime: cell }");
+    author.edit("boxes/client/main.ts", "line: cell }", "lime: cell }");
     expect((await author.run(`cd boxes && ! ${TSC}`)).includes("'lime'"), "the client does not have the match's types");
   });
   await check("Node.js can import a schema", async () => {
