@@ -23,7 +23,7 @@ namespace Rookery
         private readonly List<Match> listeners;
         private readonly Action forget;
         private readonly KeptEvents events;
-        // What is still to be told, in order.
+        // The calls of handlers that are held back, in the order of their events.
         private readonly List<Action> held = new List<Action>();
         private int holds;
         private List<Pending<bool>>? leaving;

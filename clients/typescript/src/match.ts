@@ -65,7 +65,7 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   readonly #listeners: Set<unknown>;
   #leaving: Promise<void> | null = null;
   #holds = 0;
-  /** What is still to be told, in order. */
+  /** The calls of handlers that are held back, in the order of their events. */
   #held: (() => void)[] = [];
   #keeps = 0;
   #kept: Missed[] = [];

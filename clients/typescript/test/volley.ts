@@ -103,7 +103,7 @@ export class Range {
   readonly chance: () => number;
   readonly world: World<Volley, Controls>;
   readonly steps: DrawingStep[] = [];
-  /** What the handlers have heard, such as `+shots 1:2`. */
+  /** The calls of the `onShown` handlers so far, such as `+shots 1:2`. */
   readonly heard: string[] = [];
   me: RowsPrediction<Volley, Controls>;
   /** The match's state. */

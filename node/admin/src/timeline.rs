@@ -51,7 +51,7 @@ pub struct Timelines {
     turn: Arc<Semaphore>,
 }
 
-/// What the replay of a recording's last chapter has shown.
+/// The end of a recording, as found by replaying its last chapter.
 #[derive(Debug, Clone, Default)]
 struct Ending {
     diverged: Option<u64>,

@@ -201,7 +201,7 @@ namespace Rookery.State
             }
         }
 
-        /// <summary>What the screen has of one prediction's part.</summary>
+        /// <summary>The rows that the screen draws for one predicted table or field.</summary>
         private sealed class Stands
         {
             private readonly Bodies bodies;

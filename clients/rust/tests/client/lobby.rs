@@ -1,4 +1,4 @@
-//! What a lobby shows: the list of matches, and the server's time.
+//! Tests of the client's live list of matches and of the server's time.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;

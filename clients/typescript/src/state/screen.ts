@@ -9,7 +9,7 @@ import { type Slot, show, type Tree } from "./tree.js";
 import type { Key } from "./types.js";
 import { assignAll, readPath, type Struct, writePath } from "./values.js";
 
-/** What a prediction of several rows has to show. */
+/** The rows of a `predictRows`, as they are to be drawn in this frame. */
 export interface Drawing {
   readonly parts: readonly Part[];
   /** The state after all inputs. */
@@ -27,7 +27,7 @@ interface Stand {
   offsets: number[];
 }
 
-/** What the screen has of one prediction's part. */
+/** The rows that the screen draws for one predicted table or field. */
 interface Stands {
   part: Part;
   readonly rows: Map<Key, Stand>;
