@@ -11,6 +11,17 @@ extern JSContext *js;
 /* sources.c: takes a bundle (typescript/src/bundle.rs), which must stay where it is. Returns the name of its first module. */
 const char *sources_open(const uint32_t *bundle);
 
+/* sources.c: what the bundle has beside its modules (typescript/src/wasm.rs), until it is wiped. */
+rookery_bytes sources_file(const char *name);
+void sources_wipe_files(void);
+
+/* exports.c: logs what this function of the `Engine` makes of the value, and traps. */
+_Noreturn void exports_fail(const char *explain, JSValue thrown);
+
+/* webassembly.c: `Engine.wasm`, and what is done when the top level has run. */
+JSValue webassembly_object(void);
+void webassembly_wipe(void);
+
 /* frames.h: lines for the node, which say where the frames are and what a frame's place is. They hold until the next one. */
 const char *frames_chain(JSContext *ctx);
 const char *frames_place(JSContext *ctx, uint32_t place);
@@ -24,6 +35,9 @@ JSCFunction state_walk, state_atom, state_is_new, tree_pack, tree_unpack;
 
 /* imports.c: the `Host` of sdk/host.ts. */
 JSValue imports_object(void);
+
+/* imports.c: the match's time, which stands still during a call. NaN until the node has been asked. */
+extern double now_of_call;
 
 /* system.c: while no match runs the clock is this value, and the node is not asked. */
 extern bool is_in_match;

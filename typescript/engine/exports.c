@@ -53,13 +53,15 @@ static rookery_bytes take_bytes(JSValue value) {
     return rookery_written(&copy);
 }
 
-static _Noreturn void fail_with(JSValue error) {
-    JSValue words = JS_Call(js, JS_GetPropertyStr(js, engine, "explain"), JS_UNDEFINED, 1, &error);
+_Noreturn void exports_fail(const char *explain, JSValue error) {
+    JSValue words = JS_Call(js, JS_GetPropertyStr(js, engine, explain), JS_UNDEFINED, 1, &error);
     /* Without memory, or before the SDK has run. */
     if (!JS_IsString(words)) words = JS_ToString(js, error);
     rookery_log(ROOKERY_ERROR, JS_IsString(words) ? take_bytes(words) : rookery_text("an error that cannot be shown"));
     __builtin_trap();
 }
+
+static _Noreturn void fail_with(JSValue error) { exports_fail("explain", error); }
 
 static JSValue checked(JSValue value) {
     if (JS_IsException(value)) fail_with(JS_GetException(js));
@@ -129,6 +131,7 @@ static JSValue settle(JSContext *ctx, JSValueConst self, int argc, JSValueConst 
 /* ---- Calls ---- */
 
 static JSValue call(method which, int len, JSValue *arguments) {
+    now_of_call = __builtin_nan("");
     for (int i = 0; i < len; i++) checked(arguments[i]);
     JSValue result = checked(JS_Call(js, methods[which], runner, len, arguments));
     for (int i = 0; i < len; i++) JS_FreeValue(js, arguments[i]);
@@ -255,6 +258,7 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     compiled_prepare();
     engine = JS_NewObject(js);
     JS_SetPropertyStr(js, engine, "host", imports_object());
+    JS_SetPropertyStr(js, engine, "wasm", webassembly_object());
     JS_SetPropertyStr(js, engine, "settle", JS_NewCFunction(js, settle, "settle", 0));
     JS_SetPropertyStr(js, engine, "encode", JS_NewCFunction(js, encode, "encode", 1));
     JS_SetPropertyStr(js, engine, "decode", JS_NewCFunction(js, decode, "decode", 1));
@@ -285,6 +289,7 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     is_in_match = true;
     /* A collection writes to every object, and so copies pages that matches could share. The first one comes as late as any other. */
     JS_RunGC(runtime);
+    webassembly_wipe();
     fill_gaps();
     JSMemoryUsage usage;
     JS_ComputeMemoryUsage(runtime, &usage);

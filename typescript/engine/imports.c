@@ -50,6 +50,8 @@ static bool convert(const char *function, char kind, JSValueConst value, argumen
     return false;
 }
 
+double now_of_call;
+
 #define NUMBER(i) a[i].number
 #define BYTES(i) a[i].bytes.value
 #define OPTION(i) a[i].bytes
@@ -67,7 +69,9 @@ static JSValue perform(import which, const argument *a) {
     case import_addBot: return rookery_add_bot(BYTES(0), &seat) ? JS_NewUint32(js, seat) : JS_UNDEFINED;
     case import_setJoinable: rookery_set_joinable(NUMBER(0)); break;
     case import_finish: rookery_finish(BYTES(0)); break;
-    case import_now: return JS_NewNumber(js, rookery_now());
+    case import_now:
+        if (!is_in_match || now_of_call != now_of_call) now_of_call = rookery_now();
+        return JS_NewNumber(js, now_of_call);
     case import_unix: return JS_NewNumber(js, rookery_unix());
     case import_setTimer: rookery_set_timer(NUMBER(0), NUMBER(1)); break;
     case import_cancelTimer: rookery_cancel_timer(NUMBER(0)); break;

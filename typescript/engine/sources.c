@@ -44,6 +44,18 @@ const char *sources_open(const uint32_t *bundle) {
     return base + sources[0].name_at;
 }
 
+static bool is_file(const source *one) { return !strncmp(base + one->name_at, "rookery:file/", 13); }
+
+rookery_bytes sources_file(const char *name) {
+    const source *found = find(name);
+    return found && is_file(found) ? rookery_bytes_of(base + found->code_at, found->code_len) : (rookery_bytes){0};
+}
+
+void sources_wipe_files(void) {
+    for (uint32_t i = 0; i < sources_len; i++)
+        if (is_file(&sources[i])) memset((char *)base + sources[i].code_at, 0, sources[i].code_len);
+}
+
 const char *rookery_code(const char *module) {
     const source *found = find(module);
     return found ? base + found->code_at : NULL;

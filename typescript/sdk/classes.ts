@@ -17,7 +17,7 @@ import {
   weakOnes,
 } from "./constants.ts";
 import { isProxy } from "./contents.ts";
-import { HIDING } from "./facts.ts";
+import { HIDING, WASM } from "./facts.ts";
 
 export type Classes = Record<string, { prototype: object }>;
 
@@ -122,6 +122,10 @@ export class ClassWriter {
     const listed = this.#listed.get(prototype);
     const isOrdinary = tag === "Object" && listed !== undefined;
     if (lineage.isBuiltIn && !isOrdinary) return `a ${name}`;
+    // The wrappers of wasm-bindgen and of Emscripten's embind.
+    if (WASM && (Object.hasOwn(object, "__wbg_ptr") || Object.hasOwn(object, "$$"))) {
+      return `a ${name}, which points into the memory of WebAssembly. Write \`save\` and \`load\``;
+    }
     if (lineage.hasPrivateMembers) return `a ${name}, whose private members cannot be read. Write \`private\` in place of \`#\``;
     // Code from before classes inherits the methods of a built-in one, and is none itself.
     if (listed !== undefined) return { name: listed, base: isOrdinary ? Object.prototype : base };

@@ -49,9 +49,24 @@ export interface Host {
   past(table: number, key: string | number, atMs: number): number[];
 }
 
+/** See engine/webassembly.c. Numbers are addresses in the engine's memory, sizes in bytes, and the numbers of instances. */
+interface Wasm {
+  ask(question: string, bytes?: Uint8Array): string;
+  file(name: string, isText: boolean): string | Uint8Array | undefined;
+  moveWindow(base: number, size: number, capacity: number): number;
+  buffer(base: number, size: number): ArrayBuffer;
+  detach(buffer: ArrayBuffer | undefined): void;
+  addInstance(hasMemory: boolean, ...functionsAndSignatures: unknown[]): [instance: number, element: number] | undefined;
+  function(instance: number, entry: number, signature: string): (...values: unknown[]) => unknown;
+  place(instance: number, base: number, size: number): void;
+  /** How often instances with a memory have been called. */
+  calls(): number;
+}
+
 /** See engine/exports.c. */
 interface Engine {
   host: Host;
+  wasm: Wasm;
   /** Runs the jobs of promises, and throws what was rejected without a handler. */
   settle(): void;
   encode(text: string): Uint8Array;
@@ -67,6 +82,9 @@ interface Engine {
   unpackTree(bytes: Uint8Array, objects: object[], holes: [holder: object, key: unknown][]): unknown;
   /** Set by the SDK: the log line for what a call has thrown. */
   explain(thrown: unknown): string;
+  /** Set by wasm.ts: the same for what an import of WebAssembly has thrown, and the frames at a trap in the build. */
+  explainThrough(thrown: unknown): string;
+  explainTrap(): string;
   /** Set by the SDK: `JSON.parse` has met an integer of at least 2^53. */
   largeInteger(digits: string, reviver?: { length: number }): void;
 }

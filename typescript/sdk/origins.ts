@@ -2,6 +2,9 @@
 
 import { DEEPEST, NEED_NODE, ORIGINS } from "./facts.ts";
 
+export const TOP_LEVEL_ONLY: string =
+  "WebAssembly is loaded only while the top level of a script runs. Initialise the package once, outside of the class: `await RAPIER.init()`";
+
 /** An error's stack by the original files, without the frames that link CommonJS, and with what the build knows about its cause. */
 export function stackOf(error: Error): string {
   const stack = String(error.stack ?? "");
@@ -10,6 +13,8 @@ export function stackOf(error: Error): string {
   const global = /^(\w+) is not defined$/.exec(error.message)?.[1];
   const chain = global && NEED_NODE[`${global} ${/\((.*):\d+:\d+\)/.exec(stack)?.[1]}`];
   const frames = withOrigins(stack).replace(/^ +at (\$rookery_\w+ .*|require .*|.*\?exports:.*)$/gm, "");
+  if (global === "WebAssembly") return `${frames}\n  ${TOP_LEVEL_ONLY}`;
+  if (global === "Worker") return `${frames}\n  A match has no threads. Take a build of the package without them`;
   return chain ? `${frames}\n  \`${global}\` is a global of Node.js, which a match does not have${chain}` : frames;
 }
 

@@ -28,6 +28,10 @@ type PlayerRow = [seat: number, id: string, name: string, role: number, team: nu
 
 export type BackendOf = (host: Host, awaited: Awaited) => Backend;
 
+const WASM_STATE =
+  "cannot save the match's fields: it uses WebAssembly, whose memory does not pass to a new version. Write `save` and `load`, for Rapier " +
+  'with `takeSnapshot` and `restoreSnapshot`. If that memory holds nothing of the match, write `static transient = ["WebAssembly"]`';
+
 export class Runner {
   readonly manifest: Required<Manifest>;
   readonly timeouts: Timeouts;
@@ -47,6 +51,7 @@ export class Runner {
   private constructed: Constructed | undefined;
   /** Made by the first `save` or by `load`. */
   private object: GameObject | undefined;
+  private readonly wasmCalls = engine.wasm.calls();
 
   constructor(
     private readonly logic: MatchClass,
@@ -158,6 +163,7 @@ export class Runner {
 
   save(): Payload {
     if (this.game.save) return this.codec.encode(this.game.save());
+    if (engine.wasm.calls() !== this.wasmCalls && !this.logic.transient?.includes("WebAssembly")) throw new TypeError(WASM_STATE);
     this.object ??= new GameObject(this.logic, this, this.constructed as Constructed);
     return this.object.save(this.ctx);
   }

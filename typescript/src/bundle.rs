@@ -1,14 +1,15 @@
 //! The input of the engine, which `engine/sources.c` reads in place.
 //!
 //! Numbers have 32 bits, low byte first. First comes the number of modules, then for each the offset of its name, offset and length of its
-//! code, and offset and number of its places. Texts end with a zero, and everything begins at a multiple of four.
+//! code, and offset and number of its places. Texts end with a zero, and everything begins at a multiple of four. The files of
+//! `wasm.rs` follow the modules, in the same form.
 
 use crate::facts::facts;
 use crate::files::quoted;
 use crate::graph::{BUILT_IN, Graph, PRODUCTION, Project, Target};
 use crate::link::{Linked, link};
 use crate::source::Source;
-use crate::{SDK, ScriptError};
+use crate::{SDK, ScriptError, wasm};
 
 const PACKAGES: [(&str, &str); 2] = [("rookery", "index.ts"), ("rookery/testing", "testing.ts")];
 
@@ -21,14 +22,18 @@ const DECLARATIONS: [&str; 6] = ["functions", "gates", "hooks", "jobs", "leaderb
 /// Of a module, by match.wit.
 const NAME_LEN_MAX: usize = 64;
 
+/// For an entry, before it imports the author's files.
+const WITH_WASM: &str =
+    r#"import { WASM } from "./facts.ts"; const wasm = WASM ? await import("./wasm.ts") : undefined;"#;
+
 impl Project {
     /// The bundle of the match logic in this file.
     pub fn match_logic(&mut self, file: &str) -> Result<Vec<u8>, ScriptError> {
         // With `import()` the SDK runs before the engine parses the author's files, and so can explain a fault in them.
         let entry = format!(
-            r#"import {{ prepare }} from "./script.ts"; import {{ warnOfTopLevel }} from "./top-level.ts";
+            r#"import {{ prepare }} from "./script.ts"; import {{ warnOfTopLevel }} from "./top-level.ts"; {WITH_WASM}
             const script = await import({}); warnOfTopLevel();
-            export default await prepare(script);"#,
+            const begin = await prepare(script); export default () => (wasm?.close(), begin());"#,
             quoted(file)
         );
         self.bundle(&entry, &PACKAGES[..1], Some(file))
@@ -41,7 +46,7 @@ impl Project {
             .map(|file| format!("await import({});", quoted(file)))
             .collect();
         self.bundle(
-            &format!(r#"export {{ runTests as default }} from "./testing.ts"; {imports}"#),
+            &format!(r#"import {{ runTests }} from "./testing.ts"; {WITH_WASM} {imports} export default () => (wasm?.close(), runTests());"#),
             &PACKAGES,
             None,
         )
@@ -69,6 +74,7 @@ impl Project {
             conditions: &["worker", "browser", "module"],
             environment: PRODUCTION,
             source_bytes_max: SOURCE_BYTES_MAX,
+            wasm_bytes_max: wasm::BYTES_MAX,
         })?;
         let mut modules = link(&graph, str::to_owned)?;
         let warnings = crate::carry::prepare(&mut modules, script)?;
@@ -76,14 +82,15 @@ impl Project {
         let name = script
             .filter(|file| is_nameless(&graph, file))
             .map(|file| self.name_of(file));
-        let facts = facts(&graph, &name.unwrap_or_default(), &warnings);
+        let files = wasm::Taken::out_of(&mut modules, &mut self.files)?.files;
+        let facts = facts(&graph, &name.unwrap_or_default(), &warnings, !files.is_empty());
         if let Some(module) = modules
             .iter_mut()
             .find(|module| module.name == format!("{BUILT_IN}facts.ts"))
         {
             module.code = facts;
         }
-        Ok(encode(&modules))
+        Ok(encode(&modules, &files))
     }
 }
 
@@ -95,10 +102,11 @@ fn is_nameless(graph: &Graph, file: &str) -> bool {
         && !sources().any(|source| source.name == file && exports(source, &["default", "manifest"]))
 }
 
-fn encode(modules: &[Linked]) -> Vec<u8> {
-    let (mut head, mut body) = (vec![modules.len()], Vec::new());
+fn encode(modules: &[Linked], files: &[(String, Vec<u8>)]) -> Vec<u8> {
+    let count = modules.len() + files.len();
+    let (mut head, mut body) = (vec![count], Vec::new());
     let mut append = |bytes: &[u8]| {
-        let offset = 4 * (1 + 5 * modules.len()) + body.len();
+        let offset = 4 * (1 + 5 * count) + body.len();
         body.extend_from_slice(bytes);
         body.resize((body.len() + 1).next_multiple_of(4), 0);
         offset
@@ -125,6 +133,9 @@ fn encode(modules: &[Linked]) -> Vec<u8> {
             append(&bytes),
             places.len(),
         ]);
+    }
+    for (name, content) in files {
+        head.extend([append(name.as_bytes()), append(content), content.len(), 0, 0]);
     }
     head.into_iter()
         .flat_map(|number| (number as u32).to_le_bytes())

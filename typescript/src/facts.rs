@@ -15,7 +15,7 @@ const NODE_GLOBALS: [&str; 5] = ["Buffer", "__dirname", "__filename", "process",
 const LOCALE_CALLS_MAX: usize = 100;
 
 /// `own_name` is for a script that states none. `warnings` follow those of the graph.
-pub(crate) fn facts(graph: &Graph, own_name: &str, warnings: &[String]) -> String {
+pub(crate) fn facts(graph: &Graph, own_name: &str, warnings: &[String], has_wasm_files: bool) -> String {
     let (mut origins, mut globals, mut need_node) = (Map::new(), Map::new(), Map::new());
     let mut locale_calls = Vec::new();
     let sources = graph.modules.iter().map(|module| &module.source).enumerate();
@@ -43,6 +43,8 @@ pub(crate) fn facts(graph: &Graph, own_name: &str, warnings: &[String]) -> Strin
     let own = sources.clone().filter(|(_, source)| !is_installed(&source.name));
     let any_file = |holds: fn(&str) -> bool| own.clone().any(|(_, source)| holds(&source.stripped.code));
     let (backend_use, awaits) = (any_file(uses_backend), any_file(awaits));
+    let mut all = sources.clone();
+    let wasm = has_wasm_files || all.any(|(_, source)| source.stripped.code.contains("WebAssembly"));
     let deepest = sources
         .map(|(_, source)| source)
         .max_by_key(|source| source.stripped.deepest);
@@ -50,7 +52,8 @@ pub(crate) fn facts(graph: &Graph, own_name: &str, warnings: &[String]) -> Strin
     let [origins, globals, need_node] = [origins, globals, need_node].map(Value::from);
     format!(
         "export const ORIGINS = {origins}, GLOBALS = {globals}, NEED_NODE = {need_node}, DEEPEST = {}, \
-         BACKEND_USE = {backend_use}, AWAITS = {awaits}, NAME = {}, WARNINGS = {}, HIDING = {}, LOCALE_CALLS = {};",
+         BACKEND_USE = {backend_use}, AWAITS = {awaits}, NAME = {}, WARNINGS = {}, HIDING = {}, LOCALE_CALLS = {}, \
+         WASM = {wasm}, WASM_FILES = {has_wasm_files};",
         json!(deepest),
         json!(own_name),
         json!(graph.warnings.iter().chain(warnings).collect::<Vec<_>>()),

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::ScriptError;
 use crate::files::{Files, ReadText, has_extension, is_installed, quoted};
 use crate::resolve::{Meaning, Resolver, Verb};
 use crate::source::{Cache, Source};
 use crate::strip::{ClassFields, Dropped, Format, How, Import};
+use crate::{ScriptError, wasm};
 
 /// How names of modules begin that are no files of the author.
 pub(crate) const BUILT_IN: &str = "rookery:";
@@ -27,7 +27,7 @@ const STACK_BYTES: usize = 1 << 30;
 /// A directory with scripts.
 #[derive(Debug)]
 pub struct Project {
-    files: Files,
+    pub(crate) files: Files,
     cache: Option<&'static Cache>,
     pub(crate) page_environment: &'static str,
     /// The warnings of [`Graph`] that came with the match logic, and the others of the page.
@@ -47,8 +47,9 @@ pub(crate) struct Target<'a> {
     /// Those of `exports` that hold, besides the environment.
     pub(crate) conditions: &'static [&'static str],
     pub(crate) environment: &'static str,
-    /// All files together.
+    /// All files together, and apart from that the WebAssembly in them.
     pub(crate) source_bytes_max: u64,
+    pub(crate) wasm_bytes_max: u64,
 }
 
 /// The entries and all that they import, entries first.
@@ -120,6 +121,7 @@ impl Project {
                 graph: Graph::default(),
                 indices: BTreeMap::new(),
                 bytes: 0,
+                wasm_bytes: 0,
             };
             walk.run().map(|()| walk.graph)
         })
@@ -145,6 +147,7 @@ struct Walk<'w> {
     graph: Graph,
     indices: BTreeMap<String, usize>,
     bytes: u64,
+    wasm_bytes: u64,
 }
 
 impl Walk<'_> {
@@ -158,6 +161,14 @@ impl Walk<'_> {
                 let imported = match (self.resolve(&source.name, import), &import.how) {
                     (Ok(name), _) => Ok(self.add(name, Some((index, import.at)))?),
                     (Err(why), How::RequirePerhaps | How::Later(_)) => Err(format!("{why}{}", self.graph.chain(index))),
+                    (Err(why), _) if wasm::file_of(&source.name).is_some() => {
+                        let remedy =
+                            "Import it by default, and give `WebAssembly.instantiate` that module and its imports";
+                        let (name, from, chain) = (&source.name, quoted(&import.specifier), self.graph.chain(index));
+                        return Err(ScriptError(format!(
+                            "{name} imports from {from}: {why}. {remedy}{chain}"
+                        )));
+                    }
                     (Err(why), _) => return Err(self.graph.fault(index, import.at, why)),
                 };
                 self.graph.modules[index].imported.push(imported);
@@ -251,16 +262,28 @@ impl Walk<'_> {
 
     fn read(&mut self, name: &str) -> Result<Arc<Source>, ScriptError> {
         let fields = self.meaning(name).fields;
-        let (files, bytes_max) = (&mut *self.resolver.files, self.target.source_bytes_max);
-        let path = files.path(name);
-        self.bytes += files.look_for(&path).map_or(0, |(_, len)| len);
-        if self.bytes > bytes_max {
-            return Err(ScriptError(format!(
-                "{name} makes the script larger than {} MiB",
-                bytes_max >> 20
-            )));
+        let (files, target, of_wasm) = (&mut *self.resolver.files, self.target, wasm::file_of(name));
+        let path = files.path(of_wasm.unwrap_or(name));
+        let len = files.look_for(&path).map_or(0, |(_, len)| len);
+        let too_large = || {
+            let mib = target.source_bytes_max >> 20;
+            ScriptError(format!("{name} makes the script larger than {mib} MiB"))
+        };
+        let text = match of_wasm {
+            Some(file) if len > target.wasm_bytes_max => return Err(wasm::too_much(file, target.wasm_bytes_max)),
+            Some(_) => wasm::read(&path).and_then(|bytes| wasm::as_javascript(name, &bytes)),
+            None if len > target.source_bytes_max + 2 * target.wasm_bytes_max => return Err(too_large()),
+            None => files.read(&path),
+        };
+        let text = text.map_err(|why| ScriptError(format!("{} {why}", of_wasm.unwrap_or(name))))?;
+        let embedded = wasm::embedded_len(&text);
+        self.bytes += of_wasm.map_or(len, |_| text.len() as u64).saturating_sub(embedded);
+        self.wasm_bytes += embedded * 3 / 4;
+        if self.bytes > target.source_bytes_max {
+            return Err(too_large());
+        } else if self.wasm_bytes > target.wasm_bytes_max {
+            return Err(wasm::too_much(of_wasm.unwrap_or(name), target.wasm_bytes_max));
         }
-        let text = files.read(&path).map_err(|why| ScriptError(format!("{name} {why}")))?;
         Source::cached(
             self.cache,
             name,
@@ -294,10 +317,13 @@ impl Walk<'_> {
         } else {
             Verb::Import
         };
+        let specifier = wasm::file_of(specifier).unwrap_or(specifier);
         let file = self
             .resolver
             .resolve(&self.resolver.files.path(from), specifier, verb)?;
-        Ok(file.map_or(EMPTY.into(), |file| self.resolver.files.name(&file)))
+        Ok(file.map_or(EMPTY.into(), |file| {
+            wasm::name_for(self.resolver.files.name(&file), import)
+        }))
     }
 }
 

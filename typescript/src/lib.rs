@@ -20,6 +20,7 @@ mod resolve;
 mod sdk;
 mod source;
 mod strip;
+mod wasm;
 
 #[cfg(test)]
 mod tests;

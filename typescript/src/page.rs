@@ -50,6 +50,7 @@ impl Project {
             conditions: &["browser", "module"],
             environment: self.page_environment,
             source_bytes_max: SOURCE_BYTES_MAX,
+            wasm_bytes_max: SOURCE_BYTES_MAX,
         })?;
         self.page_warnings = graph.warnings.difference(&self.said).cloned().collect();
         let modules = link(&graph, |name| format!("./{}", file_name(name)))?;

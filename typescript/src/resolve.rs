@@ -88,10 +88,12 @@ impl<'f> Resolver<'f> {
                 "{name} is an addon for Node.js, which {} cannot load",
                 self.runner
             ))
-        } else if is_script(&file) || has_extension(&file, &["json"]) {
+        } else if is_script(&file) || has_extension(&file, &["json", "wasm"]) {
             Ok(Some(file))
         } else {
-            Err(format!("{name} cannot be imported, only .ts, .js and .json files"))
+            Err(format!(
+                "{name} cannot be imported, only .ts, .js, .json and .wasm files"
+            ))
         }
     }
 

@@ -69,5 +69,9 @@ pub static SDK: &[(&str, &str)] = files!(
     "top-level.ts",
     "unpack.ts",
     "used-rows.ts",
-    "walk.ts"
+    "walk.ts",
+    "wasm-instance.ts",
+    "wasm-loading.ts",
+    "wasm-memory.ts",
+    "wasm.ts"
 );

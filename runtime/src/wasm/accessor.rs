@@ -26,7 +26,7 @@ use super::sections::{HEADER_BYTES, append_section, sections};
 use survey::{CoreModule, IndexSpaces, NumberType, Piece, Survey, survey};
 
 /// Increase it with every change of what [`append`] or `shared_code` produces. Compiled code of another version is not used.
-pub(super) const VERSION: u32 = 2;
+pub(super) const VERSION: u32 = 3;
 
 /// The prefix of names that authors may not use.
 const RESERVED: &str = "rookery:accessor/";

@@ -136,6 +136,8 @@ fn settings() -> wasmtime::Config {
     // On-demand allocation: pooling did not make creation measurably faster, and cost 4 KiB more for each idle match.
     config.allocation_strategy(wasmtime::InstanceAllocationStrategy::OnDemand);
     config.memory_init_cow(true);
+    // A script's initial memory has holes where its packages have theirs. Without an image of it, each match would copy the rest.
+    config.memory_guaranteed_dense_image_size(40 << 20);
     config.memory_reservation(MEMORY_RESERVATION_BYTES);
     config.cranelift_opt_level(wasmtime::OptLevel::Speed);
     config

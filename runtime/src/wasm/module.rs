@@ -114,7 +114,7 @@ impl Module {
         let component: Component = Cache::load_or_compile(engine.cache(), engine.wasmtime(), digest, shown)
             .map_err(|error| ModuleError::Compile(format!("{error:#}")))?;
         let is_interpreter = split.is_some();
-        let template = link(engine, &component, split.map(|split| split.code))
+        let template = link(engine, &component, &split.map(|split| split.codes).unwrap_or_default())
             .map_err(|error| ModuleError::World(format!("{error:#}")))?;
         // A temporary instance. Whatever it does besides returning its manifest is discarded.
         let mut start = StartRecord::of_manifest(MatchId::from_u128(0), &Manifest::unknown(), digest, 0, 0);
@@ -339,10 +339,10 @@ pub(crate) fn is_broken_by_accessor(bytes: &[u8]) -> bool {
     accessor::append(bytes).is_ok_and(|accessor| is_valid(bytes) && !is_valid(&accessor.component))
 }
 
-fn link(engine: &Engine, component: &Component, shared: Option<wasmtime::Module>) -> wasmtime::Result<Template> {
+fn link(engine: &Engine, component: &Component, shared: &[wasmtime::Module]) -> wasmtime::Result<Template> {
     let mut linker = Linker::new(engine.wasmtime());
-    if let Some(code) = &shared {
-        linker.root().module(shared_code::IMPORT, code)?;
+    for (nth, code) in shared.iter().enumerate() {
+        linker.root().module(&shared_code::import(nth), code)?;
     }
     MatchLogic::add_to_linker::<HostState, HasSelf<HostState>>(&mut linker, |state| state)?;
     add_to_linker(&mut linker)?;

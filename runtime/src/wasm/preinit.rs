@@ -7,10 +7,12 @@
 //!
 //! Afterwards `preinit_is_synced() -> bool` says whether the input needs `state.wit`, and `preinit_has_backend() -> bool` whether it
 //! needs `backend.wit`. `preinit_describe() -> address` gives the text, ended by a zero, that `rookery_compiler` needs.
+//! An interpreter that can run the input's own WebAssembly has the further exports that `preinit/packages.rs` uses.
 //!
 //! Invariant: the same interpreter and input give the same component.
 
 mod assemble;
+mod packages;
 
 use std::ffi::CStr;
 use std::time::Duration;
@@ -19,6 +21,7 @@ use rookery_component::bounds;
 use wasmtime::{Caller, Linker, Memory, MemoryType, Store, StoreLimits, StoreLimitsBuilder, Trap, UpdateDeadline};
 
 use self::assemble::{Interpreter, MEMORY, OPTIONAL};
+use self::packages::Packages;
 use super::accessor;
 use super::cpu_time::thread_cpu_time;
 use super::engine::Engine;
@@ -65,6 +68,7 @@ struct Evaluation {
     test_host: Option<TestHost>,
     /// The last answer of the test host.
     answer: String,
+    packages: Packages,
 }
 
 impl Evaluation {
@@ -142,6 +146,7 @@ impl Engine {
                 purpose,
                 test_host,
                 answer: String::new(),
+                packages: Packages::default(),
             },
         );
         store.limiter(|evaluation| &mut evaluation.limits);
@@ -164,11 +169,10 @@ impl Engine {
     ) -> wasmtime::Result<Vec<u8>> {
         let mut interpreter = Interpreter::read(module)?;
         // The code as nodes have it, so that it is compiled once for both.
-        let fresh = accessor::append(&interpreter.component(&interpreter.memory, None)?)?.component;
+        let fresh = accessor::append(&interpreter.component(&interpreter.memory, None, &[])?)?.component;
         let split = self.shared_code().split(self.wasmtime(), &fresh);
-        let code = split
-            .ok_or_else(|| wasmtime::format_err!("its engine does not compile"))?
-            .code;
+        let code = split.and_then(|mut split| split.codes.pop());
+        let code = code.ok_or_else(|| wasmtime::format_err!("its engine does not compile"))?;
 
         let memory = Memory::new(
             &mut *store,
@@ -200,8 +204,8 @@ impl Engine {
         let _running = self.running(cpu);
         let until = thread_cpu_time() + cpu;
         store.set_epoch_deadline(1);
-        store.epoch_deadline_callback(move |_| {
-            Ok(if thread_cpu_time() > until {
+        store.epoch_deadline_callback(move |store| {
+            Ok(if thread_cpu_time() > until + store.data().packages.compiling {
                 UpdateDeadline::Interrupt
             } else {
                 UpdateDeadline::Continue(1)
@@ -211,9 +215,14 @@ impl Engine {
         let place = instance.get_typed_func::<u32, u32>(&mut *store, "preinit_input")?;
         let at = place.call(&mut *store, input.len().try_into()?)?;
         memory.write(&mut *store, at as usize, input)?;
-        instance
-            .get_typed_func::<u32, ()>(&mut *store, "preinit")?
-            .call(&mut *store, at)?;
+        Packages::serve(self, store, &instance, memory)?;
+        let evaluate = instance.get_typed_func::<u32, ()>(&mut *store, "preinit")?;
+        if let Err(error) = evaluate.call(&mut *store, at) {
+            explain_trap(store, &instance, &error);
+            return Err(error);
+        }
+        let packages = std::mem::take(&mut store.data_mut().packages);
+        let packages = packages.instantiated(store);
         let mut needed = Vec::new();
         for (interface, export, _) in OPTIONAL {
             if let Ok(is_needed) = instance.get_typed_func::<(), u32>(&mut *store, export)
@@ -225,7 +234,7 @@ impl Engine {
         if !needed.is_empty() {
             interpreter.import(module, &needed)?;
         }
-        let interpreted = interpreter.component(memory.data(&*store), None)?;
+        let interpreted = interpreter.component(memory.data(&*store), None, &packages)?;
         if store.data().purpose != Purpose::Compiled {
             return Ok(interpreted);
         }
@@ -236,7 +245,7 @@ impl Engine {
         let at = describe.call(&mut *store, ())? as usize;
         let description = CStr::from_bytes_until_nul(&memory.data(&*store)[at..])?.to_str()?;
         let compiled = rookery_compiler::compile(&mut image, description)?;
-        let compiled = interpreter.component(&image, Some(&compiled))?;
+        let compiled = interpreter.component(&image, Some(&compiled), &packages)?;
         if let Err(why) = bounds::check(&compiled) {
             (store.data().log)(&format!(
                 "warning: the script is left to the interpreter. Compiled, {why}"
@@ -244,6 +253,20 @@ impl Engine {
             return Ok(interpreted);
         }
         Ok(compiled)
+    }
+}
+
+/// A package traps without a word. The interpreter can still say where it was called.
+fn explain_trap(store: &mut Store<Evaluation>, interpreter: &wasmtime::Instance, error: &wasmtime::Error) {
+    let is_unexplained = store.data().error.is_none() && !store.data().packages.is_empty();
+    if let Some(trap) = error
+        .downcast_ref::<Trap>()
+        .filter(|trap| is_unexplained && **trap != Trap::Interrupt)
+        && let Ok(explain) = interpreter.get_typed_func::<(), ()>(&mut *store, "preinit_trapped")
+        && explain.call(&mut *store, ()).is_err()
+        && let Some(frames) = &mut store.data_mut().error
+    {
+        *frames = format!("{trap}\n{frames}");
     }
 }
 

@@ -1,6 +1,6 @@
-//! Code that many components have in common, such as the engine of scripts, is compiled once for all of them.
+//! Code that many components have in common, such as the engine of scripts and their packages, is compiled once for all of them.
 //!
-//! A component offers one of its core modules for this by ending it with [`MARK`]. That module is compiled by itself and known by its
+//! A component offers a core module for this by ending it with [`MARK`]. That module is compiled by itself and known by its
 //! digest. In the component that wasmtime gets, an import takes its place and its index. A node of a version without this compiles the
 //! component as a whole.
 //!
@@ -25,11 +25,16 @@ use super::sections::{HEADER_BYTES, append_section, sections};
 /// An empty custom section with this name.
 pub(super) const MARK: &[u8] = b"\0\x14\x13rookery:shared-code";
 
-/// The name of the import. Authors cannot import it: see `module::check_imports`.
-pub(super) const IMPORT: &str = "rookery-shared-code";
+/// The modules of one component that are shared: an engine and its packages. Further ones are compiled with the component.
+const OFFERED_MAX: usize = 17;
 
-/// Compiled modules that are kept for the next component. There is one for each version of an engine that is in use.
-const KEPT_MAX: usize = 4;
+/// Compiled modules that are kept for the next component. There is one for each version of an engine or a package that is in use.
+const KEPT_MAX: usize = 24;
+
+/// The name of an import. Authors cannot import it: see `module::check_imports`.
+pub(super) fn import(nth: usize) -> String {
+    format!("rookery-shared-code{nth}")
+}
 
 /// Filled by the first thread that needs it, while the others wait. None if it does not compile.
 type Compiled = Arc<OnceLock<Option<wasmtime::Module>>>;
@@ -43,7 +48,7 @@ pub(super) struct SharedCode {
 /// A component that imports its shared code.
 pub(super) struct Split {
     pub(super) component: Vec<u8>,
-    pub(super) code: wasmtime::Module,
+    pub(super) codes: Vec<wasmtime::Module>,
 }
 
 impl SharedCode {
@@ -57,29 +62,38 @@ impl SharedCode {
     /// None if the component offers nothing that can be shared. If that is because it is invalid, compiling it whole says why.
     pub(super) fn split(&self, engine: &wasmtime::Engine, whole: &[u8]) -> Option<Split> {
         let sections = sections(whole).ok()?;
-        let is_offered =
-            |(id, bytes): &(u8, &[u8])| *id == ComponentSectionId::CoreModule as u8 && bytes.ends_with(MARK);
-        let offered = sections.iter().position(is_offered)?;
-        // The import's type is to be the only core type, so that no index moves.
-        if sections.iter().any(|(id, _)| *id == ComponentSectionId::CoreType as u8) {
+        // The imports' types are to be the only core types, so that no index moves.
+        let has_types = sections.iter().any(|(id, _)| *id == ComponentSectionId::CoreType as u8);
+        if has_types || !sections.iter().any(is_offered) {
             return None;
         }
-        let code = self.compile(engine, sections[offered].1)?;
-        let mut component = whole[..HEADER_BYTES].to_vec();
-        for (index, (id, bytes)) in sections.into_iter().enumerate() {
-            if index == offered {
-                let mut types = CoreTypeSection::new();
+        let (mut component, mut codes) = (whole[..HEADER_BYTES].to_vec(), Vec::new());
+        for section @ (id, bytes) in sections {
+            if is_offered(&section) && codes.len() < OFFERED_MAX {
+                let (code, mut types) = (self.compile(engine, bytes)?, CoreTypeSection::new());
                 types.ty().module(&type_of(&code)?);
                 types.append_to_component(&mut component);
                 ComponentImportSection::new()
-                    .import(IMPORT, ComponentTypeRef::Module(0))
+                    .import(
+                        import(codes.len()).as_str(),
+                        ComponentTypeRef::Module(codes.len() as u32),
+                    )
                     .append_to_component(&mut component);
+                codes.push(code);
             } else {
                 append_section(&mut component, id, bytes);
             }
         }
         Validator::new().validate_all(&component).ok()?;
-        Some(Split { component, code })
+        Some(Split { component, codes })
+    }
+
+    /// Whether all that this component offers has been compiled before.
+    pub(super) fn has_all(&self, whole: &[u8]) -> bool {
+        let offered = sections(whole).unwrap_or_default().into_iter().filter(is_offered);
+        offered.map(|(_, code)| digest_of(code)).all(|digest| {
+            self.kept.lock().iter().any(|(of, _)| *of == digest) || self.cache.as_ref().is_some_and(|it| it.has(digest))
+        })
     }
 
     fn compile(&self, engine: &wasmtime::Engine, code: &[u8]) -> Option<wasmtime::Module> {
@@ -102,6 +116,10 @@ impl SharedCode {
         }
         module
     }
+}
+
+fn is_offered((id, bytes): &(u8, &[u8])) -> bool {
+    *id == ComponentSectionId::CoreModule as u8 && bytes.ends_with(MARK)
 }
 
 /// None if it imports or exports more than functions and globals of numbers, plain memories and tables of functions.

@@ -1,11 +1,12 @@
-//! An interpreter as a component of two core modules: one has the memory, and the other the code, which is the same for every input. A third
-//! may have the input's compiled functions.
+//! An interpreter as a component of two core modules: one has the memory, and the other the code, which is the same for every input. Others
+//! may have the input's compiled functions and its packages.
 //!
 //! The code imports `state.wit` and `backend.wit`. Where the input does not need one of them, the component has traps in its place, so nodes that
 //! lack it can run that.
 
 use std::convert::Infallible;
 
+use rookery_wasm_packages::{Instantiated, starter};
 use wasm_encoder::reencode::{Error, Reencode, ReencodeComponent};
 use wasm_encoder::{
     CodeSection, Component, ComponentSectionId, ConstExpr, DataSection, Encode, EntityType, ExportKind, ExportSection,
@@ -14,6 +15,7 @@ use wasm_encoder::{
 };
 use wasmparser::{BinaryReader, DataKind, DataSectionReader, Instance, MemorySectionReader, Operator, Parser};
 
+use super::packages::offered;
 use crate::component::componentize_with;
 use crate::wasm::sections::{HEADER_BYTES, append_section, sections};
 use crate::wasm::shared_code::{MARK, plain_memory};
@@ -104,17 +106,16 @@ impl Interpreter {
     }
 
     /// The component whose instances begin with this memory. `compiled` is a core module that imports the code's exports.
-    pub(super) fn component(&self, memory: &[u8], compiled: Option<&[u8]>) -> wasmtime::Result<Vec<u8>> {
-        let end = memory.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        let at = self.data_at.min(end);
+    pub(super) fn component(
+        &self,
+        memory: &[u8],
+        compiled: Option<&[u8]>,
+        packages: &[Instantiated<'_>],
+    ) -> wasmtime::Result<Vec<u8>> {
         let mut with_memory = Module::new();
         with_memory.section(MemorySection::new().memory(plain_memory(memory.len() as u64 >> 16)));
         with_memory.section(ExportSection::new().export(MEMORY.1, ExportKind::Memory, 0));
-        with_memory.section(DataSection::new().active(
-            0,
-            &ConstExpr::i32_const(at as i32),
-            memory[at..end].iter().copied(),
-        ));
+        with_memory.section(&self.data(memory));
         let mut component = Component::new();
         component.section(&ModuleSection(&with_memory));
         component.section(InstanceSection::new().instantiate::<_, &str>(0, []));
@@ -125,13 +126,45 @@ impl Interpreter {
             code_instance: 0,
         };
         copy.parse_component(&mut component, Parser::new(0), &self.whole)?;
-        if let Some(data) = compiled {
+        let (mut modules, mut instances) = (copy.modules.., copy.instances..);
+        let mut add = |data: &[u8], mut imports: Vec<_>| {
             let id = ComponentSectionId::CoreModule as u8;
             component.section(&RawSection { id, data });
-            let code = [(rookery_compiler::ENGINE, ModuleArg::Instance(copy.code_instance))];
-            component.section(InstanceSection::new().instantiate(copy.modules, code));
+            imports.push((rookery_compiler::ENGINE, ModuleArg::Instance(copy.code_instance)));
+            component.section(InstanceSection::new().instantiate(modules.next().unwrap_or_default(), imports));
+            ModuleArg::Instance(instances.next().unwrap_or_default())
+        };
+        if let Some(compiled) = compiled {
+            add(compiled, Vec::new());
+        }
+        if !packages.is_empty() {
+            let all = packages
+                .iter()
+                .map(|one| (one.name.as_str(), add(&offered(one.package), Vec::new())));
+            let all = all.collect();
+            add(&starter(packages), all);
         }
         Ok(component.finish())
+    }
+
+    /// Without the stack, and without the blocks that have only zeros.
+    fn data(&self, memory: &[u8]) -> DataSection {
+        static ZEROS: [u8; 1 << 10] = [0; _];
+        let (mut data, mut at) = (DataSection::new(), self.data_at.min(memory.len()));
+        let blocks = memory[at..].chunks(ZEROS.len());
+        let blocks: Vec<_> = blocks.map(|block| (block.len(), ZEROS.starts_with(block))).collect();
+        for run in blocks.chunk_by(|one, next| one.1 == next.1) {
+            let len: usize = run.iter().map(|(len, _)| len).sum();
+            if let [(_, false), ..] = run {
+                data.active(
+                    0,
+                    &ConstExpr::i32_const(at as i32),
+                    memory[at..at + len].iter().copied(),
+                );
+            }
+            at += len;
+        }
+        data
     }
 }
 

@@ -1,0 +1,197 @@
+//! Turns each access to the package's memory into one to its window.
+//!
+//! A pointer is checked without a branch: one outside of the window is replaced by an address that no memory has, so the access traps. The
+//! check is then a pure expression, which the node's compiler computes once for all accesses through the same pointer.
+
+use wasm_encoder::{BlockType, Encode, Function, InstructionSink, ValType};
+use wasmparser::{BinaryReader, FunctionBody, Operator};
+
+use crate::rewrite::{Added, moved};
+use crate::{SLACK_BYTES, Unfit};
+
+/// Beyond the end of any match's memory, and more than the slack before the end of the address space.
+const NOWHERE: i32 = -(1 << 16);
+
+/// The widest access.
+const VECTOR_BYTES: u32 = 16;
+
+/// The locals that each function gains: one for a pointer, and then one of each type for the value that is stored.
+const SPARE: [ValType; 6] = [
+    ValType::I32,
+    ValType::I32,
+    ValType::I64,
+    ValType::F32,
+    ValType::F64,
+    ValType::V128,
+];
+
+/// A load or a store.
+struct Access {
+    opcode_bytes: usize,
+    /// The operand that lies above the pointer.
+    value: Option<ValType>,
+}
+
+/// By the opcodes of WebAssembly 2.0, which `survey.rs` allows.
+fn access(instruction: &[u8]) -> wasmparser::Result<Option<Access>> {
+    const VECTORS: u8 = 0xfd;
+    let mut reader = BinaryReader::new(instruction, 0);
+    let value = match reader.read_u8()? {
+        0x28..=0x35 => None,
+        0x36 | 0x3a | 0x3b => Some(ValType::I32),
+        0x37 | 0x3c..=0x3e => Some(ValType::I64),
+        0x38 => Some(ValType::F32),
+        0x39 => Some(ValType::F64),
+        VECTORS => match reader.read_var_u32()? {
+            0..=10 | 92 | 93 => None,
+            // `v128.store`, and the loads and stores of one lane.
+            11 | 84..=91 => Some(ValType::V128),
+            _ => return Ok(None),
+        },
+        _ => return Ok(None),
+    };
+    let opcode_bytes = reader.current_position();
+    Ok(Some(Access { opcode_bytes, value }))
+}
+
+pub(crate) fn takes_references(body: &FunctionBody<'_>) -> bool {
+    let mut operators = body.get_operators_reader().into_iter().flatten().flatten();
+    operators.any(|operator| matches!(operator, Operator::RefFunc { .. }))
+}
+
+/// The body of a function with this many parameters.
+pub(crate) fn rewritten(body: &FunctionBody<'_>, params: u32, added: Added) -> Result<Function, Unfit> {
+    let mut locals = Vec::new();
+    for local in body.get_locals_reader()? {
+        let (count, ty) = local?;
+        locals.push((count, ValType::try_from(ty)?));
+    }
+    let mut code = Rewriter {
+        bytes: Vec::with_capacity(2 * body.as_bytes().len()),
+        pointer: params + locals.iter().map(|(count, _)| count).sum::<u32>(),
+        added,
+    };
+    let (mut operators, begin) = (body.get_operators_reader()?, body.range().start);
+    while !operators.eof() {
+        let (operator, at) = operators.read_with_offset()?;
+        code.push(
+            &operator,
+            &body.as_bytes()[at - begin..operators.original_position() - begin],
+        )?;
+    }
+    locals.extend(SPARE.map(|ty| (1, ty)));
+    let mut function = Function::new(locals);
+    function.raw(code.bytes);
+    Ok(function)
+}
+
+struct Rewriter {
+    bytes: Vec<u8>,
+    /// The first of the [`SPARE`] locals.
+    pointer: u32,
+    added: Added,
+}
+
+impl Rewriter {
+    fn push(&mut self, operator: &Operator<'_>, instruction: &[u8]) -> Result<(), Unfit> {
+        let mut code = InstructionSink::new(&mut self.bytes);
+        match *operator {
+            Operator::Call { function_index } => code.call(moved(function_index)),
+            Operator::ReturnCall { function_index } => code.return_call(moved(function_index)),
+            Operator::RefFunc { function_index } => code.ref_func(moved(function_index)),
+            Operator::MemorySize { .. } => code.global_get(self.added.size).i32_const(16).i32_shr_u(),
+            Operator::MemoryGrow { .. } => code.call(self.added.grow),
+            Operator::MemoryCopy { .. } => code.call(self.added.copy),
+            Operator::MemoryFill { .. } => code.call(self.added.fill),
+            Operator::MemoryInit { .. } | Operator::DataDrop { .. } => {
+                let why = "fills its memory while it runs (`memory.init`), as builds for threads do. Take a build without threads";
+                return Err(Unfit(why.into()));
+            }
+            Operator::TableSet { .. }
+            | Operator::TableGrow { .. }
+            | Operator::TableFill { .. }
+            | Operator::TableCopy { .. }
+            | Operator::TableInit { .. }
+            | Operator::ElemDrop { .. } => {
+                let why = "changes a table while it runs, which an image of a match would not hold";
+                return Err(Unfit(why.into()));
+            }
+            _ => return Ok(self.copy_or_translate(instruction)?),
+        };
+        Ok(())
+    }
+
+    fn copy_or_translate(&mut self, instruction: &[u8]) -> wasmparser::Result<()> {
+        let Some(Access { opcode_bytes, value }) = access(instruction)? else {
+            self.bytes.extend_from_slice(instruction);
+            return Ok(());
+        };
+        let (opcode, immediates) = instruction.split_at(opcode_bytes);
+        let mut reader = BinaryReader::new(immediates, 0);
+        let (alignment, offset) = (reader.read_var_u32()?, reader.read_var_u32()?);
+        let spare = |ty| self.pointer + SPARE.iter().rposition(|spare| *spare == ty).unwrap_or_default() as u32;
+        let kept = value.map(spare);
+        if let Some(local) = kept {
+            InstructionSink::new(&mut self.bytes).local_set(local);
+        }
+        let offset = self.translate(offset);
+        if let Some(local) = kept {
+            InstructionSink::new(&mut self.bytes).local_get(local);
+        }
+        self.bytes.extend_from_slice(opcode);
+        alignment.encode(&mut self.bytes);
+        offset.encode(&mut self.bytes);
+        // The lane, if it has one.
+        self.bytes.extend_from_slice(&immediates[reader.current_position()..]);
+        Ok(())
+    }
+
+    /// Replaces the pointer on the stack by an address of the engine. Returns the offset that the access still has to add.
+    fn translate(&mut self, offset: u32) -> u32 {
+        let (mut code, Added { base, size, .. }) = (InstructionSink::new(&mut self.bytes), self.added);
+        code.local_tee(self.pointer).global_get(base).i32_add();
+        if offset <= SLACK_BYTES - VECTOR_BYTES {
+            code.i32_const(NOWHERE);
+            code.local_get(self.pointer).global_get(size).i32_lt_u().select();
+            return offset;
+        }
+        code.i32_const(offset as i32).i32_add().i32_const(NOWHERE);
+        code.local_get(self.pointer).i64_extend_i32_u();
+        code.i64_const(offset.into()).i64_add();
+        code.global_get(size).i64_extend_i32_u().i64_lt_u().select();
+        0
+    }
+}
+
+/// The parameters of `memory.copy` and `memory.fill`.
+const TO: u32 = 0;
+const FROM: u32 = 1;
+const LEN: u32 = 2;
+
+/// Pushes the engine's address of the range that begins at this parameter, or traps.
+fn range(code: &mut InstructionSink<'_>, start: u32, added: Added) {
+    code.local_get(start).i64_extend_i32_u();
+    code.local_get(LEN).i64_extend_i32_u().i64_add();
+    code.global_get(added.size).i64_extend_i32_u().i64_gt_u();
+    // The trap is that of an access.
+    code.if_(BlockType::Empty).i32_const(NOWHERE);
+    code.i32_load(crate::crossing::slot(0)).drop().unreachable().end();
+    code.local_get(start).global_get(added.base).i32_add();
+}
+
+pub(crate) fn copy(added: Added) -> Function {
+    let mut function = Function::new([]);
+    let mut code = function.instructions();
+    range(&mut code, TO, added);
+    range(&mut code, FROM, added);
+    code.local_get(LEN).memory_copy(0, 0).end();
+    function
+}
+
+pub(crate) fn fill(added: Added) -> Function {
+    let mut function = Function::new([]);
+    let mut code = function.instructions();
+    range(&mut code, TO, added);
+    code.local_get(FROM).local_get(LEN).memory_fill(0).end();
+    function
+}

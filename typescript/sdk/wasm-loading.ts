@@ -1,0 +1,86 @@
+// How the bytes of WebAssembly reach a script, while its top level runs. The build has put them beside the modules (src/wasm.rs).
+
+import { engine } from "./host.ts";
+import { caller, TOP_LEVEL_ONLY } from "./origins.ts";
+
+let isOpen = true;
+
+export function mustBeOpen(): void {
+  if (!isOpen) throw new Error(TOP_LEVEL_ONLY);
+}
+
+export function closeLoading(): void {
+  isOpen = false;
+}
+
+let acting: string | undefined;
+
+/** Runs code for an owner whose frames an `await` has left behind. */
+export function actFor<Result>(whose: string, run: () => Result): Result {
+  acting = whose;
+  try {
+    return run();
+  } finally {
+    acting = undefined;
+  }
+}
+
+/** The package, or else the file, that is calling. */
+export function owner(): string {
+  if (acting) return acting;
+  const file = caller()?.replace(/(\?module)?:\d+:\d+$/, "") ?? "the script";
+  return /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file)?.[1] ?? file;
+}
+
+export function refusal(why: string, whose: string = owner()): string {
+  return `the WebAssembly of ${whose} ${why}`;
+}
+
+/** Stands where the source had a long string of base64. */
+export function embedded(name: string): string {
+  mustBeOpen();
+  return engine.wasm.file(name, true) as string;
+}
+
+/** Only what loaders do with the address of their file. */
+export class URL {
+  readonly href: string;
+
+  constructor(address: unknown) {
+    this.href = String(address);
+  }
+
+  toString(): string {
+    return this.href;
+  }
+}
+
+export class Response {
+  readonly ok = true;
+  readonly status = 200;
+  readonly type = "basic";
+  readonly headers = { get: (name: string): string | null => (name.toLowerCase() === "content-type" ? "application/wasm" : null) };
+
+  constructor(
+    private readonly content: Uint8Array,
+    readonly url = "",
+  ) {}
+
+  async bytes(): Promise<Uint8Array> {
+    return this.content;
+  }
+
+  async arrayBuffer(): Promise<ArrayBufferLike> {
+    return this.content.buffer;
+  }
+}
+
+export async function fetch(address: unknown): Promise<Response> {
+  mustBeOpen();
+  const url = String(address);
+  const data = /^data:[^,]*;base64,/.exec(url.slice(0, 100))?.[0];
+  const bytes = data ? Uint8Array.fromBase64(url.slice(data.length)) : engine.wasm.file(url, false);
+  if (bytes) return new Response(bytes as Uint8Array, data ? "" : url);
+  const remedy = 'It fetches only the files that it names as `new URL("./name.wasm", import.meta.url)`';
+  throw new TypeError(`${owner()} fetches ${JSON.stringify(url.slice(0, 200))}, and a script has no network. ${remedy}`);
+}

@@ -1,0 +1,48 @@
+// The global `WebAssembly`, for scripts that mention it. docs/webassembly.md has what differs from a browser.
+
+import { WASM_FILES } from "./facts.ts";
+import { engine } from "./host.ts";
+import { inspect } from "./inspect.ts";
+import { stackOf } from "./origins.ts";
+import { CompileError, Global, hasInstances, type Imports, Instance, LinkError, Module } from "./wasm-instance.ts";
+import { RuntimeError, Table, validate } from "./wasm-instance.ts";
+import { actFor, closeLoading, embedded, fetch, owner, Response, URL } from "./wasm-loading.ts";
+import { Memory } from "./wasm-memory.ts";
+
+type Instantiated = { module: Module; instance: Instance };
+
+function instantiate(source: unknown, imports?: Imports): Instance | Instantiated {
+  if (source instanceof Module) return new Instance(source, imports);
+  const module = new Module(source);
+  return { module, instance: new Instance(module, imports) };
+}
+
+async function fetched<Result>(response: Response | Promise<Response>, use: (bytes: ArrayBufferLike) => Result): Promise<Result> {
+  const whose = owner();
+  const bytes = await (await response).arrayBuffer();
+  return actFor(whose, () => use(bytes));
+}
+
+const WebAssembly = {
+  ...{ Module, Instance, Memory, Table, Global, CompileError, LinkError, RuntimeError, validate },
+  compile: async (source: unknown): Promise<Module> => new Module(source),
+  compileStreaming: (response: Response): Promise<Module> => fetched(response, (bytes) => new Module(bytes)),
+  instantiate: async (source: unknown, imports?: Imports): Promise<unknown> => instantiate(source, imports),
+  instantiateStreaming: (response: Response, imports?: Imports): Promise<unknown> =>
+    fetched(response, (bytes) => instantiate(bytes, imports)),
+};
+
+const forLoaders = WASM_FILES ? { URL, Response, fetch } : {};
+Object.assign(globalThis, { WebAssembly }, forLoaders);
+Object.defineProperty(globalThis, "$rookery_embedded", { value: embedded });
+
+engine.explainThrough = (thrown) =>
+  `${inspect(thrown)}\n  It was thrown through WebAssembly, which no \`catch\` survives in a match`.toWellFormed();
+engine.explainTrap = () => stackOf(new Error()).replace(/^.*rookery:.*\n/gm, "").toWellFormed();
+
+/** Called when the top level has run. Code that asks later whether there is WebAssembly takes its way without, unless some is in use. */
+export function close(): void {
+  closeLoading();
+  for (const name of Object.keys(forLoaders)) Reflect.deleteProperty(globalThis, name);
+  if (!hasInstances) Reflect.deleteProperty(globalThis, "WebAssembly");
+}
