@@ -129,7 +129,10 @@ export interface MatchClass<M = Match> {
   schema?: Schema;
   /** Classes in the fields that a refusal asks for, such as one that was renamed: `{ Car: Vehicle }`. Most classes need no entry. */
   classes?: Record<string, { prototype: object }>;
-  /** Fields that are not saved. In a new version they have their initial values, and `load` may make them anew. */
+  /**
+   * Fields that are not saved. In a new version they have their initial values, and `load` may make them anew. `"WebAssembly"` says
+   * the same of the memory of packages.
+   */
   transient?: readonly string[];
 }
 

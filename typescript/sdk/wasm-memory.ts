@@ -47,7 +47,8 @@ export class Memory {
   constructor({ initial, maximum, shared }: { initial: number; maximum?: number | undefined; shared?: boolean }) {
     mustBeOpen();
     if (shared) throw new RangeError(refusal("uses threads or a shared memory. Take a build without threads"));
-    if (initial !== initial >>> 0 || initial > (maximum ?? initial)) throw new RangeError("a memory needs `initial` pages, up to `maximum`");
+    if (initial !== initial >>> 0 || initial > (maximum ?? initial))
+      throw new RangeError("a memory needs `initial` pages, up to `maximum`");
     this.#maximum = maximum;
     if (!this.#resize(initial, SPARE_PAGES)) {
       const limit = "and a script has 32 MiB for its top level. Take a build with a smaller initial memory";

@@ -4,8 +4,18 @@ import { WASM_FILES } from "./facts.ts";
 import { engine } from "./host.ts";
 import { inspect } from "./inspect.ts";
 import { stackOf } from "./origins.ts";
-import { CompileError, Global, hasInstances, type Imports, Instance, LinkError, Module } from "./wasm-instance.ts";
-import { RuntimeError, Table, validate } from "./wasm-instance.ts";
+import {
+  CompileError,
+  Global,
+  hasInstances,
+  type Imports,
+  Instance,
+  LinkError,
+  Module,
+  RuntimeError,
+  Table,
+  validate,
+} from "./wasm-instance.ts";
 import { actFor, closeLoading, embedded, fetch, owner, Response, URL } from "./wasm-loading.ts";
 import { Memory } from "./wasm-memory.ts";
 
@@ -38,7 +48,10 @@ Object.defineProperty(globalThis, "$rookery_embedded", { value: embedded });
 
 engine.explainThrough = (thrown) =>
   `${inspect(thrown)}\n  It was thrown through WebAssembly, which no \`catch\` survives in a match`.toWellFormed();
-engine.explainTrap = () => stackOf(new Error()).replace(/^.*rookery:.*\n/gm, "").toWellFormed();
+engine.explainTrap = () =>
+  stackOf(new Error())
+    .replace(/^.*rookery:.*\n/gm, "")
+    .toWellFormed();
 
 /** Called when the top level has run. Code that asks later whether there is WebAssembly takes its way without, unless some is in use. */
 export function close(): void {

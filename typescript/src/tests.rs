@@ -3,6 +3,7 @@
 mod depth;
 mod packages;
 mod warnings;
+mod wasm;
 
 use std::fs;
 

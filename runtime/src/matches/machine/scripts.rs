@@ -6,6 +6,7 @@ mod hostile;
 mod insight;
 mod packages;
 mod synced;
+mod wasm;
 
 use std::path::Path;
 use std::time::Duration;

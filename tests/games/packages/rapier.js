@@ -1,8 +1,8 @@
 // 100 bodies in a box, stirred by a paddle so that none falls asleep. The same code builds it in Rapier 2D and 3D, in a match and in Node.js.
 
-const vector = (x, y, z = 0) => ({ x, y, z });
+import { BODIES } from "./rows.js";
 
-export const BODIES = 100;
+const vector = (x, y, z = 0) => ({ x, y, z });
 
 export class Scene {
   /** A new scene, or the one that `save` has returned. */
@@ -25,7 +25,11 @@ export class Scene {
     world.createCollider(ColliderDesc.cuboid(4, 0.3, 2), world.createRigidBody(paddle.setAngvel(Vector3 ? vector(0, 0, 1) : 1)));
     return Array.from({ length: BODIES }, (_, index) => {
       const [x, y] = [(index % 20) * 1.4 - 13.5 + (index % 7) / 32, 1 + Math.floor(index / 20) * 1.2];
-      const body = world.createRigidBody(RigidBodyDesc.dynamic().setCanSleep(false).setTranslation(x, y, (index % 5) / 8));
+      const body = world.createRigidBody(
+        RigidBodyDesc.dynamic()
+          .setCanSleep(false)
+          .setTranslation(x, y, (index % 5) / 8),
+      );
       const shape = index % 2 ? ColliderDesc.ball(0.5) : ColliderDesc.cuboid(0.5, 0.5, 0.5);
       world.createCollider(shape.setFriction(0.3).setRestitution(0.2), body);
       return body;
@@ -46,12 +50,4 @@ export class Scene {
   save() {
     return { snapshot: this.world.takeSnapshot().toBase64(), handles: this.bodies.map((body) => body.handle) };
   }
-}
-
-export const newRows = () => Array.from({ length: BODIES }, () => ({ x: 0, y: 0, z: 0 }));
-
-/** Adds the exact places of one step to a hash of those before. */
-export function hashed(hash, rows) {
-  const words = new Uint32Array(Float32Array.from(rows.flatMap(({ x, y, z }) => [x, y, z])).buffer);
-  return words.reduce((sum, word) => (Math.imul(sum, 31) + word) | 0, hash);
 }

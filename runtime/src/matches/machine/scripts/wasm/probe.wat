@@ -1,0 +1,20 @@
+;; A package with one of everything that crosses to JavaScript.
+(module
+  (import "./glue.js" "back" (func $back (param i32 i64 f32 f64) (result i64 f64)))
+  (memory (export "memory") 1 600)
+  (data (i32.const 16) "probe")
+  (global $count (export "count") (mut i64) (i64.const 0))
+  (global (export "fixed") f64 (f64.const 0.5))
+  (table (export "table") 3 funcref)
+  (elem (i32.const 1) $peek)
+  (start $bump)
+  (func $bump (export "bump") (global.set $count (i64.add (global.get $count) (i64.const 1))))
+  (func $peek (export "peek") (param i32) (result i32) (i32.load8_u (local.get 0)))
+  (func (export "poke") (param i32 i32) (i32.store8 (local.get 0) (local.get 1)))
+  (func (export "fill") (param i32 i32) (memory.fill (local.get 0) (i32.const 255) (local.get 1)))
+  ;; Writes to the new pages, wherever the window is by then.
+  (func (export "grow") (param i32) (result i32)
+    (memory.grow (local.get 0))
+    (i32.store8 (i32.sub (i32.shl (memory.size) (i32.const 16)) (i32.const 1)) (i32.const 9)))
+  (func (export "around") (param i32 i64 f32 f64) (result i64 f64) (call $back (local.get 0) (local.get 1) (local.get 2) (local.get 3)))
+  (func (export "spin") (loop (br 0))))

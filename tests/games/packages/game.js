@@ -1,0 +1,61 @@
+// A scene as a match, with its bodies in synced state.
+
+import { t } from "rookery";
+import { hashed, newRows } from "./rows.js";
+
+const place = t.fixed(1 / 64);
+const State = t.struct({ steps: t.int(), bodies: t.list(t.struct({ x: place, y: place, z: place })) });
+
+/** It makes a step in each tick, up to the number that a player has sent, and ends when it is told to. */
+export function played(name, version, Scene, library) {
+  return class {
+    static manifest = { name, version, tickHz: 60, durability: "replicated" };
+    static schema = State;
+    state = { steps: 0, bodies: newRows() };
+    until = 0;
+    hash = 0;
+
+    start() {
+      this.scene = new Scene(library);
+    }
+
+    message(ctx, _from, input) {
+      if (typeof input === "number") this.until = input;
+      if (input === "end") ctx.finish({ hash: this.hash, bodies: this.state.bodies });
+      if (input !== "fail") return;
+      for (let count = 0; count < 10; count++) this.scene.step(this.state.bodies);
+      throw new Error("these steps are to be undone");
+    }
+
+    tick() {
+      if (this.state.steps >= this.until) return;
+      this.scene.step(this.state.bodies);
+      this.hash = hashed(this.hash, this.state.bodies);
+      this.state.steps += 1;
+    }
+
+    save() {
+      return { state: this.state, until: this.until, hash: this.hash, scene: this.scene.save?.() };
+    }
+
+    load(_ctx, _setup, { state }) {
+      Object.assign(this, state, { scene: new Scene(library, state.scene) });
+    }
+  };
+}
+
+/** It makes a step for each message, and says where one body is. */
+export function measured(name, Scene, library) {
+  return class {
+    static manifest = { name };
+    static schema = State;
+    static transient = ["WebAssembly", "scene"];
+    state = { steps: 0, bodies: newRows() };
+    scene = new Scene(library);
+
+    message(ctx, from) {
+      this.scene.step(this.state.bodies);
+      ctx.send(from, this.state.bodies[50].x);
+    }
+  };
+}

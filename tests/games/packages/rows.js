@@ -1,0 +1,11 @@
+// The places of a scene's bodies.
+
+export const BODIES = 100;
+
+export const newRows = () => Array.from({ length: BODIES }, () => ({ x: 0, y: 0, z: 0 }));
+
+/** Adds the exact places of one step to a hash of those before. */
+export function hashed(hash, rows) {
+  const words = new Uint32Array(Float32Array.from(rows.flatMap(({ x, y, z }) => [x, y, z])).buffer);
+  return words.reduce((sum, word) => (Math.imul(sum, 31) + word) | 0, hash);
+}
