@@ -21,7 +21,6 @@ pub mod module;
 pub mod preinit;
 pub mod profile;
 mod sampler;
-mod sections;
 mod shared_code;
 pub(crate) mod spares;
 mod stack;

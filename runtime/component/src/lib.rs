@@ -1,8 +1,10 @@
-//! Makes the components that nodes run, of Rust crates and of core WebAssembly modules. It runs nothing and embeds no module, so it can
-//! build the examples that the server embeds.
+//! Makes the components that nodes run, of Rust crates, of core WebAssembly modules and of evaluated scripts. It runs nothing and embeds no
+//! module, so it can build the examples that the server embeds.
 
 pub mod bounds;
 pub mod build;
 mod componentize;
+pub mod interpreter;
+pub mod sections;
 
 pub use self::componentize::{ComponentError, componentize, componentize_with};

@@ -11,6 +11,7 @@
 //! Invariants: the author's bytes are not changed (the digest is theirs; the extended component is never stored), the
 //! component's behaviour does not change, and all state that can change is captured, or the component is refused.
 
+use rookery_component::sections::{HEADER_BYTES, append_section, sections};
 use wasm_encoder::{
     Alias, BlockType, CanonicalFunctionSection, CanonicalOption, CodeSection, ComponentAliasSection,
     ComponentExportKind, ComponentExportSection, ComponentImportSection, ComponentInstanceSection, ComponentSection,
@@ -22,7 +23,6 @@ use wasmparser::BinaryReader;
 
 mod survey;
 
-use super::sections::{HEADER_BYTES, append_section, sections};
 use survey::{CoreModule, IndexSpaces, NumberType, Piece, Survey, survey};
 
 /// Increase it with every change of what [`append`] or `shared_code` produces. Compiled code of another version is not used.

@@ -18,6 +18,9 @@ use wasmtime::component::Component;
 use self::directory::Directory;
 use super::accessor;
 
+/// Of one directory. A version of a script with a physics engine leaves 25 MiB, and `rookery dev` makes one for each save.
+const BYTES_MAX: u64 = 2 << 30;
+
 /// A directory of `.cwasm` files.
 #[derive(Debug)]
 pub struct Cache {
@@ -60,7 +63,12 @@ impl Cache {
         let name = self.name(digest);
         let path = self.dir.path().join(&name);
         let mut bytes = Vec::new();
-        if let Err(error) = self.dir.open(&name).and_then(|mut file| file.read_to_end(&mut bytes)) {
+        let read = |mut file: std::fs::File| {
+            // It counts as used now, unless the file is root's.
+            let _ = file.set_modified(std::time::SystemTime::now());
+            file.read_to_end(&mut bytes)
+        };
+        if let Err(error) = self.dir.open(&name).and_then(read) {
             if error.kind() != io::ErrorKind::NotFound {
                 warn!(path = %path.display(), error = %error, "compiled module is not loaded, compiling it again");
             }
@@ -103,7 +111,7 @@ impl Cache {
         file.write_all(digest(&SHA256, code).as_ref())?;
         file.write_all(code)?;
         file.persist(path)?;
-        Ok(())
+        self.dir.trim(BYTES_MAX)
     }
 
     fn name(&self, digest: Digest) -> String {

@@ -11,16 +11,15 @@
 //!
 //! Invariant: the same interpreter and input give the same component.
 
-mod assemble;
 mod packages;
 
 use std::ffi::CStr;
 use std::time::Duration;
 
 use rookery_component::bounds;
+use rookery_component::interpreter::{Interpreter, MEMORY, OPTIONAL};
 use wasmtime::{Caller, Linker, Memory, MemoryType, Store, StoreLimits, StoreLimitsBuilder, Trap, UpdateDeadline};
 
-use self::assemble::{Interpreter, MEMORY, OPTIONAL};
 use self::packages::Packages;
 use super::accessor;
 use super::cpu_time::thread_cpu_time;
@@ -167,9 +166,10 @@ impl Engine {
         input: &[u8],
         cpu: Duration,
     ) -> wasmtime::Result<Vec<u8>> {
-        let mut interpreter = Interpreter::read(module)?;
+        let mut interpreter = Interpreter::read(module).map_err(unmade)?;
         // The code as nodes have it, so that it is compiled once for both.
-        let fresh = accessor::append(&interpreter.component(&interpreter.memory, None, &[])?)?.component;
+        let fresh =
+            accessor::append(&interpreter.component(&interpreter.memory, None, &[]).map_err(unmade)?)?.component;
         let split = self.shared_code().split(self.wasmtime(), &fresh);
         let code = split.and_then(|mut split| split.codes.pop());
         let code = code.ok_or_else(|| wasmtime::format_err!("its engine does not compile"))?;
@@ -232,9 +232,11 @@ impl Engine {
             }
         }
         if !needed.is_empty() {
-            interpreter.import(module, &needed)?;
+            interpreter.import(module, &needed).map_err(unmade)?;
         }
-        let interpreted = interpreter.component(memory.data(&*store), None, &packages)?;
+        let interpreted = interpreter
+            .component(memory.data(&*store), None, &packages)
+            .map_err(unmade)?;
         if store.data().purpose != Purpose::Compiled {
             return Ok(interpreted);
         }
@@ -245,7 +247,9 @@ impl Engine {
         let at = describe.call(&mut *store, ())? as usize;
         let description = CStr::from_bytes_until_nul(&memory.data(&*store)[at..])?.to_str()?;
         let compiled = rookery_compiler::compile(&mut image, description)?;
-        let compiled = interpreter.component(&image, Some(&compiled), &packages)?;
+        let compiled = interpreter
+            .component(&image, Some(&compiled), &packages)
+            .map_err(unmade)?;
         if let Err(why) = bounds::check(&compiled) {
             (store.data().log)(&format!(
                 "warning: the script is left to the interpreter. Compiled, {why}"
@@ -254,6 +258,10 @@ impl Engine {
         }
         Ok(compiled)
     }
+}
+
+fn unmade(why: impl std::fmt::Display) -> wasmtime::Error {
+    wasmtime::format_err!("{why:#}")
 }
 
 /// A package traps without a word. The interpreter can still say where it was called.

@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use rookery_component::sections::{HEADER_BYTES, MARK, append_section, plain_memory, sections};
 use rookery_protocol::Digest;
 use wasm_encoder::{
     ComponentImportSection, ComponentSection, ComponentSectionId, ComponentTypeRef, CoreTypeSection, EntityType,
@@ -20,10 +21,6 @@ use wasmtime::ExternType;
 
 use super::cache::Cache;
 use super::module::digest_of;
-use super::sections::{HEADER_BYTES, append_section, sections};
-
-/// An empty custom section with this name.
-pub(super) const MARK: &[u8] = b"\0\x14\x13rookery:shared-code";
 
 /// The modules of one component that are shared: an engine and its packages. Further ones are compiled with the component.
 const OFFERED_MAX: usize = 17;
@@ -175,15 +172,5 @@ fn number(of: wasmtime::ValType) -> Option<ValType> {
         wasmtime::ValType::F32 => Some(ValType::F32),
         wasmtime::ValType::F64 => Some(ValType::F64),
         wasmtime::ValType::V128 | wasmtime::ValType::Ref(_) => None,
-    }
-}
-
-pub(super) fn plain_memory(pages: u64) -> MemoryType {
-    MemoryType {
-        minimum: pages,
-        maximum: None,
-        memory64: false,
-        shared: false,
-        page_size_log2: None,
     }
 }

@@ -20,8 +20,6 @@ mod survey;
 #[cfg(test)]
 mod tests;
 
-use wasm_encoder::ValType;
-
 pub use self::interface::Interface;
 pub use self::starter::{Instantiated, starter};
 use self::survey::Survey;
@@ -62,7 +60,7 @@ pub struct Package {
     pub data: Vec<(u32, Vec<u8>)>,
     pub interface: Interface,
     /// The names under which `code` exports its mutable globals.
-    globals: Vec<(String, ValType)>,
+    globals: rewrite::Globals,
 }
 
 impl Package {

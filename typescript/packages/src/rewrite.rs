@@ -55,8 +55,10 @@ impl From<reencode::Error> for Unfit {
     }
 }
 
-/// The module, and the names and types of its mutable globals.
-pub(crate) fn module(survey: &Survey<'_>, entries: &[Entry]) -> Result<(Vec<u8>, Vec<(String, ValType)>), Unfit> {
+/// The names and types of a module's mutable globals.
+pub(crate) type Globals = Vec<(String, ValType)>;
+
+pub(crate) fn module(survey: &Survey<'_>, entries: &[Entry]) -> Result<(Vec<u8>, Globals), Unfit> {
     let (global, function) = (survey.globals.len() as u32, moved(survey.functions.len() as u32));
     let added = Added {
         base: global,

@@ -48,6 +48,26 @@ impl Directory {
         Ok(file)
     }
 
+    /// Removes the code that was used longest ago, until the rest has at most so many bytes.
+    pub(super) fn trim(&self, bytes_max: u64) -> io::Result<()> {
+        let paths = std::fs::read_dir(&self.0)?.filter_map(|entry| Some(entry.ok()?.path()));
+        let dated = |path: PathBuf| {
+            let found = path.symlink_metadata().ok().filter(|_| is_code(&path))?;
+            Some((found.modified().ok()?, found.len(), path))
+        };
+        let mut files: Vec<_> = paths.filter_map(dated).collect();
+        files.sort_unstable();
+        let mut bytes = 0;
+        for (_, len, path) in files.into_iter().rev() {
+            bytes += len;
+            if bytes > bytes_max {
+                // Another process may have been quicker.
+                let _ = std::fs::remove_file(path);
+            }
+        }
+        Ok(())
+    }
+
     fn handle(&self) -> io::Result<File> {
         let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::DIRECTORY;
         Ok(openat(CWD, &self.0, flags, Mode::empty())?.into())
@@ -64,12 +84,16 @@ impl Directory {
         directory.set_permissions(Permissions::from_mode(found.mode() & !OTHERS_WRITE))?;
         for entry in std::fs::read_dir(&self.0)? {
             let path = entry?.path();
-            if path.extension().is_some_and(|extension| extension == "cwasm") && std::fs::remove_file(&path).is_ok() {
+            if is_code(&path) && std::fs::remove_file(&path).is_ok() {
                 warn!(path = %path.display(), "compiled module removed: other users could write to its directory");
             }
         }
         Ok(())
     }
+}
+
+fn is_code(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "cwasm")
 }
 
 fn check(opened: &File, what: &str) -> io::Result<()> {
@@ -83,4 +107,28 @@ fn check(opened: &File, what: &str) -> io::Result<()> {
         return Ok(());
     };
     Err(io::Error::new(io::ErrorKind::PermissionDenied, problem))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Duration, UNIX_EPOCH};
+
+    use super::*;
+
+    #[test]
+    fn the_code_that_was_used_longest_ago_goes_first() {
+        let dir = tempfile::tempdir().unwrap();
+        let names = ["notes.txt", "c.cwasm", "a.cwasm", "b.cwasm"];
+        for (day, name) in (1..).zip(names) {
+            let file = File::create(dir.path().join(name)).unwrap();
+            file.set_len(100).unwrap();
+            file.set_modified(UNIX_EPOCH + Duration::from_secs(day * 86_400))
+                .unwrap();
+        }
+        Directory::new(dir.path().into()).trim(299).unwrap();
+        assert_eq!(
+            names.map(|name| dir.path().join(name).exists()),
+            [true, false, true, true]
+        );
+    }
 }

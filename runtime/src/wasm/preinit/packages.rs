@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use rookery_component::bounds;
+use rookery_component::interpreter::offered;
 use rookery_wasm_packages::{DISPATCHER, IMPORT, Instantiated, Package};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -14,7 +15,6 @@ use super::Evaluation;
 use crate::wasm::accessor;
 use crate::wasm::cpu_time::thread_cpu_time;
 use crate::wasm::engine::Engine;
-use crate::wasm::shared_code::MARK;
 
 /// Compiling a smaller module takes no time worth a word.
 const SLOW_BYTES: usize = 256 << 10;
@@ -114,11 +114,6 @@ impl Packages {
         }
         all
     }
-}
-
-/// A package's module as a component has it.
-pub(super) fn offered(package: &Package) -> Vec<u8> {
-    [&package.code[..], MARK].concat()
 }
 
 impl Beside {

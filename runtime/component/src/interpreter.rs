@@ -6,7 +6,7 @@
 
 use std::convert::Infallible;
 
-use rookery_wasm_packages::{Instantiated, starter};
+use rookery_wasm_packages::{ENGINE, Instantiated, Package, starter};
 use wasm_encoder::reencode::{Error, Reencode, ReencodeComponent};
 use wasm_encoder::{
     CodeSection, Component, ComponentSectionId, ConstExpr, DataSection, Encode, EntityType, ExportKind, ExportSection,
@@ -15,19 +15,17 @@ use wasm_encoder::{
 };
 use wasmparser::{BinaryReader, DataKind, DataSectionReader, Instance, MemorySectionReader, Operator, Parser};
 
-use super::packages::offered;
-use crate::component::componentize_with;
-use crate::wasm::sections::{HEADER_BYTES, append_section, sections};
-use crate::wasm::shared_code::{MARK, plain_memory};
+use crate::componentize_with;
+use crate::sections::{HEADER_BYTES, MARK, append_section, plain_memory, sections};
 
 /// How the code imports the memory.
-pub(super) const MEMORY: (&str, &str) = ("preinit", "memory");
+pub const MEMORY: (&str, &str) = ("preinit", "memory");
 
 /// A function's name, parameters and results.
-type Signature = (&'static str, &'static [ValType], &'static [ValType]);
+pub type Signature = (&'static str, &'static [ValType], &'static [ValType]);
 
 /// The interfaces that an input may do without, each with the export that says whether it needs it, and with its functions.
-pub(super) const OPTIONAL: [(&str, &str, &[Signature]); 2] = {
+pub const OPTIONAL: [(&str, &str, &[Signature]); 2] = {
     use ValType::{F64, I32};
     const STATE: &[Signature] = &[
         ("put", &[I32, I32, I32], &[]),
@@ -41,19 +39,20 @@ pub(super) const OPTIONAL: [(&str, &str, &[Signature]); 2] = {
     ]
 };
 
-pub(super) struct Interpreter {
+#[derive(Debug)]
+pub struct Interpreter {
     /// The component that the module makes as it is, by default without the optional interfaces.
     whole: Vec<u8>,
     /// The module without its memory.
     code: Vec<u8>,
     /// As it is before anything has run.
-    pub(super) memory: Vec<u8>,
+    pub memory: Vec<u8>,
     /// The stack is below.
     data_at: usize,
 }
 
 impl Interpreter {
-    pub(super) fn read(module: &[u8]) -> wasmtime::Result<Self> {
+    pub fn read(module: &[u8]) -> anyhow::Result<Self> {
         let mut read = Self {
             whole: whole(module, &[])?,
             code: module[..HEADER_BYTES].to_vec(),
@@ -87,12 +86,12 @@ impl Interpreter {
     }
 
     /// Has the component import these optional interfaces. `module` is the one that was read.
-    pub(super) fn import(&mut self, module: &[u8], needed: &[&str]) -> wasmtime::Result<()> {
+    pub fn import(&mut self, module: &[u8], needed: &[&str]) -> anyhow::Result<()> {
         self.whole = whole(module, needed)?;
         Ok(())
     }
 
-    fn place(&mut self, segment: &wasmparser::Data<'_>) -> wasmtime::Result<()> {
+    fn place(&mut self, segment: &wasmparser::Data<'_>) -> anyhow::Result<()> {
         if let DataKind::Active { offset_expr, .. } = &segment.kind
             && let Operator::I32Const { value } = offset_expr.get_operators_reader().read()?
             && let at = value as u32 as usize
@@ -102,16 +101,16 @@ impl Interpreter {
             self.data_at = self.data_at.min(at);
             return Ok(());
         }
-        wasmtime::bail!("the interpreter has data without a fixed place")
+        anyhow::bail!("the interpreter has data without a fixed place")
     }
 
     /// The component whose instances begin with this memory. `compiled` is a core module that imports the code's exports.
-    pub(super) fn component(
+    pub fn component(
         &self,
         memory: &[u8],
         compiled: Option<&[u8]>,
         packages: &[Instantiated<'_>],
-    ) -> wasmtime::Result<Vec<u8>> {
+    ) -> anyhow::Result<Vec<u8>> {
         let mut with_memory = Module::new();
         with_memory.section(MemorySection::new().memory(plain_memory(memory.len() as u64 >> 16)));
         with_memory.section(ExportSection::new().export(MEMORY.1, ExportKind::Memory, 0));
@@ -130,7 +129,7 @@ impl Interpreter {
         let mut add = |data: &[u8], mut imports: Vec<_>| {
             let id = ComponentSectionId::CoreModule as u8;
             component.section(&RawSection { id, data });
-            imports.push((rookery_compiler::ENGINE, ModuleArg::Instance(copy.code_instance)));
+            imports.push((ENGINE, ModuleArg::Instance(copy.code_instance)));
             component.section(InstanceSection::new().instantiate(modules.next().unwrap_or_default(), imports));
             ModuleArg::Instance(instances.next().unwrap_or_default())
         };
@@ -168,7 +167,12 @@ impl Interpreter {
     }
 }
 
-fn whole(module: &[u8], needed: &[&str]) -> wasmtime::Result<Vec<u8>> {
+/// A package's module as a component has it.
+pub fn offered(package: &Package) -> Vec<u8> {
+    [&package.code[..], MARK].concat()
+}
+
+fn whole(module: &[u8], needed: &[&str]) -> anyhow::Result<Vec<u8>> {
     let left_out = OPTIONAL.iter().filter(|(name, ..)| !needed.contains(name));
     let traps: Vec<_> = left_out.map(|(name, _, all)| (*name, as_traps(all))).collect();
     let stand_ins: Vec<_> = traps.iter().map(|(name, module)| (*name, &module[..])).collect();
