@@ -29,13 +29,16 @@ build() {
 }
 
 prepare_servers() {
-    local file tools=(machine)
+    local file tools=(machine) with_server=(-p rookery --bin rookery)
     case $mode in
         node | scale) tools+=(baseline) ;;
         hostile | calls | boards | writes) tools+=("$mode") ;;
         scripts) tools+=(runtime messages) ;;
     esac
-    ((${#builds[@]})) || build -p rookery --bin rookery -p rookery-tests "${tools[@]/#/--bin=}"
+    if ((${#builds[@]} == 0)) && [[ -z $binaries ]]; then
+        [[ $profile != dist ]] || { scripts/dist "${dist_options[@]}" || die "the server was not built"; with_server=(); }
+        build "${with_server[@]}" -p rookery-tests "${tools[@]/#/--bin=}"
+    fi
     rookery=${builds[0]:-$binaries/rookery} baseline=$binaries/baseline
     # A run can do without the machine's costs.
     tools=("${tools[@]:1}")

@@ -53,6 +53,7 @@ select_changed() {
             tests/launch/*) steps+=(scripts upgrade) changed+=(rookery-tests) ;;
             tests/browser/*) steps+=(browser csharp) ;;
             fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;
+            scripts/dist*) steps+=(shell scripts) ;;
             scripts/bench*) steps+=(shell bench) ;;
             *)
                 crate=$(crate_of "$file")
