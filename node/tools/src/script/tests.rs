@@ -1,5 +1,7 @@
 //! Scripts with a backend, as components. typescript/test/backend has the cases of the SDK, on the mock.
 
+mod like_node;
+
 use rookery_runtime::wasm::function::{Run, Turn};
 use rookery_runtime::wasm::{Limits, Module};
 use serde_json::{Value, json};

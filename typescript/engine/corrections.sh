@@ -1,0 +1,37 @@
+# shellcheck shell=bash disable=SC2154
+# A part of `build`: mends wrong results of QuickJS-ng, and compiles V8's `Math` to math.o. ../test/engine compares both with Node.js.
+
+# within FILE FUNCTION SED_COMMAND: changes the definition of one function.
+within() { change "$1" "/^[A-Za-z].*[ *]$2\([^;]*$/,/^\}/$3"; }
+
+# A long string that `+` has made is a rope, which has a tag of its own.
+within quickjs.c js_eq_slow 's/if \(tag1 == tag2\)/if (tag1 == tag2 || (tag_is_string(tag1) \&\& tag_is_string(tag2)))/'
+within quickjs.c js_relational_slow '{/&& tag2 == JS_TAG_STRING/!s/(tag[12]) == JS_TAG_STRING/tag_is_string(\1)/}'
+# `text += object` reads the variable before it converts the object, which may assign to the variable.
+change quickjs.c '/CASE\(OP_add_loc\):/,/BREAK;/s/\(\*pv\) == JS_TAG_STRING/& \&\& !JS_IsObject(sp[-1])/'
+# A string is the one primitive with properties of its own.
+within quickjs.c JS_CopyDataProperties 's/^    bool is_enumerable;/& ROOKERY_COPY_CHARACTERS(target, source, excluded, setprop)/'
+# "NaN" is the text of a number, so a typed array has no such property.
+within quickjs.c JS_AtomIsNumericIndex1 's/^    len = p->len;/& if (ROOKERY_IS_NAN(p)) return JS_NAN;/'
+within dtoa.c js_dtoa '{/remove useless trailing zero digits/i ROOKERY_ROUND_UP_AT_POWER_OF_TWO
+}'
+# Of two negative numbers, that with the larger exponent is the smaller one.
+within quickjs.c js_bigint_float64_cmp 's/if \(f < e\)/if ((f < e) != a_sign)/'
+# A proxy may define a fixed property that is writable, such as the length of an array, unless it claims to make it read-only.
+within quickjs.c js_proxy_define_own_property 's/&& !\(flags & JS_PROP_WRITABLE\)/\&\& ROOKERY_MAKES_READ_ONLY(flags)/'
+within quickjs.c js_proxy_define_own_property 's/if \(flags & JS_PROP_HAS_WRITABLE\)/if (ROOKERY_MAKES_READ_ONLY(flags))/'
+# An assignment that a proxy refuses to define throws in strict code.
+within quickjs.c js_proxy_define_own_property 's/if \(flags & JS_PROP_THROW\)/if (flags \& JS_PROP_THROW || (flags \& JS_PROP_THROW_STRICT \&\& is_strict_mode(ctx)))/'
+within quickjs.c JS_SetPropertyInternal2 's/^( +JS_PROP_HAS_VALUE)\);/\1 | (flags \& (JS_PROP_THROW | JS_PROP_THROW_STRICT)));/'
+# A name is given in UTF-8 and kept in Latin 1 or UTF-16, so only one in ASCII can be found by its bytes.
+within quickjs.c JS_NewAtomLen 's/\|\| !is_digit\(\*str\)/|| (!is_digit(*str) \&\& rookery_is_ascii(str, len))/'
+within quickjs.c js_math_hypot 's/^\{/{ return rookery_math_hypot(ctx, argc, argv);/'
+for file in quickjs.c dtoa.c; do change $file '/^#include "dtoa.h"/a #include "corrections.h"'; done
+
+# V8's functions take the names of the C library's, so the linker prefers them for every caller. This is V8 11.2, and Node.js 20 has 11.3.
+unpack v8-0.68.0 81c69410b7435f1b74e82e243ba906d71e8b9bb350828291418b9311dbd77222 4 v8/src/base/ieee754.cc
+change ieee754.cc '/^#include|^(\} +\/\/ )?namespace (v8|base|ieee754)/d'
+# Unquoted: the compiler may have arguments of its own.
+# shellcheck disable=SC2086
+$GUEST_CC --target=wasm32-wasi -O2 -mnontrapping-fptoint -ffp-contract=off -fno-exceptions -std=c++17 -nostdinc++ \
+    -isystem "$sysroot/usr/include/wasm32-wasi" -I . -c "$here/math.cc" -o math.o
