@@ -11,8 +11,10 @@ within quickjs.c js_relational_slow '{/&& tag2 == JS_TAG_STRING/!s/(tag[12]) == 
 change quickjs.c '/CASE\(OP_add_loc\):/,/BREAK;/s/\(\*pv\) == JS_TAG_STRING/& \&\& !JS_IsObject(sp[-1])/'
 # A string is the one primitive with properties of its own.
 within quickjs.c JS_CopyDataProperties 's/^    bool is_enumerable;/& ROOKERY_COPY_CHARACTERS(target, source, excluded, setprop)/'
-# "NaN" is the text of a number, so a typed array has no such property.
+# "NaN" is the text of a number, so a typed array has no such property. In `with`, strict code cannot assign to one either.
 within quickjs.c JS_AtomIsNumericIndex1 's/^    len = p->len;/& if (ROOKERY_IS_NAN(p)) return JS_NAN;/'
+within quickjs.c JS_SetPropertyInternal2 's/^ +typed_array_oob:/& if (flags \& JS_PROP_NO_ADD) break;/'
+# The shortest text of a power of two.
 within dtoa.c js_dtoa '{/remove useless trailing zero digits/i ROOKERY_ROUND_UP_AT_POWER_OF_TWO
 }'
 # Of two negative numbers, that with the larger exponent is the smaller one.

@@ -23,7 +23,15 @@ template <class> struct numeric_limits {
 };
 }
 
+#define pow general_pow
 #include "ieee754.cc"
+#undef pow
+
+// `2 ** n` is common, and V8's long way gives the exact power too.
+double pow(double x, double exponent) {
+    if (x == 2 && fabs(exponent) <= 1022 && exponent == int(exponent)) return base::bit_cast<double>(uint64_t(int(exponent) + 1023) << 52);
+    return general_pow(x, exponent);
+}
 
 // V8 has no C++ for `Math.hypot`. It divides by the largest number, and adds the squares by Kahan's summation.
 extern "C" __attribute__((always_inline)) double rookery_hypot(const double *numbers, int len) {

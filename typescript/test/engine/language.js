@@ -115,6 +115,10 @@ const OBSERVATIONS = {
     }
   },
 
+  "whole powers of two"(see) {
+    for (let exponent = -1080; exponent <= 1030; exponent++) see(2 ** exponent);
+  },
+
   "numbers as text and back"(see) {
     const next = generator(2);
     for (let count = 0; count < 500; count++) {
