@@ -1,7 +1,7 @@
 //! A script is an ordinary component, so the released version runs it too, and keeps it in the same way. Projects that the released
 //! version wrote are tested and built by this one. The other files use `tally.ts` as the released version builds it.
 
-use rookery_tests::harness::{Encoding, TestCluster, rookery_binary};
+use rookery_tests::harness::{Encoding, TestCluster, rookery_binary, until};
 use serde_json::json;
 
 use super::released::{Released, printed};
@@ -30,6 +30,50 @@ async fn the_released_version_plays_a_script_and_this_one_replays_that() {
     .await;
     // It fails unless it comes to the recorded state.
     printed(rookery_binary(), &["match", "replay", &file, "--diff"]).await;
+}
+
+/// Each of these results has other digits in the engine of e33e6ba than in Node.js.
+const COMPUTES: &str = "export default class {
+  static manifest = { name: 'computes' };
+  results = [];
+  message(ctx, from, x) {
+    this.results.push(Math.sin(24 * x), Math.cos(6 * x), Math.exp(19 * x), Math.log(3 * x), (13 * x) ** 0.3, Math.hypot(x, 1.5), 2 ** -44 * x);
+    ctx.send(from, this.results.join(' '));
+  }
+}";
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
+async fn a_module_and_its_recording_keep_the_math_of_their_engine() {
+    const THEN: &str = "-0.9055783620066239 0.960170286650366 178482300.96318725 1.0986122886681098 2.1586538444215795 \
+        1.8027756377319946 5.6843418860808015e-14";
+    let released = Released::find();
+    let (program, component) = (released.program(), released.build(COMPUTES));
+    let play = async |cluster: &TestCluster| {
+        cluster.node(0).ops().publish(&component).await;
+        let player = cluster.node(0).guest(Encoding::Json).await;
+        let target = player.create("computes").await;
+        player.join(&target).await.unwrap();
+        player.send_unnumbered(&target, json!(1)).await;
+        assert_eq!(player.push_of("match.data").await["data"], THEN);
+        (player, target)
+    };
+    play(&TestCluster::builder(1).start().await).await;
+
+    let cluster = TestCluster::builder(1).program_on(0, &program).start().await;
+    let (player, target) = play(&cluster).await;
+    let ops = format!("http://{}", cluster.node(0).ops_address());
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("computes.recording").display().to_string();
+    let then = until("an input lies after the recording's base", async || {
+        player.send_unnumbered(&target, json!(1)).await;
+        printed(&program, &["match", "export", &target, "--out", &file, "--ops", &ops]).await;
+        Some(printed(&program, &["match", "replay", &file, "--effects"]).await).filter(|then| then.contains(THEN))
+    })
+    .await;
+    let now = printed(rookery_binary(), &["match", "replay", &file, "--effects", "--diff"]).await;
+    assert!(now.contains(THEN), "{now}");
+    assert_eq!(now.lines().last(), then.lines().last(), "the hash");
 }
 
 #[tokio::test(flavor = "multi_thread")]
