@@ -7,7 +7,7 @@ import { createRequire } from "node:module";
 const require = createRequire(import.meta.url);
 const [name, ...options] = process.argv.slice(2);
 if (!name || name.startsWith("-")) {
-  console.error("usage: npm create rookery NAME [-- --template realtime|turn-based|zone|cards|arena]");
+  console.error("usage: npm create rookery NAME [-- --template realtime|turn-based|zone|cards|arena|physics]");
   process.exit(64);
 }
 

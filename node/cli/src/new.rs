@@ -44,6 +44,7 @@ pub(super) struct New {
         default_value_t,
         default_value_if("template", "cards", "ts"),
         default_value_if("template", "arena", "ts"),
+        default_value_if("template", "physics", "ts"),
         ignore_case = true
     )]
     lang: Language,
@@ -65,6 +66,8 @@ pub(super) enum Template {
     Cards,
     /// An .io game in TypeScript, with bots, areas of interest, prediction and lag compensation.
     Arena,
+    /// A ball game in TypeScript on the physics engine Rapier, with a predicted player and live upgrades.
+    Physics,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
@@ -116,6 +119,9 @@ impl New {
             Language::Rust if self.template == Some(Template::Arena) => {
                 Err(BadArgument::OnlyFor("--template arena", "TypeScript").into())
             }
+            Language::Rust if self.template == Some(Template::Physics) => {
+                Err(BadArgument::OnlyFor("--template physics", "TypeScript").into())
+            }
             Language::Rust => self.write_crate(),
             Language::Ts if self.sdk.is_some() => Err(BadArgument::OnlyFor("--sdk", "Rust").into()),
             Language::Ts => self.write_project(),
@@ -136,6 +142,9 @@ impl New {
         say(match self.template {
             Some(Template::Cards) => {
                 "  npm install     gets Vite and React\n  npm run dev     plays it in a browser, as two players"
+            }
+            Some(Template::Physics) => {
+                "  npm install     gets Rapier\n  rookery dev     plays it in a browser, as two players"
             }
             _ => "  rookery dev     plays it in a browser, as two players",
         });

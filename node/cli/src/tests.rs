@@ -119,6 +119,7 @@ fn what_is_wrong_with_the_usage_or_the_configuration_exits_64() {
         "rookery new chess --sdk nowhere",
         "rookery new eights --template cards --lang rust",
         "rookery new swarm --template arena --lang rust",
+        "rookery new ball --template physics --lang rust",
         "rookery dev --page https://localhost:5173",
     ] {
         assert_eq!(exit(line), usage, "{line}");

@@ -1,5 +1,5 @@
-//! The projects of `rookery new --lang ts`: the games in `typescript/templates`, each with the common files there. `cards` is a
-//! project of Vite, and has its own.
+//! The projects of `rookery new --lang ts`: the games in `typescript/templates`, each with those common files there that it lacks.
+//! `cards` is a project of Vite, and takes none of them.
 
 use std::path::Path;
 
@@ -93,20 +93,33 @@ fn game(template: Template) -> (Files, &'static str) {
             "An arena of ships, orbs and beams, with 30 bots. Each player is sent only what is near (`shared/state.ts`). Your own ship and shots\n\
              answer at once (`client/main.ts`), and a beam hits what you saw, up to half a second late (`shoot` in `match.ts`).",
         ),
+        Template::Physics => (
+            game!(
+                "physics",
+                "README.md",
+                "package.json",
+                "package-lock.json",
+                "shared/autopilot.ts",
+                "shared/running.ts",
+                "client/draw.ts"
+            ),
+            "",
+        ),
         Template::Cards => (CARDS, ""),
     }
 }
 
 pub(super) fn create(dir: &Path, name: &str, template: Template) -> anyhow::Result<()> {
     let (files, about) = game(template);
-    let has_own_package = template == Template::Cards;
-    for (path, text) in files.iter().chain(if has_own_package { &[] } else { COMMON }) {
+    let has = |path: &str| files.iter().any(|(own, _)| *own == path);
+    let common = if template == Template::Cards { &[] } else { COMMON };
+    for (path, text) in files.iter().chain(common.iter().filter(|(path, _)| !has(path))) {
         write(
             &dir.join(path),
             text.replace("\nGAME\n", &format!("\n{about}\n")).replace(NAME, name),
         )?;
     }
-    if !has_own_package {
+    if !has("package.json") {
         let scripts = json!({"dev": "rookery dev", "test": "rookery test", "build": "rookery build"});
         let package = json!({"name": name, "private": true, "type": "module", "scripts": scripts});
         write(&dir.join("package.json"), format!("{package:#}\n"))?;

@@ -62,7 +62,7 @@ pub(super) fn files(template: Template, name: &str, dependency: &Dependency) -> 
         Template::TurnBased => &TURN_BASED,
         Template::Realtime => &REALTIME,
         Template::Zone => &ZONE,
-        Template::Cards | Template::Arena => unreachable!("it is refused for Rust"),
+        Template::Cards | Template::Arena | Template::Physics => unreachable!("it is refused for Rust"),
     };
     let render = |(path, text): &(&'static str, &'static str)| {
         let text = text.replace(source.name, name);

@@ -137,10 +137,16 @@ fn the_card_game_is_written_whole_and_needs_no_language() {
 }
 
 #[test]
-fn the_other_games_in_typescript_are_written_whole_and_the_arena_needs_no_language() {
+fn the_other_games_in_typescript_are_written_whole_and_arena_and_physics_need_no_language() {
     let templates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../typescript/templates");
     let ts = ["--lang", "ts"].as_slice();
-    for (template, language) in [("realtime", ts), ("turn-based", ts), ("zone", ts), ("arena", &[])] {
+    for (template, language) in [
+        ("realtime", ts),
+        ("turn-based", ts),
+        ("zone", ts),
+        ("arena", &[]),
+        ("physics", &[]),
+    ] {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("game");
         let line = ["rookery", "new", path.to_str().unwrap(), "--template", template];
@@ -149,7 +155,14 @@ fn the_other_games_in_typescript_are_written_whole_and_the_arena_needs_no_langua
             ExitCode::SUCCESS
         );
         for file in files_below(&templates.join(template)) {
-            assert!(path.join(&file).is_file(), "{template} has no {file}");
+            let text = std::fs::read_to_string(templates.join(template).join(&file)).unwrap();
+            let written = std::fs::read_to_string(path.join(&file)).ok();
+            assert_eq!(
+                written,
+                Some(text.replace("template-game", "game")),
+                "{template}: {file}"
+            );
         }
+        assert!(path.join("client/page.ts").is_file(), "{template}");
     }
 }

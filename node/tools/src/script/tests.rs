@@ -46,8 +46,13 @@ fn only_request(turn: Turn) -> (u32, Value) {
 
 #[test]
 fn the_tests_of_the_sdk_and_of_the_templates_pass() {
-    for dir in ["test", "templates"] {
-        test(&Path::new(SCRIPTS).join(dir), |line| println!("{line}")).unwrap();
+    let templates = Path::new(SCRIPTS).join("templates").read_dir().unwrap();
+    // `physics` needs a package from npm, so tests/browser/ball.mjs runs its tests.
+    let games = templates
+        .map(|entry| entry.unwrap().path())
+        .filter(|dir| !dir.ends_with("common") && !dir.ends_with("physics"));
+    for dir in games.chain([Path::new(SCRIPTS).join("test")]) {
+        test(&dir, |line| println!("{line}")).unwrap();
     }
 }
 
