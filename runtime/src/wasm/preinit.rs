@@ -222,6 +222,7 @@ impl Engine {
             return Err(error);
         }
         let packages = std::mem::take(&mut store.data_mut().packages);
+        store.data_mut().packages.compiling = packages.compiling;
         let packages = packages.instantiated(store);
         let mut needed = Vec::new();
         for (interface, export, _) in OPTIONAL {
