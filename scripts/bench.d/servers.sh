@@ -34,6 +34,7 @@ prepare_servers() {
         node | scale) tools+=(baseline) ;;
         hostile | calls | boards | writes) tools+=("$mode") ;;
         scripts) tools+=(runtime messages) ;;
+        physics) tools+=(messages) ;;
     esac
     if ((${#builds[@]} == 0)) && [[ -z $binaries ]]; then
         [[ $profile != dist ]] || { scripts/dist "${dist_options[@]}" || die "the server was not built"; with_server=(); }
