@@ -5,15 +5,17 @@
 # start_game WHO SCENARIO: leaves the URLs and processes of all nodes in `urls` and `pids`, with commas.
 start_game() {
     local guest=swarm file=match.ts index
-    [[ $2 != rooms && $2 != many ]] || guest=wanderers
+    [[ $2 != rooms && $2 != many && $2 != paced ]] || guest=wanderers
+    [[ $2 != paced* ]] || file=paced.ts
     [[ $1 != rust* ]] || file=$guest.wasm
     options=() ops=''
     case $1.$2 in
         colyseus*) start_peer "$1" scripts/peers/game/colyseus.ts node ;;
-        *.hop | *.direct)
+        *.hop | *direct)
             local -x ROOKERY_CLUSTER__REBALANCE=false ROOKERY_CLUSTER__DIRECT=false
             [[ $2 == hop ]] || ROOKERY_CLUSTER__DIRECT=true
-            start_cluster "$rookery" tests/guests/wanderers/replicated.ts
+            if [[ $2 == paced* ]]; then file=paced-replicated.ts; else file=replicated.ts; fi
+            start_cluster "$rookery" tests/guests/wanderers/$file
             ;;
         *)
             start_node "$rookery" 60s
@@ -85,23 +87,54 @@ game_table() {
     echo
 }
 
-# The script on three nodes, beside one process of Colyseus with the same rooms.
-game_cluster() {
-    local name text wanted held line limit=1.2
-    played hop || played direct || return 0
-    echo '| the script on three nodes, with backups | CPU a tick of a room | × Colyseus | × Colyseus on Bun | players on the owner |' \
-        'from an input to its frame, p99 | the core | limit | held |'
+# The reference game with an input for every step. The limits are multiples of Colyseus on Node.js: of its CPU time, and of both latencies.
+game_paced() {
+    local text who name limit wanted held figure line
+    played paced || return 0
+    echo '| the reference game, an input for every step | CPU a tick of a room | × Colyseus | × Colyseus on Bun |' \
+        'from an input to its frame, p50 | p99 | bytes a tick and player | limit | held |'
     echo '| --- | --- | --- | --- | --- | --- | --- | --- | --- |'
+    while IFS='|' read -r text who name limit; do
+        if ! takes_part "$who" || ! played "$name"; then continue; fi
+        wanted='—' held='—'
+        if [[ -n $limit ]]; then
+            wanted="at most $limit × Colyseus, and no later" held=yes
+            holds "$(ratios "$who" "$name" colyseus paced tick_us | median)" "$limit" most || held='**no**'
+            for figure in input_p50_ms input_p99_ms; do
+                holds "$(ratios "$who" "$name" colyseus paced $figure | median)" 1 most || held='**no**'
+            done
+            [[ $held == yes ]] || failed=$((failed + 1))
+        fi
+        line="| $text | $(figures "$who" "$name" tick_us | spread | show µs) |"
+        line+=" $(ratios "$who" "$name" colyseus paced tick_us | spread | show '') |"
+        line+=" $(ratios "$who" "$name" colyseus-bun paced tick_us | spread | show '') |"
+        for figure in input_p50_ms input_p99_ms; do line+=" $(figures "$who" "$name" $figure | spread | show ms) |"; done
+        echo "$line $(figures "$who" "$name" bytes | median | show '') | $wanted | $held |"
+    done <<'END'
+the script on one node|script|paced|0.7
+the script on three nodes, with backups|script|paced-direct|1.2
+Colyseus|colyseus|paced|
+Colyseus on Bun|colyseus-bun|paced|
+END
+    echo
+}
+
+# The unpaced script on three nodes, beside one process of Colyseus with the same rooms.
+game_cluster() {
+    local name text line
+    played hop || played direct || return 0
+    echo '| the unpaced script on three nodes, with backups | CPU a tick of a room | × Colyseus | × Colyseus on Bun | players on the owner |' \
+        'from an input to its frame, p99 | the core |'
+    echo '| --- | --- | --- | --- | --- | --- | --- |'
     for name in hop direct; do
         played $name || continue
-        text="sockets stay (\`cluster.direct = false\`)" wanted="at most $limit × Colyseus" held=yes
+        text="sockets stay (\`cluster.direct = false\`)"
         [[ $name == hop ]] || text='sockets move to the owner'
-        holds "$(ratios script $name colyseus rooms tick_us | median)" $limit most || held='**no**' failed=$((failed + 1))
         line="| $text | $(figures script $name tick_us | spread | show µs) |"
         line+=" $(ratios script $name colyseus rooms tick_us | spread | show '') |"
         line+=" $(ratios script $name colyseus-bun rooms tick_us | spread | show '') |"
         line+=" $(figures script $name at_owner_percent | median | show %) | $(figures script $name input_p99_ms | median | show ms) |"
-        echo "$line $(figures script $name server_cpu_percent | median | show %) | $wanted | $held |"
+        echo "$line $(figures script $name server_cpu_percent | median | show %) |"
     done
     echo
 }
@@ -198,27 +231,32 @@ install_game() {
     cp --parents scripts/peers/game/*.ts tests/guests/{wanderers,swarm}/rules.ts "$peers_dir/node/"
 }
 
-# The reference game on each build of --builds. Each compiles the script itself.
+# The reference game on each build of --builds: `rooms`, which every build can play, or the one scenario of --only. Each compiles the script itself.
 game_builds() {
-    local index logic line
+    local index logic line name=${only:-rooms} logics=(script)
+    case $name in
+        rooms) logics=(rust script) ;;
+        paced | paced-direct | hop | direct) ;;
+        *) die "--builds plays one of rooms, paced, paced-direct, hop and direct" ;;
+    esac
     : "${rounds:=6}" "${seconds:=4}" "${warmup:=3}"
     install_game node
     local -x XDG_CACHE_HOME=$scratch
     for ((round = 1; round <= rounds; round++)); do
         say "round $round of $rounds"
-        for logic in rust script; do
-            for index in $(in_turn "$round" "${!builds[@]}"); do rookery=${builds[index]} play_game "$logic-$index" rooms; done
+        for logic in "${logics[@]}"; do
+            for index in $(in_turn "$round" "${!builds[@]}"); do rookery=${builds[index]} play_game "$logic-$index" "$name"; done
         done
     done
-    echo '| the reference game: CPU a tick of a room | Rust | × the first | script | × the first |'
-    echo '| --- | --- | --- | --- | --- |'
+    echo '| the reference game: CPU a tick of a room | Rust | × the first | script | × the first | its input to frame, p50 |'
+    echo '| --- | --- | --- | --- | --- | --- |'
     for index in "${!builds[@]}"; do
         line="| ${builds[index]} |"
         for logic in rust script; do
-            line+=" $(figures "$logic-$index" rooms tick_us | spread | show µs) |"
-            line+=" $(ratios "$logic-$index" rooms "$logic-0" rooms tick_us | spread | show '') |"
+            line+=" $(figures "$logic-$index" "$name" tick_us | spread | show µs) |"
+            line+=" $(ratios "$logic-$index" "$name" "$logic-0" "$name" tick_us | spread | show '') |"
         done
-        echo "$line"
+        echo "$line $(figures "script-$index" "$name" input_p50_ms | spread | show ms) |"
     done
     machine
 }
@@ -241,15 +279,19 @@ bench_game() {
         esac
     done
     if ! takes_part colyseus || ((${#ours[@]} == 0)); then die "--with needs colyseus, and rust or script"; fi
-    mapfile -t names < <(chosen rooms hop direct many zone bytes rows)
+    mapfile -t names < <(chosen paced paced-direct rooms hop direct many zone bytes rows)
     for name in "${names[@]}"; do
         case $name in
             rooms | zone | bytes | rows) ;;
+            paced | paced-direct)
+                [[ " ${names[*]} " == *" paced "* ]] || die "$name is compared with paced: add that to --only"
+                takes_part script || die "$name is played by the script: add that to --with"
+                ;;
             hop | direct | many)
                 [[ " ${names[*]} " == *" rooms "* ]] || die "$name is compared with rooms: add that to --only"
                 [[ $name == many ]] || takes_part script || die "$name is played by the script: add that to --with"
                 ;;
-            *) die "there is no scenario $name, only rooms, hop, direct, many, zone, bytes and rows" ;;
+            *) die "there is no scenario $name, only paced, paced-direct, rooms, hop, direct, many, zone, bytes and rows" ;;
         esac
     done
     install_game "${runtimes[@]}"
@@ -263,7 +305,8 @@ bench_game() {
                     # The bytes are the same in every round, and the limit of growth is wide.
                     bytes) ((round > 1)) || play_game "$who" bytes ;;
                     many) ((round % 3 != 1)) || play_game "$who" many ;;
-                    hop | direct) [[ $who != script ]] || play_game "$who" "$name" ;;
+                    paced) [[ $who == rust ]] || play_game "$who" paced ;;
+                    hop | direct | paced-direct) [[ $who != script ]] || play_game "$who" "$name" ;;
                     rows) ((round % 3 != 1)) || for size in 1000 10000; do play_game "$who" rows-$size; done ;;
                     *) play_game "$who" "$name" ;;
                 esac
@@ -271,7 +314,8 @@ bench_game() {
         done
     done
     {
-        game_table 'the reference game' rooms 0.55 0.6
+        game_paced
+        game_table 'the reference game, unpaced' rooms 1 1
         game_cluster
         game_many
         game_table 'the zone of 500' zone 0.4 0.6

@@ -15,7 +15,7 @@ export class ColyseusPlayer extends Player {
 
   async join({ url, module, params, match, decodes }: Seating): Promise<void> {
     this.decodes = decodes;
-    const seat = await (match ? post(`${url}/matchmake/joinById/${match}`, {}) : post(`${url}/matchmake/create/${module}`, params));
+    const seat = await (match ? post(`${url}/matchmake/joinById/${match}`, {}) : post(`${url}/matchmake/create/${module}`, params ?? {}));
     this.match = seat.roomId;
     await this.connect(`${url}/${seat.processId}/${seat.roomId}?sessionId=${seat.sessionId}`);
     await this.seated.promise;
@@ -23,6 +23,10 @@ export class ColyseusPlayer extends Player {
 
   send(input: number[]): void {
     this.socket.send(Buffer.from([ROOM_DATA_BYTES, 0, ...input]));
+  }
+
+  step(input: number[]): void {
+    this.send(input);
   }
 
   keys(table: string): number[] {

@@ -17,7 +17,7 @@ export interface Row {
 export interface Seating {
   url: string;
   module: string;
-  params: object;
+  params: object | undefined;
   /** The match of the players before this one. The first creates it. */
   match: string | undefined;
   decodes: boolean;
@@ -30,9 +30,13 @@ export abstract class Player {
   /** Frames that carried state. */
   frames = 0;
   onFrame: (() => void) | undefined;
+  /** How much faster than usual the server wants steps to be made. */
+  pace = 1;
 
   abstract join(seating: Seating): Promise<void>;
   abstract send(input: number[]): void;
+  /** Sends the controls of one step: the same three numbers. */
+  abstract step(input: number[]): void;
   abstract keys(table: string): number[];
   abstract row(table: string, key: number): Row | undefined;
   protected abstract receive(message: Buffer, binary: boolean): void;

@@ -18,6 +18,8 @@ const TICK_MS = 50;
 /** One player in so many decodes the state. */
 const SAMPLE = 10;
 const PATIENCE_MS = 30_000;
+/** The time in which paces settle, before the warm-up. */
+const SETTLE_MS = 4_000;
 
 interface Scenario {
   rooms: number;
@@ -26,6 +28,8 @@ interface Scenario {
   world?: Params;
   /** The mean time between a player's inputs. Without it there are none. */
   inputMs?: number;
+  /** Each player sends an input for every step instead, and a step is a tick long. */
+  hasSteps?: true;
   /** The matches have backups in a cluster, and the players stay on their nodes or move to the owner. */
   sockets?: "stay" | "move";
   /** So many rooms are filled at once. A server that is overloaded would take minutes for one after the other. */
@@ -53,6 +57,8 @@ const world = (count: number, more: Partial<Params>): Params => ({
   ...more,
 });
 const TIMED: Record<string, Scenario> = {
+  paced: { rooms: 20, seats: 10, hasSteps: true },
+  "paced-direct": { rooms: 20, seats: 10, hasSteps: true, sockets: "move" },
   rooms: { rooms: 20, seats: 10, inputMs: 100 },
   hop: { rooms: 20, seats: 10, inputMs: 100, sockets: "stay" },
   direct: { rooms: 20, seats: 10, inputMs: 100, sockets: "move" },
@@ -98,7 +104,7 @@ async function takeSeats(scenario: Scenario): Promise<Seat[]> {
       // The place of the decoding player differs from room to room, because a server writes to its players in order.
       const decodes = (number - 1 + SAMPLE - (room % Math.min(SAMPLE, scenario.seats))) % SAMPLE === 0;
       const url = urls[below(urls.length)];
-      await player.join({ url, module: scenario.world ? "swarm" : "wanderers", params: scenario.world ?? {}, match, decodes });
+      await player.join({ url, module: scenario.world ? "swarm" : "wanderers", params: scenario.world, match, decodes });
       match = player.match;
       seats.push({ player, number, decodes });
     }
@@ -166,6 +172,23 @@ async function steer({ world }: Scenario, inputMs: number, seat: Seat, latencies
   }
 }
 
+/**
+ * Sends an input for each step, at the pace that the server asks for, as a prediction does. The direction changes as often as in `steer`.
+ * The first step comes `phase` of a tick after a frame.
+ */
+async function step(phase: number, seat: Seat, latencies: Latencies): Promise<never> {
+  const { player } = seat;
+  for (const frames = player.frames; player.frames === frames; ) await sleep(1);
+  let direction = [below(101), below(101)];
+  for (let sent = 0, dueMs = performance.now() + phase * TICK_MS; ; sent++, dueMs += TICK_MS / player.pace) {
+    await sleep(Math.max(0, dueMs - performance.now()));
+    if (below(2)) direction = [below(101), below(101)];
+    const mark = seat.decodes ? 1 + (sent % 255) : 0;
+    latencies.waiting.get(seat)?.push({ mark, sentAt: performance.now() });
+    player.step([...direction, mark]);
+  }
+}
+
 function meter(seats: Seat[]): Record<"ms" | "serverMs" | "ownMs" | "bytes" | "frames", number> {
   const serverMs = overServers("stat", (text) => {
     const stat = text.split(") ")[1].split(" ");
@@ -182,6 +205,11 @@ async function time(scenario: Scenario): Promise<Figures> {
   const latencies = new Latencies();
   for (const seat of sample) latencies.watch(scenario, seat);
   if (scenario.inputMs) for (const seat of seats) void steer(scenario, scenario.inputMs, seat, latencies);
+  if (scenario.hasSteps) {
+    // Where nothing steers a player's steps, their phase decides the latency. So those of the sample are spread evenly over a tick.
+    for (const seat of seats) void step(seat.decodes ? (sample.indexOf(seat) + 0.5) / sample.length : Math.random(), seat, latencies);
+    await sleep(SETTLE_MS);
+  }
   await sleep(Number(warmup) * 1000);
 
   const placeOf = (seat: Seat): string => {

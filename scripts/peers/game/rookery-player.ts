@@ -7,6 +7,7 @@ import { Player, post, type Row, type Seating } from "./player.ts";
 const STATE = 0xc1;
 const VIEW = 3;
 const SCHEMA = 4;
+const PACE = 5;
 const MATCH_ID_BYTES = 26;
 const INPUT_WITH_TIME = 3;
 const CONFIRM_FRAMES = 16;
@@ -32,7 +33,7 @@ export class RookeryPlayer extends Player {
     const { access_token: token } = await post(`${url}/v1/auth/guest`, {});
     await this.connect(`${url}/v1/ws`);
     this.opened = await this.ask({ type: "session.open", token, state: 1, via: url });
-    const create = { type: "match.create", module, params: Buffer.from(JSON.stringify(params)).toString("base64") };
+    const create = { type: "match.create", module, params: params && Buffer.from(JSON.stringify(params)).toString("base64") };
     this.match = match ?? (await this.ask(create)).match;
     this.seq = Number((await this.ask({ type: "match.join", match: this.match })).seq);
   }
@@ -49,6 +50,10 @@ export class RookeryPlayer extends Player {
 
   send(input: number[]): void {
     this.write(INPUT_WITH_TIME, [++this.inputs, this.timeMs], input);
+  }
+
+  step([dx, dy, mark]: number[]): void {
+    this.send([...Buffer.from(JSON.stringify({ type: "steer", dx, dy, mark }))]);
   }
 
   keys(table: string): number[] {
@@ -80,6 +85,10 @@ export class RookeryPlayer extends Player {
       this.confirmedFrames = this.framesBefore = this.frames;
       this.channel = head >> 3;
       if (this.decodes) this.copy = new Copy(JSON.parse(String(frame.subarray(reader.bit / 8 + MATCH_ID_BYTES))));
+      return;
+    }
+    if (kind === PACE) {
+      this.pace = reader.varint() / 1000;
       return;
     }
     this.timeMs = (kind === VIEW ? 0 : this.timeMs) + reader.varint();

@@ -27,10 +27,13 @@ export function newcomer(): Body {
 
 /** An input is a direction, as two bytes from 0 to 100, and a mark. */
 export function steer(body: Body, input: Uint8Array): void {
-  if (input.length !== 3) return;
-  body.dx = input[0] / 100 - 0.5;
-  body.dy = input[1] / 100 - 0.5;
-  body.mark = input[2];
+  if (input.length === 3) turn(body, input[0], input[1], input[2]);
+}
+
+export function turn(body: Body, dx: number, dy: number, mark: number): void {
+  body.dx = dx / 100 - 0.5;
+  body.dy = dy / 100 - 0.5;
+  body.mark = mark;
 }
 
 /** Moves all bodies, and lets each player hurt those that are near. */
