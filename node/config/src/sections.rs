@@ -177,7 +177,8 @@ section! {
         /// `off` sets none. Nothing depends on it: any node serves any player.
         affinity_cookie: String = "rookery_node".into(),
         /// The longest pause after which inputs are read together, which saves processor time and delays an input by about the pause. A
-        /// node pauses only while its processors are full, and only as long as it needs to. `0ms` always reads each input at once.
+        /// node pauses only while its processors are full, and only as long as it needs to; streams of paced inputs are read once a
+        /// millisecond at any load. `0ms` always reads each input at once.
         gather: Duration = Duration::from_millis(4),
         /// The load balancers and other proxies in front of the client listener, as addresses or networks such as `10.0.0.0/8`. Where
         /// their clients are is taken from `X-Forwarded-For`; without this all players behind a proxy share one `limits.accounts`. Name

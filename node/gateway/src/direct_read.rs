@@ -13,11 +13,11 @@ use rookery_protocol::client::{self, Envelope};
 use rookery_runtime::prefetch::Region;
 use tokio::time::Instant;
 
-use super::framing::whole_message;
-use super::host::SessionHost;
+use super::framing::{kind_of, whole_message};
+use super::host::{SessionHandle, SessionHost};
 use super::intake::{FRAMES_PER_TURN, Intake};
 use super::outbox::Close;
-use super::poller::DirectReader;
+use super::poller::{DirectReader, Found};
 use super::shared_socket::SharedSocket;
 use super::stream::Received;
 
@@ -40,15 +40,15 @@ impl<H: SessionHost> SharedIntake<H> {
         self.intake.lock()
     }
 
-    /// Returns whether all that has arrived is handled.
-    fn read_all(&self, now: Instant, buffer: &mut [u8]) -> bool {
-        let Some(mut intake) = self.intake.try_lock().filter(|intake| intake.is_read_directly) else {
-            return false;
-        };
+    /// Returns none unless all that has arrived is handled.
+    fn read_all(&self, now: Instant, buffer: &mut [u8]) -> Option<Found> {
+        let mut intake = self.intake.try_lock().filter(|intake| intake.is_read_directly)?;
+        let mut found = Found::Other;
         intake.is_read_directly = !intake.info.outbox.is_congested()
             && match self.socket.try_read(buffer) {
                 Ok(Received { len, has_all }) => {
-                    let rest = take_requests(&mut intake, now, &buffer[..len]);
+                    let rest;
+                    (rest, found) = take_requests(&mut intake, now, &buffer[..len]);
                     if !rest.is_empty() {
                         self.socket.put_back(rest);
                     }
@@ -57,22 +57,23 @@ impl<H: SessionHost> SharedIntake<H> {
                 // After any other error the task reads the end.
                 Err(error) => error.kind() == io::ErrorKind::WouldBlock,
             };
-        intake.is_read_directly
+        intake.is_read_directly.then_some(found)
     }
 }
 
 impl<H: SessionHost> DirectReader for SharedIntake<H> {
-    fn read(&self, now: Instant, buffer: &mut [u8]) {
+    fn read(&self, now: Instant, buffer: &mut [u8]) -> Found {
         // A panic ends this connection, as it would in its own task. The poller has thousands of others.
-        let has_all = catch_unwind(AssertUnwindSafe(|| self.read_all(now, buffer))).unwrap_or_else(|_| {
+        let found = catch_unwind(AssertUnwindSafe(|| self.read_all(now, buffer))).unwrap_or_else(|_| {
             let mut intake = self.lock();
             intake.is_read_directly = false;
             intake.info.outbox.close(Close::INTERNAL);
-            false
+            None
         });
-        if !has_all {
+        if found.is_none() {
             self.socket.stream.registration.wake_reader();
         }
+        found.unwrap_or(Found::Other)
     }
 
     fn prefetch(&self) {
@@ -88,14 +89,16 @@ impl<H: SessionHost> DirectReader for SharedIntake<H> {
 }
 
 /// Handles the requests at the beginning of these bytes, and returns the rest.
-fn take_requests<'a, H: SessionHost>(intake: &mut Intake<H>, now: Instant, mut bytes: &'a [u8]) -> &'a [u8] {
-    let (encoding, mut taken) = (intake.info.encoding, 0);
+fn take_requests<'a, H: SessionHost>(intake: &mut Intake<H>, now: Instant, mut bytes: &'a [u8]) -> (&'a [u8], Found) {
+    let (encoding, mut taken, mut found) = (intake.info.encoding, 0, Found::Steps);
+    let kind = |message: &[u8]| kind_of(encoding, message);
     while taken < FRAMES_PER_TURN
         && intake.paused_until.is_none()
-        && let Some((message, rest)) = whole_message(bytes, encoding, intake.settings.frame_bytes_max)
+        && let Some((message, rest)) = whole_message(bytes, intake.settings.frame_bytes_max, kind)
     {
         intake.received_at = intake.received_at.max(now);
-        let is_taken = match intake.is_state_frame(&message) {
+        let is_state = intake.is_state_frame(&message);
+        let is_taken = match is_state {
             true => intake.state_frame(&message).is_ok(),
             // With an open session no request ends the turn.
             false => client::decode(encoding, &message)
@@ -105,8 +108,11 @@ fn take_requests<'a, H: SessionHost>(intake: &mut Intake<H>, now: Instant, mut b
         if !is_taken {
             break;
         }
+        if !(is_state && intake.session.as_ref().is_some_and(|session| session.is_paced())) {
+            found = Found::Other;
+        }
         intake.settings.counters.messages_in.inc();
         (bytes, taken) = (rest, taken + 1);
     }
-    bytes
+    (bytes, found)
 }

@@ -16,8 +16,8 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::{Control, Data, OpC
 const HEADER_BYTES_MAX: usize = 14;
 
 /// The message at the beginning of these bytes, unmasked, and what follows it. None unless it is there whole, in one frame of the
-/// right kind.
-pub(super) fn whole_message(bytes: &[u8], encoding: Encoding, len_max: usize) -> Option<(Bytes, &[u8])> {
+/// kind that `kind` names for it.
+pub(super) fn whole_message(bytes: &[u8], len_max: usize, kind: impl FnOnce(&[u8]) -> Data) -> Option<(Bytes, &[u8])> {
     let mut cursor = Cursor::new(bytes);
     let (header, len) = FrameHeader::parse(&mut cursor).ok()??;
     let is_ordinary = header.is_final && !(header.rsv1 || header.rsv2 || header.rsv3);
@@ -30,8 +30,7 @@ pub(super) fn whole_message(bytes: &[u8], encoding: Encoding, len_max: usize) ->
         *word = (u32::from_ne_bytes(*word) ^ u32::from_ne_bytes(mask)).to_ne_bytes();
     }
     last.iter_mut().zip(mask).for_each(|(byte, mask)| *byte ^= mask);
-    // Clients send no synced state, so the first byte says nothing about the kind.
-    (header.opcode == OpCode::Data(kind_of(encoding, &[]))).then(|| (message.into(), rest))
+    (header.opcode == OpCode::Data(kind(&message))).then(|| (message.into(), rest))
 }
 
 /// The kind of frame for a message: that of its encoding, but binary for synced state.
@@ -109,6 +108,10 @@ mod tests {
 
     const TEXT: OpCode = OpCode::Data(Data::Text);
 
+    fn json(message: &[u8]) -> Data {
+        kind_of(Encoding::Json, message)
+    }
+
     fn frame(opcode: OpCode, is_final: bool, payload: &[u8]) -> Vec<u8> {
         let (mask, mut bytes) = ([1, 22, 133, 244], Vec::new());
         let header = FrameHeader {
@@ -125,13 +128,13 @@ mod tests {
     #[test]
     fn only_a_whole_masked_message_of_the_right_kind_and_size_is_taken() {
         let good = frame(TEXT, true, b"hello");
-        let taken = |bytes: &[u8], len_max| whole_message(bytes, Encoding::Json, len_max).map(|(text, _)| text);
+        let taken = |bytes: &[u8], len_max| whole_message(bytes, len_max, json).map(|(text, _)| text);
         assert_eq!(taken(&good, 5).unwrap(), "hello");
         assert_eq!(taken(&good, 4), None);
-        assert_eq!(whole_message(&good, Encoding::MsgPack, 5), None);
+        assert_eq!(whole_message(&good, 5, |_| Data::Binary), None);
         let like_state = [rookery_state::wire::MARK];
-        assert!(taken(&frame(TEXT, true, &like_state), 5).is_some());
-        assert_eq!(taken(&frame(OpCode::Data(Data::Binary), true, &like_state), 5), None);
+        assert_eq!(taken(&frame(TEXT, true, &like_state), 5), None);
+        assert!(taken(&frame(OpCode::Data(Data::Binary), true, &like_state), 5).is_some());
         assert!((0..good.len()).all(|len| taken(&good[..len], 5).is_none()));
         // The bits of the first byte are the last frame's, three reserved ones and the kind; the next is the mask's.
         for bit in 0..9 {
@@ -154,7 +157,7 @@ mod tests {
         #[test]
         fn a_message_is_unmasked_whatever_its_length(message in prop::collection::vec(any::<u8>(), 0..300), rest: Vec<u8>) {
             let bytes = [frame(TEXT, true, &message), rest.clone()].concat();
-            prop_assert_eq!(whole_message(&bytes, Encoding::Json, 300), Some((message.into(), &rest[..])));
+            prop_assert_eq!(whole_message(&bytes, 300, |_| Data::Text), Some((message.into(), &rest[..])));
         }
 
         #[test]

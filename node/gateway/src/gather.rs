@@ -5,6 +5,9 @@
 //! grows only while the processors are full, and shrinks when they have time again. There is none for few players, and none for clients
 //! that send their next input as soon as they have an answer.
 //!
+//! Paced inputs wait for their tick anyway, and those for one group of matches arrive close together. While a poller gets hardly anything
+//! else, it reads such a stream once a millisecond, whatever the load.
+//!
 //! Invariant: a shorter pause that proved too short is not tried again until the load has fallen or [`REMEMBERED_FOR`] has passed.
 //!
 //! Pure.
@@ -46,6 +49,9 @@ const MARGIN: u32 = 5;
 /// How long a try of a shorter pause counts.
 const REMEMBERED_FOR: Duration = Duration::from_secs(30);
 
+/// Steps are read at intervals if they were this share of the last window's events, in percent. The rest are pings and chat.
+const STEPS_MIN: u64 = 95;
+
 /// The window in which a socket last had an event.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct LastSeen(Option<u32>);
@@ -62,6 +68,9 @@ pub(super) struct Gather {
     tried: Option<Shortening>,
     /// The last shortening that had to be taken back.
     failed: Option<Shortening>,
+    /// Whether the last window had hardly anything but steps, and when the last one was read.
+    has_only_steps: bool,
+    stepped_at: Duration,
 }
 
 #[derive(Debug, Default)]
@@ -70,6 +79,7 @@ struct Window {
     began: Duration,
     sockets: u64,
     events: u64,
+    steps_read: u64,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -93,11 +103,23 @@ impl Gather {
         window.sockets += u64::from(socket.0.replace(window.number) != Some(window.number));
     }
 
+    /// Counts a poll with so many `events`, of which so many brought only paced inputs. Returns whether more of those are likely to come
+    /// within a millisecond, and may wait for it.
+    pub(super) fn note_steps(&mut self, now: Duration, events: usize, steps: usize) -> bool {
+        if steps == 0 {
+            return false;
+        }
+        self.window.steps_read += steps as u64;
+        let follows = now < std::mem::replace(&mut self.stepped_at, now) + STEP / 2;
+        self.has_only_steps && !self.pause_max.is_zero() && steps == events && (follows || steps > 1)
+    }
+
     /// Returns the time from this poll to the next; zero means at the next event. `load` is asked at the end of a window, for the load
     /// since it was last asked.
     pub(super) fn pause(&mut self, now: Duration, load: impl FnOnce() -> u32) -> Duration {
         if now >= self.window.began + WINDOW {
             self.adjust(now, load());
+            self.has_only_steps = self.window.steps_read * 100 >= self.window.events.max(1) * STEPS_MIN;
             self.window = Window {
                 number: self.window.number.wrapping_add(1),
                 began: now,

@@ -61,6 +61,11 @@ pub trait SessionHandle: Send + Sync + 'static {
     /// Handles a frame of synced state. Its confirmation counts also if its input was refused for its rate.
     fn state_frame(self: &Arc<Self>, _frame: StateFrame) {}
 
+    /// Whether the last frame of synced state was for a match with paced inputs, where it waits for a tick.
+    fn is_paced(&self) -> bool {
+        false
+    }
+
     /// The socket is gone, and nothing more is written from its outbox. Called once.
     fn socket_closed(&self);
 }

@@ -27,10 +27,18 @@ const RETRY_AFTER: Duration = Duration::from_millis(1);
 /// What a [`DirectReader`] reads at once: dozens of inputs.
 const READ_BYTES: usize = 4 << 10;
 
+/// What a [`DirectReader`] has read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Found {
+    /// Only frames for matches with paced inputs.
+    Steps,
+    Other,
+}
+
 /// Reads a socket in the poller's task.
 pub(super) trait DirectReader: Send + Sync {
     /// Takes the event that there is something to read. What it does not read it leaves to [`Registration::wake_reader`].
-    fn read(&self, now: Instant, buffer: &mut [u8]);
+    fn read(&self, now: Instant, buffer: &mut [u8]) -> Found;
 
     /// Asks for the memory that the next read needs.
     fn prefetch(&self);
@@ -150,8 +158,9 @@ impl SocketSet {
             }
             self.note(&events, &mut gather, &mut due);
             due.tasks.drain(..).for_each(Waker::wake);
-            due.read(polled, &mut buffer);
-            if events.iter().count() == EVENTS_PER_TURN {
+            let (count, steps) = (events.iter().count(), due.read(polled, &mut buffer));
+            let is_stream = gather.note_steps(polled - began, count, steps);
+            if count == EVENTS_PER_TURN {
                 tokio::task::yield_now().await;
             } else if !pause.is_zero() {
                 // While the runtime watches the set, each event wakes a thread.
@@ -160,6 +169,10 @@ impl SocketSet {
                 counters.gather_pauses.observe(pause.as_secs_f64());
                 // Timers round up to a whole millisecond.
                 tokio::time::sleep_until(polled + pause).await;
+            } else if is_stream {
+                alarm = None;
+                // This is the shortest sleep: until the next whole millisecond of the runtime's clock.
+                tokio::time::sleep(Duration::from_micros(1)).await;
             } else if next_event(&mut alarm, &self.registry).await.is_err() {
                 tokio::time::sleep(RETRY_AFTER).await;
             }
@@ -193,16 +206,18 @@ impl SocketSet {
 }
 
 impl Due {
-    /// With thousands of sockets the state of each has left the caches. That of the next ones arrives during a system call.
-    fn read(&mut self, now: Instant, buffer: &mut [u8]) {
-        let mut readers = self.readers.drain(..);
+    /// With thousands of sockets the state of each has left the caches. That of the next ones arrives during a system call. Returns
+    /// how many had only steps.
+    fn read(&mut self, now: Instant, buffer: &mut [u8]) -> usize {
+        let (mut readers, mut steps) = (self.readers.drain(..), 0);
         while let Some(reader) = readers.next() {
             if let [next, later @ ..] = readers.as_slice() {
                 later.first().inspect(|later| Region::of(&***later).prefetch());
                 next.prefetch();
             }
-            reader.read(now, buffer);
+            steps += usize::from(reader.read(now, buffer) == Found::Steps);
         }
+        steps
     }
 }
 

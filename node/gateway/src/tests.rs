@@ -131,6 +131,15 @@ impl SessionHandle for Session {
         let _ = self.events.send(SessionEvent::Refused { match_id, n, retry_ms });
     }
 
+    fn has_state(&self) -> bool {
+        true
+    }
+
+    fn state_frame(self: &Arc<Self>, _: crate::host::StateFrame) {
+        let is_direct = tokio::task::id() != self.task;
+        let _ = self.events.send(SessionEvent::Read { is_direct });
+    }
+
     fn socket_closed(&self) {
         let _ = self.events.send(SessionEvent::Closed);
     }

@@ -88,6 +88,8 @@ pub struct Session {
     /// The offers of the node that owns its matches; none if the client gets none.
     shortcut: Option<Box<Mutex<Shortcut>>>,
     closed: AtomicBool,
+    /// Whether its last frame of synced state was for a match with paced inputs.
+    is_paced: AtomicBool,
 }
 
 /// A match in which this session has a seat, or has asked for one.
@@ -151,6 +153,7 @@ impl Session {
             sent_on_until_ms: AtomicU64::new(0),
             shortcut: None,
             closed: AtomicBool::new(false),
+            is_paced: AtomicBool::new(false),
         }
     }
 

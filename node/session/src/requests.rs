@@ -194,6 +194,7 @@ impl SessionHandle for Session {
             return;
         };
         let (mut link, now_ms) = (link.lock(), self.hub.context().now_ms());
+        self.is_paced.store(link.is_paced(now_ms), Ordering::Relaxed);
         link.confirm_frames(now_ms, self, seat, frame.received);
         if let Some(input) = frame.input {
             link.send_from_frame(now_ms, self, seat, input, &*self.hub);
@@ -201,6 +202,10 @@ impl SessionHandle for Session {
         if let Some(retry_ms) = frame.retry_ms {
             link.input_refused(now_ms, self, retry_ms);
         }
+    }
+
+    fn is_paced(&self) -> bool {
+        self.is_paced.load(Ordering::Relaxed)
     }
 
     fn socket_closed(&self) {

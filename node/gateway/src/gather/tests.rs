@@ -39,6 +39,24 @@ impl Poller {
 }
 
 #[test]
+fn a_stream_of_steps_is_read_at_intervals_only_where_hardly_anything_else_comes() {
+    // After a window with so many steps among 100 events: whether each of these polls, 100 µs apart, is followed by a pause.
+    let pauses = |pause_max, steps, polls: &[(usize, usize)]| {
+        let mut poller = Poller::new(pause_max);
+        poller.gather.note_steps(Duration::ZERO, 100, steps);
+        assert_eq!(poller.window(100, 1, 10), 0);
+        let times = (0..).map(|index| WINDOW + Duration::from_micros(100) * index);
+        let note = |(now, (events, steps)): (_, &(_, _))| poller.gather.note_steps(now, *events, *steps);
+        Vec::from_iter(times.zip(polls).map(note))
+    };
+    let polls = [(1, 1), (1, 1), (0, 0), (3, 2)];
+    assert_eq!(pauses(DEFAULT, 95, &polls), [false, true, false, false]);
+    assert_eq!(pauses(DEFAULT, 95, &[(2, 2)]), [true]);
+    assert_eq!(pauses(DEFAULT, 94, &polls), [false; 4]);
+    assert_eq!(pauses(Duration::ZERO, 100, &polls), [false; 4]);
+}
+
+#[test]
 fn only_many_players_at_the_pace_of_a_game_are_gathered() {
     for (sockets, events_each, expected) in [
         (500, 2, 4),

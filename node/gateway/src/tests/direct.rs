@@ -82,6 +82,25 @@ async fn requests_keep_their_order_however_they_are_framed_and_cut() {
 }
 
 #[tokio::test]
+async fn frames_of_synced_state_are_read_directly_too_but_not_as_text() {
+    let mut gateway = Gateway::start(Settings::default()).await;
+    let (mut client, _outbox) = gateway.opened().await;
+    let stream = client.socket.get_mut();
+    let confirmation = [rookery_state::wire::MARK, 0, 1];
+    for tries in 0.. {
+        assert!(tries < 100, "the socket's task goes on reading");
+        let bytes = frame(OpCode::Data(Data::Binary), true, &confirmation);
+        stream.write_all(&bytes).await.unwrap();
+        if gateway.event().await == (SessionEvent::Read { is_direct: true }) {
+            break;
+        }
+    }
+    stream.write_all(&whole(&confirmation)).await.unwrap();
+    assert_eq!(gateway.event().await, SessionEvent::Closed);
+    assert_closed(client.closed().await, Close::NOT_UTF8);
+}
+
+#[tokio::test]
 async fn a_whole_request_inside_of_another_message_is_none() {
     let mut gateway = Gateway::start(Settings::default()).await;
     let (mut client, _outbox) = gateway.opened().await;

@@ -84,7 +84,7 @@ impl<L: Listener> MatchLink<L> {
             local.is_unserved = index.map_or(true, |index| served[index].1 >= self.last);
         }
         for (seat, pace) in frame.paces {
-            self.advise(seat, pace);
+            self.advise(now_ms, seat, pace);
         }
         for item in frame.items {
             self.confirmation.note(&item);

@@ -25,6 +25,9 @@ use crate::listener::Listener;
 /// The schema with which clients lose their rows when a match is upgraded to a version without synced state.
 const NO_STATE: &str = r#"{"tables":[{"key":"none"}]}"#;
 
+/// For so long after a pace a match counts as paced. Each seat that makes steps gets three or four a second.
+const PACED_FOR_MS: u64 = 1_000;
+
 /// The synced state of a link.
 #[derive(Default)]
 pub(super) struct LinkState {
@@ -35,6 +38,7 @@ pub(super) struct LinkState {
     allowances: Allowances,
     /// The first seat for which the allowance did not suffice the last time. It is the next to be served.
     starved: Option<Seat>,
+    paced_until_ms: u64,
 }
 
 /// Whether a client that is behind gets a frame.
@@ -201,12 +205,18 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// Tells a seat's client how fast to make its paced inputs.
-    pub(super) fn advise(&self, seat: Seat, pace: u16) {
+    pub(super) fn advise(&mut self, now_ms: u64, seat: Seat, pace: u16) {
+        self.state.paced_until_ms = now_ms + PACED_FOR_MS;
         if let Some(local) = self.seats.get(&seat)
             && let Some(feed) = &local.feed
         {
             feed.advise(&*local.session, pace);
         }
+    }
+
+    /// Whether the match's inputs are paced, as far as its owner's frames show that.
+    pub fn is_paced(&self, now_ms: u64) -> bool {
+        now_ms < self.state.paced_until_ms
     }
 
     /// Serves the clients that waited for room in their sockets, or for their turn.
