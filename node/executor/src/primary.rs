@@ -8,6 +8,7 @@
 
 #![deny(clippy::disallowed_methods)]
 
+mod known_pages;
 mod refresh;
 
 use std::collections::VecDeque;
@@ -15,13 +16,15 @@ use std::ops::Range;
 use std::time::Duration;
 
 use rookery_ownership::lease::Moment;
-use rookery_ownership::message::Batch;
+use rookery_ownership::message::{Answer, Batch};
 use rookery_ownership::owner::{AHEAD_BYTES_MAX, AHEAD_EVENTS_MAX, Effect, Input, Keeps, Owner, WaitsFor};
 use rookery_ownership::row::{Configuration, Swap};
 use rookery_protocol::peer::replication::{Changes, Replication, ReplicationBody};
 use rookery_protocol::peer::{DownFrame, MoveCause};
 use rookery_protocol::{Digest, MatchId, NodeLife};
 
+use self::known_pages::LastSnapshot;
+pub use self::known_pages::{KnownPages, join_parts};
 use self::refresh::RefreshSchedule;
 use super::room::{BackupRule, CapturedRoom, Room, RoomEffect};
 
@@ -64,6 +67,13 @@ pub enum BackupChoice {
 pub trait PrimaryIo {
     fn send(&self, to: &NodeLife, message: Replication);
     fn send_snapshot(&self, to: &NodeLife, match_id: MatchId, epoch: u64, at: u64, room: CapturedRoom);
+
+    /// Like [`PrimaryIo::send_snapshot`], but it may leave out the pages that the node is `known` to have.
+    fn send_next_snapshot(&self, to: &NodeLife, place: (MatchId, u64, u64), room: CapturedRoom, _known: KnownPages) {
+        let (match_id, epoch, at) = place;
+        self.send_snapshot(to, match_id, epoch, at, room);
+    }
+
     /// Reads the match's row, after this swap. The row comes back as an input.
     fn ask_row(&self, match_id: MatchId, swap: Option<Swap<NodeLife>>);
     fn find_backup(&self, except: Option<&NodeLife>) -> BackupChoice;
@@ -146,6 +156,7 @@ pub struct Primary {
     begins_alone_by_ms: u64,
     moving: Option<Move>,
     refresh: RefreshSchedule,
+    last_snapshot: Option<LastSnapshot>,
     /// The time that events have taken since the last pass.
     busy: Duration,
     /// From the beginning of the last long call until a moment after its end. An answer that came then may still wait in an inbox.
@@ -183,6 +194,7 @@ impl Primary {
             begins_alone_by_ms: 0,
             moving: None,
             refresh: RefreshSchedule::default(),
+            last_snapshot: None,
             busy: Duration::ZERO,
             deaf_ms: 0..0,
             next_tick_ms: None,
@@ -400,6 +412,12 @@ impl Primary {
 
     fn step(&mut self, moment: Moment, input: OwnerInput, room: &mut Room, io: &dyn PrimaryIo) {
         let (match_id, mut found) = (room.id(), None);
+        let is_refresh = matches!(input, Input::Refresh);
+        if let (Input::Answer { from, answer }, Some(last)) = (&input, &mut self.last_snapshot)
+            && let Answer::Has { image, .. } = answer.answer
+        {
+            last.acknowledged(from, image);
+        }
         self.owner.step(moment, input, &mut self.effects);
         for effect in self.effects.drain(..) {
             match effect {
@@ -420,7 +438,11 @@ impl Primary {
                         room.set_copy_before_0_3(true);
                     }
                     if let Some(captured) = room.capture_room(moment.now_ms) {
-                        io.send_snapshot(&to, match_id, epoch, at, captured);
+                        // Nobody waits for a refresh. Any other snapshot is whole, so that it cannot fail to fit.
+                        let last = self.last_snapshot.take().filter(|_| is_refresh);
+                        let (last, known) = LastSnapshot::follow(last, &to, at);
+                        self.last_snapshot = Some(last);
+                        io.send_next_snapshot(&to, (match_id, epoch, at), captured, known);
                     }
                     self.refresh = RefreshSchedule::after(room.game().base_bytes());
                 }

@@ -28,7 +28,7 @@ use rookery_ownership::message::{Answer, Batch, Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;
 use rookery_protocol::peer::MoveCause;
 use rookery_protocol::peer::replication::{
-    FORMAT, FORMAT_PACKED, Piece, RECORDS_2, RECORDS_3, Replication, ReplicationBody, SYNCED_STATE,
+    FORMAT, FORMAT_PACKED, IMAGE_PARTS, Piece, RECORDS_2, RECORDS_3, Replication, ReplicationBody, SYNCED_STATE,
 };
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
 
@@ -43,7 +43,7 @@ use rookery_config::Service;
 use rookery_executor::Executor;
 use rookery_executor::capacity::Capacity;
 use rookery_executor::fence::Fence;
-use rookery_executor::primary::{BackupChoice, OwnerInput, PrimaryIo};
+use rookery_executor::primary::{BackupChoice, KnownPages, OwnerInput, PrimaryIo, join_parts};
 use rookery_executor::room::CapturedRoom;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -119,7 +119,7 @@ impl Replicator {
         context.spawn(Arc::clone(self).compare_copies());
         if let Err(error) = context.cluster().set_fact(
             FORMATS,
-            &format!("{FORMAT},{FORMAT_PACKED},{RECORDS_2},{RECORDS_3},{SYNCED_STATE}"),
+            &format!("{FORMAT},{FORMAT_PACKED},{RECORDS_2},{RECORDS_3},{SYNCED_STATE},{IMAGE_PARTS}"),
         ) {
             tracing::error!(%error, "this node cannot offer itself as a backup");
         }
@@ -204,6 +204,19 @@ impl Replicator {
                 } else {
                     let body = ReplicationBody::Refused;
                     self.send_small(&from, Replication { match_id, epoch, body }.to_wire());
+                }
+            }
+            ReplicationBody::NextSnapshot {
+                at,
+                mut snapshot,
+                image,
+            } => {
+                let earlier = self.copies.lock().encoded_image(match_id);
+                // Otherwise the owner gets no answer about it, and sends its next snapshot whole.
+                if let Some(image) = earlier.and_then(|earlier| join_parts(&image, &earlier)) {
+                    snapshot.image = image;
+                    let image = CopyImage::Received(snapshot);
+                    told(Body::Image { at, image }, None);
                 }
             }
             ReplicationBody::Append {
@@ -391,13 +404,26 @@ impl PrimaryIo for Replicator {
     }
 
     fn send_snapshot(&self, to: &NodeLife, match_id: MatchId, epoch: u64, at: u64, room: CapturedRoom) {
+        self.send_next_snapshot(to, (match_id, epoch, at), room, KnownPages::default());
+    }
+
+    fn send_next_snapshot(&self, to: &NodeLife, place: (MatchId, u64, u64), room: CapturedRoom, known: KnownPages) {
+        let (match_id, epoch, at) = place;
         let member = self.parts.member.find(&to.name);
+        let takes_parts = member.as_ref().and_then(|member| states(member, IMAGE_PARTS)) == Some(true);
         let format = member
             .and_then(|member| common_format(member.facts.get(FORMATS)?))
             .unwrap_or(FORMAT);
         self.transfers.send(to, room.bytes(), move || {
-            let snapshot = Box::new(room.encode(format));
-            let body = ReplicationBody::Snapshot { at, snapshot };
+            let mut pages = Vec::new();
+            let mut snapshot = Box::new(room.encode_noting(format, |page| pages.push(page)));
+            let body = match takes_parts.then(|| known.cut(&snapshot.image, &pages)).flatten() {
+                Some(image) => {
+                    snapshot.image.clear();
+                    ReplicationBody::NextSnapshot { at, snapshot, image }
+                }
+                None => ReplicationBody::Snapshot { at, snapshot },
+            };
             Replication { match_id, epoch, body }.to_wire()
         });
     }

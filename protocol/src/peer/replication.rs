@@ -27,6 +27,9 @@ pub const RECORDS_3: &str = "r3";
 /// Stated beside the formats by a node that runs and serves matches with synced state.
 pub const SYNCED_STATE: &str = "s1";
 
+/// Stated beside the formats by a node that takes [`ReplicationBody::NextSnapshot`].
+pub const IMAGE_PARTS: &str = "p1";
+
 /// A message about the copy of one match.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Replication {
@@ -39,11 +42,17 @@ pub struct Replication {
     pub body: ReplicationBody,
 }
 
-/// The first three come from the owner, the others are answers.
+/// The first four come from the owner, the others are answers.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum ReplicationBody {
     /// The match as it was at this place.
     Snapshot { at: u64, snapshot: Box<Snapshot> },
+    /// A snapshot whose image is empty, and is to be put together from these parts and the image of the last one.
+    NextSnapshot {
+        at: u64,
+        snapshot: Box<Snapshot>,
+        image: ImageParts,
+    },
     /// What happened between two places.
     #[serde(rename = "a")]
     Append {
@@ -85,6 +94,25 @@ pub struct Snapshot {
     pub part: Bytes,
     /// Always with the room's state.
     pub since: Changes,
+}
+
+/// An encoded image, for a node that has an earlier one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImageParts {
+    pub parts: Vec<ImagePart>,
+    /// The 64-bit XXH3 of the whole image.
+    pub checksum: u64,
+}
+
+/// Some new bytes of an image, and after them `len` bytes of the earlier image, beginning at `from`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImagePart {
+    #[serde(rename = "n")]
+    pub new: Bytes,
+    #[serde(rename = "f")]
+    pub from: u64,
+    #[serde(rename = "l")]
+    pub len: u64,
 }
 
 /// What happened in a match.

@@ -108,6 +108,11 @@ impl Image {
 
     /// Encodes the image, with its hash at the end.
     pub fn encode(&self) -> Vec<u8> {
+        self.encode_noting(drop)
+    }
+
+    /// Encodes the image, and tells `note` where each page lies in the result.
+    pub fn encode_noting(&self, mut note: impl FnMut(std::ops::Range<usize>)) -> Vec<u8> {
         let mut out = Vec::with_capacity(self.bytes() + 128);
         out.push(VERSION);
         out.extend_from_slice(&self.module.0);
@@ -117,11 +122,13 @@ impl Image {
             put_number(&mut out, memory.pages.len() as u32);
             let mut next = 0;
             for (index, page) in &memory.pages {
+                let start = out.len();
                 put_number(&mut out, index - next);
                 next = index + 1;
                 out.extend_from_slice(&page.hash.to_le_bytes());
                 put_number(&mut out, page.data.len() as u32);
                 out.extend_from_slice(&page.data);
+                note(start..out.len());
             }
         }
         put_number(&mut out, self.words.len() as u32);

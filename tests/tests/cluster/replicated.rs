@@ -60,6 +60,47 @@ async fn a_missing_backup_is_visible_until_there_is_one_and_a_copy_goes_with_its
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn later_snapshots_carry_only_the_pages_that_changed_and_the_backup_continues_from_them() {
+    // Of memory that does not compress. So many inputs of this size make two snapshots due.
+    const NOISE_BYTES: usize = 128 << 10;
+    const INPUTS: usize = 140;
+    const INPUT_BYTES: usize = 12 << 10;
+    let fill = format!(
+        "(loop $words
+           (global.set $noise (i64.add (i64.mul (global.get $noise) (i64.const 6364136223846793005)) (i64.const 1)))
+           (i64.store offset=327680 (local.get $i) (global.get $noise))
+           (br_if $words (i32.lt_u (local.tee $i (i32.add (local.get $i) (i32.const 8))) (i32.const {NOISE_BYTES}))))"
+    );
+    let mut guest = rookery_test_guest::tape("1.0.0").pages(8);
+    guest = guest
+        .with("(global $noise (mut i64) (i64.const 1))")
+        .on("start", fill + "(call $ok)");
+    // `replicated`
+    guest.durability = 1;
+    let builder = TestCluster::builder(3).set("limits.inputs", "100000/s burst 100000");
+    let mut cluster = builder.start().await;
+    cluster.ops(0).publish(&guest.component()).await;
+    let (id, [owner, ..], ana) = played(&cluster, "tape").await;
+    let (ops, mut n) = (cluster.ops(owner), 0);
+    let mut play = async |inputs| {
+        for _ in 0..inputs {
+            n += 1;
+            ana.send(&id, n, json!(["a".repeat(INPUT_BYTES)])).await;
+            assert_eq!(output(&ana, Value::is_string).await, "[".repeat(n as usize));
+        }
+    };
+    eventually("two snapshots are smaller than the match", async || {
+        let before = ops.metric("rookery_replication_bytes_total").await.unwrap();
+        play(INPUTS).await;
+        let sent = ops.metric("rookery_replication_bytes_total").await.unwrap() - before;
+        sent < (INPUTS * INPUT_BYTES + NOISE_BYTES) as f64
+    })
+    .await;
+    cluster.node_mut(owner).kill();
+    play(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_stored_match_keeps_its_upgrade_its_timers_and_its_writes_through_two_deaths() {
     let mut cluster = TestCluster::start(3).await;
     cluster.ops(0).publish(ledger()).await;

@@ -7,6 +7,7 @@
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 use rookery_protocol::client::Role;
@@ -67,8 +68,14 @@ impl CapturedRoom {
 
     /// Encodes it in a format that the backup reads.
     pub fn encode(self, format: u32) -> Snapshot {
+        self.encode_noting(format, drop)
+    }
+
+    /// Encodes it, and tells `note` where each page lies in the snapshot's image.
+    pub fn encode_noting(self, format: u32, note: impl FnMut(Range<usize>)) -> Snapshot {
+        let image = self.history.image().map(|image| image.encode_noting(note));
         Snapshot {
-            image: self.history.image().map(Image::encode).unwrap_or_default().into(),
+            image: image.unwrap_or_default().into(),
             since: Changes {
                 now_ms: self.now_ms,
                 journal: self.history.journal().encode().into(),

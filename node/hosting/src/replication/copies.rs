@@ -145,6 +145,14 @@ impl Copies {
         self.by_id.contains_key(&match_id)
     }
 
+    /// The image of a match's copy, as its owner sent it.
+    pub(super) fn encoded_image(&self, match_id: MatchId) -> Option<bytes::Bytes> {
+        match self.by_id.get(&match_id)?.machine.contents()?.0 {
+            CopyImage::Received(snapshot) => Some(snapshot.image.clone()),
+            CopyImage::Kept(_) => None,
+        }
+    }
+
     /// What the copies take, and what those of one owner would take on top at most if they ran.
     pub(super) fn reserve(&self) -> Reserve {
         let (mut reserve, mut by_owner) = (Reserve::default(), BTreeMap::<&NodeLife, (u64, u64)>::new());
