@@ -345,7 +345,7 @@ impl Executor {
 
     /// Delivers a gateway's message; false if too many commands wait.
     pub fn up(&self, from: NodeLife, up: Up) -> bool {
-        self.send(up.target, RoomCommand::Up { from, up })
+        self.shard(up.target).push_up(from, up, self.clock_start)
     }
 
     /// This life of a node is over.

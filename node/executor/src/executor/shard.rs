@@ -4,14 +4,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::Thread;
+use std::time::Instant;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use rookery_cluster::directory::Tenure;
 use rookery_protocol::client::ListedMatch;
+use rookery_protocol::peer::{Up, UpBody};
 use rookery_protocol::{Digest, MatchId, NodeLife};
+use rookery_state::steps::StepRule;
 use tokio::sync::Notify;
 
-use super::command::Command;
+use super::command::{Command, RoomCommand};
+use super::id_map::IdMap;
 use super::slow_places::SlowPlaces;
 use crate::last_views::LastViews;
 use crate::room::SaveHealth;
@@ -19,6 +23,9 @@ use crate::throttle::Throttle;
 
 /// Commands that wait for one thread. A full inbox refuses: a client's input is resent, a request is answered `unavailable`.
 const INBOX_MAX: usize = 65_536;
+
+/// Paced inputs that wait without waking their thread. One more wakes it: they are taken before ticks, and must not delay those.
+pub(super) const STEPS_MAX: usize = 128;
 
 /// A live match, as the rest of this node reads it without asking its thread.
 #[derive(Debug, Clone)]
@@ -51,6 +58,8 @@ pub(super) struct Shard {
     pub(super) inbox: Mutex<Vec<Command>>,
     /// Set by the thread before it sleeps, so that only the first command has to wake it.
     pub(super) asleep: AtomicBool,
+    /// The paced matches for whose next tick the thread wakes by itself; see `worker/steps.rs`.
+    pub(super) paced: RwLock<IdMap<StepRule>>,
     /// None before the thread runs, and while a slow one does not.
     pub(super) thread: Mutex<Option<Thread>>,
     /// When the sleeping thread wakes by itself, on the worker's clock.
@@ -77,6 +86,23 @@ impl Shard {
         drop(inbox);
         self.wake();
         true
+    }
+
+    /// Queues a gateway's message; false if the inbox is full. A step of a paced match lets the thread sleep: it waits for a tick anyway.
+    pub(super) fn push_up(&self, from: NodeLife, up: Up, clock_start: Instant) -> bool {
+        if let UpBody::Input { data, .. } | UpBody::FrameInput { data, .. } = &up.body {
+            // Held until the step is queued. So a thread that takes the match out finds the step before it sleeps again.
+            let paced = self.paced.read();
+            if paced.get(&up.target).is_some_and(|rule| rule.is_step(data)) {
+                let mut inbox = self.inbox.lock();
+                if self.asleep.load(Ordering::Acquire) && inbox.len() < STEPS_MAX {
+                    let arrived_us = clock_start.elapsed().as_micros() as u64;
+                    inbox.push(Command::Step { from, up, arrived_us });
+                    return true;
+                }
+            }
+        }
+        self.push(Command::Room(up.target, RoomCommand::Up { from, up }))
     }
 
     /// Queues a command that must not be lost, even if the inbox is full. Only for commands that come once for each effect, link or

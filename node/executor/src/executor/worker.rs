@@ -3,16 +3,18 @@
 //! Here are a pass, how a room is stepped, and how its results leave. The files of `worker/` have the other methods of [`Worker`]:
 //! `commands` (what a command does), `pausing` (frozen matches, and matches whose lease has lapsed), `giving_way` (calls that take long),
 //! `away` (matches that go to a slow thread, and come back), `replicating` (matches with a copy on another node), `writes` (effects, and
-//! the end after them). `station` has the thread and the task that run a worker.
+//! the end after them), `steps` (paced inputs, which wake nobody). `groups` says which matches tick together. `station` has the thread and the task that run a worker.
 
 mod away;
 mod commands;
 mod giving_way;
+mod groups;
 pub(super) mod owned;
 mod pausing;
 mod replica_state;
 mod replicating;
 pub(super) mod station;
+mod steps;
 mod tallies;
 mod taping;
 mod versions;
@@ -31,6 +33,7 @@ use rookery_runtime::wasm::cpu_time::thread_cpu_time;
 use rookery_runtime::wasm::give_way::GIVE_WAY_AFTER;
 
 use self::away::{AWAY_FOR, Away};
+use self::groups::Groups;
 use self::owned::Owned;
 use self::station::Station;
 use self::tallies::Tallies;
@@ -126,6 +129,7 @@ pub(super) struct Worker {
     /// Rooms that go there as soon as the current command is done.
     leaving: Vec<usize>,
     wakes: Wakes,
+    groups: Groups,
     dirty: Vec<usize>,
     effects: Vec<RoomEffect>,
     /// Commands that were taken from the inbox, and are not carried out yet. What is left of a pass is here and in `every`, and not on the
@@ -172,6 +176,7 @@ impl Worker {
             away: IdMap::default(),
             leaving: Vec::new(),
             wakes: Wakes::default(),
+            groups: Groups::default(),
             dirty: Vec::new(),
             effects: Vec::new(),
             taken: VecDeque::new(),
@@ -217,6 +222,7 @@ impl Worker {
         }
         self.continue_every();
         self.send_away();
+        self.take_steps();
         self.run_due();
         let did = if self.taken.is_empty() {
             Did::Nothing
@@ -375,6 +381,9 @@ impl Worker {
             let ended_ms = owned.match_ms(self.clock.as_micros() as u64);
             if counts.tick_late_ms.is_some() {
                 owned.room.tick_took(ended_ms, self.clock - began);
+                if owned.room.pace_rule().is_some() {
+                    self.groups.ticked(&mut owned.phase, began, took);
+                }
             }
             if counts.cut_cost > Duration::ZERO || cpu > GIVE_WAY_AFTER {
                 let (module, mut throttle) = (owned.room.game().part().start().digest, self.threads.throttle());
@@ -570,6 +579,11 @@ impl Worker {
             return;
         };
         let now_us = self.clock.as_micros() as u64;
+        steps::announce(
+            owned,
+            &self.shard,
+            wake_us.is_some() && matches!(self.place, Place::Home(_)),
+        );
         let wake_us = replicating::wake_us(owned, now_us, wake_us);
         // A room that has more to do than fits into a turn goes behind all rooms that are due: its delay must not become theirs.
         let wake_us = wake_us.map(|wake_us| wake_us.max(now_us));
@@ -604,7 +618,8 @@ impl Worker {
     }
 
     fn take_room(&mut self, slot: usize) -> Option<Box<Owned>> {
-        let owned = self.rooms.get_mut(slot)?.take()?;
+        let mut owned = self.rooms.get_mut(slot)?.take()?;
+        steps::announce(&mut owned, &self.shard, false);
         self.leased -= usize::from(owned.room.config().leased);
         self.by_id.remove(&owned.room.id());
         self.free.push(slot);

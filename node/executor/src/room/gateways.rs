@@ -17,7 +17,7 @@ use rookery_protocol::{NodeLife, NodeName, PlayerId, Seat, SessionId};
 
 use self::claims::{Claim, Holder};
 use super::admission::refused;
-use super::pacing::Input;
+use super::inputs::input_of;
 use super::{Phase, Room, RoomEffect, mail, missed};
 use crate::stream::Stream;
 use rookery_runtime::matches::event::{Event, Occupant, Topic};
@@ -57,46 +57,10 @@ impl Room {
                 self.join(now_ms, from, up.stream, *request, out);
             }
             UpBody::Leave { req, seat, attachment } => self.leave(now_ms, from, up.stream, req, seat, attachment, out),
-            UpBody::Input {
-                seat,
-                attachment,
-                n,
-                id,
-                data,
-            } => {
-                self.input(
-                    now_ms,
-                    from,
-                    up.stream,
-                    Input {
-                        seat,
-                        attachment,
-                        n,
-                        id,
-                        data,
-                        is_in_frame: false,
-                        seen_ms: None,
-                    },
-                    out,
-                );
-            }
-            UpBody::FrameInput {
-                seat,
-                attachment,
-                n,
-                seen_ms,
-                data,
-            } => {
-                let input = Input {
-                    seat,
-                    attachment,
-                    n,
-                    id: None,
-                    data,
-                    is_in_frame: true,
-                    seen_ms,
-                };
-                self.input(now_ms, from, up.stream, input, out);
+            UpBody::Input { .. } | UpBody::FrameInput { .. } => {
+                if let Some(input) = input_of(&up.body) {
+                    self.input(now_ms, from, up.stream, input, out);
+                }
             }
             UpBody::Detach { req, seat, attachment } => {
                 self.detach(now_ms, seat, attachment, out);

@@ -6,9 +6,10 @@
 #![deny(clippy::disallowed_methods)]
 
 use rookery_protocol::client::LeaveReason;
-use rookery_protocol::peer::Item;
+use rookery_protocol::peer::{Item, Up, UpBody};
 use rookery_protocol::{NodeLife, PlayerId, Seat};
 use rookery_runtime::matches::event::{Event, Outcome};
+use rookery_state::steps::StepRule;
 
 use super::pacing::{Due, Input, Offered, Pacing};
 use super::{Phase, Room, RoomEffect};
@@ -53,6 +54,27 @@ impl Room {
         } else if let Some(pacing) = &mut self.pacing {
             pacing.repeated(seat, n);
         }
+    }
+
+    /// The pace of the match's inputs, if it has one.
+    pub fn pace_rule(&self) -> Option<&StepRule> {
+        self.pacing.as_ref().map(|pacing| pacing.rule())
+    }
+
+    /// Puts a message into its seat's buffer, as of the time at which it arrived, if it is the seat's next paced input. This calls no
+    /// guest and leaves nothing to send. Returns false for every other message, which is for [`Room::up`].
+    pub fn offer_step(&mut self, arrived_ms: u64, from: &NodeLife, up: &Up, out: &mut Vec<RoomEffect>) -> bool {
+        let (Phase::Running, Some(pacing), Some(input)) = (&self.phase, &self.pacing, input_of(&up.body)) else {
+            return false;
+        };
+        let Input {
+            seat, attachment, n, ..
+        } = input;
+        let applied = self.game.part().seat(seat).map_or(0, |seated| seated.last_n);
+        (n == 0 || n == applied.max(pacing.last_n(seat, attachment)) + 1)
+            && self.holds_seat(seat, attachment)
+            && self.stream_index(from, up.stream).is_some()
+            && self.pace(arrived_ms, input, out).is_none()
     }
 
     /// Returns the input if it is to be applied now.
@@ -233,4 +255,39 @@ impl Room {
             });
         }
     }
+}
+
+/// The input that a gateway's message is, if it is one.
+pub(super) fn input_of(body: &UpBody) -> Option<Input> {
+    let (seat, attachment, n, data, id, seen_ms) = match body {
+        UpBody::Input {
+            seat,
+            attachment,
+            n,
+            id,
+            data,
+        } => (seat, attachment, n, data, *id, None),
+        UpBody::FrameInput {
+            seat,
+            attachment,
+            n,
+            seen_ms,
+            data,
+        } => (seat, attachment, n, data, None, *seen_ms),
+        UpBody::Join(_)
+        | UpBody::Leave { .. }
+        | UpBody::Detach { .. }
+        | UpBody::Here { .. }
+        | UpBody::Resume { .. }
+        | UpBody::Confirm { .. } => return None,
+    };
+    Some(Input {
+        seat: *seat,
+        attachment: *attachment,
+        n: *n,
+        id,
+        data: data.clone(),
+        is_in_frame: matches!(body, UpBody::FrameInput { .. }),
+        seen_ms,
+    })
 }

@@ -126,6 +126,10 @@ impl Pacing {
         }
     }
 
+    pub(super) fn rule(&self) -> &StepRule {
+        &self.rule
+    }
+
     pub(super) fn has_rule(&self, rule: &StepRule, tick_hz: u32) -> bool {
         self.rule == *rule && self.tick_ms == 1_000.0 / tick_hz as f32
     }

@@ -39,6 +39,11 @@ impl Worker {
     fn carry_out(&mut self, command: Command) {
         match command {
             Command::Room(match_id, command) => self.route(match_id, command),
+            Command::Step { from, up, arrived_us } => {
+                if !self.offer_step(&from, &up, arrived_us) {
+                    self.route(up.target, RoomCommand::Up { from, up });
+                }
+            }
             Command::Control(match_id, command) => self.control(match_id, command),
             Command::Create { new, reply } => {
                 let match_id = new.origin.start().match_id;
@@ -537,6 +542,9 @@ impl Worker {
             room.game().part().start().digest,
         );
         let mut owned = Owned::new(room, self.clock.as_micros() as u64, now_ms, tally);
+        if owned.room.pace_rule().is_some() && owned.room.game().part().human_count() == 0 {
+            owned.phase = self.groups.join(owned.phase, self.clock);
+        }
         if self.place.is_slow() {
             let suspected_until = self.threads.throttle().suspected_until(digest, self.clock);
             owned.away_until = Some(suspected_until.unwrap_or(self.clock));

@@ -97,7 +97,7 @@ impl Worker {
                 self.read_clock();
                 self.check_fence();
                 owned.tally = self.tallies.of(owned.room.module(), *metrics);
-                (owned.dirty, owned.wake_us) = (false, None);
+                (owned.dirty, owned.wake_us, owned.announced) = (false, None, None);
                 (owned.is_leaving, owned.away_until) = (true, Some(self.clock + AWAY_FOR));
             }
         }
@@ -107,6 +107,7 @@ impl Worker {
     /// Continues without the room that is being stepped, until that is given back.
     fn leave_behind(&mut self, room: &Stepped) {
         self.by_id.remove(&room.match_id);
+        self.shard.paced.write().remove(&room.match_id);
         self.free.push(room.slot);
         self.leased -= usize::from(room.is_leased);
         self.away.insert(room.match_id, Away::Returning(VecDeque::new()));

@@ -8,8 +8,10 @@ use rookery_cluster::directory::Tenure;
 use rookery_protocol::NodeLife;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::peer::MatchView;
+use rookery_state::steps::StepRule;
 use rookery_store::Save;
 
+use super::groups::Phase;
 use super::replica_state::Replicating;
 use super::tallies::TallyIndex;
 use super::writes::Writes;
@@ -20,16 +22,13 @@ use crate::fence::Holds;
 use crate::primary::Primary;
 use crate::room::{BackupRule, Room, SavedState};
 
-/// Matches of one tick rate tick together, at times this far apart. To sleep and wake costs as much as three ticks. No tick is held back
-/// for it: a match's clock is set forward by less than this when it comes to the node.
-const PHASE_MS: u64 = 4;
-
 /// One match of a thread.
 pub(super) struct Owned {
     pub(super) room: Room,
-    /// The thread's time at which the match's time was 0, in microseconds; negative for a match that began elsewhere. It is a whole
-    /// millisecond, and so is every wake-up: the thread sleeps and wakes once for all that are due in one.
-    origin_us: i64,
+    /// How the match's time lies on the thread's.
+    pub(super) phase: Phase,
+    /// The pace under which the match stands in [`Shard::paced`].
+    pub(super) announced: Option<StepRule>,
     /// None for a match that has no backup to get, and was never asked to move.
     pub(super) replicating: Option<Box<Replicating>>,
     /// The epoch under which the match came to this node. Each new backup means a later one.
@@ -76,7 +75,8 @@ impl Owned {
             first_backup: None,
             writes: Writes::default(),
             unlisted_under: None,
-            origin_us: origin_us(now_us, began_ms, room.game().part().start().tick_hz),
+            phase: Phase::new(now_us, began_ms, room.game().part().start().tick_hz),
+            announced: None,
             room,
             frozen: None,
             deferred: VecDeque::new(),
@@ -151,7 +151,7 @@ impl Owned {
 
     /// The match's time at this time of the thread.
     pub(super) fn match_ms(&self, now_us: u64) -> u64 {
-        match_ms(self.origin_us, now_us)
+        self.phase.match_ms(now_us)
     }
 
     /// When the room has to be woken, by the thread's clock.
@@ -165,7 +165,7 @@ impl Owned {
 
     /// The thread's time at this time of the match.
     pub(super) fn thread_us(&self, match_ms: u64) -> u64 {
-        (self.origin_us + match_ms as i64 * 1_000).max(0) as u64
+        self.phase.thread_us(match_ms)
     }
 
     /// A state of this match, as the store takes it.
@@ -236,53 +236,5 @@ impl Owned {
         if shard.listings().remove(&match_id).is_some() {
             callbacks.match_gone(match_id);
         }
-    }
-}
-
-/// The last whole millisecond of the thread's time from which a match that is at `began_ms` now is not ahead of its own time, and ticks
-/// in one of the phases of its rate.
-fn origin_us(now_us: u64, began_ms: u64, tick_hz: u32) -> i64 {
-    let (origin_ms, hz) = ((now_us / 1_000) as i64 - began_ms as i64, u64::from(tick_hz));
-    // Ticks repeat every second. This is how long after a tick of a match that began with the thread this one begins.
-    let within_ms = origin_ms.rem_euclid(1_000) as u64;
-    let phase_ms = match hz {
-        0 => 0,
-        _ => within_ms - (within_ms * hz / 1_000 * 1_000).div_ceil(hz),
-    };
-    (origin_ms - (phase_ms % PHASE_MS) as i64) * 1_000
-}
-
-fn match_ms(origin_us: i64, now_us: u64) -> u64 {
-    (now_us as i64).saturating_sub(origin_us).max(0) as u64 / 1_000
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    proptest! {
-        #[test]
-        fn matches_wake_on_whole_milliseconds_of_their_thread_whenever_they_began(
-            now_us in 0u64..1 << 50,
-            began_ms in 0u64..1 << 40,
-            tick_hz in 1u32..=128,
-        ) {
-            prop_assert_eq!(match_ms(origin_us(now_us, began_ms, 0), now_us), began_ms);
-            let origin_us = origin_us(now_us, began_ms, tick_hz);
-            prop_assert_eq!(origin_us % 1_000, 0);
-            prop_assert!((began_ms..began_ms + PHASE_MS).contains(&match_ms(origin_us, now_us)));
-        }
-    }
-
-    #[test]
-    fn matches_of_one_rate_share_few_wake_ups_evenly() {
-        let mut ticks = std::collections::BTreeMap::new();
-        for created_ms in 0..1_000 {
-            let first_tick_us = origin_us(created_ms * 1_000, 70_000, 20).rem_euclid(50_000);
-            *ticks.entry(first_tick_us).or_insert(0) += 1;
-        }
-        assert_eq!((ticks.len(), ticks.values().max()), (13, Some(&80)));
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Pure. It sees how long each input will wait. A wait that is longer than one shortly before means that the earlier input came late by
 //! the difference: that is the jitter. A client that pauses, or whose clock drifts, shows no such rise. The pace steers the longest wait to
-//! the jitter plus half a step, so the latest input still has half a step to spare.
+//! the jitter plus half a step, so the latest input still has that to spare; for long steps, [`SPARE_MAX_MS`].
 
 #![deny(clippy::disallowed_methods)]
 
@@ -14,6 +14,9 @@ const PERIODS: usize = 32;
 
 /// A longer delay is a stall or a rest. Covering it would cost more than standing still does.
 pub(super) const JITTER_MAX_MS: u64 = 300;
+
+/// Time to spare covers delays that the jitter has not shown, such as one frame of a screen of 60 Hz. They do not grow with a step.
+const SPARE_MAX_MS: f32 = 1_000.0 / 60.0;
 
 /// A wait that is off is mended in about this time. A pace shows in the waits only a round trip and 400 ms later, so with a shorter time
 /// distant clients would overshoot.
@@ -83,7 +86,7 @@ impl Governor {
         self.periods += 1;
         let mut rises_ms = self.rises_ms;
         self.jitter_ms = *rises_ms.select_nth_unstable(PERIODS - 2).1;
-        let off_ms = period.longest_ms - f32::from(self.jitter_ms) - step_ms / 2.0;
+        let off_ms = period.longest_ms - f32::from(self.jitter_ms) - SPARE_MAX_MS.min(step_ms / 2.0);
         if off_ms.abs() < DRIFT_WITHIN_MS {
             let learnt = off_ms / SETTLE_MS * PERIOD_MS as f32 / DRIFT_MS;
             self.drift = (self.drift + learnt).clamp(-DRIFT_MAX, DRIFT_MAX);

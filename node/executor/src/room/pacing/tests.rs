@@ -161,6 +161,27 @@ fn on_a_clean_line_every_tick_has_its_steps_and_an_input_waits_less_than_one() {
 }
 
 #[test]
+fn a_long_step_waits_no_longer_than_one_of_30_hz() {
+    for hz in [20, 10] {
+        let line = Line {
+            hz,
+            tick_hz: hz,
+            ..CLEAN
+        };
+        let has_frames = false;
+        check(
+            Line {
+                has_frames,
+                ..line.clone()
+            },
+            0.995,
+            21.0,
+        );
+        check(line, 0.995, 35.0);
+    }
+}
+
+#[test]
 fn jitter_and_bursts_are_hidden_by_a_wait_that_fits_them() {
     check(Line { jitter_ms: 40, ..CLEAN }, 0.995, 60.0);
     check(

@@ -1,0 +1,117 @@
+//! A worker whose passes are made here, and whose clock is moved by hand.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use rookery_base::metrics::Metrics;
+use rookery_protocol::MatchId;
+use rookery_protocol::peer::{Down, Item, UpBody};
+use rookery_runtime::wasm::{Engine, EngineConfig};
+use rookery_test_guest::Guest;
+use tokio::sync::oneshot;
+
+use super::*;
+use crate::executor::Executor;
+use crate::executor::callbacks::Callbacks;
+use crate::executor::command::ControlCommand;
+use crate::executor::shard::STEPS_MAX;
+use crate::executor::tests::{Recorder, join, life, new_match};
+use crate::executor::worker::Place;
+use crate::fence::Fence;
+
+const MATCH: MatchId = MatchId::from_u128(1);
+
+/// A sleeping thread with one match of 1 Hz and its player.
+struct Sleeper {
+    executor: Executor,
+    worker: Worker,
+    recorder: Arc<Recorder>,
+    metrics: Arc<Metrics>,
+}
+
+impl Sleeper {
+    fn new(is_paced: bool) -> Self {
+        let mut guest = Guest::new("game").ticking(1);
+        if is_paced {
+            guest = guest.extra("paced-hz", "1");
+        }
+        let engine = Engine::new(EngineConfig::default()).unwrap();
+        let (module, metrics) = (engine.compile(&guest.component()).unwrap(), Metrics::new());
+        let (executor, recorder) = (Executor::new(1), Recorder::new(&metrics));
+        let callbacks = Arc::clone(&recorder) as Arc<dyn Callbacks>;
+        let worker = executor.worker(Place::Home(0), callbacks, Fence::default());
+        let (new, reply) = (Box::new(new_match(1, &module, &metrics)), oneshot::channel().0);
+        worker.shard.push_always(Command::Create { new, reply });
+        executor.release(MATCH);
+        executor.up(life(), join(1));
+        let mut sleeper = Self {
+            executor,
+            worker,
+            recorder,
+            metrics,
+        };
+        sleeper.pass();
+        sleeper
+    }
+
+    fn pass(&mut self) {
+        self.worker.pass();
+        assert!(self.worker.may_sleep());
+    }
+
+    /// Lets time pass. A pass is not made.
+    fn wait(&mut self, time: Duration) {
+        self.worker.clock_start -= time;
+        self.executor.clock_start = self.worker.clock_start;
+    }
+
+    /// Sends an input. Returns whether the thread still sleeps.
+    fn send(&self, n: u64) -> bool {
+        let body = UpBody::Input {
+            seat: 1,
+            attachment: 1,
+            n,
+            id: None,
+            data: "x".into(),
+        };
+        assert!(self.executor.up(life(), Up { body, ..join(1) }));
+        self.worker.shard.asleep.load(Ordering::Acquire)
+    }
+
+    fn has_sent(&self, fits: impl Fn(&Item) -> bool) -> bool {
+        let has_it = |message: &Down| matches!(message, Down::Frame(frame) if frame.items.iter().any(&fits));
+        self.recorder.sent.lock().iter().any(has_it)
+    }
+}
+
+#[test]
+fn a_step_wakes_nobody_and_is_in_the_tick_of_the_next_pass_with_the_time_of_its_arrival() {
+    let mut sleeper = Sleeper::new(true);
+    assert!(sleeper.send(1));
+    sleeper.wait(Duration::from_secs(1));
+    sleeper.pass();
+    assert!(sleeper.has_sent(|item| matches!(item, Item::Ack { n: 1, .. })));
+    assert!(sleeper.metrics.module("game").paced_wait_seconds.get() >= 0.999);
+}
+
+#[test]
+fn a_step_that_is_out_of_turn_is_answered_by_the_next_pass() {
+    let mut sleeper = Sleeper::new(true);
+    assert!(sleeper.send(2));
+    sleeper.pass();
+    assert!(sleeper.has_sent(|item| matches!(item, Item::Resend { n: 1, .. })));
+}
+
+#[test]
+fn the_thread_is_woken_by_many_steps_and_by_the_inputs_of_a_match_that_has_no_paced_tick_here() {
+    assert!(!Sleeper::new(false).send(1));
+    let mut sleeper = Sleeper::new(true);
+    assert_eq!((1..).find(|n| !sleeper.send(*n)), Some(STEPS_MAX as u64 + 1));
+    sleeper.pass();
+    sleeper
+        .executor
+        .control(MATCH, ControlCommand::Drop { epoch: u64::MAX });
+    sleeper.pass();
+    assert!(!sleeper.send(1));
+}
