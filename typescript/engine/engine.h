@@ -33,6 +33,10 @@ const char *compiled_describe(void);
 /* state.c and tree.c: functions of the `Engine` of sdk/host.ts. */
 JSCFunction state_walk, state_atom, state_is_new, tree_pack, tree_unpack;
 
+/* plain_inputs.c: takes the plain types of `static inputs`, and reads an input of one of them. */
+void plain_inputs_prepare(JSContext *ctx, JSValueConst types);
+JSValue plain_inputs_read(JSContext *ctx, const uint8_t *bytes, uint32_t len);
+
 /* imports.c: the `Host` of sdk/host.ts. */
 JSValue imports_object(void);
 

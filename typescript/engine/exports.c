@@ -10,7 +10,7 @@
 /* Less than the stack that `build` links, so that there is room to make the error. */
 #define STACK_BYTES (384 << 10)
 
-#define METHODS(X) X(describe) X(start) X(join) X(leave) X(message) X(tick) X(timer) X(receive) X(answer) X(signal) X(resync) X(save) X(load)
+#define METHODS(X) X(describe) X(start) X(join) X(leave) X(message) X(input) X(tick) X(timer) X(receive) X(answer) X(signal) X(resync) X(save) X(load)
 #define AS_ID(name) method_##name,
 #define AS_NAME(name) #name,
 typedef enum { METHODS(AS_ID) METHODS_LEN } method;
@@ -174,7 +174,13 @@ rookery_result match_join(const rookery_player *player, rookery_bytes ctx) {
 }
 
 void match_leave(uint32_t seat, rookery_leave_reason reason) { call(method_leave, VALUES(number(seat), number(reason))); }
-void match_message(uint32_t seat, uint32_t n, rookery_bytes data) { call(method_message, VALUES(number(seat), number(n), payload(data))); }
+
+void match_message(uint32_t seat, uint32_t n, rookery_bytes data) {
+    JSValue input = plain_inputs_read(js, data.at, data.len);
+    if (JS_IsUndefined(input)) call(method_message, VALUES(number(seat), number(n), payload(data)));
+    else call(method_input, VALUES(number(seat), number(n), input));
+}
+
 void match_tick(uint32_t elapsed_ms) { call(method_tick, VALUES(number(elapsed_ms))); }
 void match_timer(uint32_t id) { call(method_timer, VALUES(number(id))); }
 void match_receive(rookery_bytes sender, rookery_bytes data) { call(method_receive, VALUES(text(sender), payload(data))); }
@@ -284,6 +290,8 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     if ((is_synced = JS_IsObject(synced))) settled = JS_GetPropertyStr(js, synced, "settled");
     backend = JS_GetPropertyStr(js, runner, "backend");
     if ((has_backend = JS_IsObject(backend))) backend_settled = JS_GetPropertyStr(js, backend, "settled");
+    JSValue inputs = JS_GetPropertyStr(js, runner, "inputs");
+    if (JS_IsObject(inputs)) plain_inputs_prepare(js, JS_GetPropertyStr(js, inputs, "plain"));
     is_json = match_describe().codec == ROOKERY_JSON;
     rookery_call_is_over();
     is_in_match = true;

@@ -10,7 +10,7 @@ export type Fit<V = unknown> = [fits: (value: V) => boolean, wanted: string];
 
 /** For a boolean, a number, a text or an enum. `lengthMax` holds for a text without `max()`. */
 export function fitOf(parts: Parts, lengthMax = Infinity): Fit {
-  const { kind, values = [], scale = 1, min, max } = parts;
+  const { kind, values = [], min, max } = parts;
   if (kind === "bool") return [(value) => typeof value === "boolean", "true or false"];
   if (kind === "enum") return [(value) => values.includes(value as string), `one of ${listed(values)}`];
   if (kind === "text") {
@@ -18,13 +18,19 @@ export function fitOf(parts: Parts, lengthMax = Infinity): Fit {
     return [(value) => typeof value === "string" && fits(value.length), `a text${length}`];
   }
   const isWord = kind === "int" || kind === "fixed";
-  const limit = isWord ? WORD_MAX / scale : kind === "float" ? FLOAT_MAX : Number.MAX_VALUE;
-  const [least, most] = [Math.max(min ?? -Infinity, isWord ? ~WORD_MAX / scale : -limit), Math.min(max ?? Infinity, limit)];
+  const [least, most] = rangeOf(parts);
   const range = isWord || kind === "float" || min !== undefined || max !== undefined ? ` from ${least} to ${most}` : "";
   if (kind === "int") {
     return [(value) => typeof value === "number" && (value | 0) === value && value >= least && value <= most, `a whole number${range}`];
   }
   return [(value) => typeof value === "number" && value >= least && value <= most, range ? `a number${range}` : "a finite number"];
+}
+
+/** The least and the greatest value of a number. */
+export function rangeOf({ kind, scale = 1, min, max }: Parts): [least: number, most: number] {
+  const isWord = kind === "int" || kind === "fixed";
+  const limit = isWord ? WORD_MAX / scale : kind === "float" ? FLOAT_MAX : Number.MAX_VALUE;
+  return [Math.max(min ?? -Infinity, isWord ? ~WORD_MAX / scale : -limit), Math.min(max ?? Infinity, limit)];
 }
 
 /** For the length of a text, of bytes or of a collection. The words follow a noun. */

@@ -1,7 +1,7 @@
 // Checks clients' inputs against `static inputs`, and copies the fields that it names. No input makes it throw: it goes only as deep as the
 // schema, and looks at the length of a collection before its items. Numbers are not rounded, so a page predicts with what the match gets.
 
-import { fitOf, lengthOf, listed } from "./fitting.ts";
+import { fitOf, lengthOf, listed, rangeOf } from "./fitting.ts";
 import { type Host, LEVELS } from "./host.ts";
 import type { Row, Type } from "./schema.ts";
 
@@ -15,11 +15,19 @@ const TEXT_SHOWN_MAX = 40;
 /** Returns the checked copy of a value of JSON, or `MISFIT`. */
 type Check = (value: unknown) => unknown;
 
+/** The kinds of fields that engine/plain_inputs.c reads, with its numbers. */
+const PLAIN_KINDS: Record<string, number | undefined> = { bool: 0, int: 1, fixed: 2, angle: 2, float: 2, double: 2, enum: 3 };
+
+/** A type of input for that file: an object with its properties in the order of a checked input's, and their fields. */
+type PlainType = [sample: Row, fields: [name: string, kind: number | undefined, least: number, most: number, values: string[]][]];
+
 export const MISFIT = Symbol();
 
 export class Inputs {
   /** Why the last input that was dropped did not fit. */
   reason = "";
+  /** The types of input that have only numbers, booleans and enums. */
+  readonly plain: PlainType[];
   /** The field that did not fit. Its name is made of the schema's words alone, so no player can add to `#told`. */
   #place = "";
   #told: Set<string> | undefined;
@@ -30,6 +38,7 @@ export class Inputs {
     private readonly host: Pick<Host, "log">,
   ) {
     this.#check = this.#checkOf(type, "input");
+    this.plain = (type.parts.variants ?? []).map(plainOf).filter(([, fields]) => fields.every(([, kind]) => kind !== undefined));
   }
 
   /** None unless the class has a `t.tagged` in `static inputs`: it may use that name for something else. */
@@ -152,6 +161,15 @@ export class Inputs {
       return copy;
     };
   }
+}
+
+function plainOf([tag, { parts }]: [string, Type]): PlainType {
+  const [sample, fields]: PlainType = [{ type: tag }, [["type", PLAIN_KINDS.enum, 0, 0, [tag]]]];
+  for (const [name, field] of parts.fields ?? []) {
+    sample[name] = 0;
+    fields.push([name, PLAIN_KINDS[field.parts.kind], ...rangeOf(field.parts), [...(field.parts.values ?? [])]]);
+  }
+  return [sample, fields];
 }
 
 function isObject(value: unknown): value is Row {

@@ -112,6 +112,11 @@ export class Runner {
     if (input !== MISFIT) this.game.message?.(this.ctx, seat, input, n);
   }
 
+  /** Takes the place of `message` for an input that the engine has read and checked (engine/plain_inputs.c). */
+  input(seat: number, n: number, input: unknown): void {
+    this.game.message?.(this.ctx, seat, input, n);
+  }
+
   tick(elapsedMs: number): void {
     if (this.synced) this.synced.isDue = true;
     this.game.tick?.(this.ctx, elapsedMs);

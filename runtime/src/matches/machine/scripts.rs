@@ -3,6 +3,7 @@
 mod carry;
 mod compiled;
 mod hostile;
+mod inputs;
 mod insight;
 mod packages;
 mod synced;
