@@ -86,7 +86,7 @@ bench_scripts() {
     for name in $(chosen movers publishing workloads); do
         case $name in
             movers | publishing) parts+=("$name") ;;
-            workloads) workloads+=(loops planck matter chess paths rbush zod cards) ;;
+            workloads) workloads+=(loops planck matter chess paths rbush zod cards immer) ;;
             *)
                 [[ -n ${speed_steps[$name]-} ]] || die "there is no scenario $name, only movers publishing workloads ${!speed_steps[*]}"
                 workloads+=("$name")

@@ -5,11 +5,11 @@ heading[interpreted]=interpreted heading[v8]=V8 heading[jitless]='V8 without JIT
 games=tests/games
 
 # The steps of each workload in a round. The first third is not counted.
-declare -A speed_steps=([loops]=30 [planck]=30 [matter]=60 [chess]=24 [paths]=24 [rbush]=36 [zod]=120 [cards]=120)
+declare -A speed_steps=([loops]=30 [planck]=30 [matter]=60 [chess]=24 [paths]=24 [rbush]=36 [zod]=120 [cards]=120 [immer]=24)
 declare -A speed_text=(
     [loops]="the reference game's loops, 100 ticks" [planck]='planck, a step of 100 bodies' [matter]='matter-js, a step of 100 bodies'
     [chess]='chess.js, a ply with all moves' [paths]='A* across a grid' [rbush]='rbush, 500 boxes' [zod]='zod, 200 inputs'
-    [cards]="hold'em, ten deals"
+    [cards]="hold'em, ten deals" [immer]='immer, 50 actions'
 )
 
 # build_script WHO FILE OUT
@@ -41,8 +41,8 @@ END
 # run_workload WHO NAME
 run_workload() {
     local command=("$binaries/messages" "$scratch/$2/$1.wasm" "$scratch/rookery/engines" same) steps=${speed_steps[$2]}
-    [[ $1 != v8 ]] || command=(node "$games/speed/v8.mjs" "$scratch/$2/workload.mjs")
-    [[ $1 != jitless ]] || command=(node --jitless --no-expose-wasm "$games/speed/v8.mjs" "$scratch/$2/workload.mjs")
+    [[ $1 != v8 ]] || command=(node "$games/speed/v8.mjs" "$scratch/$2/workload.mjs" "$steps")
+    [[ $1 != jitless ]] || command=(node --jitless --no-expose-wasm "$games/speed/v8.mjs" "$scratch/$2/workload.mjs" "$steps")
     seq "$steps" | sed 's/.*/"step"/' | taskset -c "$server_cores" "${command[@]}" | tail -n +2 >"$scratch/lines"
     grep -o '"outputs":\[[^]]*\]' "$scratch/lines" >"$scratch/$2/$1.outputs" || true
     (($(grep -cv '\[\]' "$scratch/$2/$1.outputs") == steps)) || complaints=$((complaints + 1))
@@ -52,7 +52,7 @@ run_workload() {
 
 # play_workloads NAME...
 play_workloads() {
-    local who name names=("$@")
+    local who name names=("$@") differing=() mean_limit=()
     compare rookery interpreted v8 jitless
     columns=(rookery)
     heading[rookery]=compiled
@@ -63,7 +63,9 @@ play_workloads() {
         for ((round = 1; round <= rounds; round++)); do
             for who in $(in_turn "$round" "${contenders[@]}"); do run_workload "$who" "$name"; done
         done
-        cmp -s "$scratch/$name/"{rookery,interpreted}.outputs || die "$name has other results when it is compiled"
+        for who in interpreted v8 jitless; do
+            cmp -s "$scratch/$name/"{rookery,$who}.outputs || differing+=("$name (${heading[$who]})")
+        done
     done
     for ((round = 1; round <= rounds; round++)); do
         for who in "${contenders[@]}"; do
@@ -73,10 +75,12 @@ play_workloads() {
     done
     {
         head_of_rows 'CPU time'
-        for name in "${names[@]}"; do row "${speed_text[$name]}" "$name" ms ms interpreted:1 before:cost; done
-        row 'their geometric mean' mean ms ratios before:cost
+        for name in "${names[@]}"; do row "${speed_text[$name]}" "$name" ms ms interpreted:1 jitless:1.3 before:cost; done
+        ((${#names[@]} < ${#speed_steps[@]})) || mean_limit=(jitless:0.55)
+        row 'their geometric mean' mean ms ratios "${mean_limit[@]}" before:cost
         printf '\nMachine: %s; Node.js %s.\nRun: %s, %s rounds.\n' "$(sed -n '/^model name/{s/^[^:]*: //p;q}' /proc/cpuinfo)" \
             "$(node --version)" "$(date -u +%F)" "$rounds"
     } >"$scratch/table"
+    ((${#differing[@]} == 0)) || { cat "$scratch/table" && die "other results than the compiled script's: ${differing[*]}"; }
     publish speed <"$scratch/table"
 }
