@@ -5,6 +5,8 @@
 
 extern JSContext *js;
 
+#include "blocks.h"
+#include "objects.h"
 #include "caches.h"
 #include "helpers.h"
 
@@ -31,8 +33,9 @@ AT(JSStackFrame, prev_frame, 0) AT(JSStackFrame, cur_func, 8) AT(JSStackFrame, c
 AT(JSStackFrame, is_constructor, 37) AT(CompiledFrame, this, 48) AT(CompiledFrame, new_target, 56) AT(CompiledFrame, argv, 64)
 AT(CompiledFrame, pc, 72) AT(CompiledFrame, values, 80) AT(JSObject, class_id, 10) AT(JSObject, shape, 12) AT(JSObject, prop, 16)
 AT(JSObject, u.func.function_bytecode, 24) AT(JSObject, u.func.var_refs, 28) AT(JSObject, u.array.u.values, 28) AT(JSObject, u.array.count, 32)
-AT(JSShape, id, 8) AT(JSVarRef, pvalue, 12) AT(JSFunctionBytecode, compiled, 8) AT(JSFunctionBytecode, entries, 12)
-_Static_assert(JS_CLASS_ARRAY == 2 && JS_CLASS_BYTECODE_FUNCTION == 13 && sizeof(PlaceCache) == 20, "layout.rs");
+AT(JSShape, id, 8) AT(JSShape, prop_count, 28) AT(ArrayLoops, shape, 4) AT(ArrayLoops, values_at, 8) AT(ArrayLoops, values, 16)
+AT(JSVarRef, pvalue, 12) AT(JSFunctionBytecode, compiled, 8) AT(JSFunctionBytecode, entries, 12)
+_Static_assert(JS_CLASS_ARRAY == 2 && JS_CLASS_C_FUNCTION == 12 && JS_CLASS_BYTECODE_FUNCTION == 13 && sizeof(PlaceCache) == 20, "layout.rs");
 
 /* `argv` and `argc` in one value, so that all parameters fit into registers. */
 typedef uint64_t Arguments;
@@ -120,24 +123,45 @@ ROOKERY_HELPER void compiled_close_all(CompiledFrame *frame) {
 
 ROOKERY_HELPER void compiled_close(CompiledFrame *frame, int variable) { close_lexical_var(js, complete(frame), &frame->base, variable); }
 
-/* Arrow functions and methods all have one shape, which `js_closure` would look up property by property. */
-ROOKERY_HELPER JSValue compiled_closure(CompiledFrame *frame, JSFunctionBytecode *b) {
-    static JSShape *shape;
+/* Arrow functions and methods all have one shape, and functions with a prototype another, which `js_closure` would look up property by
+ * property. `name` is that of the variable or the field which the function is given to, or 0. */
+ROOKERY_HELPER JSValue compiled_closure(CompiledFrame *frame, JSFunctionBytecode *b, JSAtom name) {
+    static JSShape *shapes[2];
+    JSShape *shape = shapes[b->has_prototype];
     JSValue bytecode = js_dup(JS_MKPTR(JS_TAG_FUNCTION_BYTECODE, b));
     JSVarRef **var_refs = JS_VALUE_GET_OBJ(frame->base.cur_func)->u.func.var_refs;
-    bool is_plain = b->func_kind == JS_FUNC_NORMAL && !b->has_prototype;
+    bool is_plain = b->func_kind == JS_FUNC_NORMAL;
     complete(frame);
     if (!is_plain || !shape) {
         JSValue closure = js_closure(js, bytecode, var_refs, &frame->base);
         JSShape *its = is_plain && is_object(closure) ? JS_VALUE_GET_OBJ(closure)->shape : NULL;
-        if (its && its->is_hashed && its->prop_count == 2) shape = js_dup_shape(its);
-        return closure;
+        if (its && its->is_hashed && its->prop_count == 2 + b->has_prototype) shapes[b->has_prototype] = js_dup_shape(its);
+        return JS_DefineObjectName(js, closure, name, JS_PROP_CONFIGURABLE) ? JS_FreeValue(js, closure), JS_EXCEPTION : closure;
     }
-    JSValue name = JS_AtomToString(js, b->func_name ? b->func_name : JS_ATOM_empty_string);
-    JSProperty properties[] = {{.u.value = js_int32(b->defined_arg_count)}, {.u.value = name}};
-    JSValue closure = JS_IsException(name) ? name : JS_NewObjectFromShape(js, js_dup_shape(shape), JS_CLASS_BYTECODE_FUNCTION, properties);
-    if (JS_IsException(closure)) return JS_FreeValue(js, bytecode), closure;
-    return js_closure2(js, closure, b, var_refs, &frame->base);
+    JSObject *closure = bare_object(js, shape, JS_CLASS_BYTECODE_FUNCTION, shape->prop_size);
+    if (!closure) return JS_FreeValue(js, bytecode), JS_EXCEPTION;
+    if (b->func_name && b->func_name != JS_ATOM_empty_string) name = b->func_name;
+    closure->prop[0].u.value = js_int32(b->defined_arg_count);
+    closure->prop[1].u.value = name ? JS_AtomToString(js, name) : js_dup(JS_MKPTR(JS_TAG_STRING, js->rt->atom_array[JS_ATOM_empty_string]));
+    closure->u.func.function_bytecode = b;
+    if (b->has_prototype) {
+        closure->is_constructor = true;
+        closure->prop[2].u.init.realm_and_id = (uintptr_t)JS_DupContext(js) | JS_AUTOINIT_ID_PROTOTYPE;
+        closure->prop[2].u.init.opaque = NULL;
+    }
+    JSValue value = JS_MKPTR(JS_TAG_OBJECT, closure);
+    if (!b->closure_var_count) return value;
+    JSVarRef **own = take_block(js->rt, b->closure_var_count * sizeof(*own));
+    if (!own) return JS_FreeValue(js, value), JS_ThrowOutOfMemory(js);
+    closure->u.func.var_refs = own;
+    bool is_whole = true;
+    for (int i = 0; i < b->closure_var_count; i++) {
+        JSClosureVar *variable = &b->closure_var[i];
+        bool is_argument = variable->closure_type == JS_CLOSURE_ARG;
+        if (!is_argument && variable->closure_type != JS_CLOSURE_LOCAL) own[i] = var_refs[variable->var_idx], JS_REF_COUNT(own[i])++;
+        else is_whole &= (own[i] = get_var_ref(js, &frame->base, variable->var_idx, is_argument)) != NULL;
+    }
+    return is_whole ? value : (JS_FreeValue(js, value), JS_EXCEPTION);
 }
 
 /* ---- The slow path ---- */

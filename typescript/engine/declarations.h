@@ -1,10 +1,73 @@
-/* Near the top of quickjs.c: the functions of shortcuts.h, which `build` has its built-in functions try first, and what
- * its parser of JSON reports. */
+/* Near the top of quickjs.c: the functions that shortcuts.sh has its built-in functions try first, and what its parser of JSON reports. */
 
-static inline JSValue call_borrowing(JSContext *ctx, JSValueConst function, JSValueConst this, int argc, JSValueConst *argv);
-static inline int append_quickly(JSValueConst array, JSValueConst key, JSValueConst value);
+#define INLINE static inline __attribute__((always_inline))
+
+/* Before a loop that mostly has few rounds. */
+#define ROOKERY_SHORT _Pragma("clang loop unroll(disable)")
+
+/* A short way that does not apply answers this, or JS_UNINITIALIZED in the place of a value, and has done nothing. */
+#define ROOKERY_LONG_WAY (-2)
+#define ROOKERY_TRY(attempt) { int result = attempt; if (result != ROOKERY_LONG_WAY) return result; }
+#define ROOKERY_TRY_VALUE(attempt) { JSValue result = attempt; if (!JS_IsUninitialized(result)) return result; }
+
+/* objects.h */
+static JSValue empty_array(JSContext *ctx);
+static void js_free_value_rt(JSRuntime *rt, JSValue value);
+
+/* caches.h */
+INLINE JSAtom atom_at_hand(JSRuntime *rt, JSValue key);
+INLINE JSValue value_of_atom(JSContext *ctx, JSAtom atom);
+INLINE JSValue number_of_digits(JSValueConst text);
+
+/* lists.h */
+INLINE int append_quickly(JSValueConst array, JSValueConst key, JSValueConst value);
 static inline bool has_standard_species(JSValueConst array);
 static JSValue array_of_length(JSValueConst length);
+INLINE JSValue to_object(JSContext *ctx, JSValueConst value);
+INLINE int to_bool(JSContext *ctx, JSValue value);
+INLINE int length_of(JSContext *ctx, int64_t *length, JSValueConst list);
+INLINE int try_element(JSContext *ctx, JSValueConst list, int64_t index, JSValue *element);
+INLINE JSValue element_at(JSContext *ctx, JSValueConst list, JSValue index);
+INLINE int define_copy(JSContext *ctx, JSValueConst list, int64_t index, JSValueConst value, int flags);
+INLINE int define_element(JSContext *ctx, JSValueConst list, int64_t index, JSValue value, int flags);
+static int spread_quickly(JSValue *three);
+static JSValue slice_quickly(JSValueConst list, int argc, JSValueConst *argv, bool is_splice);
+static int fill_set_quickly(JSValueConst set, JSValueConst add, JSValueConst list);
+
+/* keys.h */
+INLINE int define_quickly(JSContext *ctx, JSValueConst holder, JSAtom atom, JSValue value, int flags);
+static int copy_quickly(JSContext *ctx, JSValueConst target, JSValueConst source);
+static JSValue list_quickly(JSContext *ctx, JSValueConst value, bool wants_values);
+static JSValue enumerate_quickly(JSContext *ctx, JSValue value);
+INLINE JSValue is_frozen_quickly(JSValueConst value);
+static int freeze_quickly(JSContext *ctx, JSValueConst value);
+
+/* shortcuts.h */
+struct JSFinalizationRegistryData;
+INLINE JSValue call_borrowing(JSContext *ctx, JSValueConst function, JSValueConst this, int argc, JSValueConst *argv);
+INLINE JSValue call_and_free(JSContext *ctx, JSValue function, JSValueConst this, int argc, JSValueConst *argv);
+INLINE bool may_be_fixed(JSObject *target, JSAtom atom);
+INLINE uint32_t hash_bits(uint64_t bits);
+static JSValue unregister_quickly(JSContext *ctx, struct JSFinalizationRegistryData *registry, JSValueConst token);
+static int shortcut_of(void *code, int magic);
+
+/* No number begins with a small letter. */
+#define ROOKERY_TEXT_TO_NUMBER(text) \
+    if (JS_VALUE_GET_TAG(text) == JS_TAG_STRING && JS_VALUE_GET_STRING(text)->len) { \
+        int first = string_get(JS_VALUE_GET_STRING(text), 0); \
+        JSValue number = first >= 'a' && first <= 'z' ? JS_NAN : number_of_digits(text); \
+        if (!JS_IsUninitialized(number)) return JS_FreeValue(ctx, text), number; \
+    }
+
+#define ROOKERY_LIST(object, flags, kind) \
+    if (flags == (JS_GPN_ENUM_ONLY | JS_GPN_STRING_MASK) && kind != JS_ITERATOR_KIND_KEY_AND_VALUE) \
+        ROOKERY_TRY_VALUE(list_quickly(ctx, object, kind == JS_ITERATOR_KIND_VALUE))
+
+#define ROOKERY_FREEZE(object) \
+    { int result = freeze_quickly(ctx, object); if (result != ROOKERY_LONG_WAY) return result ? JS_EXCEPTION : js_dup(object); }
+
+#define ROOKERY_FILL_SET(set, add, list) \
+    switch (fill_set_quickly(set, add, list)) { case 0: return JS_FreeValue(ctx, add), set; case -1: goto fail; }
 
 /* The length of an array, unless it is so large that it is a float. */
 #define ROOKERY_LENGTH(array, length) \

@@ -23,7 +23,7 @@ static void describe_function(DynBuf *out, JSFunctionBytecode *b) {
     SAY("{\"at\":%u,\"code_at\":%u,\"code_len\":%d,\"is_strict\":%s,\"is_plain\":%s,\"arguments\":%d,\"stack\":%d,\"references\":%d,",
         ADDRESS(b), ADDRESS(b->byte_code_buf), b->byte_code_len, b->is_strict_mode ? "true" : "false",
         b->func_kind == JS_FUNC_NORMAL && b->realm == js ? "true" : "false", b->arg_count, b->stack_size, b->var_ref_count);
-    SAY("\"file\":[");
+    SAY("\"has_objects\":%s,\"file\":[", JS_REF_COUNT(b) > 1 ? "true" : "false");
     for (int i = 0; file && file[i]; i++) SAY("%s%d", COMMA(i), (uint8_t)file[i]);
     SAY("],\"captured\":[");
     for (int i = 0; i < b->arg_count + b->var_count; i++) SAY("%s%s", COMMA(i), b->vardefs[i].is_captured ? "true" : "false");
@@ -71,6 +71,25 @@ static void describe_getters(DynBuf *out) {
     }
 }
 
+static void describe_methods(DynBuf *out) {
+    struct list_head *link;
+    int count = 0;
+    list_for_each(link, &js->rt->gc_obj_list) {
+        JSObject *object = (JSObject *)list_entry(link, JSGCObjectHeader, link);
+        if (JS_GC_TYPE(object) != JS_GC_OBJ_TYPE_JS_OBJECT) continue;
+        JSShapeProperty *about = get_shape_prop(object->shape);
+        for (int i = 0; i < object->shape->prop_count; i++) {
+            JSValue value = about[i].flags & JS_PROP_TMASK ? JS_UNDEFINED : object->prop[i].u.value;
+            JSObject *function = JS_VALUE_GET_OBJ(value);
+            int class_id = is_object(value) ? function->class_id : 0;
+            /* A built-in function is made when it is first read. */
+            bool is_unread = (about[i].flags & JS_PROP_TMASK) == JS_PROP_AUTOINIT;
+            if (is_unread || class_id == JS_CLASS_C_FUNCTION) SAY("%s[%u,0]", COMMA(count++), about[i].atom);
+            if (class_id == JS_CLASS_BYTECODE_FUNCTION) SAY("%s[%u,%u]", COMMA(count++), about[i].atom, ADDRESS(function->u.func.function_bytecode));
+        }
+    }
+}
+
 /* The memory has been copied by now, so the text is in no image. */
 const char *compiled_describe(void) {
     static const char *const opcodes[][2] = {
@@ -82,7 +101,8 @@ const char *compiled_describe(void) {
     JSRuntime *rt = js->rt;
     DynBuf text, *out = &text;
     dbuf_init(out);
-    SAY("{\"current_frame_at\":%u,\"stack_limit\":%u,\"epoch_at\":%u,\"bounds_of_caches_at\":%u,\"dispatcher\":%u,\"empty_text\":%u,\"opcodes\":[",
+    SAY("{\"array_loops_at\":%u,", ADDRESS(&array_loops));
+    SAY("\"current_frame_at\":%u,\"stack_limit\":%u,\"epoch_at\":%u,\"bounds_of_caches_at\":%u,\"dispatcher\":%u,\"empty_text\":%u,\"opcodes\":[",
         ADDRESS(&rt->current_stack_frame), ADDRESS(rt->stack_limit), ADDRESS(&caches.epoch), ADDRESS(&caches.begin), ADDRESS(dispatcher),
         JS_ATOM_empty_string);
     for (int i = 0; i < OP_COUNT; i++) {
@@ -105,6 +125,8 @@ const char *compiled_describe(void) {
     describe_modules(out);
     SAY("],\"getters\":[");
     describe_getters(out);
+    SAY("],\"methods\":[");
+    describe_methods(out);
     SAY("],\"functions\":[");
     struct list_head *link;
     int count = 0;

@@ -30,6 +30,9 @@ const char *frames_place(JSContext *ctx, uint32_t place);
 void compiled_prepare(void);
 const char *compiled_describe(void);
 
+/* blocks.h: gives the spare blocks back to the allocator. */
+void blocks_release(JSRuntime *runtime);
+
 /* state.c and tree.c: functions of the `Engine` of sdk/host.ts. */
 JSCFunction state_walk, state_atom, state_is_new, tree_pack, tree_unpack;
 

@@ -233,6 +233,8 @@ static JSValue decode(JSContext *ctx, JSValueConst self, int argc, JSValueConst 
     return at ? text(rookery_bytes_of(at, len)) : JS_EXCEPTION;
 }
 
+static JSValue is_proxy(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) { return JS_NewBool(ctx, JS_IsProxy(argv[0])); }
+
 static JSValue set_clock(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv) {
     return JS_ToFloat64(ctx, &fixed_unix_ms, argv[0]) ? JS_EXCEPTION : JS_UNDEFINED;
 }
@@ -269,6 +271,7 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     JS_SetPropertyStr(js, engine, "encode", JS_NewCFunction(js, encode, "encode", 1));
     JS_SetPropertyStr(js, engine, "decode", JS_NewCFunction(js, decode, "decode", 1));
     JS_SetPropertyStr(js, engine, "setClock", JS_NewCFunction(js, set_clock, "setClock", 1));
+    JS_SetPropertyStr(js, engine, "isProxy", JS_NewCFunction(js, is_proxy, "isProxy", 1));
     JS_SetPropertyStr(js, engine, "walk", JS_NewCFunction(js, state_walk, "walk", 3));
     JS_SetPropertyStr(js, engine, "atom", JS_NewCFunction(js, state_atom, "atom", 1));
     JS_SetPropertyStr(js, engine, "isNew", JS_NewCFunction(js, state_is_new, "isNew", 2));
@@ -297,6 +300,7 @@ ROOKERY_EXPORT("preinit") void preinit(const uint32_t *bundle) {
     is_in_match = true;
     /* A collection writes to every object, and so copies pages that matches could share. The first one comes as late as any other. */
     JS_RunGC(runtime);
+    blocks_release(runtime);
     webassembly_wipe();
     fill_gaps();
     JSMemoryUsage usage;

@@ -1,25 +1,10 @@
 // What an object holds, read without running its getters or traps.
 
 import { OWNER } from "./arrows.ts";
-
-const proxies = new WeakSet<object>();
+import { engine } from "./host.ts";
 
 // The language has no test for a proxy, and a copy of one would lack its traps.
-const { revocable } = Proxy;
-Proxy.revocable = (target, handler) => {
-  const made = revocable(target, handler);
-  proxies.add(made.proxy);
-  return made;
-};
-globalThis.Proxy = new Proxy(Proxy, {
-  construct(original, [target, handler]: object[]) {
-    const proxy = new original(target, handler);
-    proxies.add(proxy);
-    return proxy;
-  },
-});
-
-export const isProxy = proxies.has.bind(proxies);
+export const { isProxy } = engine;
 
 /** Listing the keys of a typed array makes a string of each index, so only short ones are searched for further properties. */
 const VIEW_SEARCHED_MAX = 256;

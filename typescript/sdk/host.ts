@@ -73,6 +73,7 @@ interface Engine {
   decode(bytes: Uint8Array): string;
   /** What `Date` says in tests. */
   setClock(unixMs: number): void;
+  isProxy(value: unknown): boolean;
   /** See engine/state.c. */
   walk(plan: Uint32Array, state: unknown, put: Host["put"]): unknown[] | undefined;
   atom(text: string): number;

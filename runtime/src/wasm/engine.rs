@@ -139,6 +139,8 @@ fn settings() -> wasmtime::Config {
     // A script's initial memory has holes where its packages have theirs. Without an image of it, each match would copy the rest.
     config.memory_guaranteed_dense_image_size(40 << 20);
     config.memory_reservation(MEMORY_RESERVATION_BYTES);
+    // Hints only move code aside. Compiled scripts mark their slow paths so.
+    config.wasm_branch_hinting(true);
     config.cranelift_opt_level(wasmtime::OptLevel::Speed);
     config
 }

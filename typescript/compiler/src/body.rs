@@ -1,15 +1,13 @@
-//! The body of one compiled function, with its jumps by name.
-//!
-//! No value of the script is in a register at an entry, so any graph of jumps has one shape: a loop around a block for each entry. A jump
-//! forward leaves blocks, and one backward goes through the table at the top, as the interpreter's return does.
+//! The body of one compiled function, with its jumps by name. `jumps.rs` makes blocks and loops of them.
 
 use std::collections::BTreeMap;
 
-use wasm_encoder::{BlockType, Function, ValType};
+use wasm_encoder::{BlockType, BranchHint, Function, ValType};
 
 use crate::code::{Build, Code, Expr, Register, call};
-use crate::helpers::Helper;
-use crate::layout::frame;
+use crate::helpers::{Helper, STACK_POINTER};
+use crate::jumps::{Label, Writer};
+use crate::layout::{UNINITIALIZED, frame, object};
 
 pub(crate) const CALLEE: Register = Register(0);
 pub(crate) const THIS: Register = Register(1);
@@ -18,7 +16,7 @@ pub(crate) const ARGUMENTS: Register = Register(3);
 pub(crate) const FRAME: Register = Register(4);
 /// The closure's references to outer variables.
 pub(crate) const REFERENCES: Register = Register(5);
-const ENTRY: Register = Register(6);
+pub(crate) const ENTRY: Register = Register(6);
 pub(crate) const RESULT: Register = Register(7);
 
 const PARAMETERS: usize = 4;
@@ -27,6 +25,16 @@ const FIXED: [ValType; 4] = [ValType::I32, ValType::I32, ValType::I32, ValType::
 /// The interpreter's answer when the function has ended.
 const RETURNED: i32 = -1;
 
+/// In the place of `new.target`: the function has its frame already, and `this` is the number of the entry at which it goes on.
+const RESUMED: u64 = UNINITIALIZED;
+
+pub(crate) struct Translated {
+    pub(crate) function: Function,
+    pub(crate) hints: Vec<BranchHint>,
+    /// The places in the bytecode at which the interpreter hands back.
+    pub(crate) entries: Vec<u16>,
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Exit {
     /// To the interpreter, which goes on from the last checkpoint.
@@ -34,12 +42,13 @@ pub(crate) enum Exit {
     /// With [`RESULT`].
     Return,
     /// To the entry at this place in the bytecode.
-    Forward(u32),
-    Dispatch,
+    To(u32),
 }
 
-enum Item {
+pub(crate) enum Item {
     Code(Code),
+    /// Whether the condition of the next instruction is mostly true.
+    Hint(bool),
     Leave(Exit),
     LeaveIf(Exit),
     /// It is written to the frame only if a guard needs it.
@@ -112,11 +121,27 @@ impl Body {
         self.items.push(Item::Code(Code::End));
     }
 
-    /// Does `hit` unless one of the conditions holds, which are tried in their order. Otherwise it does `miss`.
+    /// As [`Self::when`], for a condition that seldom holds.
+    pub(crate) fn seldom(&mut self, condition: Expr, then: impl FnOnce(&mut Self)) {
+        self.emit(condition);
+        self.items.push(Item::Hint(false));
+        self.when(Expr(Vec::new()), then);
+    }
+
+    /// As [`Self::when`] with the opposite condition. Cranelift branches on a comparison of floats directly, but not on its negation.
+    pub(crate) fn when_not(&mut self, condition: Expr, then: impl FnOnce(&mut Self)) {
+        self.when(condition, |body| {
+            body.items.push(Item::Code(Code::Else));
+            then(body);
+        });
+    }
+
+    /// Does `hit` unless one of the conditions holds, which are tried in their order and seldom do. Otherwise it does `miss`.
     pub(crate) fn unless(&mut self, misses: Vec<Expr>, hit: impl FnOnce(&mut Self), miss: impl FnOnce(&mut Self)) {
         self.emit(Expr(vec![Code::Block(BlockType::Empty); 2]));
         for condition in misses {
-            self.emit(condition.then(Code::BrIf(0)));
+            self.emit(condition);
+            self.items.extend([Item::Hint(false), Item::Code(Code::BrIf(0))]);
         }
         hit(self);
         self.emit(Expr(vec![Code::Br(1), Code::End]));
@@ -140,16 +165,18 @@ impl Body {
         self.leave_if(fails, Exit::Slow);
     }
 
+    /// Hands over to the interpreter if this float is NaN.
+    pub(crate) fn guard_number(&mut self, float: Register) {
+        // Of all comparisons, only one for order is a single branch on x86.
+        self.emit(float.with(Code::F64Ge, float));
+        self.items.push(Item::Hint(true));
+        self.when_not(Expr(Vec::new()), |body| body.leave(Exit::Slow));
+    }
+
     fn note(&mut self, exit: Exit) {
         if let (Exit::Slow, Item::Checkpoint { is_needed, .. }) = (exit, &mut self.items[self.checkpoint]) {
             *is_needed = true;
         }
-    }
-
-    /// Jumps to an entry that exists already.
-    pub(crate) fn go_back(&mut self, at: u32) {
-        self.set(ENTRY, self.entries[&at]);
-        self.leave(Exit::Dispatch);
     }
 
     pub(crate) fn entry(&mut self, at: u32) {
@@ -165,66 +192,95 @@ impl Body {
         self.items.push(Item::Checkpoint { bits, is_needed: false });
     }
 
-    /// What has been emitted since the last call, which must have no jumps by name.
-    pub(crate) fn aside(&mut self, emit: impl FnOnce(&mut Self)) -> Vec<Code> {
+    /// Takes what this emits out of the body.
+    pub(crate) fn aside(&mut self, emit: impl FnOnce(&mut Self)) -> Vec<Item> {
         let begin = self.items.len();
         emit(self);
-        let code = |item| {
-            if let Item::Code(code) = item {
-                code
-            } else {
-                unreachable!("a jump by name")
-            }
-        };
-        self.items.drain(begin..).map(code).collect()
+        self.items.split_off(begin)
     }
 
-    /// The function, and the places of its entries.
-    pub(crate) fn finish(self, prologue: Vec<Code>, epilogue: Vec<Code>) -> (Function, Vec<u16>) {
-        let registers = self.registers.iter().map(|register| register.0);
-        let mut function = Function::new_with_locals_types(FIXED.into_iter().chain(registers));
-        let mut write = |all: &[Code]| {
-            for code in all {
-                function.instruction(code);
-            }
-        };
-        let count = self.entries.len() as u32;
-        write(&prologue);
-        write(&[Code::Block(BlockType::Empty), Code::Loop(BlockType::Empty)]);
-        write(&vec![Code::Block(BlockType::Empty); count as usize + 1]);
-        write(&ENTRY.zero().then(Code::BrIf(0)).0);
-        write(&ENTRY.then(Code::BrTable((0..count).collect(), 0)).0);
-        let (mut passed, mut nesting) = (0, 0);
+    /// Each jump between entries, as the numbers of both.
+    fn jumps(&self) -> Vec<(u32, u32)> {
+        let (mut jumps, mut passed) = (Vec::new(), 0);
         for item in &self.items {
-            let depth = |exit: &Exit| match exit {
-                Exit::Forward(at) => self.entries[at] - passed + nesting,
-                Exit::Slow => count - passed + nesting,
-                Exit::Dispatch => count + 1 - passed + nesting,
-                Exit::Return => count + 2 - passed + nesting,
-            };
             match item {
-                Item::Code(code) => {
-                    nesting += u32::from(matches!(code, Code::Block(_) | Code::If(_)));
-                    nesting -= u32::from(matches!(code, Code::End));
-                    write(std::slice::from_ref(code));
-                }
-                Item::Leave(exit) => write(&[Code::Br(depth(exit))]),
-                Item::LeaveIf(exit) => write(&[Code::BrIf(depth(exit))]),
-                Item::Checkpoint { is_needed: false, .. } => {}
-                Item::Checkpoint { bits, .. } => write(&FRAME.store64(frame::CHECKPOINT, *bits).0),
-                Item::Entry => {
-                    passed += 1;
-                    write(&[Code::End]);
-                }
+                Item::Entry => passed += 1,
+                Item::Leave(Exit::To(at)) | Item::LeaveIf(Exit::To(at)) => jumps.push((passed - 1, self.entries[at])),
+                _ => {}
             }
         }
-        write(&[Code::Unreachable, Code::End]);
-        let resumed = call(Helper::Resume, [FRAME.expr()]).then(Code::LocalTee(ENTRY.0));
-        write(&resumed.differs(RETURNED).then(Code::BrIf(0)).0);
-        write(&FRAME.load64(frame::RESULT).then(Code::LocalSet(RESULT.0)).0);
-        write(&[Code::End, Code::End]);
-        write(&epilogue);
-        write(&RESULT.then(Code::End).0);
-        (function, self.entries.keys().map(|at| *at as u16).collect())
+        jumps
+    }
+
+    fn write(&self, writer: &mut Writer, items: &[Item]) {
+        let mut entries = 0..;
+        let depth = |writer: &mut Writer, exit: Exit| {
+            let label = match exit {
+                Exit::To(at) => writer.way_to(self.entries[&at]),
+                Exit::Slow => Label::Slow,
+                Exit::Return => Label::Return,
+            };
+            writer.depth(label)
+        };
+        for item in items {
+            match item {
+                Item::Code(code) => writer.code(code),
+                Item::Hint(is_likely) => writer.hint(*is_likely),
+                Item::Leave(exit) => {
+                    let depth = depth(writer, *exit);
+                    writer.code(&Code::Br(depth));
+                }
+                Item::LeaveIf(exit) => {
+                    let depth = depth(writer, *exit);
+                    if let Exit::Slow = exit {
+                        writer.hint(false);
+                    }
+                    writer.code(&Code::BrIf(depth));
+                }
+                Item::Checkpoint { is_needed: false, .. } => {}
+                Item::Checkpoint { bits, .. } => writer.expr(FRAME.store64(frame::CHECKPOINT, *bits)),
+                Item::Entry => writer.entry(entries.next().expect("the range has no end")),
+            }
+        }
+    }
+
+    /// After the interpreter the function, which has this index, calls itself in its own place.
+    pub(crate) fn finish(mut self, index: u32, prologue: Vec<Item>, epilogue: Vec<Item>) -> Translated {
+        let begin = self.aside(|body| {
+            let resume = |body: &mut Self| {
+                body.set(FRAME, Expr(vec![Code::GlobalGet(STACK_POINTER)]));
+                body.set(ENTRY, THIS.payload());
+            };
+            let is_resumed = vec![NEW_TARGET.with(Code::I64Eq, RESUMED)];
+            body.unless(is_resumed, |body| body.items.extend(prologue), resume);
+            body.set(REFERENCES, CALLEE.payload().load32(object::REFERENCES));
+        });
+        let slow = self.aside(|body| {
+            body.set(ENTRY, call(Helper::Resume, [FRAME.expr()]));
+            body.when(ENTRY.differs(RETURNED), |body| {
+                let callee = FRAME.load64(frame::FUNCTION).and_then(ENTRY.then(Code::I64ExtendI32U));
+                body.emit(callee.and_then(RESUMED).and_then(0_u64).then(Code::ReturnCall(index)));
+            });
+            body.set(RESULT, FRAME.load64(frame::RESULT));
+        });
+        let registers = self.registers.iter().map(|register| register.0);
+        let function = Function::new_with_locals_types(FIXED.into_iter().chain(registers));
+        let mut writer = Writer::new(function, &self.jumps());
+        self.write(&mut writer, &begin);
+        writer.open(Label::Return);
+        writer.open(Label::Slow);
+        writer.open_entries(0, self.entries.len() as u32 - 1);
+        self.write(&mut writer, &self.items);
+        writer.close_loops();
+        writer.expr(Expr(vec![Code::Unreachable, Code::End]));
+        self.write(&mut writer, &slow);
+        writer.code(&Code::End);
+        self.write(&mut writer, &epilogue);
+        writer.expr(RESULT.then(Code::End));
+        Translated {
+            function: writer.function,
+            hints: writer.hints,
+            entries: self.entries.keys().map(|at| *at as u16).collect(),
+        }
     }
 }

@@ -13,6 +13,8 @@ pub(crate) struct Step {
     pub(crate) at: u32,
     pub(crate) next: u32,
     pub(crate) op: Op,
+    /// Whether its numbers are likely to be small and whole (`wholes.rs`).
+    pub(crate) is_whole: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -110,6 +112,7 @@ pub(crate) enum Op {
     },
     Test(Test),
     InstanceOf,
+    Has,
     TypeOf,
     Negate,
     ToNumber,
@@ -135,6 +138,8 @@ pub(crate) enum Op {
         pops: u16,
         pushes: u16,
     },
+    /// Names a function or a class, unless [`Op::Closure`] has done it.
+    Name(Atom),
     /// As [`Op::Interpreted`], and it needs what the function was called with.
     Invocation,
     /// It may write to this variable later, by a reference.
@@ -152,8 +157,8 @@ impl Op {
             CheckConstructor | Uninitialize(_) | Close(_) | Jump(_) | Finally(_) | Throw | LeaveTry | Dynamic => (0, 0),
             CheckKey | CheckObjectAndKey | CheckObject => (0, 0),
             Write(..) | Branch(..) | Return | EndFinally => (1, 0),
-            Field(_) | Length | Test(_) | TypeOf | Negate | ToNumber | Count(_) => (1, 1),
-            Element | Private | Arithmetic(_) | Bitwise(_) | Compare(_) | Equal { .. } | InstanceOf => (2, 1),
+            Field(_) | Length | Test(_) | TypeOf | Negate | ToNumber | Count(_) | Name(_) => (1, 1),
+            Element | Private | Arithmetic(_) | Bitwise(_) | Compare(_) | Equal { .. } | InstanceOf | Has => (2, 1),
             Method(_) => (0, 1),
             SetField(_) => (2, 0),
             DefineField(_) => (1, 0),
@@ -179,7 +184,7 @@ impl Op {
         use Op::*;
         matches!(
             self,
-            Finally(_) | EndFinally | LeaveTry | Throw | Interpreted { .. } | Invocation | Refer(_) | Dynamic
+            Finally(_) | EndFinally | LeaveTry | Throw | Interpreted { .. } | Name(_) | Invocation | Refer(_) | Dynamic
         )
     }
 
@@ -207,7 +212,12 @@ pub(crate) fn decode(memory: &[u8], description: &Description, function: &Functi
             at: at as u32,
         };
         let (start, next) = (at as u32, (at + opcode.size) as u32);
-        steps.extend(instruction.ops().into_iter().map(|op| Step { at: start, next, op }));
+        steps.extend(instruction.ops().into_iter().map(|op| Step {
+            at: start,
+            next,
+            op,
+            is_whole: false,
+        }));
         at += opcode.size;
     }
     Ok(steps)
@@ -364,6 +374,7 @@ impl Instruction<'_> {
             "get_field2" => Op::Method(name?),
             "put_field" => Op::SetField(name?),
             "define_field" => Op::DefineField(name?),
+            "set_name" => Op::Name(name?),
             "array_from" => Op::Array(count),
             "call" | "call0" | "call1" | "call2" | "call3" => Op::Call(CallKind::Function, count),
             "call_method" => Op::Call(CallKind::Method, count),
@@ -445,6 +456,7 @@ fn operator(name: &str) -> Option<Op> {
         "is_undefined_or_null" => Op::Test(Test::Nullish),
         "typeof_is_function" => Op::Test(Test::Function),
         "instanceof" => Op::InstanceOf,
+        "in" => Op::Has,
         "typeof" => Op::TypeOf,
         "neg" => Op::Negate,
         "plus" => Op::ToNumber,

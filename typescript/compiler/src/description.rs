@@ -9,6 +9,8 @@ pub(crate) type Atom = u32;
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct Description {
+    /// `ArrayLoops` of `typescript/engine/caches.h`.
+    pub(crate) array_loops_at: u32,
     pub(crate) current_frame_at: u32,
     /// A frame below this address is a stack overflow.
     pub(crate) stack_limit: u32,
@@ -27,6 +29,8 @@ pub(crate) struct Description {
     pub(crate) modules: Vec<Module>,
     /// Each object that has a getter in JavaScript, with its name.
     pub(crate) getters: BTreeSet<(u32, Atom)>,
+    /// The name of each property that holds a function, with the address of that function's bytecode, or 0 for a built-in one.
+    pub(crate) methods: BTreeSet<(Atom, u32)>,
     pub(crate) functions: Vec<Function>,
 }
 
@@ -62,6 +66,8 @@ pub(crate) struct Function {
     pub(crate) stack: u16,
     /// How many of its locals closures can refer to.
     pub(crate) references: u16,
+    /// Whether a closure of it is alive.
+    pub(crate) has_objects: bool,
     pub(crate) file: Vec<u8>,
     /// For each local: the arguments, and then the variables.
     pub(crate) captured: Vec<bool>,

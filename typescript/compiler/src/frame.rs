@@ -4,12 +4,12 @@
 
 use wasm_encoder::ValType::I32;
 
-use crate::body::{ARGUMENTS, Body, CALLEE, FRAME, NEW_TARGET, REFERENCES, THIS};
+use crate::body::{ARGUMENTS, Body, CALLEE, FRAME, Item, NEW_TARGET, THIS};
 use crate::bytecode::{Op, Variable};
 use crate::code::{Build, Code, Expr, at, call, select};
 use crate::description::Description;
 use crate::helpers::{Helper, STACK_POINTER};
-use crate::layout::{COUNT_BEFORE, UNDEFINED, frame, object};
+use crate::layout::{COUNT_BEFORE, UNDEFINED, frame};
 use crate::script::Unit;
 
 /// A frame takes more of the engine's stack than of the node's (`typescript/engine/hooks.h`), which has saved registers and spilled ones.
@@ -17,7 +17,9 @@ const PADDING_BYTES: u32 = 384;
 const PADDING_BYTES_PER_REGISTER: u32 = 8;
 
 /// More variables than this are released by a loop in the engine.
-const RELEASED_INLINE_MAX: usize = 3;
+const RELEASED_INLINE_MAX: usize = 5;
+
+const REFERENCES_TESTED_MAX: u16 = 6;
 
 pub(crate) struct Frame<'a> {
     unit: &'a Unit<'a>,
@@ -35,6 +37,14 @@ pub(crate) fn local_at(local: u16) -> u32 {
 pub(crate) fn count_up(body: &mut Body, pointer: Expr) {
     let count = body.bind(I32, pointer.with(Code::I32Sub, COUNT_BEFORE));
     body.emit(count.store32(0, count.load32(0).plus(1)));
+}
+
+/// Drops a reference to a value that has a count.
+pub(crate) fn count_down(body: &mut Body, boxed: Expr) {
+    let at = body.bind(I32, boxed.clone().payload().with(Code::I32Sub, COUNT_BEFORE));
+    let count = body.bind(I32, at.load32(0).with(Code::I32Sub, 1));
+    body.emit(at.store32(0, count));
+    body.seldom(count.zero(), |body| body.emit(call(Helper::Destroy, [boxed])));
 }
 
 impl<'a> Frame<'a> {
@@ -60,6 +70,15 @@ impl<'a> Frame<'a> {
         local_at((self.changes.len() + depth) as u16)
     }
 
+    /// Not 0 if a closure may refer to one of the locals.
+    pub(crate) fn may_have_closures(&self) -> Expr {
+        let (function, first) = (self.unit.function, self.slot_at(self.unit.function.stack.into()));
+        if function.references > REFERENCES_TESTED_MAX {
+            return 1.expr();
+        }
+        (0..u32::from(function.references)).fold(0.expr(), |any, index| any.either(FRAME.load32(first + 4 * index)))
+    }
+
     fn has(&self, wanted: impl Fn(Op) -> bool) -> bool {
         let skipped = if self.this.is_some() { 2 } else { 0 };
         self.unit.steps[skipped..].iter().any(|step| wanted(step.op))
@@ -72,14 +91,14 @@ impl<'a> Frame<'a> {
     }
 
     /// The prologue and the epilogue, after the rest of the body.
-    pub(crate) fn around(&self, body: &mut Body, description: &Description) -> (Vec<Code>, Vec<Code>) {
+    pub(crate) fn around(&self, body: &mut Body, description: &Description) -> (Vec<Item>, Vec<Item>) {
         let bytes = self.bytes(body.registers());
         let prologue = body.aside(|body| {
             body.set(
                 FRAME,
                 Expr(vec![Code::GlobalGet(STACK_POINTER)]).with(Code::I32Sub, bytes),
             );
-            body.when(FRAME.with(Code::I32LtS, description.stack_limit), |body| {
+            body.seldom(FRAME.with(Code::I32LtS, description.stack_limit), |body| {
                 body.emit(call(Helper::Overflow, []).then(Code::Return));
             });
             body.emit(FRAME.then(Code::GlobalSet(STACK_POINTER)));
@@ -114,7 +133,6 @@ impl<'a> Frame<'a> {
         if self.has(|op| op == Op::Invocation) {
             body.emit(FRAME.store64(frame::ARGUMENTS, ARGUMENTS));
         }
-        body.set(REFERENCES, CALLEE.payload().load32(object::REFERENCES));
     }
 
     fn fill_locals(&self, body: &mut Body) {
@@ -146,7 +164,9 @@ impl<'a> Frame<'a> {
     fn release_locals(&self, body: &mut Body) {
         let (function, count) = (self.unit.function, self.changes.len() as u16);
         if function.references > 0 {
-            body.emit(call(Helper::CloseAll, [FRAME.expr()]));
+            body.when(self.may_have_closures(), |body| {
+                body.emit(call(Helper::CloseAll, [FRAME.expr()]))
+            });
         }
         let is_owned = |local: &u16| match *local < function.arguments {
             true => self.changes[usize::from(*local)],
@@ -163,7 +183,7 @@ impl<'a> Frame<'a> {
         }
         for local in owned {
             let value = || FRAME.load64(local_at(local));
-            body.when(value().counted(), |body| body.emit(call(Helper::Release, [value()])));
+            body.when(value().counted(), |body| count_down(body, value()));
         }
     }
 }

@@ -6,28 +6,22 @@ mod operators;
 mod properties;
 mod variables;
 
-use wasm_encoder::Function;
 use wasm_encoder::ValType::I32;
 
-use crate::body::{Exit, RESULT};
-use crate::bytecode::Op;
+use crate::body::{Body, Exit, RESULT, Translated};
+use crate::bytecode::{Op, Step};
 use crate::code::Build;
+use crate::helpers::{self, Helper};
 use crate::image::Additions;
 use crate::layout::{tag, value};
 use crate::script::{Script, Unit};
-use crate::translator::Translator;
+use crate::translator::{Origin, Translator};
 
 /// After so much bytecode the next statement begins with an entry, so that one failed guard does not leave much to the interpreter.
 const RUN_BYTES: u32 = 160;
 
 /// An entry also frees all registers, whose number the time to make machine code grows with.
 const REGISTERS_MAX: usize = 160;
-
-pub(crate) struct Translated {
-    pub(crate) body: Function,
-    /// The places in the bytecode at which the interpreter hands back.
-    pub(crate) entries: Vec<u16>,
-}
 
 /// How compiled code goes on after a step.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,7 +33,8 @@ enum After {
     Gone,
 }
 
-pub(crate) fn translate(script: &Script, unit: &Unit, additions: &mut Additions) -> Translated {
+pub(crate) fn translate(script: &Script, number: u32, additions: &mut Additions) -> Translated {
+    let unit = &script.units[number as usize];
     let mut it = Translator::new(script, unit, additions);
     let is_left = left_to_the_interpreter(unit);
     let first = if it.frame.this.is_some() { 2 } else { 0 };
@@ -70,8 +65,7 @@ pub(crate) fn translate(script: &Script, unit: &Unit, additions: &mut Additions)
         it.index += 1;
     }
     let (prologue, epilogue) = it.frame.around(&mut it.body, script.description);
-    let (body, entries) = it.body.finish(prologue, epilogue);
-    Translated { body, entries }
+    it.body.finish(helpers::unit(number), prologue, epilogue)
 }
 
 /// For each step, whether it has no fast path or leads straight to a `throw`.
@@ -97,12 +91,14 @@ impl Translator<'_> {
             Op::Write(variable, check) => self.write(variable, check),
             Op::Uninitialize(local) => self.uninitialize(local),
             Op::Close(local) => self.close(local),
-            Op::Field(name) if self.expects_getter(name) => self.get(name),
+            Op::Field(name) if self.expects_getter(name) => self.get(Helper::Get, name.expr(), Origin::Field(name)),
+            Op::Element if self.ends_instruction() && self.has_symbol_key() => self.get_by_symbol(),
             Op::SetField(name) => self.set_field(name)?,
             Op::DefineField(name) => self.define_field(name)?,
             Op::SetElement => self.set_element()?,
             Op::SetPrivate => self.set_private()?,
             Op::Arithmetic(operator) if self.joins_text(operator) && self.ends_instruction() => self.join_text(),
+            Op::Arithmetic(_) | Op::Bitwise(_) if self.expects_bigint() => self.bigint_operator(),
             Op::Object => self.new_object(),
             Op::Array(count) => self.new_array(count),
             Op::Closure(function) => self.new_closure(function),
@@ -118,7 +114,7 @@ impl Translator<'_> {
             Op::Branch(when, target) => self.branch(when, target),
             Op::Jump(target) => return Some(self.jump(target)),
             Op::Return => return Some(self.leave()),
-            op => self.compute(op)?,
+            _ => self.compute(self.step())?,
         }
         Some(After::Directly)
     }
@@ -129,7 +125,8 @@ impl Translator<'_> {
     }
 
     /// The steps that have no effect, and need nothing of their function. None for any other.
-    fn compute(&mut self, op: Op) -> Option<()> {
+    fn compute(&mut self, step: Step) -> Option<()> {
+        let op = step.op;
         match op {
             Op::Push(bits) => self.push_constant(bits),
             Op::Shuffle(count, order) => {
@@ -147,12 +144,16 @@ impl Translator<'_> {
             Op::CheckKey => self.check_key(),
             Op::CheckObject => self.check_object(0)?,
             Op::CheckObjectAndKey => self.check_object(1).map(|()| self.check_key())?,
+            Op::Arithmetic(operator) if step.is_whole && !self.joins_text(operator) && self.may_be_whole() => {
+                self.whole_arithmetic(operator)?
+            }
             Op::Arithmetic(operator) if !self.joins_text(operator) => self.arithmetic(operator)?,
             Op::Bitwise(operator) => self.bitwise(operator)?,
-            Op::Compare(order) => self.compare(order)?,
+            Op::Compare(order) => self.compare(order, step.is_whole)?,
             Op::Equal { is_strict } => self.equal(is_strict)?,
             Op::Test(test) => self.test(test),
-            Op::InstanceOf => self.instance_of(),
+            Op::InstanceOf => self.relation(Helper::InstanceOf),
+            Op::Has => self.relation(Helper::Has),
             Op::TypeOf => self.type_of(),
             Op::Negate | Op::ToNumber => self.sign(op == Op::Negate)?,
             Op::Count(by) => self.count(by)?,
@@ -163,28 +164,27 @@ impl Translator<'_> {
 
     fn jump(&mut self, target: u32) -> After {
         self.flush();
-        if target > self.step().at {
-            self.body.leave(Exit::Forward(target));
-        } else {
+        if target <= self.step().at {
             self.body.emit(self.place());
-            self.body.go_back(target);
         }
+        self.body.leave(Exit::To(target));
         After::Gone
     }
 
     fn branch(&mut self, when: bool, target: u32) {
         let condition = self.pop().value;
         let truth = self.values.truth(&mut self.body, condition);
-        let jumps = self.body.bind(I32, if when { truth } else { truth.zero() });
+        let truth = self.body.bind(I32, truth).expr();
         self.flush();
-        if target > self.step().at {
-            self.body.leave_if(jumps, Exit::Forward(target));
+        let place = (target <= self.step().at).then(|| self.place());
+        let jump = |body: &mut Body| {
+            place.into_iter().for_each(|place| body.emit(place));
+            body.leave(Exit::To(target));
+        };
+        if when {
+            self.body.when(truth, jump);
         } else {
-            let place = self.place();
-            self.body.when(jumps.expr(), |body| {
-                body.emit(place);
-                body.go_back(target);
-            });
+            self.body.when_not(truth, jump);
         }
         self.complete(Vec::new());
     }

@@ -21,7 +21,7 @@ helpers! {
     Overflow = overflow() -> I64;
     Call = call(I64, I64, I64) -> I64;
     Construct = construct(I64, I64, I64) -> I64;
-    Closure = closure(I32, I32) -> I64;
+    Closure = closure(I32, I32, I32) -> I64;
     Close = close(I32, I32);
     CloseAll = close_all(I32);
     Destroy = destroy(I64);
@@ -33,6 +33,7 @@ helpers! {
     Global = global(I32, I32) -> I64;
     Element = element(I64, I64) -> I64;
     Get = get(I64, I32) -> I64;
+    GetSymbol = get_symbol(I64, I64) -> I64;
     ExistingPlace = existing_place(I32, I32, I32) -> I32;
     FieldPlace = field_place(I32, I32, I32) -> I32;
     NewPlace = new_place(I32, I32, I32) -> I32;
@@ -43,13 +44,18 @@ helpers! {
     StrictlyEqual = strictly_equal(I64, I64) -> I32;
     LooselyEqual = loosely_equal(I64, I64) -> I32;
     InstanceOf = instance_of(I64, I64) -> I32;
+    Has = has(I64, I64) -> I32;
+    Number = number(I64) -> I64;
     TypeOf = type_of(I64) -> I64;
     Count = count(I64, I32) -> I64;
+    Whole = whole(I64, I64, I32) -> I64;
+    Compare = compare(I64, I64) -> I32;
     Remainder = remainder(F64, F64) -> F64;
     Power = power(F64, F64) -> F64;
     Math = math(I32, F64, F64) -> F64;
     Add = add(I64, I64) -> I64;
-    Object = object(I32) -> I64;
+    Operator = operator(I64, I64, I32) -> I64;
+    Object = object(I32, I32) -> I64;
     Array = array(I32, I32) -> I64;
     BeginLoop = begin_loop(I32) -> I64;
     StepLoop = step_loop(I32, I32) -> I64;

@@ -1,5 +1,5 @@
-//! Reads the engine's memory, and adds pages to it: the caches, side by side since a match copies each page that it writes to, and then the
-//! entries of the functions.
+//! Reads the engine's memory, and adds pages to it: the names of literals, the caches, side by side since a match copies each page that it
+//! writes to, and then the entries of the functions.
 
 use std::collections::BTreeMap;
 
@@ -21,16 +21,30 @@ pub(crate) fn read<const N: usize>(memory: &[u8], at: u32) -> u64 {
 }
 
 pub(crate) struct Additions {
+    names_at: u32,
+    names: Vec<Atom>,
     begin: u32,
     end: u32,
     globals: BTreeMap<Atom, u32>,
 }
 
 impl Additions {
-    pub(crate) fn after(memory: &[u8]) -> Self {
-        let begin = memory.len() as u32;
-        let (end, globals) = (begin, BTreeMap::new());
-        Self { begin, end, globals }
+    pub(crate) fn after(memory: &[u8], names_bytes: u32) -> Self {
+        let names_at = memory.len() as u32;
+        Self {
+            names_at,
+            names: Vec::new(),
+            begin: names_at + names_bytes,
+            end: names_at + names_bytes,
+            globals: BTreeMap::new(),
+        }
+    }
+
+    /// The address of a list of these, which ends with 0.
+    pub(crate) fn names(&mut self, names: &[Atom]) -> u32 {
+        let at = self.names_at + 4 * self.names.len() as u32;
+        self.names.extend(names.iter().chain(&[0]));
+        at
     }
 
     /// The address of a new cache.
@@ -52,6 +66,7 @@ impl Additions {
     pub(crate) fn write(self, memory: &mut Vec<u8>, description: &Description, functions: &[(u32, &[u16])]) {
         let put =
             |memory: &mut [u8], at: u32, bytes: &[u8]| memory[at as usize..][..bytes.len()].copy_from_slice(bytes);
+        memory.extend(self.names.into_iter().flat_map(u32::to_le_bytes));
         memory.resize(self.end as usize, 0);
         put(memory, description.bounds_of_caches_at, &self.begin.to_le_bytes());
         put(memory, description.bounds_of_caches_at + 4, &self.end.to_le_bytes());

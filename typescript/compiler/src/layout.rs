@@ -5,6 +5,7 @@
 pub(crate) mod tag {
     /// The tags from here to [`OBJECT`] have a reference count.
     pub(crate) const FIRST: i32 = -9;
+    pub(crate) const BIGINT: i32 = -9;
     pub(crate) const SYMBOL: i32 = -8;
     pub(crate) const STRING: i32 = -7;
     pub(crate) const ROPE: i32 = -6;
@@ -42,6 +43,10 @@ pub(crate) const fn tag_of(value: u64) -> i32 {
 
 pub(crate) fn is_counted(value: u64) -> bool {
     (tag::FIRST..0).contains(&tag_of(value))
+}
+
+pub(crate) fn is_bigint(value: u64) -> bool {
+    matches!(tag_of(value), tag::BIGINT | tag::SHORT_BIGINT)
 }
 
 /// None for a value that is no number, and for NaN.
@@ -82,6 +87,7 @@ pub(crate) mod object {
 
 pub(crate) mod class {
     pub(crate) const ARRAY: i32 = 2;
+    pub(crate) const BUILT_IN: i32 = 12;
     pub(crate) const FUNCTION: i32 = 13;
 }
 
@@ -92,6 +98,15 @@ pub(crate) mod bytecode {
 }
 
 pub(crate) const SHAPE_ID: u32 = 8;
+pub(crate) const SHAPE_COUNT: u32 = 28;
+
+pub(crate) mod array_loops {
+    pub(crate) const EPOCH: u32 = 0;
+    pub(crate) const SHAPE: u32 = 4;
+    /// The addresses of two methods, and the values that they must have.
+    pub(crate) const PLACES: u32 = 8;
+    pub(crate) const METHODS: u32 = 16;
+}
 
 /// Where a closure's reference has the address of its value.
 pub(crate) const REFERENCE_VALUE: u32 = 12;
@@ -110,12 +125,15 @@ pub(crate) enum Cache {
     /// These two begin as [`Cache::Field`] does.
     Place,
     NewPlace,
+    /// The shape of a literal.
+    Literal,
 }
 
 impl Cache {
     pub(crate) fn bytes(self) -> u32 {
         match self {
             Self::Field | Self::ExistingPlace | Self::Global => 8,
+            Self::Literal => 4,
             Self::Method => 16,
             Self::Place | Self::NewPlace => 20,
         }

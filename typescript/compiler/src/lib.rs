@@ -18,12 +18,15 @@ mod frame;
 mod function;
 mod helpers;
 mod image;
+mod jumps;
 mod layout;
+mod literals;
 mod module;
 mod script;
 mod selection;
 mod translator;
 mod values;
+mod wholes;
 
 use self::description::Description;
 use self::image::Additions;
@@ -45,10 +48,10 @@ pub fn compile(memory: &mut Vec<u8>, description: &str) -> Result<Vec<u8>, Compi
     let description: Description =
         serde_json::from_str(description).map_err(|error| CompileError(error.to_string()))?;
     let script = Script::read(memory, &description).map_err(CompileError)?;
-    let mut additions = Additions::after(memory);
-    let translate = |unit| function::translate(&script, unit, &mut additions);
-    let functions: Vec<_> = script.units.iter().map(translate).collect();
-    let module = module::assemble(&description, functions.iter().map(|function| &function.body));
+    let mut additions = Additions::after(memory, script.units.iter().map(|unit| unit.literals.bytes()).sum());
+    let translate = |number| function::translate(&script, number, &mut additions);
+    let functions: Vec<_> = (0..script.units.len() as u32).map(translate).collect();
+    let module = module::assemble(&description, &functions);
     let entries = script.units.iter().zip(&functions);
     let entries: Vec<_> = entries
         .map(|(unit, function)| (unit.function.at, &function.entries[..]))

@@ -3,33 +3,36 @@
 use std::borrow::Cow;
 
 use wasm_encoder::{
-    BlockType, CodeSection, ConstExpr, ElementSection, Elements, EntityType, Function, FunctionSection, GlobalType,
-    ImportSection, MemoryType, Module, RefType, TableType, TypeSection, ValType,
+    BlockType, BranchHints, CodeSection, ConstExpr, ElementSection, Elements, EntityType, Function, FunctionSection,
+    GlobalType, ImportSection, MemoryType, Module, RefType, TableType, TypeSection, ValType,
 };
 
 use crate::ENGINE;
+use crate::body::Translated;
 use crate::code::{Build, Code, Register, call};
 use crate::description::Description;
 use crate::helpers::{self, DISPATCHER, Helper};
 use crate::layout::{bytecode, class, object, tag};
 
-pub(crate) fn assemble<'a>(description: &Description, bodies: impl ExactSizeIterator<Item = &'a Function>) -> Vec<u8> {
+pub(crate) fn assemble(description: &Description, units: &[Translated]) -> Vec<u8> {
     let mut types = TypeSection::new();
     types.ty().function([ValType::I64; 4], [ValType::I64]);
     let imports = imports(&mut types);
     let (mut functions, mut code) = (FunctionSection::new(), CodeSection::new());
     functions.function(0);
-    code.function(&dispatcher(bodies.len() as u32));
-    for body in bodies {
+    code.function(&dispatcher(units.len() as u32));
+    let mut hints = BranchHints::new();
+    for (number, unit) in (0..).zip(units) {
         functions.function(0);
-        code.function(body);
+        code.function(&unit.function);
+        hints.function_hints(helpers::unit(number), unit.hints.iter().copied());
     }
     let mut elements = ElementSection::new();
     let place = ConstExpr::i32_const(description.dispatcher as i32);
     elements.active(None, &place, Elements::Functions(Cow::Borrowed(&[DISPATCHER])));
     let mut module = Module::new();
     module.section(&types).section(&imports).section(&functions);
-    module.section(&elements).section(&code);
+    module.section(&elements).section(&hints).section(&code);
     module.finish()
 }
 

@@ -7,8 +7,9 @@ use crate::bytecode::{Op, Step, decode};
 use crate::description::{Atom, Description, Function};
 use crate::flow::Flow;
 use crate::image::read;
-use crate::layout::{class, object, tag, tag_of};
-use crate::selection;
+use crate::layout::{class, is_bigint, object, tag, tag_of};
+use crate::literals::Literals;
+use crate::{selection, wholes};
 
 pub(crate) struct Script<'a> {
     memory: &'a [u8],
@@ -16,8 +17,16 @@ pub(crate) struct Script<'a> {
     pub(crate) units: Vec<Unit<'a>>,
     /// The names of getters that no function assigns to or puts into a literal.
     only_getters: BTreeSet<Atom>,
+    /// The names of fields that functions give constant BigInts, and no other constants.
+    pub(crate) bigint_fields: BTreeSet<Atom>,
     /// The number of each unit, by the address of its function.
     numbers: BTreeMap<u32, u32>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Method {
+    BuiltIn,
+    Unit(u32),
 }
 
 /// A function that is compiled.
@@ -25,6 +34,7 @@ pub(crate) struct Unit<'a> {
     pub(crate) function: &'a Function,
     pub(crate) steps: Vec<Step>,
     pub(crate) flow: Flow,
+    pub(crate) literals: Literals,
     pub(crate) bindings: Vec<Binding>,
 }
 
@@ -40,12 +50,16 @@ impl<'a> Script<'a> {
                 only_getters.remove(&name);
             }
         }
+        let bigint_fields = bigint_fields(&steps);
         let top_levels: Vec<u32> = description.modules.iter().map(|module| module.function).collect();
         let chosen = selection::choose(functions, &steps, &top_levels).into_iter();
         let unit = |index: usize| {
+            let flow = Flow::of(&functions[index], &steps[index])?;
+            wholes::guess(&mut steps[index], &flow);
             Some(Unit {
                 function: &functions[index],
-                flow: Flow::of(&functions[index], &steps[index])?,
+                literals: Literals::of(&steps[index], &flow),
+                flow,
                 steps: std::mem::take(&mut steps[index]),
                 bindings: std::mem::take(&mut bindings[index]),
             })
@@ -55,6 +69,7 @@ impl<'a> Script<'a> {
             memory,
             description,
             only_getters,
+            bigint_fields,
             numbers: units.iter().map(|unit| unit.function.at).zip(0..).collect(),
             units,
         })
@@ -66,6 +81,21 @@ impl<'a> Script<'a> {
         self.only_getters.contains(&name) || object.is_some_and(has_it)
     }
 
+    /// What a method of this name is likely to be.
+    pub(crate) fn guess_method(&self, name: Atom) -> Option<Method> {
+        let mut known = self.description.methods.range((name, 0)..=(name, u32::MAX));
+        match (known.next()?.1, known.next()) {
+            (0, _) => Some(Method::BuiltIn),
+            (bytecode, None) => self.numbers.get(&bytecode).copied().map(Method::Unit),
+            _ => None,
+        }
+    }
+
+    /// The byte of the instruction that a step is part of.
+    pub(crate) fn opcode(&self, unit: &Unit, step: Step) -> u32 {
+        read::<1>(self.memory, unit.function.code_at + step.at) as u32
+    }
+
     /// The number of the unit that runs when this constant is called.
     pub(crate) fn unit_of(&self, callee: u64) -> Option<u32> {
         let at = (tag_of(callee) == tag::OBJECT).then_some(callee as u32)?;
@@ -73,4 +103,15 @@ impl<'a> Script<'a> {
         let bytecode = is_function.then(|| read::<4>(self.memory, at + object::BYTECODE) as u32)?;
         self.numbers.get(&bytecode).copied()
     }
+}
+
+fn bigint_fields(steps: &[Vec<Step>]) -> BTreeSet<Atom> {
+    let mut only_bigints: BTreeMap<Atom, bool> = BTreeMap::new();
+    for pair in steps.iter().flat_map(|steps| steps.windows(2)) {
+        if let (Op::Push(bits), Op::SetField(name) | Op::DefineField(name)) = (pair[0].op, pair[1].op) {
+            *only_bigints.entry(name).or_insert(true) &= is_bigint(bits);
+        }
+    }
+    let names = only_bigints.into_iter();
+    names.filter_map(|(name, is_only)| is_only.then_some(name)).collect()
 }

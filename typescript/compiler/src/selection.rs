@@ -1,7 +1,10 @@
 //! Which functions are compiled. Each node translates the result to machine code, which takes time in proportion to the bytecode.
 
+use std::collections::BTreeSet;
+
 use crate::bytecode::Step;
 use crate::description::Function;
+use crate::layout::{tag, value};
 
 /// Larger functions are mostly tables that are built once. Places in the bytecode must also fit 16 bits.
 const CODE_BYTES_MAX: u32 = 16_000;
@@ -16,21 +19,16 @@ const FUNCTIONS_MAX: usize = 20_000;
 const SDK: &[u8] = b"rookery:";
 
 /// The files of the SDK that run in most calls of a match.
-const BUSY: &[&str] = &[
-    "runner",
-    "context",
-    "codec",
-    "synced",
-    "arguments",
-    "inputs",
-    "fitting",
-    "stepping",
-];
+const BUSY: &[&[u8]] = &[b"runner", b"context", b"codec", b"synced", b"arguments"];
+
+/// Those that are busy only for a schema that needs them. They make closures for it when the script is evaluated.
+const BUSY_IF_USED: &[&[u8]] = &[b"inputs", b"fitting", b"stepping"];
 
 /// The numbers of the functions to compile. Beyond the limit those with loops come first, and then the small ones.
 pub(crate) fn choose(functions: &[Function], steps: &[Vec<Step>], top_levels: &[u32]) -> Vec<usize> {
     let mut chosen: Vec<usize> = (0..functions.len()).collect();
-    chosen.retain(|index| is_worth_it(&functions[*index]) && !top_levels.contains(&functions[*index].at));
+    let busy = busy_files(functions, top_levels);
+    chosen.retain(|index| is_worth_it(&functions[*index], &busy) && !top_levels.contains(&functions[*index].at));
     let goes_back = |step: &Step| step.op.target().is_some_and(|target| target <= step.at);
     chosen.sort_by_cached_key(|index| (!steps[*index].iter().any(goes_back), functions[*index].code_len));
     chosen.truncate(FUNCTIONS_MAX);
@@ -44,13 +42,23 @@ pub(crate) fn choose(functions: &[Function], steps: &[Vec<Step>], top_levels: &[
     chosen
 }
 
-fn is_worth_it(function: &Function) -> bool {
-    let is_busy = |file: &[u8]| {
-        let stem = file.split(|byte| *byte == b'.').next().unwrap_or_default();
-        BUSY.iter().any(|busy| busy.as_bytes() == stem)
-    };
+/// The name of a function's file without its ending, if it is one of the SDK.
+fn file_of_sdk(function: &Function) -> Option<&[u8]> {
+    function.file.strip_prefix(SDK)?.split(|byte| *byte == b'.').next()
+}
+
+fn busy_files<'a>(functions: &'a [Function], top_levels: &[u32]) -> BTreeSet<&'a [u8]> {
+    let outer = functions.iter().filter(|function| !top_levels.contains(&function.at));
+    let inner: BTreeSet<u64> = outer.flat_map(|function| function.constants.iter().copied()).collect();
+    let is_closure = |function: &&Function| function.has_objects && inner.contains(&value(tag::BYTECODE, function.at));
+    let used = functions.iter().filter(is_closure).filter_map(file_of_sdk);
+    let used = used.filter(|file| BUSY_IF_USED.contains(file));
+    used.chain(BUSY.iter().copied()).collect()
+}
+
+fn is_worth_it(function: &Function, busy: &BTreeSet<&[u8]>) -> bool {
     function.is_plain
         && function.code_len <= CODE_BYTES_MAX
         && function.captured.len() + usize::from(function.stack) <= VALUES_MAX
-        && function.file.strip_prefix(SDK).is_none_or(is_busy)
+        && file_of_sdk(function).is_none_or(|file| busy.contains(file))
 }

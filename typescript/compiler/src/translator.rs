@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use wasm_encoder::ValType::I64;
 
 use crate::body::{Body, FRAME};
-use crate::bytecode::{DROP, Step, Variable};
+use crate::bytecode::{DROP, Op, Step, Variable};
 use crate::code::{Build, Expr};
 use crate::description::Atom;
 use crate::frame::Frame;
 use crate::image::Additions;
-use crate::layout::{Cache, frame, tag, tag_of};
+use crate::layout::{Cache, frame, is_bigint, tag, tag_of};
 use crate::script::{Script, Unit};
 use crate::values::{Value, Values};
 
@@ -32,6 +32,7 @@ pub(crate) enum Origin {
     /// A method of the global `Math`.
     Math(Atom),
     Text,
+    BigInt,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -58,8 +59,10 @@ pub(crate) struct Translator<'a> {
     pub(crate) fields: BTreeMap<(Value, Atom), Value>,
     /// For each local, whether an earlier step writes to it.
     pub(crate) written: Vec<bool>,
-    /// The variables to which an earlier step has given a text.
-    pub(crate) texts: BTreeSet<Variable>,
+    /// The variables to which an earlier step has given a text or a BigInt.
+    pub(crate) kinds: BTreeMap<Variable, Origin>,
+    /// The objects that have been made since the last entry, and so have their first fields.
+    pub(crate) literals: BTreeSet<Value>,
     /// The steps of other functions that have been translated in this one.
     pub(crate) inlined_steps: usize,
     caches: BTreeMap<(Cache, Atom, Origin), u32>,
@@ -80,7 +83,8 @@ impl<'a> Translator<'a> {
             variables: BTreeMap::new(),
             fields: BTreeMap::new(),
             written: vec![false; unit.function.captured.len()],
-            texts: BTreeSet::new(),
+            kinds: BTreeMap::new(),
+            literals: BTreeSet::new(),
             inlined_steps: 0,
             caches: BTreeMap::new(),
         }
@@ -98,6 +102,7 @@ impl<'a> Translator<'a> {
         self.stack.iter_mut().for_each(|operand| operand.0 = None);
         self.slots = vec![None; depth];
         self.values = Values::default();
+        self.literals.clear();
         self.variables.clear();
         self.fields.clear();
     }
@@ -128,11 +133,12 @@ impl<'a> Translator<'a> {
     }
 
     pub(crate) fn push_constant(&mut self, bits: u64) {
-        let is_text = tag_of(bits) == tag::STRING;
-        self.push_from(
-            Value::Constant(bits),
-            if is_text { Origin::Text } else { Origin::Constant(bits) },
-        );
+        let origin = match tag_of(bits) {
+            tag::STRING => Origin::Text,
+            _ if is_bigint(bits) => Origin::BigInt,
+            _ => Origin::Constant(bits),
+        };
+        self.push_from(Value::Constant(bits), origin);
     }
 
     pub(crate) fn push_from(&mut self, value: Value, origin: Origin) {
@@ -177,10 +183,15 @@ impl<'a> Translator<'a> {
         *cache.or_insert_with(|| self.additions.cache(kind))
     }
 
+    /// The operation of the next step, unless a jump leads there too.
+    pub(crate) fn next_in_line(&self) -> Option<Op> {
+        let next = self.unit.steps.get(self.index + 1)?;
+        (!self.unit.flow.targets.contains(&next.at)).then_some(next.op)
+    }
+
     /// Takes a `drop` after this step with it, so that the value of an assignment is never stored.
     pub(crate) fn absorb_drop(&mut self) {
-        let next = self.unit.steps.get(self.index + 1);
-        if next.is_some_and(|next| next.op == DROP && !self.unit.flow.targets.contains(&next.at)) {
+        if self.next_in_line() == Some(DROP) {
             self.pop();
             self.index += 1;
         }

@@ -8,9 +8,9 @@ use wasm_encoder::ValType::{F64, I32, I64};
 
 use crate::body::Body;
 use crate::code::{Build, Code, Expr, Register, call, select};
-use crate::frame::count_up;
+use crate::frame::{count_down, count_up};
 use crate::helpers::Helper;
-use crate::layout::{COUNT_BEFORE, FLOAT_ADDEND, is_counted, number_of, tag, tag_of};
+use crate::layout::{FLOAT_ADDEND, is_counted, number_of, tag, tag_of};
 
 /// Below this the low bits of a float's whole part survive its conversion to 64 bits.
 const EXACT_BELOW: f64 = (1_u64 << 63) as f64;
@@ -87,7 +87,7 @@ impl Values {
     /// Guards all arithmetic so far. It must come before a float is used for anything but more arithmetic.
     pub(crate) fn settle(&mut self, body: &mut Body) {
         for float in self.unsettled.drain(..) {
-            body.guard(float.with(Code::F64Ne, float));
+            body.guard_number(float);
         }
     }
 
@@ -100,7 +100,7 @@ impl Values {
         Value::Number(result)
     }
 
-    fn float_of(&self, value: Value) -> Option<Register> {
+    pub(crate) fn float_of(&self, value: Value) -> Option<Register> {
         match value {
             Value::Number(float) => Some(float),
             Value::Boxed(boxed) => self.unboxed.get(&boxed).copied(),
@@ -144,7 +144,7 @@ impl Values {
             Value::Boxed(boxed) => {
                 // The payloads of booleans, null and undefined are right too.
                 let int = body.bind(I32, boxed.payload());
-                body.when(boxed.tag().with(Code::I32GtU, tag::UNDEFINED), |body| {
+                body.seldom(boxed.tag().with(Code::I32GtU, tag::UNDEFINED), |body| {
                     let float = body.bind(
                         F64,
                         boxed.with(Code::I64Add, FLOAT_ADDEND).then(Code::F64ReinterpretI64),
@@ -207,7 +207,7 @@ impl Values {
             Value::Constant(bits) => body.bind(I32, call(Helper::IsTrue, [bits.expr()])).expr(),
             Value::Boxed(boxed) => {
                 let truth = body.bind(I32, boxed.payload());
-                body.when(boxed.tag_within(tag::OBJECT, tag::UNDEFINED).zero(), |body| {
+                body.seldom(boxed.tag_within(tag::OBJECT, tag::UNDEFINED).zero(), |body| {
                     body.set(truth, call(Helper::IsTrue, [boxed.expr()]));
                 });
                 truth.expr()
@@ -233,13 +233,11 @@ impl Values {
     /// Inline it is faster, and takes three times the code.
     pub(crate) fn release(&self, body: &mut Body, value: Value, is_inline: bool) {
         self.if_counted(body, value, |body, boxed| {
-            if !is_inline {
-                return body.emit(call(Helper::Release, [boxed]));
+            if is_inline {
+                count_down(body, boxed);
+            } else {
+                body.emit(call(Helper::Release, [boxed]));
             }
-            let at = body.bind(I32, boxed.clone().payload().with(Code::I32Sub, COUNT_BEFORE));
-            let count = body.bind(I32, at.load32(0).with(Code::I32Sub, 1));
-            body.emit(at.store32(0, count));
-            body.when(count.zero(), |body| body.emit(call(Helper::Destroy, [boxed])));
         });
     }
 }

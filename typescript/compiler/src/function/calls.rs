@@ -5,14 +5,28 @@ use wasm_encoder::ValType::{I32, I64};
 use crate::body::FRAME;
 use crate::bytecode::{CallKind, Op, Variable};
 use crate::code::{Build, Code, Expr, call};
-use crate::description::Atom;
 use crate::helpers::{self, DISPATCHER, Helper};
-use crate::layout::{UNDEFINED, object, tag, value};
+use crate::layout::{Cache, UNDEFINED, UNINITIALIZED, array_loops, bytecode, class, object, tag, tag_of, value};
+use crate::script::Method;
 use crate::translator::{Origin, Translator};
 use crate::values::Value;
 
-/// How far the properties of a literal are looked for.
-const LITERAL_STEPS_MAX: usize = 400;
+/// The conditions under which a callee is not what has been guessed.
+fn is_not(callee: &Expr, guess: Method) -> Vec<Expr> {
+    let (is_primitive, function) = (callee.clone().tag().differs(tag::OBJECT), callee.clone().payload());
+    let class = function.clone().load16(object::CLASS);
+    match guess {
+        Method::BuiltIn => vec![is_primitive, class.differs(class::BUILT_IN)],
+        Method::Unit(number) => {
+            let compiled = function.load32(object::BYTECODE).load16(bytecode::COMPILED);
+            vec![
+                is_primitive,
+                class.differs(class::FUNCTION),
+                compiled.differs(number + 1),
+            ]
+        }
+    }
+}
 
 impl Translator<'_> {
     fn slot(&self, depth: usize) -> Expr {
@@ -38,62 +52,80 @@ impl Translator<'_> {
 
     pub(super) fn call(&mut self, kind: CallKind, count: u16) {
         let before = if kind == CallKind::Function { 1 } else { 2 };
-        let operands: Vec<Value> = self
-            .pop_many(before + usize::from(count))
-            .iter()
-            .map(|it| it.value)
-            .collect();
+        let guess = match self.peek(count.into()).origin {
+            Origin::Field(name) if kind == CallKind::Method => self.script.guess_method(name),
+            _ => None,
+        };
+        let operands = self.pop_many(before + usize::from(count));
+        let operands: Vec<Value> = operands.iter().map(|it| it.value).collect();
         let boxed: Vec<Expr> = operands.iter().map(|operand| self.boxed(*operand)).collect();
         let mut held = operands.clone();
         held.retain(|operand| !self.outlives_calls(*operand));
         let mut spare = self.commit(&held);
         let arguments = self.lay_out(&boxed[before..]).tagged(count.into());
         self.let_others_run();
-        let invoke = |callee: usize, this: Expr| {
-            let direct = match operands[callee] {
-                Value::Constant(bits) => self.script.unit_of(bits).map(helpers::unit),
-                _ => None,
-            };
-            let parameters = boxed[callee]
-                .clone()
-                .and_then(this)
-                .and_then(UNDEFINED)
-                .and_then(arguments.clone());
-            parameters.then(Code::Call(direct.unwrap_or(DISPATCHER)))
+        let (callee, this) = match kind {
+            CallKind::Function | CallKind::Constructor => (0, UNDEFINED.expr()),
+            CallKind::Method => (1, boxed[0].clone()),
         };
-        let result = match kind {
-            CallKind::Function => invoke(0, UNDEFINED.expr()),
-            CallKind::Method => invoke(1, boxed[0].clone()),
-            CallKind::Constructor => call(
+        let invoke = |function: u32| {
+            let parameters = boxed[callee].clone().and_then(this.clone()).and_then(UNDEFINED);
+            parameters.and_then(arguments.clone()).then(Code::Call(function))
+        };
+        let result = match (operands[callee], guess) {
+            _ if kind == CallKind::Constructor => call(
                 Helper::Construct,
                 [boxed[0].clone(), boxed[1].clone(), arguments.clone()],
             ),
+            (Value::Constant(bits), _) if let Some(number) = self.script.unit_of(bits) => invoke(helpers::unit(number)),
+            (Value::Constant(_), _) => call(Helper::Call, [boxed[callee].clone(), this.clone(), arguments.clone()]),
+            (_, None) => invoke(DISPATCHER),
+            (_, Some(guess)) => {
+                let direct = match guess {
+                    Method::BuiltIn => call(Helper::Call, [boxed[callee].clone(), this.clone(), arguments.clone()]),
+                    Method::Unit(number) => invoke(helpers::unit(number)),
+                };
+                let result = self.body.register(I64);
+                self.body.unless(
+                    is_not(&boxed[callee], guess),
+                    |body| body.set(result, direct),
+                    |body| body.set(result, invoke(DISPATCHER)),
+                );
+                result.expr()
+            }
         };
         spare.extend(held);
         self.complete_with(result, Origin::Unknown, spare);
     }
 
     /// Reads a property as a call.
-    pub(super) fn get(&mut self, name: Atom) {
+    pub(super) fn get(&mut self, helper: Helper, key: Expr, origin: Origin) {
         let holder = self.pop().value;
         let boxed = self.boxed(holder);
         let held: &[Value] = if self.outlives_calls(holder) { &[] } else { &[holder] };
         let mut spare = self.commit(held);
         spare.extend(held);
         self.let_others_run();
-        self.complete_with(call(Helper::Get, [boxed, name.expr()]), Origin::Field(name), spare);
+        self.complete_with(call(helper, [boxed, key]), origin, spare);
+    }
+
+    pub(super) fn has_symbol_key(&mut self) -> bool {
+        matches!(self.peek(0).value, Value::Constant(bits) if tag_of(bits) == tag::SYMBOL)
+    }
+
+    pub(super) fn get_by_symbol(&mut self) {
+        let symbol = self.pop().value;
+        let symbol = self.boxed(symbol);
+        self.get(Helper::GetSymbol, symbol, Origin::Unknown);
     }
 
     pub(super) fn new_object(&mut self) {
-        let depth = self.depth() as u16;
-        let after = self.unit.steps.iter().zip(&self.unit.flow.depths).skip(self.index + 1);
-        let within = after
-            .take(LITERAL_STEPS_MAX)
-            .take_while(|(_, at)| at.is_none_or(|at| at > depth));
-        let fields = within.filter(|(step, at)| matches!(step.op, Op::DefineField(_)) && **at == Some(depth + 2));
-        let (size, spare) = (fields.count() as u32, self.commit(&[]));
-        let object = self.complete_with(call(Helper::Object, [size.expr()]), Origin::Unknown, spare);
+        let names = self.additions.names(&self.unit.literals.names[&self.index]);
+        let (cache, spare) = (self.additions.cache(Cache::Literal), self.commit(&[]));
+        let made = call(Helper::Object, [names.expr(), cache.expr()]);
+        let object = self.complete_with(made, Origin::Unknown, spare);
         self.values.note_object(object);
+        self.literals.insert(object);
     }
 
     pub(super) fn new_array(&mut self, count: u16) {
@@ -106,9 +138,13 @@ impl Translator<'_> {
     }
 
     pub(super) fn new_closure(&mut self, function: u32) {
+        let mut name = 0;
+        if let Some(Op::Name(given)) = self.next_in_line() {
+            (name, self.index) = (given, self.index + 1);
+        }
         let spare = self.commit(&[]);
         let closure = self.complete_with(
-            call(Helper::Closure, [FRAME.expr(), function.expr()]),
+            call(Helper::Closure, [FRAME.expr(), function.expr(), name.expr()]),
             Origin::Unknown,
             spare,
         );
@@ -117,13 +153,41 @@ impl Translator<'_> {
 
     /// A loop has three slots: an iterator, its `next` and a mark. An array has itself and a cursor (`typescript/engine/helpers.h`).
     pub(super) fn begin_loop(&mut self) {
+        let list = self.peek(0).value;
+        let list = self.boxed(list);
         self.flush();
-        let first = self.depth() - 1;
+        let (first, loops) = (self.depth() - 1, self.script.description.array_loops_at);
+        let shape = list.clone().payload().load32(object::SHAPE);
+        let mut misses = vec![
+            list.tag().differs(tag::OBJECT),
+            shape.differs(0.load32(loops + array_loops::SHAPE)),
+            self.are_array_loops_stale(),
+        ];
+        misses.extend([0, 1].map(|method| {
+            let found = 0.load32(loops + array_loops::PLACES + 4 * method).load64(0);
+            found.with(Code::I64Ne, 0.load64(loops + array_loops::METHODS + 8 * method))
+        }));
         self.forget_slots(first);
         self.push_slot();
         self.let_others_run();
-        let mark = self.complete_with(call(Helper::BeginLoop, [self.slot(first)]), Origin::Unknown, Vec::new());
+        let (mark, cursor_at) = (self.body.register(I64), self.frame.slot_at(first + 1));
+        let helper = call(Helper::BeginLoop, [self.slot(first)]);
+        self.body.unless(
+            misses,
+            |body| {
+                body.emit(FRAME.store64(cursor_at, UNINITIALIZED));
+                body.set(mark, value(tag::CATCH, 0));
+            },
+            |body| body.set(mark, helper),
+        );
+        let mark = self.complete_with(mark.expr(), Origin::Unknown, Vec::new());
         self.values.note_uncounted(mark);
+    }
+
+    fn are_array_loops_stale(&self) -> Expr {
+        let description = self.script.description;
+        let epoch = 0.load32(description.array_loops_at + array_loops::EPOCH);
+        epoch.differs(0.load32(description.epoch_at))
     }
 
     pub(super) fn step_loop(&mut self, above: usize) {
@@ -171,8 +235,14 @@ impl Translator<'_> {
         let (mark, next, iterator) = (self.pop().value, self.pop().value, self.pop().value);
         self.values.note_uncounted(mark);
         let (next, iterator) = (self.boxed(next), self.boxed(iterator));
-        self.body.when(iterator.tag().differs(tag::UNDEFINED), |body| {
-            body.guard(call(Helper::MayLeave, [next]).zero());
-        });
+        let is_in_doubt = next
+            .clone()
+            .tag()
+            .differs(tag::UNINITIALIZED)
+            .either(self.are_array_loops_stale());
+        self.body
+            .when(iterator.tag().differs(tag::UNDEFINED).both(is_in_doubt), |body| {
+                body.guard(call(Helper::MayLeave, [next]).zero());
+            });
     }
 }

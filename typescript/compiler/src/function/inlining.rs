@@ -109,7 +109,7 @@ impl Translator<'_> {
                 }
                 Op::SetField(name) => self.assign_later(name, inlined)?,
                 op if self.misses_assignment(op, inlined) => return None,
-                op => self.compute(op)?,
+                _ => self.compute(*step)?,
             }
         }
         None
@@ -148,7 +148,7 @@ impl Translator<'_> {
                 waits(name) && !self.fields.contains_key(&(holder, name))
             }
             Op::Method(name) | Op::Global(name) => waits(name),
-            Op::Length | Op::Element | Op::InstanceOf => !inlined.assignments.is_empty(),
+            Op::Length | Op::Element | Op::InstanceOf | Op::Has => !inlined.assignments.is_empty(),
             _ => false,
         }
     }

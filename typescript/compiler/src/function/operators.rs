@@ -2,7 +2,7 @@
 
 use wasm_encoder::ValType::{F64, I32, I64};
 
-use crate::bytecode::{Arithmetic, Bitwise, CallKind, Order, Test};
+use crate::bytecode::{Arithmetic, Bitwise, CallKind, Op, Order, Test};
 use crate::code::{Build, Code, Expr, call};
 use crate::helpers::{Helper, UNKNOWN};
 use crate::layout::{number_of, tag, tag_of};
@@ -62,6 +62,25 @@ impl Translator<'_> {
         self.complete_with(call(Helper::Add, both), Origin::Text, spare);
     }
 
+    /// Whether this step is a whole instruction with an operand that is likely to be a BigInt.
+    pub(super) fn expects_bigint(&mut self) -> bool {
+        let is_whole = self.ends_instruction() && self.unit.steps[self.index - 1].at != self.step().at;
+        let is_likely = |below| match self.peek(below).origin {
+            Origin::Field(name) => self.script.bigint_fields.contains(&name),
+            origin => origin == Origin::BigInt,
+        };
+        is_whole && [0, 1].into_iter().any(is_likely) && self.step().op != Op::Bitwise(Bitwise::UnsignedRight)
+    }
+
+    pub(super) fn bigint_operator(&mut self) {
+        let (a, b) = self.pop_two();
+        let opcode = self.script.opcode(self.unit, self.step());
+        let arguments = [self.boxed(a), self.boxed(b), opcode.expr()];
+        let spare = self.commit(&[a, b]);
+        self.let_others_run();
+        self.complete_with(call(Helper::Operator, arguments), Origin::BigInt, spare);
+    }
+
     pub(super) fn arithmetic(&mut self, operator: Arithmetic) -> Option<()> {
         let (a, b) = self.pop_two();
         let (x, y) = (self.float(a)?, self.float(b)?);
@@ -81,8 +100,70 @@ impl Translator<'_> {
         Some(())
     }
 
+    /// Whether the two operands can be whole numbers, and are at hand as such and not as floats.
+    pub(super) fn may_be_whole(&mut self) -> bool {
+        [0, 1].into_iter().all(|below| {
+            let value = self.peek(below).value;
+            is_int(value) || (matches!(value, Value::Boxed(_)) && self.values.float_of(value).is_none())
+        })
+    }
+
+    pub(super) fn whole_arithmetic(&mut self, operator: Arithmetic) -> Option<()> {
+        let (code, sign) = match operator {
+            Arithmetic::Add => (Code::I64Add, b'+'),
+            Arithmetic::Subtract => (Code::I64Sub, b'-'),
+            Arithmetic::Multiply => (Code::I64Mul, b'*'),
+            Arithmetic::Remainder => (Code::I32RemU, b'%'),
+            Arithmetic::Divide | Arithmetic::Power => return self.arithmetic(operator),
+        };
+        let operands = self.pop_two();
+        let (a, b) = (self.boxed(operands.0), self.boxed(operands.1));
+        let (x, y) = (a.clone().payload(), b.clone().payload());
+        let mut misses = vec![a.clone().with(Code::I64Or, b.clone()).tag()];
+        let result = if operator == Arithmetic::Remainder {
+            misses.extend([x.clone().with(Code::I32LtS, 0), y.clone().with(Code::I32LeS, 0)]);
+            x.with(code, y)
+        } else {
+            let wide = |int: &Expr| int.clone().then(Code::I64ExtendI32S);
+            let exact = self.body.bind(I64, wide(&x).with(code, wide(&y)));
+            misses.push(exact.with(Code::I64Ne, wide(&exact.payload())));
+            // The product may be -0.
+            misses.extend(
+                (operator == Arithmetic::Multiply)
+                    .then(|| exact.payload().zero().both(x.either(y).with(Code::I32LtS, 0))),
+            );
+            exact.payload()
+        };
+        let helper = call(Helper::Whole, [a, b, u32::from(sign).expr()]);
+        let result = self.look_up(misses, result.tagged(tag::INT), helper);
+        for number in [operands.0, operands.1, result] {
+            self.values.note_uncounted(number);
+        }
+        self.push(result);
+        Some(())
+    }
+
+    /// Compares by this code for whole numbers. For other numbers a helper answers -1, 0 or 1.
+    fn compare_whole(&mut self, operands: (Value, Value), code: Code) -> Expr {
+        let (a, b) = (self.boxed(operands.0), self.boxed(operands.1));
+        let (x, y) = (
+            self.body.bind(I32, a.clone().payload()),
+            self.body.bind(I32, b.clone().payload()),
+        );
+        self.body.seldom(a.clone().with(Code::I64Or, b.clone()).tag(), |body| {
+            body.set(x, call(Helper::Compare, [a, b]));
+            body.guard(x.equals(UNKNOWN));
+            body.set(y, 0);
+        });
+        x.with(code, y)
+    }
+
     pub(super) fn sign(&mut self, negates: bool) -> Option<()> {
-        let value = self.pop().value;
+        let mut value = self.pop().value;
+        if let (false, Value::Boxed(boxed)) = (negates, value) {
+            let misses = vec![boxed.tag().equals(tag::STRING)];
+            value = self.look_up(misses, boxed.expr(), call(Helper::Number, [boxed.expr()]));
+        }
         let float = self.float(value)?;
         self.push_derived(&[value], if negates { float.then(Code::F64Neg) } else { float });
         Some(())
@@ -133,15 +214,20 @@ impl Translator<'_> {
         Some(())
     }
 
-    pub(super) fn compare(&mut self, order: Order) -> Option<()> {
+    pub(super) fn compare(&mut self, order: Order, is_whole: bool) -> Option<()> {
         let codes = match order {
             Order::Less => (Code::I32LtS, Code::F64Lt),
             Order::AtMost => (Code::I32LeS, Code::F64Le),
             Order::Greater => (Code::I32GtS, Code::F64Gt),
             Order::AtLeast => (Code::I32GeS, Code::F64Ge),
         };
+        let is_whole = is_whole && self.may_be_whole();
         let (a, b) = self.pop_two();
-        let truth = self.as_numbers(a, b, codes)?;
+        let truth = if is_whole && !(is_int(a) && is_int(b)) {
+            self.compare_whole((a, b), codes.0)
+        } else {
+            self.as_numbers(a, b, codes)?
+        };
         self.push_bool(truth);
         Some(())
     }
@@ -234,10 +320,11 @@ impl Translator<'_> {
         self.push_bool(truth);
     }
 
-    pub(super) fn instance_of(&mut self) {
-        let (value, class) = self.pop_two();
-        let both = [self.boxed(value), self.boxed(class)];
-        let truth = self.body.bind(I32, call(Helper::InstanceOf, both));
+    /// `instanceof` and `in`.
+    pub(super) fn relation(&mut self, helper: Helper) {
+        let (a, b) = self.pop_two();
+        let both = [self.boxed(a), self.boxed(b)];
+        let truth = self.body.bind(I32, call(helper, both));
         self.body.guard(truth.equals(UNKNOWN));
         self.push(Value::Bool(truth));
     }

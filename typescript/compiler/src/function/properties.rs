@@ -6,7 +6,7 @@ use crate::body::Body;
 use crate::code::{Build, Code, Expr, Register, call};
 use crate::description::Atom;
 use crate::helpers::Helper;
-use crate::layout::{Cache, SHAPE_ID, class, object, tag};
+use crate::layout::{Cache, SHAPE_COUNT, SHAPE_ID, class, object, tag};
 use crate::translator::{Operand, Origin, Translator};
 use crate::values::Value;
 
@@ -214,8 +214,26 @@ impl Translator<'_> {
     pub(super) fn define_field(&mut self, name: Atom) -> Option<()> {
         let (value, holder) = (self.pop().value, self.peek(0).value);
         let object = self.values.object(&mut self.body, holder)?;
-        let (boxed, cache) = (self.boxed(value), self.additions.cache(Cache::NewPlace));
-        let place = self.find_place(None, call(Helper::NewPlace, [object, name.expr(), cache.expr()]));
+        let boxed = self.boxed(value);
+        let made_with = self.unit.literals.places.get(&self.index).map(|index| {
+            // The interpreter makes an object without fields.
+            let is_lacking = object
+                .clone()
+                .load32(object::SHAPE)
+                .load32(SHAPE_COUNT)
+                .with(Code::I32LeU, *index);
+            (
+                vec![is_lacking],
+                object.clone().load32(object::PROPERTIES).plus(8 * index),
+            )
+        });
+        let place = match made_with {
+            Some((_, place)) if self.literals.contains(&holder) => self.body.bind(I32, place),
+            _ => {
+                let cache = self.additions.cache(Cache::NewPlace);
+                self.find_place(made_with, call(Helper::NewPlace, [object, name.expr(), cache.expr()]))
+            }
+        };
         self.note_field(holder, name, value);
         self.absorb_drop();
         let spare = self.commit(&[value]);

@@ -90,7 +90,7 @@ impl Translator<'_> {
     pub(super) fn read(&mut self, variable: Variable, check: Check) {
         match self.held(variable, check) {
             Value::Constant(bits) => self.push_constant(bits),
-            value if self.texts.contains(&variable) => self.push_from(value, Origin::Text),
+            value if let Some(kind) = self.kinds.get(&variable) => self.push_from(value, *kind),
             value => self.push_from(value, Origin::Variable(variable)),
         }
     }
@@ -112,8 +112,8 @@ impl Translator<'_> {
 
     pub(super) fn write(&mut self, variable: Variable, check: Check) {
         let Operand { value, origin } = self.pop();
-        if origin == Origin::Text {
-            self.texts.insert(variable);
+        if matches!(origin, Origin::Text | Origin::BigInt) {
+            self.kinds.insert(variable, origin);
         }
         let has_check = check != Check::Nothing && self.is_checked(variable);
         let old = (has_check || !self.is_fresh(variable)).then(|| self.held(variable, check));
@@ -142,7 +142,8 @@ impl Translator<'_> {
     /// It needs no checkpoint, since a second time it does nothing.
     pub(super) fn close(&mut self, local: u16) {
         let variable = u32::from(local - self.unit.function.arguments);
-        self.body.emit(call(Helper::Close, [FRAME.expr(), variable.expr()]));
+        let close = call(Helper::Close, [FRAME.expr(), variable.expr()]);
+        self.body.when(self.frame.may_have_closures(), |body| body.emit(close));
     }
 
     pub(super) fn global(&mut self, name: Atom) {

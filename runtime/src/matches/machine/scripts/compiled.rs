@@ -110,6 +110,20 @@ const CASES: &[(&str, &str)] = &[
     ),
     ("Object.prototype[2] = 7; return [0][2];", "7"),
     ("Array.prototype[0] = 7; const a = []; a[5] = 1; return a[0];", "7"),
+    (
+        "for (const e of [1]); Array.prototype[Symbol.iterator] = function* () { yield 5; }; for (const e of [1]) return e;",
+        "5",
+    ),
+    // The interpreter makes the object of a literal, and compiled code goes on with it.
+    (
+        "const text = ['a'][0]; return { a: text - 1, b: [text].length, c: 3 };",
+        r#"{"a":null,"b":1,"c":3}"#,
+    ),
+    // Numbers that were taken for small and whole.
+    (
+        "const at = (a, i, j) => [a[i * j], a[i + j], a[i % j], 1 / (i * j), i + j]; return [at([7], 0, -1), at([], 2 ** 31 - 1, 1)[4], at([7, 8], 0.5, 0.5)].join();",
+        r#""7,,7,-Infinity,-1,2147483648,,8,7,4,1""#,
+    ),
     // The text of a symbol or a private name is no atom of a string.
     (
         "class A { static #f = () => 1; static is = (text) => A.#f.name === text; } return A.is('#f');",
@@ -151,5 +165,14 @@ fn what_compiled_code_takes_for_granted_is_checked() {
     let module = module(&format!("{CALLED} const cases = [{cases}]; {}", class(members)));
     for (index, (body, expected)) in CASES.iter().enumerate() {
         assert_eq!(answer(&module, &index.to_string()), *expected, "{body}");
+    }
+}
+
+#[test]
+fn the_short_ways_of_built_in_functions_do_what_the_long_ways_do() {
+    let members = "message(ctx, from) { ctx.send(from, differences()); }";
+    let text = format!("{}{}", include_str!("compiled/shortcuts.js"), class(members));
+    for module in [interpreted(&text), module(&text)] {
+        assert_eq!(answer(&module, ""), "[]");
     }
 }

@@ -224,6 +224,8 @@ fn deep_recursion_of_every_kind_throws_an_error_that_can_be_caught() {
         "(function f() { f.apply(); })()",
         "new (class A { constructor() { new A(); } })()",
         "({ get a() { return this.a; } }).a",
+        "({ set a(value) { this.a = value; } }).a = 1",
+        "new Proxy({}, { get: (target, key, proxy) => proxy[key] })[Symbol.iterator]",
         "`${{ toString() { return `${this}`; } }}`",
         "[...(function* f() { yield* f(); })()]",
         "JSON.parse('['.repeat(2e4))",
@@ -268,6 +270,8 @@ fn compiled_code_that_recurses_or_never_ends_is_contained() {
         "new (class A { constructor() { new A(); } })()",
         "new (class A extends Object { constructor() { super(); new A(); } })()",
         "looped.again",
+        "({ set a(value) { this.a = value; } }).a = 1",
+        "new Proxy({}, { get: (target, key, proxy) => proxy[key] })[Symbol.iterator]",
         "'' + { toString() { return 'a' + this; } }",
         "(function f() { for (const _ of { [Symbol.iterator]: () => ({ next: f }) }); })()",
         &format!(

@@ -115,7 +115,7 @@ fn a_profile_divides_the_time_among_the_authors_functions_and_changes_nothing() 
 
 #[test]
 fn a_check_says_what_a_node_would_do_about_slow_calls() {
-    let slow = "export default class { static manifest = { name: 'a', tickHz: 128, cpuMs: 9000 }; tick() { for (let i = 0; i < 2e6; i++); } }";
+    let slow = "export default class { static manifest = { name: 'a', tickHz: 128, cpuMs: 9000 }; tick() { for (let i = 0; i < 4e7; i++); } }";
     let report = engine().check(&of_text(slow).unwrap());
     let text = report.to_string();
     assert!(

@@ -41,6 +41,10 @@ class Point {
     return this.x * by + this.#secret;
   }
 
+  only(by) {
+    return by;
+  }
+
   get w() {
     return say(this.y);
   }
@@ -66,6 +70,9 @@ function Old(x) {
   this.x = 2;
 }
 
+export const MARK = Symbol();
+export const tally = { big: 1n };
+
 let base;
 let middle;
 
@@ -84,6 +91,8 @@ const makers = [
   () => new Uint8Array(3),
   () => new Map([[1, 2]]),
   () => Object.freeze({ x: 1, y: 2 }),
+  () => Object.freeze([1, track({ x: 2 })]),
+  () => ({ [MARK]: 3, only: 4 }),
   () => Object.preventExtensions({ x: 1 }),
   () => Object.create(null),
   () => ({ x: 9, valueOf: () => say(4) }),
@@ -139,6 +148,12 @@ const upsets = [
   () => {
     arrayIterators.return = () => ({ said: say("array closed") });
   },
+  () => {
+    Point.prototype.only = () => 22;
+  },
+  () => {
+    tally.big = 23;
+  },
   () => Object.defineProperty(Array.prototype, 5, { value: 21, writable: true, configurable: true }),
 ];
 
@@ -151,6 +166,7 @@ export function play(program) {
   base = { m: () => 1, y: 1 };
   middle = Object.create(base);
   globalThis.shared = 1;
+  tally.big = 2n ** 40n;
   for (let round = 0; round < 24; round++) {
     const value = (place) => (round > 7 && (round + place) % 3 === 0 ? ODD[(round * 5 + place * 7) % ODD.length] : (round - 3) * place);
     const objects = [0, 1].map((place) => make(round < 4 ? place : round * 2 + place));

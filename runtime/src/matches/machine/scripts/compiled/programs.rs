@@ -57,6 +57,18 @@ const EXPRESSIONS: &[&str] = &[
     "arguments.length",
     "(() => $E)()",
     "($E, $E)",
+    "($K in $O)",
+    "$O[$V + $D]",
+    "$O[$V * $V - $V % $V]",
+    "($O.length $I $V)",
+    "(+'1$D')",
+    "$O[MARK]",
+    "(tally.big $A $V)",
+    "(tally.big $I 3n $I 2n ** 4$Dn)",
+    "$O.only($E)",
+    "$O.push($E)",
+    "$O.hasOwnProperty($K)",
+    "Object.isFrozen($O)",
 ];
 const LEAVES: &[&str] = &[
     "$V",
@@ -93,6 +105,8 @@ const OBJECTS: &[&str] = &[
     "r",
     "r",
     "track({ x: $E, y: $E })",
+    "track({ y: $E, z: $O, x: $E ? $E : say($E), z: $E })",
+    "track({ w: $E, ...$O, [$K]: $E, x: $E })",
     "track([$E, $E, $O])",
     "track(new Point($E, $E))",
     "track(new Old($E))",
@@ -101,7 +115,7 @@ const OBJECTS: &[&str] = &[
 ];
 const TARGETS: &[&str] = &["$V", "$V", "$V", "$O.$N", "$O.$N", "$O[$K]"];
 const NAMES: &[&str] = &["x", "x", "x", "y", "y", "z", "w", "q"];
-const KEYS: &[&str] = &["0", "1", "2", "3", "5", "'x'", "$V", "$E"];
+const KEYS: &[&str] = &["0", "1", "2", "3", "5", "'x'", "'1'", "$V", "$E"];
 const VARIABLES: &[&str] = &["a", "a", "b", "b", "c", "u", "u", "v", "v", "outer"];
 const INFIX: &[&str] = &[
     "+", "+", "+", "-", "-", "*", "*", "/", "%", "**", "&", "|", "^", "<<", ">>", ">>>", "<", "<=", ">", ">=", "==",
@@ -131,6 +145,10 @@ const STATEMENTS: &[&str] = &[
     "{ let n = 0; do { $L } while (n++ < 2); }",
     "{ let n = 0; for (const e of $O) { if (n++ > 3) break; say(e); $L } }",
     "for (const e of track([$E, $O, $E])) { say(e); $L }",
+    "for (let i = $V, n = 0; i < $V && n++ < 3; i += $D) { say($O[i]); $L }",
+    "for (const [d, e] of [[$E], [1, $E]]) { for (const f of [d, e]) { say(f); $L } $L }",
+    "{ const f = () => $E, g = function () { return $V; }; say(f.name + g.name + typeof g.prototype + g()); }",
+    "say(Object.keys($O).join());",
     "for (const key in $O) { say(key); break; }",
     "{ const [d, e = $E, ...f] = $O; say(d); say(e); say(f.length); }",
     "[a, $T] = [$E, $E];",
