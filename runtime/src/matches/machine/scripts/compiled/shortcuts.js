@@ -2,11 +2,15 @@
 
 class Secret {
   #hidden = 1;
-  shown = 2;
+  shown = this.#hidden + 1;
 }
 
 const sparse = () => Object.assign([], { 0: 1, 2: 3 });
-const without = (object, key) => (delete object[key], object);
+
+function without(object, key) {
+  delete object[key];
+  return object;
+}
 
 const OBJECTS = [
   () => ({}),
@@ -64,7 +68,7 @@ const ON_ARRAYS = [
   ...BOUNDS.flatMap((bounds) => [(it) => it.slice(...bounds), (it) => it.splice(...bounds)]),
   (it) => [0, ...it, ...it],
   (it) => [...new Set(it)],
-  (it) => [it.map((one) => [one]), it.filter(Boolean), it.findIndex((one) => one === 3), it.includes(undefined)],
+  (it) => [it.map((one) => [one]), it.filter(Boolean), it.findIndex((one) => one > 2), it.includes(undefined)],
   (it) => [it.push(4), it.pop(), it.pop()],
 ];
 
