@@ -64,7 +64,7 @@ const EXPRESSIONS: &[&str] = &[
     "(+'1$D')",
     "$O[MARK]",
     "(tally.big $A $V)",
-    "(tally.big $I 3n $I 2n ** 4$Dn)",
+    "((tally.big $I 3n) $I 109951162777$Dn)",
     "$O.only($E)",
     "$O.push($E)",
     "$O.hasOwnProperty($K)",

@@ -3,6 +3,8 @@
 class Secret {
   #hidden = 1;
   shown = this.#hidden + 1;
+
+  static isIn = (object) => #hidden in object;
 }
 
 const sparse = () => Object.assign([], { 0: 1, 2: 3 });
@@ -123,6 +125,7 @@ function known() {
   found.push(other.unregister(b), other.unregister(a));
   const lies = new Proxy(Object.freeze({ a: 1 }), { get: () => 2, set: () => true });
   return [
+    [[Secret.isIn({ ...new Secret() }), Object.isFrozen(Object.preventExtensions(without(new Secret(), "shown")))].join(), "false,true"],
     [found.join(), "false,true,false,true,true"],
     [["12", "012", "2147483648", "e", "", " 1", "1e1", "Infinity"].map((text) => +text).join(), "12,12,2147483648,NaN,0,1,10,Infinity"],
     [
