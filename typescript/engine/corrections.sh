@@ -27,6 +27,9 @@ within quickjs.c js_proxy_define_own_property 's/if \(flags & JS_PROP_THROW\)/if
 within quickjs.c JS_SetPropertyInternal2 's/^( +JS_PROP_HAS_VALUE)\);/\1 | (flags \& (JS_PROP_THROW | JS_PROP_THROW_STRICT)));/'
 # A name is given in UTF-8 and kept in Latin 1 or UTF-16, so only one in ASCII can be found by its bytes.
 within quickjs.c JS_NewAtomLen 's/\|\| !is_digit\(\*str\)/|| (!is_digit(*str) \&\& rookery_is_ascii(str, len))/'
+# A registry does not keep a target alive that is its own token, as each object of wasm-bindgen is.
+within quickjs.c js_finrec_register 's/js_dup\(token\)/token == target ? token : &/'
+for name in js_finrec_{free,mark}; do within quickjs.c "$name" 's/JS_\w+\(rt, fre->token/if (fre->token != fre->target) &/'; done
 within quickjs.c js_math_hypot 's/^\{/{ return rookery_math_hypot(ctx, argc, argv);/'
 for file in quickjs.c dtoa.c; do change $file '/^#include "dtoa.h"/a #include "corrections.h"'; done
 

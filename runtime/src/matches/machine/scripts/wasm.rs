@@ -94,6 +94,12 @@ fn a_package_works_as_in_a_browser_and_is_undone_and_replayed_with_its_match() {
             "[peek(1), String(count.value), memory.buffer.byteLength >> 16]",
             r#"[6,"7",103]"#,
         ),
+        // The glue of wasm-bindgen frees its objects so.
+        (
+            "const own = {}; (this.registry = new FinalizationRegistry((at) => poke(at, 3))).register(own, 2, own); peek(2)",
+            "0",
+        ),
+        ("peek(2)", "3"),
         ("table.set(1, null)", "trap: uncaught TypeError: the WebAssembly of"),
         ("memory.buffer.transfer()", "trap: uncaught TypeError: the buffer"),
         (
