@@ -50,7 +50,7 @@ engine.explainThrough = (thrown) =>
   `${inspect(thrown)}\n  It was thrown through WebAssembly, which no \`catch\` survives in a match`.toWellFormed();
 engine.explainTrap = () =>
   stackOf(new Error())
-    .replace(/^.*rookery:.*\n/gm, "")
+    .replace(/^.*(rookery:.*|\(native\))\n/gm, "")
     .toWellFormed();
 
 /** Called when the top level has run. Code that asks later whether there is WebAssembly takes its way without, unless some is in use. */

@@ -2,6 +2,7 @@
 
 import { type Context, type Match, type Player, Refusal, type Saved, type Setup } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";
+import "./second-sdk.ts";
 import { pack, unpack } from "../sdk/state.ts";
 
 class Car {

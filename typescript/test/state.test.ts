@@ -2,6 +2,7 @@
 
 import type { Context, MatchClass } from "rookery";
 import { assert, assertEqual, assertThrows, MockHost, test } from "rookery/testing";
+import "./second-sdk.ts";
 import { parseDeep } from "../sdk/deep-json.ts";
 import { unpack } from "../sdk/state.ts";
 
