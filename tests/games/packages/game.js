@@ -21,7 +21,10 @@ export function played(name, version, Scene, library) {
 
     message(ctx, _from, input) {
       if (typeof input === "number") this.until = input;
-      if (input === "end") ctx.finish({ hash: this.hash, bodies: this.state.bodies });
+      if (input === "end") {
+        ctx.send("everyone", { hash: this.hash });
+        ctx.finish({ hash: this.hash, bodies: this.state.bodies });
+      }
       if (input !== "fail") return;
       for (let count = 0; count < 10; count++) this.scene.step(this.state.bodies);
       throw new Error("these steps are to be undone");

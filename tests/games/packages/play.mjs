@@ -45,7 +45,7 @@ async function play(cluster, name) {
   const publish = async (version) => {
     const [script, began] = [writeProject(join(dir, module), name, `played("${module}", "${version}", Scene, library)`), Date.now()];
     await rookery("module", "publish", script, ...ops);
-    for (const node of cluster.nodes) {
+    for (const node of cluster.nodes.filter((one) => one.process)) {
       await eventually(`${node.name} has compiled ${module}`, async () => /^rookery_modules_waiting 0$/m.test(await node.ask("/metrics")));
     }
     return `${((Date.now() - began) / 1000).toFixed(0)} s`;
@@ -71,7 +71,7 @@ async function play(cluster, name) {
   };
 
   await moveTo(first);
-  await meanwhile(0, 120, () => match.send("fail"));
+  await meanwhile(0, 120, () => assert.rejects(match.send("fail"), { code: "match.input_failed" }));
   assert.match(await first.ask("/metrics"), new RegExp(`traps_total{(?=.*module="${module}")(?=.*kind="trap").*} 1$`, "m"));
   await meanwhile(120, 240, () => moveTo(second));
   await meanwhile(240, 420, () => second.stop("SIGKILL"));
@@ -83,7 +83,8 @@ async function play(cluster, name) {
   assert.deepEqual(result, await expected(name), `${name} differs from Node.js`);
 
   const file = join(dir, `${module}.recording`);
-  await eventually("the recording is there", () => rookery("match", "export", match.id, "--out", file, ...ops).then(() => true));
+  await eventually("the end is written", async () => (await gateway.ask(`/v1/records?module=${module}`)).records.length > 0);
+  await rookery("match", "export", match.id, "--out", file, ...ops);
   assert((await rookery("match", "replay", file, "--effects")).includes(String(result.hash)), "the replay ends otherwise");
   const through = `an undone call, a move, a killed owner${hasSnapshots ? ", an upgrade" : ""} and a replay`;
   console.log(`${name}: ${STEPS} steps as in Node.js, through ${through}. Published in ${took.join(", and again in ")}`);
