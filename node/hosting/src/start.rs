@@ -102,6 +102,12 @@ impl Matches {
                 if self.modules().awaits(&row.module, row.digest).await {
                     return Ok(false);
                 }
+                if self.modules().lacks_slow(&row.module, row.digest).await {
+                    // It may be too large to be compiled ahead, and the next match is to run here.
+                    let modules = self.modules().clone();
+                    self.context.spawn(async move { _ = modules.prepare(row.digest).await });
+                    return Ok(false);
+                }
                 self.start(row, None).await.map(|()| true)
             }
             MatchStatus::Running if row.is_replicated() => self.await_first_backup(match_id).await.map(|()| true),

@@ -10,6 +10,9 @@ use super::serving::{Code, Replaced, Version};
 use super::{Modules, Published};
 use crate::declared::Declared;
 
+/// A component of this size has a package with WebAssembly or a whole interpreter, and takes many seconds to compile.
+const SLOW_BYTES: u64 = 5 << 20;
+
 #[boxed]
 impl Modules {
     /// The version that `name` or `name@digest` refers to on this node. For a name it is the newest, or the one before while the newest is
@@ -58,6 +61,12 @@ impl Modules {
         }
         self.expect(name, digest);
         self.resolve(name).await.is_ok() && self.inner.serving.lock().awaited(name) == Some(digest)
+    }
+
+    /// Whether this node has yet to compile a version that no new match should wait for, even if it is a module's first.
+    pub(crate) async fn lacks_slow(&self, name: &str, digest: Digest) -> bool {
+        self.code(digest) == Code::Missing
+            && (self.resolve_newest(&format!("{name}@{digest}")).await).is_ok_and(|it| it.row.bytes >= SLOW_BYTES)
     }
 
     /// Another node uses this version, so an announcement may be on its way: the name is looked up again if it means another one here.

@@ -433,3 +433,25 @@ async fn synced_state_and_a_backend_are_refused_while_a_node_cannot_run_them() {
     among(&component("duel", "1.0.0"), &older).await.unwrap();
     among(&arena, &[]).await.unwrap();
 }
+
+#[tokio::test]
+async fn no_new_match_is_to_wait_for_a_large_first_version() {
+    let world = World::new();
+    let rules = || Rules {
+        bytes_max: 8 << 20,
+        ..world.rules(&[])
+    };
+    let (writer, reader) = (world.node("a", rules()).await, world.node("b", rules()).await);
+    // A custom section of 6 MiB, without a name.
+    let large = [
+        &component("large", "1.0.0")[..],
+        b"\0\x80\x80\x80\x03",
+        &vec![0; 6 << 20],
+    ]
+    .concat();
+    let large = publish(&writer, &large.into(), None).await.unwrap();
+    let small = publish(&writer, &component("small", "1.0.0"), None).await.unwrap();
+    assert!(reader.lacks_slow("large", large).await && !reader.lacks_slow("small", small).await);
+    reader.prepare(large).await.unwrap();
+    assert!(!reader.lacks_slow("large", large).await && !writer.lacks_slow("large", large).await);
+}
