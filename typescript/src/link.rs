@@ -239,6 +239,11 @@ impl Linker<'_> {
                         },
                     )
                 }
+                Ok(imported) if has_extension(&self.source(*imported).name, &["wasm"]) => {
+                    statement(&import.how, &self.address(&self.source(*imported).name), |theirs| {
+                        Some(theirs.as_deref().unwrap_or(crate::wasm::EXPORTS).into())
+                    })
+                }
                 Ok(imported) => statement(&import.how, &self.address(&self.source(*imported).name), Clone::clone),
                 // A browser may know it: it can be a URL.
                 Err(_) => statement(&import.how, &quoted(&import.specifier), Clone::clone),

@@ -19,6 +19,9 @@ use crate::strip::{How, Import};
 /// Ends the name of a `.wasm` that is imported as a `WebAssembly.Module`.
 const AS_MODULE: &str = "?module";
 
+/// What `import *` gets of an instance. Compiled code reads a plain object faster than the namespace of a module.
+pub(crate) const EXPORTS: &str = "$rookery_instance";
+
 /// How a module begins, in base64.
 const MAGIC: &str = "AGFzbQE";
 
@@ -64,6 +67,7 @@ pub(crate) fn as_javascript(name: &str, bytes: &[u8]) -> Result<String, String> 
             code,
             "const {{ instance }} = await WebAssembly.instantiate(bytes(), {{ {given}}});"
         );
+        _ = writeln!(code, "export const {EXPORTS} = instance.exports;");
         for (nth, name) in exports.iter().enumerate() {
             _ = writeln!(
                 code,
