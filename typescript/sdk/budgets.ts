@@ -20,7 +20,8 @@ export class Budgets {
   constructor(host: Host) {
     this.host = intercepted(host, (name, call, values) => {
       const [used, beganMs] = [this.#used, cpuMs()];
-      used.calls += 1;
+      // The engine asks a node for the time once in a call.
+      used.calls += name === "now" ? 0 : 1;
       used.lines += name === "log" ? 1 : 0;
       if (name !== "put") for (const value of values) used.bytes += bytesOf(value);
       const result = call();

@@ -16,6 +16,7 @@ mod interface;
 mod rewrite;
 mod starter;
 mod survey;
+mod unfit;
 
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,7 @@ mod tests;
 pub use self::interface::Interface;
 pub use self::starter::{Instantiated, starter};
 use self::survey::Survey;
+pub use self::unfit::Unfit;
 
 /// The name under which the modules of this crate import the engine's exports.
 pub const ENGINE: &str = "engine";
@@ -39,17 +41,6 @@ pub const PLACE: u32 = 0;
 /// What a window has behind its end. An access with a smaller offset is checked by its pointer alone, so that all fields of a struct share
 /// one check. `sdk/wasm-memory.ts` has the same number.
 pub const SLACK_BYTES: u32 = 4_096;
-
-/// Why a module cannot run in a match. The text follows "The WebAssembly of this package".
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct Unfit(String);
-
-impl From<wasmparser::BinaryReaderError> for Unfit {
-    fn from(error: wasmparser::BinaryReaderError) -> Self {
-        Self(format!("is not valid: {error}"))
-    }
-}
 
 /// A module, ready to be instantiated beside the engine.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use wasmparser::{
     TypeRef, ValType, Validator, WasmFeatures,
 };
 
-use crate::Unfit;
+use crate::unfit::Unfit;
 
 /// `accesses.rs` knows every instruction of these that touches memory.
 const SUPPORTED: WasmFeatures = WasmFeatures::WASM2

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 
 use rookery_base::metrics::ModuleMetrics;
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_protocol::peer::Down;
 use rookery_protocol::peer::insight::HeldState;
+use rookery_protocol::peer::{Down, Up};
 use rookery_protocol::{MatchId, NodeLife};
 use rookery_runtime::matches::machine::Match;
 use rookery_runtime::matches::part::HostPart;
@@ -24,6 +24,30 @@ use crate::room::{Room, RoomEffect};
 pub(super) const WAITING_MAX: usize = 4_096;
 
 impl Worker {
+    /// Takes the steps that lead the commands of this pass.
+    pub(super) fn take_steps(&mut self) {
+        while let Some(step) = self.taken.pop_front_if(|next| matches!(next, Command::Step { .. })) {
+            self.handle(step);
+        }
+    }
+
+    /// Puts a step into its buffer. False if it must take the way of other messages.
+    pub(super) fn offer_step(&mut self, from: &NodeLife, up: &Up, arrived_us: u64) -> bool {
+        let Some(slot) = self.slot(up.target) else { return false };
+        let Some(owned) = &mut self.rooms[slot] else {
+            return false;
+        };
+        if owned.is_paused(|| self.lease) || owned.has_to_wait(self.clock) || !owned.deferred.is_empty() {
+            return false;
+        }
+        let mut effects = Vec::new();
+        let is_taken = (owned.room).offer_step(owned.match_ms(arrived_us), from, up, &mut effects);
+        if !effects.is_empty() {
+            self.perform(slot, &mut effects);
+        }
+        is_taken
+    }
+
     pub(super) fn handle(&mut self, command: Command) {
         let command = match &command {
             // Nearly always.

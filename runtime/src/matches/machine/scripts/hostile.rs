@@ -16,7 +16,6 @@ const IMPORTS: &[(&str, &str, &str)] = &[
     ("setJoinable(true)", "", ""),
     ("setLabel({})", "setLabel({ a: 1 })", "setLabel({ a: big })"),
     ("finish(0)", "finish(1n)", "finish(big)"),
-    ("nowMs", "", ""),
     ("unixMs", "", ""),
     ("setTimer(1, 1)", "setTimer(2 ** 31, 1)", ""),
     ("cancelTimer(1)", "cancelTimer('a')", ""),

@@ -6,18 +6,19 @@ use std::time::Duration;
 
 use rookery_base::metrics::Metrics;
 use rookery_protocol::MatchId;
-use rookery_protocol::peer::{Down, Item, UpBody};
+use rookery_protocol::peer::{Down, Item, Up, UpBody};
 use rookery_runtime::wasm::{Engine, EngineConfig};
 use rookery_test_guest::Guest;
 use tokio::sync::oneshot;
 
-use super::*;
 use crate::executor::Executor;
 use crate::executor::callbacks::Callbacks;
+use crate::executor::command::Command;
 use crate::executor::command::ControlCommand;
 use crate::executor::shard::STEPS_MAX;
 use crate::executor::tests::{Recorder, join, life, new_match};
 use crate::executor::worker::Place;
+use crate::executor::worker::Worker;
 use crate::fence::Fence;
 
 const MATCH: MatchId = MatchId::from_u128(1);
