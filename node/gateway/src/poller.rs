@@ -27,7 +27,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(1);
 /// What a [`DirectReader`] reads at once: dozens of inputs.
 const READ_BYTES: usize = 4 << 10;
 
-/// What a [`DirectReader`] has read.
+/// The kind of messages that a [`DirectReader`] found in one read of a socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Found {
     /// Only frames for matches with paced inputs.

@@ -81,7 +81,7 @@ impl<'a> Script<'a> {
         self.only_getters.contains(&name) || object.is_some_and(has_it)
     }
 
-    /// What a method of this name is likely to be.
+    /// The method that a property of this name most likely refers to.
     pub(crate) fn guess_method(&self, name: Atom) -> Option<Method> {
         let mut known = self.description.methods.range((name, 0)..=(name, u32::MAX));
         match (known.next()?.1, known.next()) {

@@ -21,7 +21,7 @@ const SDK: &[u8] = b"rookery:";
 /// The files of the SDK that run in most calls of a match.
 const BUSY: &[&[u8]] = &[b"runner", b"context", b"codec", b"synced", b"arguments"];
 
-/// Those that are busy only for a schema that needs them. They make closures for it when the script is evaluated.
+/// The files of the SDK that are compiled only if a schema uses them, which shows in the closures that they have made.
 const BUSY_IF_USED: &[&[u8]] = &[b"inputs", b"fitting", b"stepping"];
 
 /// The numbers of the functions to compile. Beyond the limit those with loops come first, and then the small ones.

@@ -29,7 +29,7 @@ pub(super) struct LastSnapshot {
     places: Places,
 }
 
-/// What the encoder of a snapshot knows of the one before, and leaves for the next.
+/// The memory pages of the last snapshot that a backup got, so that the next one can leave out those that are unchanged.
 #[derive(Debug, Default)]
 pub struct KnownPages {
     earlier: Option<Places>,

@@ -40,7 +40,7 @@ struct Place {
     element: u32,
 }
 
-/// What a package imports, and where it is put.
+/// The interpreter's memory, import function and table, with which each package is instantiated.
 struct Beside {
     engine: Engine,
     memory: Memory,

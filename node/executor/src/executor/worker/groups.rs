@@ -18,7 +18,7 @@ const PHASE_MS: i64 = 4;
 /// The most that a new match's clock is set forward to reach a group.
 const REACH_MS: i64 = 50;
 
-/// What the ticks of a group may take together. Its frames leave after the last one.
+/// The most time that a group's ticks may take together, since its frames leave after the last tick.
 const COST_MAX: Duration = Duration::from_millis(2);
 
 /// The most matches that join a group. A new match's ticks are cheaper than they will be, and more would save little.
