@@ -24,8 +24,8 @@ ENV ROOKERY_NODE__DATA_DIR=/var/lib/rookery \
     ROOKERY_LISTEN__CLIENT=0.0.0.0:7700 \
     ROOKERY_LISTEN__OPS=127.0.0.1:7702
 VOLUME /var/lib/rookery
-# 7700 players (TCP), 7701 nodes (UDP), 7702 operators (TCP; off loopback it needs ops.token)
-EXPOSE 7700/tcp 7701/udp 7702/tcp
+# 7700 players (TCP, and UDP with listen.datagrams), 7701 nodes (UDP), 7702 operators (TCP; off loopback it needs ops.token)
+EXPOSE 7700/tcp 7700/udp 7701/udp 7702/tcp
 # Only whether the process answers: what restarts unhealthy containers must not kill a node that drains or waits for its database. Whether
 # players may be sent to it says `rookery health`, or GET /readyz.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=10s CMD ["rookery", "health", "--alive"]

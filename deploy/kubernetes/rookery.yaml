@@ -81,6 +81,9 @@ spec:
           args: ["node", "--log-format", "json"]
           ports:
             - {name: client, containerPort: 7700}
+            # For datagrams (docs/datagrams.md), add this port and the three variables below. Players must reach each machine's address by
+            # UDP, and a machine then has room for one pod. No service or ingress carries them.
+            # - {name: datagrams, containerPort: 7700, hostPort: 7700, protocol: UDP}
             - {name: peer, containerPort: 7701, protocol: UDP}
             - {name: ops, containerPort: 7702}
           env:
@@ -95,6 +98,10 @@ spec:
             # What players are told to reconnect to: the ingress, which sends them to any node.
             - {name: ROOKERY_ADVERTISE__CLIENT, value: "https://play.example.net"}
             - {name: ROOKERY_LISTEN__CLIENT, value: "0.0.0.0:7700"}
+            # `status.hostIP` serves only where it is the machine's public address.
+            # - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            # - {name: ROOKERY_LISTEN__DATAGRAMS, value: "0.0.0.0:7700"}
+            # - {name: ROOKERY_ADVERTISE__DATAGRAMS, value: "$(HOST_IP):7700"}
             # The pods' network, where the ingress is: it says by X-Forwarded-For where players are. Without it they all count as one.
             - {name: ROOKERY_LISTEN__TRUSTED_PROXIES, value: "10.0.0.0/8"}
             - {name: ROOKERY_LISTEN__PEER, value: "0.0.0.0:7701"}

@@ -1,4 +1,5 @@
 # Ingress for the controller ingress-nginx, in front of the service `rookery` of ../kubernetes/rookery.yaml.
+# It carries no datagrams: that file shows the UDP port that each pod needs for them.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:

@@ -3,6 +3,7 @@
 //! This crate mutates nothing. `scripts/fuzz` runs its targets under libFuzzer (`fuzz/libfuzzer`), and its test replays the kept corpus.
 
 mod client;
+mod datagrams;
 mod gossip;
 mod peer;
 mod state;
@@ -56,6 +57,8 @@ pub fn targets() -> Vec<Target> {
         // Frames of synced state; a schema, the rows that a guest puts, and an owner's steps and snapshots.
         target("state_frames", STATE, state::frames_seeds, state::frames),
         target("state_replica", STATE, state::replica_seeds, state::replica),
+        // The envelope of datagrams, and the sequencer that takes them.
+        target("client_datagrams", MESSAGE, datagrams::sequencer_seeds, datagrams::sequencer),
         // The messages between nodes, by channel.
         target("peer_up", MESSAGE, peer::up_seeds, peer::up),
         target("peer_replication", MESSAGE, peer::replication_seeds, peer::replication),

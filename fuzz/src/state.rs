@@ -14,7 +14,7 @@ const SNAPSHOT: u8 = 0xff;
 const STEP: u8 = 0xfe;
 const COMMIT: u8 = 0xfd;
 
-fn pieces(mut input: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub(super) fn pieces(mut input: &[u8]) -> impl Iterator<Item = &[u8]> {
     let next = std::iter::from_fn(move || {
         let (len, rest) = input.split_first_chunk()?;
         let (piece, rest) = rest.split_at(usize::from(u16::from_le_bytes(*len)).min(rest.len()));
@@ -24,7 +24,7 @@ fn pieces(mut input: &[u8]) -> impl Iterator<Item = &[u8]> {
     next.take(32)
 }
 
-fn joined(pieces: &[Vec<u8>]) -> Vec<u8> {
+pub(super) fn joined(pieces: &[Vec<u8>]) -> Vec<u8> {
     let with_length = |piece: &Vec<u8>| [&(piece.len() as u16).to_le_bytes()[..], piece].concat();
     pieces.iter().flat_map(with_length).collect()
 }

@@ -30,7 +30,10 @@ impl Listen {
     }
 
     /// The socket as QUIC wants it. Must be called within the runtime that is to drive it.
-    pub(crate) fn into_socket(self) -> io::Result<Arc<dyn AsyncUdpSocket>> {
+    ///
+    /// # Errors
+    /// The system refuses the socket's options.
+    pub fn into_socket(self) -> io::Result<Arc<dyn AsyncUdpSocket>> {
         match self.0 {
             Source::Udp(socket) => {
                 grow_buffers(&socket);

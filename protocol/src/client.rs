@@ -46,7 +46,7 @@ pub use relation::{
     Group, GroupPage, GroupRole, Relation, RelationKind, RelationMessage, RelationPage, RelationRequest, RelationState,
 };
 pub use request::{Envelope, Request};
-pub use session::{GoneMatch, Resume, ResumedMatch, SessionOpen};
+pub use session::{DatagramOffer, GoneMatch, Resume, ResumedMatch, SessionOpen};
 pub use storage::{StorageMessage, StorageRequest, StoredValue};
 pub use tree::{Tree, TreeError};
 pub use world::{WorldMessage, WorldRequest, WorldState, ZoneState};

@@ -32,7 +32,7 @@ prepare_servers() {
     local file tools=(machine) with_server=(-p rookery --bin rookery)
     case $mode in
         node | scale) tools+=(baseline) ;;
-        hostile | calls | boards | writes) tools+=("$mode") ;;
+        hostile | calls | boards | writes | datagrams) tools+=("$mode") ;;
         scripts) tools+=(runtime messages) ;;
         physics) tools+=(messages) ;;
     esac

@@ -47,7 +47,7 @@ step_scripts() {
     $tools/tsc -p typescript && $tools/tsc -p node/assets/console || return
     $tools/biome ci --error-on-warnings --config-path typescript/lint.jsonc \
         typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,prize,scene,swarm,terrain,wanderers} runtime/src/matches/machine/scripts/compiled \
-        scripts/dist.d scripts/peers/game tests/games tests/launch tests/openapi tests/packages deploy/packages node/assets/console || return
+        scripts/dist.d scripts/peers/game tests/browser/datagrams.mjs tests/games tests/launch tests/openapi tests/packages deploy/packages node/assets/console || return
     typescript/engine/build "$target/engine.wasm" || return
     cmp -s "$target/engine.wasm" typescript/engine/engine.wasm ||
         remark 'the engine of scripts differs when it is built here: by another compiler, or typescript/engine/build is due'

@@ -10,6 +10,7 @@ mod cluster {
     mod copying;
     mod creating;
     mod databases;
+    mod datagrams;
     mod delivery;
     mod demo;
     mod deploy;

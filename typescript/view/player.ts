@@ -6,6 +6,8 @@ import { separate } from "./storage.ts";
 
 /** Bytes a second are the mean over this time. */
 const TRAFFIC_MS = 2000;
+/** A client that has a seat hears something within this time, if only the answer to its ping. */
+const DATAGRAMS_MS = 3000;
 /** More would make the view slower than the game. */
 const VALUES_SHOWN = 200;
 
@@ -50,6 +52,7 @@ export class Player {
   /** Called before the page's own scripts run. */
   adopt(page: Page, server: string | undefined): void {
     Object.assign(page, { WebSocket: this.network.socketClass(page.WebSocket), rookeryServer: server });
+    if (page.WebTransport) page.WebTransport = this.network.transportClass(page.WebTransport);
     separate(page, `${this.name}:`);
     this.published.clear();
   }
@@ -63,7 +66,8 @@ export class Player {
       const bytes = ((now[way] - then[way]) * 1000) / (now.at - then.at || 1);
       return bytes < 1000 ? `${Math.round(bytes)} B/s` : `${(bytes / 1000).toFixed(1)} kB/s`;
     };
-    find(".traffic", this.section).textContent = `↓ ${rate("down")} · ↑ ${rate("up")}`;
+    const way = now.at - this.network.datagramAt < DATAGRAMS_MS ? " · datagrams" : "";
+    find(".traffic", this.section).textContent = `↓ ${rate("down")} · ↑ ${rate("up")}${way}`;
   }
 
   /** Rows stay the same elements, so that one that is unfolded stays so. */

@@ -21,6 +21,7 @@ pub(crate) const COMMANDS_MAX: usize = 256;
 pub(crate) struct Handle {
     pub(crate) commands: mpsc::Sender<Command>,
     pub(crate) status: watch::Receiver<Status>,
+    pub(crate) transport: watch::Receiver<rookery_datagrams::Transport>,
     pub(crate) pushes: Arc<Mailbox<Message>>,
     pub(crate) news: watch::Receiver<News>,
     pub(crate) clock: Arc<Clock>,

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use rookery_datagrams::Transport;
 use rookery_protocol::client::Encoding;
 use serde_json::json;
 use tokio::sync::{mpsc, watch};
@@ -42,6 +43,7 @@ pub(crate) struct Options {
     pub(crate) tokens: Tokens,
     pub(crate) tap: Option<Tap>,
     pub(crate) wants_state: bool,
+    pub(crate) wants_datagrams: bool,
 }
 
 enum Waiting {
@@ -70,6 +72,7 @@ struct Driver {
     /// For the matches that are made here. It does not keep the client alive.
     commands: mpsc::WeakSender<Command>,
     status: watch::Sender<Status>,
+    transport: watch::Sender<Transport>,
     pushes: Arc<Mailbox<Message>>,
     news: watch::Sender<News>,
     holders: BTreeMap<SeatId, Vec<Holder>>,
@@ -117,6 +120,10 @@ pub(crate) fn start(options: Options) -> Handle {
     if options.tap.is_none() {
         session = session.with_shortcuts().with_clock();
     }
+    if options.wants_datagrams {
+        session = session.with_datagrams();
+    }
+    let (transport, transports) = watch::channel(Transport::WebSocket);
     let began = Instant::now();
     let clock = Arc::new(Clock::new(began));
     let driver = Driver {
@@ -131,6 +138,7 @@ pub(crate) fn start(options: Options) -> Handle {
         tokens: options.tokens,
         commands: commands.downgrade(),
         status,
+        transport,
         pushes: Arc::clone(&pushes),
         news,
         holders: BTreeMap::new(),
@@ -156,6 +164,7 @@ pub(crate) fn start(options: Options) -> Handle {
     Handle {
         commands,
         status: watched,
+        transport: transports,
         news: inboxes,
         clock,
         pushes,
@@ -286,7 +295,7 @@ impl Driver {
             return;
         }
         match &event {
-            SocketEvent::Connected => {}
+            SocketEvent::Connected | SocketEvent::Transport(_) => {}
             SocketEvent::Frame(frame) => self.tap(Tapped::Frame(frame.clone())),
             SocketEvent::Closed { code, reason } => {
                 let (code, reason) = (*code, reason.clone());
@@ -294,6 +303,7 @@ impl Driver {
             }
         }
         let input = match event {
+            SocketEvent::Transport(transport) => return self.show_transport(transport),
             SocketEvent::Connected => {
                 self.cancel_unwanted();
                 Input::Connected(socket)
@@ -324,6 +334,10 @@ impl Driver {
             },
         };
         self.inputs.push_back(input);
+    }
+
+    fn show_transport(&self, transport: Transport) {
+        (self.transport).send_if_modified(|shown| std::mem::replace(shown, transport) != transport);
     }
 
     fn socket_of(&self, id: SocketId) -> Option<&Socket> {
@@ -431,8 +445,13 @@ impl Driver {
                 }
                 // After a move the status names the new URL together with its node.
                 self.choose_socket();
+                self.show_transport(Transport::WebSocket);
                 let opened = self.session.opened().cloned();
                 if state == LinkState::Online {
+                    let offer = opened.as_ref().and_then(|opened| opened.datagrams.clone());
+                    if let (Some(offer), Some((_, socket))) = (offer, &mut self.socket) {
+                        socket.take_offer(offer);
+                    }
                     self.if_gone = IfGone::Refuse;
                     let said = opened
                         .as_ref()

@@ -59,9 +59,11 @@ pub use match_list::MatchList;
 pub use matches::{Applied, Match};
 pub use payload::Payload;
 pub use rookery::{Connect, Rookery, Room, token_source};
+pub use rookery_datagrams::Transport;
 pub use rookery_protocol::client::{
-    Encoding, FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, ListedMatch,
-    Notification, NotificationPage, PayloadCodec as Codec, Region, Relation, RelationKind, RelationPage, RelationState,
+    DatagramOffer, Encoding, FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage,
+    ListedMatch, Notification, NotificationPage, PayloadCodec as Codec, Region, Relation, RelationKind, RelationPage,
+    RelationState,
 };
 pub use rookery_state::Key;
 pub use tap::{Tap, Tapped};

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use rookery_datagrams::Transport;
 use rookery_protocol::ErrorCode;
 use rookery_protocol::client::{Encoding, Tree};
 use serde_json::Value;
@@ -24,6 +25,7 @@ pub struct Connect {
     tap: Option<Tap>,
     learns_nodes: bool,
     wants_state: bool,
+    wants_datagrams: Option<bool>,
 }
 
 /// A private match that [`Rookery::create_room`] has made.
@@ -62,6 +64,14 @@ impl Connect {
     #[must_use]
     pub fn synced_state(mut self) -> Self {
         self.wants_state = true;
+        self
+    }
+
+    /// Sets whether the client uses datagrams where a node offers them, so that a lost packet holds up nothing. By default it does with
+    /// [`Connect::synced_state`], unless it may not [learn addresses](Connect::learn_nodes).
+    #[must_use]
+    pub fn datagrams(mut self, wants_datagrams: bool) -> Self {
+        self.wants_datagrams = Some(wants_datagrams);
         self
     }
 
@@ -127,6 +137,7 @@ impl Connect {
             tokens,
             tap: self.tap,
             wants_state: self.wants_state,
+            wants_datagrams: self.wants_datagrams.unwrap_or(self.wants_state && self.learns_nodes),
         });
         Ok(Rookery {
             handle,
@@ -171,6 +182,7 @@ impl Rookery {
             tap: None,
             learns_nodes: true,
             wants_state: false,
+            wants_datagrams: None,
         }
     }
 
@@ -285,6 +297,16 @@ impl Rookery {
     /// Returns a receiver that is notified of changes of the status.
     pub fn watch(&self) -> watch::Receiver<Status> {
         self.handle.status.clone()
+    }
+
+    /// Returns the way that the session's frames take now.
+    pub fn transport(&self) -> Transport {
+        *self.handle.transport.borrow()
+    }
+
+    /// Returns a receiver that is notified when the frames take another way. Nothing is lost by that, and the game need not do anything.
+    pub fn watch_transport(&self) -> watch::Receiver<Transport> {
+        self.handle.transport.clone()
     }
 
     /// Reconnects after [`LinkState::Offline`](crate::LinkState::Offline), for example when another client took the

@@ -1,12 +1,17 @@
-//! One WebSocket: opens it, and carries frames in both directions until one side ends it. Knows nothing of what they say.
+//! One WebSocket: opens it, and carries frames in both directions until one side ends it. Knows nothing of what they say. Where the
+//! node offers it, most of them take datagrams beside it (`carrier`).
+
+mod carrier;
 
 use std::io;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::stream::SplitStream;
 use futures_util::{SinkExt, StreamExt};
-use rookery_protocol::client::Encoding;
+use rookery_datagrams::Transport;
+use rookery_protocol::client::{DatagramOffer, Encoding};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -21,6 +26,7 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{self, Message as Frame, Utf8Bytes};
 use url::Url;
 
+use self::carrier::Carrier;
 use crate::machine::{SocketId, is_state_frame};
 
 /// The most frames that wait to be sent. A socket on which more wait is given up.
@@ -36,6 +42,7 @@ pub(crate) const BROKEN: u16 = 1006;
 pub(crate) enum SocketEvent {
     Connected,
     Frame(Bytes),
+    Transport(Transport),
     Closed { code: u16, reason: String },
 }
 
@@ -46,6 +53,7 @@ pub(crate) type SocketEvents = mpsc::Sender<(SocketId, SocketEvent)>;
 #[derive(Debug)]
 pub(crate) struct Socket {
     out: mpsc::Sender<Bytes>,
+    offer: Option<oneshot::Sender<DatagramOffer>>,
     frozen: Arc<Notify>,
     task: AbortHandle,
     /// Dropped with this, which begins the time for the goodbye.
@@ -63,11 +71,12 @@ impl Socket {
         tasks: &mut JoinSet<()>,
     ) -> Self {
         let (out, frames) = mpsc::channel(OUT_MAX);
+        let (offer, offered) = oneshot::channel();
         let frozen = Arc::new(Notify::new());
         let thaw = Arc::clone(&frozen);
         let (_dropped, dropped) = oneshot::channel();
         let task = tasks.spawn(async move {
-            let mut run = std::pin::pin!(run(id, url, probe, encoding, frames, events));
+            let mut run = std::pin::pin!(run(id, url, probe, encoding, (frames, offered), events));
             tokio::select! {
                 biased;
                 // The socket stays open, and nobody reads it.
@@ -78,6 +87,7 @@ impl Socket {
         });
         Self {
             out,
+            offer: Some(offer),
             frozen,
             task,
             _dropped,
@@ -87,6 +97,11 @@ impl Socket {
     /// Sends a frame. Returns whether there was room for it.
     pub(crate) fn send(&self, frame: Bytes) -> bool {
         self.out.try_send(frame).is_ok()
+    }
+
+    /// Takes the node's offer of datagrams.
+    pub(crate) fn take_offer(&mut self, offer: DatagramOffer) {
+        let _ = self.offer.take().map(|to_task| to_task.send(offer));
     }
 
     /// Ends the socket without a close frame, as a broken network does.
@@ -105,7 +120,7 @@ async fn run(
     url: String,
     probe: Option<Connection>,
     encoding: Encoding,
-    mut frames: mpsc::Receiver<Bytes>,
+    (mut frames, offered): (mpsc::Receiver<Bytes>, oneshot::Receiver<DatagramOffer>),
     events: SocketEvents,
 ) {
     // Nothing is sent before the socket is open, so this waits for the end of the other side.
@@ -128,57 +143,88 @@ async fn run(
     if events.send((id, SocketEvent::Connected)).await.is_err() {
         return;
     }
-    let (mut sink, mut stream) = socket.split();
-    let reading = async {
-        loop {
-            let event = match stream.next().await {
-                Some(Ok(Frame::Text(text))) => SocketEvent::Frame(text.into()),
-                Some(Ok(Frame::Binary(bytes))) => SocketEvent::Frame(bytes),
-                Some(Ok(Frame::Ping(_) | Frame::Pong(_) | Frame::Frame(_))) => continue,
-                Some(Ok(Frame::Close(close))) => {
-                    let (code, reason) = close.map_or((BROKEN, String::new()), |close| {
-                        (close.code.into(), close.reason.to_string())
-                    });
-                    SocketEvent::Closed { code, reason }
-                }
-                Some(Err(error)) => closed(&error),
-                None => closed(&tungstenite::Error::ConnectionClosed),
-            };
-            let is_over = matches!(event, SocketEvent::Closed { .. });
-            if events.send((id, event)).await.is_err() || is_over {
-                return;
-            }
+    let ((mut sink, stream), carrier) = (socket.split(), Carrier::new());
+    let mut reading = std::pin::pin!(read(stream, &carrier, (id, &events)));
+    let mut carrying = std::pin::pin!(async {
+        if let Ok(offer) = offered.await {
+            carrier.take(offer).await;
         }
-    };
+        std::future::pending().await
+    });
     let writing = async {
-        while let Some(frame) = frames.recv().await {
-            let frame = match encoding {
-                Encoding::Json if !is_state_frame(&frame) => Utf8Bytes::try_from(frame).map(Frame::Text),
-                Encoding::Json | Encoding::MsgPack => Ok(Frame::Binary(frame)),
-            };
-            let Ok(frame) = frame else { continue };
-            // Frames that wait go out in one write.
-            let sent = if frames.is_empty() {
-                sink.send(frame).await
-            } else {
-                sink.feed(frame).await
-            };
-            if sent.is_err() {
+        let (mut waiting, mut transport, mut is_done) = (Vec::new(), Transport::WebSocket, false);
+        while !is_done {
+            // Frames that wait go out in one write, or one datagram.
+            tokio::select! {
+                count = frames.recv_many(&mut waiting, OUT_MAX) => is_done = count == 0,
+                () = carrier.due() => {}
+            }
+            if is_done {
+                carrier.leave_to_socket();
+            }
+            carrier.flush(&mut waiting);
+            let messages = waiting.drain(..).filter_map(|frame| match encoding {
+                Encoding::Json if !is_state_frame(&frame) => Utf8Bytes::try_from(frame).map(Frame::Text).ok(),
+                Encoding::Json | Encoding::MsgPack => Some(Frame::Binary(frame)),
+            });
+            let mut messages = futures_util::stream::iter(messages.map(Ok).collect::<Vec<_>>());
+            if sink.send_all(&mut messages).await.is_err() {
                 // The reading side says why.
                 std::future::pending::<()>().await;
             }
+            if !is_done && std::mem::replace(&mut transport, carrier.transport()) != transport {
+                let _ = events.send((id, SocketEvent::Transport(transport))).await;
+            }
         }
     };
-    let mut reading = std::pin::pin!(reading);
     tokio::select! {
         () = &mut reading => return,
         () = writing => {}
+        () = &mut carrying => {}
     }
     // The client is done with the socket, and the server with it when it has closed it.
     let _ = tokio::join!(sink.close(), reading);
 }
 
-fn closed(error: &tungstenite::Error) -> SocketEvent {
+/// Tells the node's frames in order, until the socket ends or the client is gone.
+async fn read(mut stream: SplitStream<Connection>, carrier: &Carrier, (id, events): (SocketId, &SocketEvents)) {
+    loop {
+        let event = match carrier.next_frame() {
+            Some(frame) => Some(SocketEvent::Frame(frame)),
+            None => tokio::select! {
+                message = stream.next() => event_of(message, carrier),
+                () = carrier.receive() => None,
+            },
+        };
+        let Some(event) = event else { continue };
+        let is_over = matches!(event, SocketEvent::Closed { .. });
+        if events.send((id, event)).await.is_err() || is_over {
+            return;
+        }
+    }
+}
+
+fn event_of(message: Option<Result<Frame, tungstenite::Error>>, carrier: &Carrier) -> Option<SocketEvent> {
+    let frame = match message {
+        Some(Ok(Frame::Text(text))) => text.into(),
+        Some(Ok(Frame::Binary(bytes))) => bytes,
+        Some(Ok(Frame::Ping(_) | Frame::Pong(_) | Frame::Frame(_))) => return None,
+        Some(Ok(Frame::Close(close))) => {
+            let (code, reason) = close.map_or((BROKEN, String::new()), |close| {
+                (close.code.into(), close.reason.to_string())
+            });
+            return Some(SocketEvent::Closed { code, reason });
+        }
+        Some(Err(error)) => return Some(closed(&error)),
+        None => return Some(closed(&tungstenite::Error::ConnectionClosed)),
+    };
+    match carrier.take_from_socket(&frame) {
+        Ok(is_next) => is_next.then_some(SocketEvent::Frame(frame)),
+        Err(damaged) => Some(closed(&damaged)),
+    }
+}
+
+fn closed(error: &dyn std::error::Error) -> SocketEvent {
     let (code, reason) = (BROKEN, error.to_string());
     SocketEvent::Closed { code, reason }
 }
@@ -230,12 +276,16 @@ pub(crate) async fn connect(origin: &str, encoding: Encoding) -> Result<Connecti
 }
 
 /// Trusts whom the system trusts.
-static TLS: LazyLock<TlsConnector> = LazyLock::new(|| {
+static ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    Arc::new(roots)
+});
+
+static TLS: LazyLock<TlsConnector> = LazyLock::new(|| {
     let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
         .with_safe_default_protocol_versions()
         .expect("ring has the usual versions of TLS");
-    let config = config.with_root_certificates(roots).with_no_client_auth();
+    let config = config.with_root_certificates(Arc::clone(&ROOTS)).with_no_client_auth();
     TlsConnector::from(Arc::new(config))
 });

@@ -3,13 +3,14 @@
 import { errorOf } from "./errors.js";
 import { type Encoding, type Message, readFrame, writeFrame } from "./frames.js";
 import { encode } from "./msgpack.js";
-import type { FrameReceiver, MakeReceiver, WithReceiver } from "./port.js";
+import type { Carrier, Frame, FrameReceiver, MakeReceiver, Transport, WithReceiver } from "./port.js";
 import type { Effect, Input, Session } from "./session.js";
 import { IGNORE, onAbort } from "./signals.js";
 
 /** What this client uses of a WebSocket; browsers' own and the one of the package `ws` have it. */
 export interface SocketLike {
   binaryType: string;
+  readonly readyState?: number;
   // biome-ignore lint/suspicious/noExplicitAny: the events of the known implementations have different types.
   onopen: any;
   // biome-ignore lint/suspicious/noExplicitAny: as above.
@@ -35,6 +36,8 @@ export interface DriverHooks {
   /** Makes what the promise resolves to. It is called before anything that came after the answer is heard. */
   hear(effect: Effect & { do: "link" | "match" | "push" }): void;
   renew(): void;
+  /** Hears which way the frames take. Without it the session asks for no datagrams. */
+  changed?: ((transport: Transport) => void) | undefined;
 }
 
 interface Waiting {
@@ -49,11 +52,16 @@ const TIMER_MAX = 2 ** 31 - 1;
 const JUMP_MS = 1000;
 // The first byte of a frame of synced state.
 const STATE_FRAME = 0xc1;
+const OPEN = 1;
 
 export class Driver {
   #calls = new Map<number, Waiting>();
   #lastCall = 0;
   #socket: SocketLike | null = null;
+  /** What stands between the session and the socket, if the node has offered datagrams. */
+  #carrier: Carrier | undefined;
+  /** Takes a frame of the socket. */
+  #take: (frame: Frame) => void = IGNORE;
   /** A second socket and its number, while the session tries to move to the owner of its matches. */
   #branch: { number: number; socket: SocketLike | null } | null = null;
   /** The sockets of `session.probes` by their URLs. One that has failed stays, so that it is not opened again. */
@@ -139,7 +147,7 @@ export class Driver {
   receiver(make: MakeReceiver): FrameReceiver {
     if (!this.#receiver) {
       this.#receiver = make(errorOf, (why) => this.hooks.hear({ do: "push", message: { type: "error", ...why } }));
-      this.feed({ type: "state" });
+      this.feed({ type: "state", datagrams: !!(this.hooks.changed && this.#receiver.carry) });
     }
     return this.#receiver;
   }
@@ -184,6 +192,8 @@ export class Driver {
         return;
       }
       case "link":
+        if (effect.state === "online") this.#carry();
+        return this.hooks.hear(effect);
       case "match":
       case "push":
         return this.hooks.hear(effect);
@@ -199,7 +209,15 @@ export class Driver {
     else this.#write(frame);
   }
 
-  readonly #write = (frame: string | Uint8Array): void => this.#socket?.send(frame as string);
+  readonly #write = (frame: Frame): void => (this.#carrier ?? this.#socket)?.send(frame as string);
+
+  #carry(): void {
+    const [offer, socket, { encoding, changed }] = [this.session.opened?.datagrams, this.#socket, this.hooks];
+    if (!offer || !socket || !changed) return;
+    // The carrier's last words may find the socket closed, of which browsers complain.
+    const write = (frame: Frame) => (socket.readyState ?? OPEN) === OPEN && socket.send(frame as string);
+    this.#carrier = this.#receiver?.carry?.(offer, { isText: encoding === "json", write, hear: this.#take, changed });
+  }
 
   #connect(number: number, url: string): void {
     this.#close();
@@ -239,15 +257,18 @@ export class Driver {
     socket.onclose = ({ code, reason }: { code: number; reason: string }) => this.feed({ type: "closed", socket: number, code, reason });
     const hear = (message: unknown) => this.feed({ type: "heard", socket: number, message: message as Message });
     const take = receiver?.connection(this.#write, hear) ?? hear;
-    socket.onmessage = (event: { data: string | ArrayBuffer }) => {
+    const guarded = (action: (frame: Frame) => void) => (frame: Frame) => {
       try {
-        const frame = typeof event.data === "string" ? event.data : new Uint8Array(event.data);
-        take(frame[0] === STATE_FRAME ? (frame as Uint8Array) : readFrame(frame));
+        action(frame);
       } catch (error) {
         // Nonsense on a second socket costs only that one.
         this.feed(socket === this.#socket ? { type: "fault", error } : { type: "closed", socket: number, code: 1006, reason: "" });
       }
     };
+    const takeFrame = guarded((frame) => take(frame[0] === STATE_FRAME ? (frame as Uint8Array) : readFrame(frame)));
+    const arrive = guarded((frame) => (socket === this.#socket && this.#carrier ? this.#carrier.fromSocket(frame) : takeFrame(frame)));
+    if (socket === this.#socket) this.#take = takeFrame;
+    socket.onmessage = ({ data }: { data: string | ArrayBuffer }) => arrive(typeof data === "string" ? data : new Uint8Array(data));
   }
 
   /** Opens the probes that the session wants, and closes the others. */
@@ -287,6 +308,8 @@ export class Driver {
   }
 
   #close(): void {
+    this.#carrier?.close();
+    this.#carrier = undefined;
     close(this.#socket);
     this.#socket = null;
   }

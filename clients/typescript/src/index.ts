@@ -7,6 +7,7 @@ export type { CallArguments, CallOptions, CallResult } from "./functions.js";
 export type { Match, MatchEvents, MatchState, MatchTypes } from "./match.js";
 export type { MatchFilter } from "./match_list.js";
 export type { PartyState } from "./party.js";
+export type { Transport } from "./port.js";
 export type * from "./protocol.js";
 export type { ClientCode, Code } from "./refusal.js";
 export { type GameEvents, type Options, Rookery } from "./rookery.js";

@@ -149,6 +149,16 @@ export interface GoneMatch {
   to?: string;
 }
 
+/** How to reach the node by WebTransport. Nothing changes on the socket for a client that does not connect. */
+export interface DatagramOffer {
+  /** The URL to connect to, with `?ticket=` and the ticket appended. */
+  url: string;
+  /** The SHA-256 hashes of the certificates that the node may show, in hexadecimal. If the list is empty, an authority has signed its certificate. */
+  hashes: string[];
+  /** Ties one connection to this socket. It is good once, for 10 s, and on this node only. */
+  ticket: string;
+}
+
 /** One entry of `match.listed`. */
 export interface ListedMatch {
   /** The match's id. */
@@ -353,6 +363,8 @@ export interface Requests {
     state?: number;
     /** The URL by which the client has come. With it the node may offer the owner of its matches. Default: none. */
     via?: string;
+    /** 1 asks for datagrams beside the socket. Default: 0. */
+    datagrams?: number;
   };
   /** Returns the node's time, and tests the connection. WebSocket pings are answered too. */
   "session.ping": {
@@ -810,6 +822,8 @@ export interface Answers {
     frame_max?: number;
     /** The node's time, in Unix milliseconds, as in `session.pong`. Nodes of earlier versions do not send it. */
     now?: number;
+    /** The answer to `datagrams`, if the node has `listen.datagrams`. */
+    datagrams?: DatagramOffer;
   };
   /** Answer to `session.ping`. The node is reachable. */
   "session.pong": {

@@ -11,6 +11,7 @@ import { Match, type MatchTypes } from "./match.js";
 import { type MatchFilter, watchMatches } from "./match_list.js";
 import { Party, type PartyState } from "./party.js";
 import { Places } from "./places.js";
+import type { Transport } from "./port.js";
 import { Presence } from "./presence.js";
 import type { Answers, AnswerTo, ChatLine, ListedMatch, PlayerPresence, Requests, WorldState } from "./protocol.js";
 import { type Reason, reason } from "./refusal.js";
@@ -33,6 +34,11 @@ export interface Options {
    * given, as a page must that may reach nothing but its proxy. Default: `true`.
    */
   learnNodes?: boolean;
+  /**
+   * Whether a session with synced state uses datagrams, where the browser has WebTransport and the node offers them. Default: as
+   * `learnNodes`, since they go to an address that the server tells.
+   */
+  datagrams?: boolean;
   /** A WebSocket class for environments without one, such as that of the package `ws` for Node before 22. */
   WebSocket?: SocketClass;
   fetch?: typeof globalThis.fetch;
@@ -41,6 +47,8 @@ export interface Options {
 export interface GameEvents {
   /** The connection's state changed. `retrying`: the client is reconnecting. `offline`: it has stopped, for the reason `why`. */
   link: (state: LinkState, why?: RookeryError) => void;
+  /** The session's frames take another way now. Nothing is lost by that, and the game need not do anything. */
+  transport: (transport: Transport) => void;
   /** A match was formed for this player without a pending `queue` call, for example because the party's leader queued: join it. */
   matched: (matched: Matched) => void;
   party: (party: PartyState) => void;
@@ -78,6 +86,8 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   readonly presence = new Presence(this);
   readonly storage = new PlayerStorage(this);
   link: LinkState = "offline";
+  /** The way that the session's frames take now. */
+  transport: Transport = "websocket";
   readonly #options: Options;
   readonly #places: Places;
   readonly #accounts: Accounts;
@@ -88,6 +98,10 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   /** The application's objects for each seat. */
   readonly #matches = new Map<number, Set<Match>>();
   #signedIn: SignedIn | null = null;
+  readonly #transportChanged = (transport: Transport) => {
+    this.transport = transport;
+    this.emit("transport", transport);
+  };
   readonly #hint = () => {
     if (globalThis.document?.visibilityState !== "hidden") this.#signedIn?.driver.feed({ type: "hint" });
   };
@@ -410,6 +424,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
       encoding: this.#options.encoding ?? "json",
       hear: (effect) => this.#hear(signedIn, effect),
       renew: () => this.#renew(signedIn),
+      changed: (this.#options.datagrams ?? this.#options.learnNodes ?? true) ? this.#transportChanged : undefined,
     });
     const signedIn: SignedIn = { driver, account, first: account, token, mayReplace: true };
     this.#signedIn = signedIn;

@@ -16,8 +16,8 @@ export type LinkState = "online" | "retrying" | "offline";
 
 export type Input =
   | { type: "start" | "stop" | "hint" | "wake" }
-  /** The application reads synced state from now on. */
-  | { type: "state" }
+  /** The application reads synced state from now on, and the driver may be able to use datagrams. */
+  | { type: "state"; datagrams?: boolean }
   /** A new access token, or none when no node could be asked for it. */
   | { type: "token"; token: string | null }
   /** The account is not valid any more. */
@@ -109,7 +109,7 @@ export class Session implements SeatHost {
   #tickets = new Set<string>();
   #openAgainAt = NEVER;
   /** The abilities that the session states when it opens. */
-  #abilities: { state?: 1 } = {};
+  #abilities: { state?: 1; datagrams?: 1 } = {};
   #shortcut: Shortcut | null = null;
   /** The previous connection delivered lines while this one was opened, so the client may be ahead of `channel.joined`. */
   #hasOverlapped = false;
@@ -210,7 +210,7 @@ export class Session implements SeatHost {
       case "wake":
         return this.#wake();
       case "state":
-        this.#abilities = { state: 1 };
+        this.#abilities = input.datagrams ? { state: 1, datagrams: 1 } : { state: 1 };
         if (this.#link.phase === "open" || this.#link.phase === "connecting") this.#move();
         return;
       case "token":

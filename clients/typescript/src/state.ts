@@ -1,8 +1,9 @@
 // Synced state: a live copy of what the seat sees, interpolation and prediction. Loading this file makes sessions ask for state, so `sync`
 // is defined here: a bundler that keeps it keeps that line too.
 
+import { DatagramCarrier } from "./datagrams/carrier.js";
 import type { Match, MatchTypes } from "./match.js";
-import type { MakeReceiver, WithReceiver } from "./port.js";
+import type { FrameReceiver, MakeReceiver, WithReceiver } from "./port.js";
 import { reason } from "./refusal.js";
 import { Receiver } from "./state/receiver.js";
 import type { AnyState, Schema } from "./state/types.js";
@@ -14,7 +15,9 @@ export type { Draft, Key, Schema, TableHandlers, Traffic } from "./state/types.j
 /** `SyncedState` is what `sync` resolves to. `World` is its older name, and has nothing to do with a world of zones. */
 export type { World as SyncedState, World };
 
-const makeReceiver: MakeReceiver = (errorOf, warn) => new Receiver(errorOf, warn);
+const carry: FrameReceiver["carry"] = (offer, host) => new DatagramCarrier(offer, host);
+const makeReceiver: MakeReceiver = (errorOf, warn) =>
+  Object.assign(new Receiver(errorOf, warn), { carry: typeof WebTransport === "function" ? carry : undefined });
 (globalThis as WithReceiver).rookeryReceiver = makeReceiver;
 
 /**

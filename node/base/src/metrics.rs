@@ -204,6 +204,12 @@ metrics! {
         "Connections of clients that were closed as they came, because there were as many as may be.",
     );
     pub sessions: IntGauge = gauge("rookery_sessions", "Sessions whose socket is on this node.");
+    sessions_by_transport: IntGaugeVec = gauges_from(
+        "rookery_sessions_by_transport",
+        "Sessions on this node, by the way that their frames take now.",
+        "transport",
+        &["websocket", "datagrams"],
+    );
     pub players_online: IntGauge = gauge("rookery_players_online", "Players with a session on this node.");
     pub presence_watches: IntGauge = gauge("rookery_presence_watches", "Players that sessions on this node watch.");
     pub directory_entries: IntGauge = gauge(
@@ -251,6 +257,23 @@ metrics! {
         DIRECTIONS,
     );
     pub client_slow_closed: IntCounter = counter("rookery_client_slow_closed_total", "Sockets closed because the client read too slowly.");
+    pub datagram_offers: IntCounter = counter("rookery_datagram_offers_total", "Tickets for datagrams that sessions were offered. Far more than opened connections mean that players cannot reach the UDP port.");
+    pub datagram_connections: [IntCounter; 4] = counter_of_each(
+        "rookery_datagram_connections_total",
+        "WebTransport connections: opened by a ticket, closed without one, turned away because too many had shown none, or expelled later for a flood or a damaged datagram.",
+        "outcome",
+        &["opened", "no_ticket", "turned_away", "expelled"],
+    );
+    pub datagrams: [IntCounter; 2] = counter_of_each("rookery_datagrams_total", "Datagrams from and to clients.", "direction", DIRECTIONS);
+    pub datagrams_lost: [IntCounter; 2] = counter_of_each(
+        "rookery_datagrams_lost_total",
+        "Datagrams of clients that had not come when a later one did, and packets to clients that QUIC found lost.",
+        "direction",
+        DIRECTIONS,
+    );
+    pub datagram_repairs: IntCounter = counter("rookery_datagram_repairs_total", "Frames that left in datagrams, were not confirmed in time, and were sent again over the WebSocket.");
+    pub datagram_oversized: IntCounter = counter("rookery_datagram_oversized_total", "Frames of sessions with datagrams that took the WebSocket because they were too large, or too many at once.");
+    pub datagram_fallbacks: IntCounter = counter("rookery_datagram_fallbacks_total", "Times that a session returned to its WebSocket because its datagrams got no answer.");
     pub state_bytes: IntCounter = counter("rookery_state_bytes_total", "Bytes of synced state sent to clients in binary frames.");
     pub state_views: IntCounter = counter("rookery_state_views_total", "Whole views of synced state sent to clients: after joins, resumes, upgrades and missed steps.");
     pub state_catch_ups: IntCounter = counter("rookery_state_catch_ups_total", "Catch-ups of synced state sent to clients that had fallen behind.");
@@ -742,6 +765,20 @@ impl Metrics {
     /// Registers a callback that runs before every scrape, for gauges that are read instead of counted. It must not block.
     pub fn on_collect(&self, collect: impl Fn(&Metrics) + Send + Sync + 'static) {
         self.collect.lock().push(Box::new(collect));
+    }
+
+    /// The gauge of sessions whose frames take datagrams.
+    pub fn sessions_on_datagrams(&self) -> IntGauge {
+        self.sessions_by_transport.with_label_values(&["datagrams"])
+    }
+
+    /// Sets the number of sessions. Those that are not on datagrams are on their WebSocket.
+    pub fn set_sessions(&self, count: i64) {
+        self.sessions.set(count);
+        let on_sockets = (count - self.sessions_on_datagrams().get()).max(0);
+        self.sessions_by_transport
+            .with_label_values(&["websocket"])
+            .set(on_sockets);
     }
 
     /// The counter of frames from clients.

@@ -102,6 +102,7 @@ impl Dev {
                 // Every build is published here, so there must be room for many versions.
                 ("limits.module_versions", "100000".into()),
                 ("listen.client", address(0)),
+                ("listen.datagrams", "127.0.0.1:0".into()),
                 ("listen.peer", address(1)),
                 ("listen.ops", address(2)),
             ],

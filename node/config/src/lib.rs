@@ -222,6 +222,17 @@ impl Config {
             .unwrap_or_else(|| reachable(bound).to_string())
     }
 
+    /// The `host:port` for datagrams that players are told, given the address that their listener is bound to.
+    pub fn advertised_datagrams(&self, bound: SocketAddr) -> String {
+        let of_client = || {
+            let client = self.advertise.client.as_deref().filter(|_| !bound.ip().is_loopback())?;
+            let authority = client.split_once("://").map_or(client, |(_, rest)| rest);
+            let url = url::Url::parse(&format!("https://{authority}")).ok()?;
+            Some(format!("{}:{}", url.host()?, bound.port()))
+        };
+        (self.advertise.datagrams.clone().or_else(of_client)).unwrap_or_else(|| reachable(bound).to_string())
+    }
+
     /// `node.page_fallback` as a path within `node.page_dir`, without a leading `/` or `./`.
     pub fn page_fallback(&self) -> Option<&str> {
         let given = self.node.page_fallback.as_deref()?.trim();

@@ -40,6 +40,9 @@ pub(super) fn normalize(config: &mut Config) {
     for url in urls.into_iter().flatten() {
         *url = urls::normalize(url);
     }
+    if let Some(address) = &mut config.advertise.datagrams {
+        *address = urls::host_and_port_of_https(address);
+    }
     config.store.url = config.store.url.as_deref().map(urls::normalize_store);
 }
 
@@ -251,6 +254,26 @@ fn key_of(files: &CertificateFiles, path: &Path) -> &'static str {
     }
 }
 
+fn check_datagrams(config: &Config, faults: &mut Faults) {
+    let (listen, peer) = (config.listen.datagrams, config.listen.peer);
+    if let Some(own) = listen.filter(|own| own.port() == peer.port() && own.port() != 0)
+        && (own.ip() == peer.ip() || own.ip().is_unspecified() || peer.ip().is_unspecified())
+    {
+        let why = format!(
+            "UDP port {} is that of `listen.peer`; players need one of their own",
+            own.port()
+        );
+        faults.rule("listen.datagrams", why);
+    }
+    match &config.advertise.datagrams {
+        Some(address) if !is_host_port(address) => {
+            faults.rule("advertise.datagrams", format!("`{address}` is not `host:port`"));
+        }
+        Some(_) if listen.is_none() => faults.rule("advertise.datagrams", "needs `listen.datagrams`"),
+        Some(_) | None => {}
+    }
+}
+
 fn check_listeners(config: &Config, faults: &mut Faults) {
     let has_token = config.ops.token.is_some() || config.ops.token_file.is_some();
     if !config.listen.ops.ip().is_loopback() && !has_token {
@@ -283,6 +306,7 @@ fn check_listeners(config: &Config, faults: &mut Faults) {
     if let Some(peer) = config.advertise.peer.as_ref().filter(|peer| !is_host_port(peer)) {
         faults.rule("advertise.peer", format!("`{peer}` is not `host:port`"));
     }
+    check_datagrams(config, faults);
     if let Some(client) = &config.advertise.client {
         let is_url = ["ws://", "wss://", "http://", "https://"]
             .iter()

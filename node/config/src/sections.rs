@@ -169,6 +169,9 @@ section! {
     ListenSection {
         /// Players: HTTP and WebSocket.
         client: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 7700)),
+        /// Players' [datagrams](datagrams.md): WebTransport over UDP, such as `0.0.0.0:7700`. A lost packet then holds up no game. Players
+        /// must reach this port of this very node; those who cannot stay on their WebSocket. Off when it is not set.
+        datagrams: Option<SocketAddr> = None,
         /// Other nodes: QUIC over UDP.
         peer: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 7701)),
         /// Operators: HTTP. Off loopback it needs `ops.token`.
@@ -198,6 +201,9 @@ section! {
     AdvertiseSection {
         /// Where players reach this node: `host:port`, or a URL where a proxy speaks TLS for it. From `listen.client` when it is not set.
         client: Option<String> = None,
+        /// Where players' datagrams reach this node: `host:port`. When it is not set, it is the port of `listen.datagrams` on the host of
+        /// `advertise.client`, or else on its own address.
+        datagrams: Option<String> = None,
         /// Where nodes reach this node: `host:port`. From `listen.peer` when it is not set.
         peer: Option<String> = None,
     }

@@ -621,6 +621,43 @@ fn addresses_that_others_are_told_can_be_dialled() {
 }
 
 #[test]
+fn players_are_told_an_address_for_datagrams_that_they_can_reach() {
+    for (listen, advertise, told) in [
+        ("127.0.0.1:9", "", "127.0.0.1:9"),
+        ("127.0.0.1:9", "client = 'game.example:80'", "127.0.0.1:9"),
+        ("0.0.0.0:9", "client = 'WSS://Game.Example/play/'", "game.example:9"),
+        ("[::]:9", "client = '[2001:db8::1]:80'", "[2001:db8::1]:9"),
+        (
+            "0.0.0.0:9",
+            "client = 'lb:80'\ndatagrams = ' one.example:10 '",
+            "one.example:10",
+        ),
+        ("0.0.0.0:9", "datagrams = 'HTTPS://one.example/'", "one.example:443"),
+    ] {
+        let config = load(
+            &format!("[listen]\ndatagrams = '{listen}'\n[advertise]\n{advertise}"),
+            &[],
+            &[],
+        )
+        .unwrap();
+        assert_eq!(config.advertised_datagrams(config.listen.datagrams.unwrap()), told);
+    }
+    for (file, problem) in [
+        ("listen.datagrams = '0.0.0.0:7701'", "is that of `listen.peer`"),
+        ("advertise.datagrams = 'one.example:10'", "needs `listen.datagrams`"),
+        (
+            "listen.datagrams = '0.0.0.0:9'\nadvertise.datagrams = 'one.example'",
+            "is not `host:port`",
+        ),
+    ] {
+        assert!(
+            matches!(&problems(file, &[])[..], [only] if only.contains(problem)),
+            "{file}"
+        );
+    }
+}
+
+#[test]
 fn the_page_of_keys_is_up_to_date() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/configuration.md");
     let page = std::fs::read_to_string(path).unwrap_or_default();

@@ -25,6 +25,15 @@ pub(super) fn normalize(url: &str) -> String {
     }
 }
 
+/// Returns the `host:port` of an `https` URL without a path, and any other text as [`normalize`] does.
+pub(super) fn host_and_port_of_https(text: &str) -> String {
+    let text = normalize(text);
+    let url = url::Url::parse(&text).ok();
+    let url = url.filter(|url| url.scheme() == "https" && url.path() == "/" && url.query().is_none());
+    let address = url.and_then(|url| Some(format!("{}:{}", url.host()?, url.port_or_known_default()?)));
+    address.unwrap_or(text)
+}
+
 /// As [`normalize`], for a database. Other programs write the URL of a SQLite file without the slashes.
 pub(super) fn normalize_store(url: &str) -> String {
     let url = normalize(url);

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{Sink, SinkExt, Stream};
-use rookery_protocol::client::SessionOpen;
+use rookery_protocol::client::{ServerMessage, SessionOpen};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep_until, timeout};
 use tokio_tungstenite::WebSocketStream;
@@ -153,11 +153,18 @@ impl<H: SessionHost> Connection<H> {
         // What is sent to the session before `session.opened` waits until this task writes.
         self.info.outbox.set_awake();
         let host = Arc::clone(&self.intake.lock().host);
+        let wants_datagrams = open.datagrams > 0;
         // Boxed, so that its memory is freed when the session is open.
         let opened = Box::pin(host.open(open, self.info.clone())).await;
         let mut intake = self.intake.lock();
         match opened {
-            Ok((session, opened)) => {
+            Ok((session, mut opened)) => {
+                if let Some(listener) = self.settings.datagrams.as_ref().filter(|_| wants_datagrams)
+                    && let ServerMessage::SessionOpened { datagrams, .. } = &mut opened
+                {
+                    let socket = Arc::downgrade(&self.intake);
+                    *datagrams = listener.offer(socket, self.info.peer.ip()).map(Box::new);
+                }
                 intake.session = Some(session);
                 self.session = Some(SessionGuard(Arc::clone(&self.intake)));
                 self.opened = Some(opened.encode(id, self.info.encoding));
@@ -200,8 +207,11 @@ impl<H: SessionHost> Connection<H> {
             (Turn::Idle, None) if is_congested && !self.blocked => Turn::Yield,
             (Turn::Idle, None) => {
                 let is_between_messages = self.socket.get_ref().shared.is_between_messages();
-                intake.is_read_directly =
-                    is_between_messages && !is_congested && !is_paused && intake.session.is_some();
+                intake.is_read_directly = is_between_messages
+                    && !is_congested
+                    && !is_paused
+                    && intake.session.is_some()
+                    && intake.link.is_none();
                 Turn::Idle
             }
             (read, None) => read,

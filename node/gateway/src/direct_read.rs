@@ -8,11 +8,14 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
 
+use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
+use rookery_datagrams::Damaged;
 use rookery_protocol::client::{self, Envelope};
 use rookery_runtime::prefetch::Region;
 use tokio::time::Instant;
 
+use super::datagrams::link::{self, Attached, Link};
 use super::framing::{kind_of, whole_message};
 use super::host::{SessionHandle, SessionHost};
 use super::intake::{FRAMES_PER_TURN, Intake};
@@ -21,7 +24,7 @@ use super::poller::{DirectReader, Found};
 use super::shared_socket::SharedSocket;
 use super::stream::Received;
 
-/// An intake. Whoever reads its socket holds the lock meanwhile, so requests keep their order.
+/// An intake. Whoever reads its socket or its datagrams holds the lock meanwhile, so requests keep their order.
 pub(super) struct SharedIntake<H: SessionHost> {
     intake: Mutex<Intake<H>>,
     socket: Arc<SharedSocket>,
@@ -89,6 +92,16 @@ impl<H: SessionHost> DirectReader for SharedIntake<H> {
                 .iter()
                 .for_each(|session| Region::of(&**session).prefetch());
         }
+    }
+}
+
+impl<H: SessionHost> link::Socket for SharedIntake<H> {
+    fn attach(&self, link: &Arc<Link>) -> Option<Attached> {
+        self.lock().attach(link)
+    }
+
+    fn take_datagram(&self, now: Instant, datagram: &Bytes) -> Result<(), Damaged> {
+        self.lock().datagram(now, datagram)
     }
 }
 

@@ -72,6 +72,9 @@ pub async fn serve<H: SessionHost>(
     let tls = settings.tls.clone().map(TlsAcceptor::from);
     let sockets = Sockets::new(settings.counters.connections.clone());
     let tasks = TaskTracker::new();
+    if let Some(datagrams) = settings.datagrams.clone() {
+        tasks.spawn(datagrams.serve(tasks.clone(), shutdown.clone()));
+    }
     let server = Arc::new(Server {
         host,
         client_addresses: ClientAddresses::new(settings.proxies.clone()),

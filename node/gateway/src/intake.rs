@@ -1,6 +1,8 @@
 //! What becomes of a client's messages, whoever has read them. This enforces the rate limits, answers what needs no session (pings,
 //! malformed frames, requests before `session.open`), and gives the rest to the session.
 
+mod sequenced;
+
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -16,6 +18,7 @@ use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::error::Error as SocketError;
 use tokio_tungstenite::tungstenite::protocol::Message;
 
+use super::datagrams::link::Link;
 use super::framing::is_state;
 use super::host::{FrameInput, SessionHandle, SessionHost, SocketInfo, StateFrame};
 use super::limits::{Class, Limits, Refused};
@@ -36,6 +39,8 @@ pub(super) struct Intake<H: SessionHost> {
     pub(super) is_read_directly: bool,
     /// Nothing is read until then, because the player ignores refusals.
     pub(super) paused_until: Option<Instant>,
+    /// What puts the frames in order, once the client has datagrams too.
+    pub(super) link: Option<Arc<Link>>,
     /// The inputs that were drawn from the player's rate and have not come yet.
     inputs_drawn: u32,
     limits: Limits,
@@ -78,6 +83,7 @@ impl<H: SessionHost> Intake<H> {
             received_at: Instant::now(),
             is_read_directly: false,
             paused_until: None,
+            link: None,
             inputs_drawn: 0,
         }
     }
@@ -95,7 +101,15 @@ impl<H: SessionHost> Intake<H> {
         })
     }
 
+    /// Takes a message from the socket.
     pub(super) fn message(&mut self, message: Message) -> Turn {
+        match self.link.clone() {
+            Some(link) => self.sequenced_message(&link, message),
+            None => self.next_message(message),
+        }
+    }
+
+    fn next_message(&mut self, message: Message) -> Turn {
         match (message, self.info.encoding) {
             (Message::Binary(bytes), _) if self.is_state_frame(&bytes) => match self.state_frame(&bytes) {
                 Ok(()) => Turn::Idle,

@@ -1,11 +1,13 @@
 //! The listener for clients: HTTP, the upgrade to a WebSocket, and one small task for each socket. The task turns
 //! frames into requests, and the frames of an outbox into writes. It knows nothing of matches and players: requests go
-//! to a session, behind the traits [`SessionHost`] and [`SessionHandle`].
+//! to a session, behind the traits [`SessionHost`] and [`SessionHandle`]. A socket may have [`datagrams`] beside it, which
+//! its session does not notice.
 
 pub mod affinity;
 mod client_address;
 mod connection;
 mod counters;
+pub mod datagrams;
 mod direct_read;
 mod encryption;
 mod framing;

@@ -6,6 +6,8 @@
 //! values. Reliable frames and values have limits of their own, because the full view of one match may be as large as
 //! the limit for values, and a client that just joined is not slow. Beyond a limit the socket is closed: no frame is
 //! dropped silently.
+//!
+//! With a link, frames leave the queue in the same order, and the link chooses between datagrams and the socket.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -20,6 +22,7 @@ use rookery_protocol::MatchId;
 use rookery_protocol::client::{Encoding, ServerMessage};
 use tokio_tungstenite::tungstenite::protocol::frame::coding::OpCode;
 
+use super::datagrams::link::Link;
 use super::framing::{is_state, kind_of};
 use super::shared_socket::{Room, SharedSocket};
 use super::writers::WriteQueue;
@@ -155,6 +158,17 @@ struct State {
     direct: Option<Direct>,
     /// It is in the queue of its writer.
     is_scheduled: bool,
+    link: Option<OwnedLink>,
+}
+
+/// Ends the link's connection when the socket is gone.
+#[derive(Debug)]
+struct OwnedLink(Arc<Link>);
+
+impl Drop for OwnedLink {
+    fn drop(&mut self) {
+        self.0.close();
+    }
 }
 
 /// How others than the socket's task write to it.
@@ -206,6 +220,16 @@ impl Outbox {
             messages_out: messages_out.clone(),
             this: Arc::downgrade(self),
         });
+    }
+
+    /// From now on frames leave through this link. Returns false if the socket is closed.
+    pub(super) fn attach(&self, link: &Arc<Link>) -> bool {
+        let mut state = self.lock();
+        let is_free = !state.is_closed() && state.link.is_none();
+        if is_free {
+            state.link = Some(OwnedLink(Arc::clone(link)));
+        }
+        is_free
     }
 
     /// The encoding of this socket's frames.
@@ -337,6 +361,15 @@ impl Outbox {
     pub(super) fn write_for_task(&self) {
         let mut state = self.lock();
         state.is_scheduled = false;
+        self.write_in_place_of_task(state);
+    }
+
+    /// The same for the link, which has something to send by itself.
+    pub(super) fn write_unless_awake(&self) {
+        self.write_in_place_of_task(self.lock());
+    }
+
+    fn write_in_place_of_task(&self, mut state: MutexGuard<'_, State>) {
         // Otherwise the task is awake, or waits for the socket, and writes by itself.
         if state.wants_frames && !matches!(state.write(self.encoding), Ok(Room::Left)) {
             wake_task(state);
@@ -450,21 +483,31 @@ impl State {
             return Ok(Room::Left);
         };
         let (mut count, mut room) = (0, direct.socket.finish());
-        while matches!(room, Ok(Room::Left)) && !self.queue.is_empty() {
+        let link = self.link.take();
+        // No frame may still be on its way in a datagram when the client sees the close.
+        if let (Some(link), Some(_)) = (&link, self.close) {
+            link.0.leave_to_socket();
+        }
+        let mut has_more = link.is_some() || !self.queue.is_empty();
+        while has_more && matches!(room, Ok(Room::Left)) {
             room = MESSAGES.with_borrow_mut(|messages| {
                 messages.clear();
-                while messages.len() < WRITE_BYTES
-                    && let Some(Waiting { frame, key }) = self.queue.pop_front()
-                {
-                    self.subtract(&frame, key.is_some());
-                    write_message(messages, encoding, &frame);
-                    count += 1;
+                let mut write = |frame: &[u8]| write_message(messages, encoding, frame);
+                let frames = self.next_frames().inspect(|_| count += 1);
+                match &link {
+                    Some(link) => link.0.flush(frames, write),
+                    None => frames.for_each(|frame| write(&frame)),
+                }
+                if messages.is_empty() {
+                    return Ok(Room::Left);
                 }
                 let room = direct.socket.write(messages);
                 messages.shrink_to(4 * WRITE_BYTES);
                 room
             });
+            has_more = !self.queue.is_empty();
         }
+        self.link = link;
         if self.queue.is_empty() {
             // The next frame takes the first place again, which is in the processor's cache.
             self.queue.clear();
@@ -474,6 +517,17 @@ impl State {
         }
         self.direct = Some(direct);
         room
+    }
+
+    /// Takes the frames for one write from the queue.
+    fn next_frames(&mut self) -> impl Iterator<Item = Bytes> {
+        let mut bytes = 0;
+        std::iter::from_fn(move || {
+            let Waiting { frame, key } = self.queue.pop_front_if(|_| bytes < WRITE_BYTES)?;
+            self.subtract(&frame, key.is_some());
+            bytes += 2 + frame.len();
+            Some(frame)
+        })
     }
 
     /// Removes an older value of this key. Matches publish their keys in turn, so an old value is near the front of the

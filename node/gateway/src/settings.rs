@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::affinity::Affinity;
 pub use super::counters::Counters;
+use super::datagrams;
 use super::handshake::Origins;
 use super::limits::Rate;
 use super::outbox::OutboxLimits;
@@ -42,6 +43,8 @@ pub struct Settings {
     pub counters: Counters,
     /// The cookie for load balancers (`listen.affinity_cookie`), if it is enabled.
     pub affinity: Option<Affinity>,
+    /// The listener for WebTransport (`listen.datagrams`), if there is one.
+    pub datagrams: Option<Arc<datagrams::Listener>>,
 }
 
 impl Default for Settings {
@@ -71,6 +74,7 @@ impl Default for Settings {
             tls: None,
             counters: Counters::default(),
             affinity: None,
+            datagrams: None,
         }
     }
 }

@@ -98,6 +98,7 @@ impl SessionHost for Host {
             grace_ms: 0,
             heartbeat_ms: 0,
             frame_max: None,
+            datagrams: None,
             now: None,
         };
         Ok((

@@ -63,11 +63,15 @@ impl CertificateResolver {
     pub fn replace(&self, pair: &Pair) {
         self.0.store(Arc::clone(&pair.key));
     }
+
+    pub(super) fn current(&self) -> Arc<CertifiedKey> {
+        self.0.load_full()
+    }
 }
 
 impl ResolvesServerCert for CertificateResolver {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.0.load_full())
+        Some(self.current())
     }
 }
 

@@ -25,7 +25,7 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
             return;
         };
         let (context, matches) = (hub.context(), hub.matches());
-        metrics.sessions.set(hub.sessions().count() as i64);
+        metrics.set_sessions(hub.sessions().count() as i64);
         metrics.players_online.set(services.presence.players() as i64);
         metrics.presence_watches.set(services.presence.watches() as i64);
         metrics.directory(&directory.stats());

@@ -1,8 +1,13 @@
 //! The settings of the client listener, from the configuration: limits, origins, proxies, certificates, counters.
 
+use std::net::UdpSocket;
+use std::sync::Arc;
+
+use anyhow::Context;
 use rookery_base::metrics::{Metrics, RateClass};
 use rookery_config::Config;
 use rookery_gateway::affinity::Affinity;
+use rookery_gateway::datagrams;
 use rookery_gateway::handshake::Origins;
 use rookery_gateway::outbox::OutboxLimits;
 use rookery_gateway::proxies::Proxies;
@@ -41,6 +46,37 @@ pub(super) fn certificate(config: &Config, metrics: &Metrics) -> anyhow::Result<
     };
     let (cert, key) = (cert.clone(), key.clone());
     Renewal::start(Files { cert, key }, metrics.tls_certificate_expiry.clone()).map(Some)
+}
+
+/// Binds `listen.datagrams`, if it is set.
+pub(super) fn bind_datagrams(config: &Config) -> anyhow::Result<Option<UdpSocket>> {
+    let bind =
+        |address| UdpSocket::bind(address).with_context(|| format!("cannot listen on {address} (listen.datagrams)"));
+    config.listen.datagrams.map(bind).transpose()
+}
+
+pub(super) fn datagrams(
+    socket: UdpSocket,
+    config: &Config,
+    metrics: &Metrics,
+    certificate: Option<&Renewal>,
+) -> anyhow::Result<Arc<datagrams::Listener>> {
+    let counters = datagrams::Counters {
+        sessions: metrics.sessions_on_datagrams(),
+        datagrams: metrics.datagrams.clone(),
+        lost: metrics.datagrams_lost.clone(),
+        repairs: metrics.datagram_repairs.clone(),
+        oversized: metrics.datagram_oversized.clone(),
+        fallbacks: metrics.datagram_fallbacks.clone(),
+        offers: metrics.datagram_offers.clone(),
+        connections: metrics.datagram_connections.clone(),
+    };
+    let bound = socket.local_addr()?;
+    let advertised = config.advertised_datagrams(bound);
+    let listener = datagrams::Listener::new(socket, &advertised, certificate.map(Renewal::resolver), counters);
+    let listener = listener.context("cannot serve datagrams (listen.datagrams, advertise.datagrams)")?;
+    tracing::info!(%bound, %advertised, "players are offered datagrams");
+    Ok(Arc::new(listener))
 }
 
 pub(super) fn settings(config: &Config, metrics: &Metrics, certificate: Option<&Renewal>) -> anyhow::Result<Settings> {

@@ -150,6 +150,7 @@ pub async fn run(config: Config, ready: impl FnOnce(&Addresses), orders: Orders)
 async fn live(config: Config, up: oneshot::Sender<Addresses>, orders: Orders) -> anyhow::Result<()> {
     open_files::raise();
     let listeners = Listeners::bind(&config).await?;
+    let datagrams = gateway::bind_datagrams(&config)?;
     let addresses = listeners.addresses(config.node_name().to_string())?;
     std::fs::create_dir_all(&config.node.data_dir)
         .with_context(|| format!("cannot create {} (node.data_dir)", config.node.data_dir.display()))?;
@@ -161,7 +162,7 @@ async fn live(config: Config, up: oneshot::Sender<Addresses>, orders: Orders) ->
     };
     // Before anything ends a match: registering loses those of this node's earlier life.
     store.announce_ends_to(rookery_backend::jobs::end_listeners(&config));
-    let node = Node::start(config, listeners, &addresses, store, metrics, &orders).await;
+    let node = Node::start(config, (listeners, datagrams), &addresses, store, metrics, &orders).await;
     let node = match node {
         Ok(node) => node,
         Err(error) if orders.end.is_cancelled() => {
@@ -194,7 +195,7 @@ struct Node {
 impl Node {
     async fn start(
         config: Config,
-        listeners: Listeners,
+        (listeners, datagrams): (Listeners, Option<UdpSocket>),
         addresses: &Addresses,
         store: Store,
         metrics: Arc<Metrics>,
@@ -285,7 +286,10 @@ impl Node {
             rookery_admin::ops::serve(ops, routes, node.stopping.clone()),
         );
         let certificate = gateway::certificate(&config, &metrics)?;
-        let settings = gateway::settings(&config, &metrics, certificate.as_ref())?;
+        let mut settings = gateway::settings(&config, &metrics, certificate.as_ref())?;
+        if let Some(socket) = datagrams {
+            settings.datagrams = Some(gateway::datagrams(socket, &config, &metrics, certificate.as_ref())?);
+        }
         if let Some(certificate) = certificate {
             context.spawn(certificate.run(orders.reload.subscribe()));
         }

@@ -311,6 +311,8 @@ impl SessionHost for Host {
             heartbeat_ms: self.heartbeat.as_millis() as u64,
             frame_max: Some(hub.context().config().limits.frame.bytes()),
             now: Some(hub.context().unix_ms()),
+            // The gateway adds its offer.
+            datagrams: None,
         };
         Ok((session, opened))
     }

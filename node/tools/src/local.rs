@@ -99,6 +99,8 @@ pub(super) fn environment(ports: &[Ports], index: u16, secret: &str, directory: 
         // The demo and the playground show players on the nodes that they chose.
         ("ROOKERY_CLUSTER__DIRECT", "false".into()),
         ("ROOKERY_LISTEN__CLIENT", address(own.client)),
+        // Any free port: the offer names it.
+        ("ROOKERY_LISTEN__DATAGRAMS", address(0)),
         ("ROOKERY_LISTEN__PEER", address(own.peer)),
         ("ROOKERY_LISTEN__OPS", address(own.ops)),
         (

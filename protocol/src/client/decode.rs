@@ -117,6 +117,7 @@ fields! {
     Resume = "resume",
     State = "state",
     Via = "via",
+    Datagrams = "datagrams",
     T = "t",
     Module = "module",
     Params = "params",
@@ -315,6 +316,7 @@ impl<'a> Fields<'a> {
             resume,
             state: self.maybe_unsigned(Field::State)?.unwrap_or(0),
             via: self.maybe_text(Field::Via)?,
+            datagrams: self.maybe_unsigned(Field::Datagrams)?.unwrap_or(0),
         })
     }
 }

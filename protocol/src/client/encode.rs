@@ -52,6 +52,7 @@ impl ServerMessage {
                 heartbeat_ms,
                 frame_max,
                 now,
+                datagrams,
             } => message(encoding, 512, kind, id, |map| {
                 map.display("session", session);
                 map.display("player", player);
@@ -68,6 +69,13 @@ impl ServerMessage {
                 }
                 if let Some(now) = now {
                     map.unsigned("now", *now);
+                }
+                if let Some(offer) = datagrams {
+                    map.field("datagrams").map(|map| {
+                        map.text("url", &offer.url);
+                        map.list("hashes", &offer.hashes, |hash, out| out.text(hash));
+                        map.text("ticket", &offer.ticket);
+                    });
                 }
             }),
             Self::SessionPong { t, now } => message(encoding, 64, kind, id, |map| {

@@ -14,7 +14,7 @@ use super::presence::PresenceMessage;
 use super::queue::{PartyState, QueueMessage};
 use super::region::RegionMessage;
 use super::relation::RelationMessage;
-use super::session::{GoneMatch, ResumedMatch};
+use super::session::{DatagramOffer, GoneMatch, ResumedMatch};
 use super::storage::StorageMessage;
 use super::world::WorldMessage;
 use crate::error::Refusal;
@@ -55,6 +55,8 @@ pub enum ServerMessage {
         frame_max: Option<u64>,
         /// The node's time, in Unix milliseconds, as in `session.pong`. Nodes of earlier versions do not send it.
         now: Option<u64>,
+        /// The answer to `datagrams`, if the node has `listen.datagrams`.
+        datagrams: Option<Box<DatagramOffer>>,
     },
     /// The node is reachable.
     SessionPong {

@@ -14,6 +14,20 @@ pub struct SessionOpen {
     pub state: u64,
     /// The URL by which the client has come. With it the node may offer [the owner of its matches](load-balancers.md#the-direct-way). Default: none.
     pub via: Option<String>,
+    /// 1 asks for [datagrams](datagrams.md#the-protocol) beside the socket. Default: 0.
+    pub datagrams: u64,
+}
+
+/// How to reach the node by WebTransport. Nothing changes on the socket for a client that does not connect.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DatagramOffer {
+    /// The URL to connect to, with `?ticket=` and the ticket appended.
+    pub url: String,
+    /// The SHA-256 hashes of the certificates that the node may show, in hexadecimal. If the list is empty, an authority has signed its
+    /// certificate.
+    pub hashes: Vec<String>,
+    /// Ties one connection to this socket. It is good once, for 10 s, and on this node only.
+    pub ticket: String,
 }
 
 /// The session to resume, and what the client has already received.

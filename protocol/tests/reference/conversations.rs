@@ -122,6 +122,7 @@ fn opened(matches: Vec<ResumedMatch>) -> ServerMessage {
         grace_ms: 15_000,
         heartbeat_ms: 15_000,
         frame_max: Some(65_536),
+        datagrams: None,
         now: Some(NOW),
     }
 }

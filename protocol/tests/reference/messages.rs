@@ -208,6 +208,7 @@ fn wire_type(declarations: &Declarations, rust_type: &str) -> WireType {
         "serde_json::Map<String,serde_json::Value>" => WireType::Object,
         "Vec<(String,String)>" => WireType::MapOf(item("String")),
         "Vec<(String,u32)>" | "Vec<(String,u64)>" | "Vec<(String,i64)>" => WireType::MapOf(item("u64")),
+        boxed if boxed.starts_with("Box<") => wire_type(declarations, &boxed[4..boxed.len() - 1]),
         list if list.starts_with("Vec<") => WireType::ListOf(item(&list[4..list.len() - 1])),
         name => match declarations.get(name) {
             Some(Declaration::Struct(..)) => WireType::Described(name.into()),

@@ -9,7 +9,7 @@ mod shortcut;
 use std::collections::BTreeMap;
 
 use rookery_protocol::ErrorCode;
-use rookery_protocol::client::Tree;
+use rookery_protocol::client::{DatagramOffer, Tree};
 
 pub use self::frames::{HeardState, is_state_frame};
 use self::shortcut::Shortcut;
@@ -37,6 +37,8 @@ pub struct Opened {
     pub resumed: bool,
     /// The largest frame that the node takes, in bytes, if it says so. A driver reports larger ones by [`Input::TooLarge`].
     pub frame_max: Option<u64>,
+    /// The node's offer of datagrams, if the session has [asked](Session::with_datagrams).
+    pub datagrams: Option<DatagramOffer>,
     resume_token: String,
 }
 
@@ -54,6 +56,7 @@ pub struct Session {
     calls: Calls,
     follow: Follow,
     wants_state: bool,
+    wants_datagrams: bool,
     takes_shortcuts: bool,
     keeps_time: bool,
     shortcut: Option<Shortcut>,
@@ -73,6 +76,7 @@ impl Session {
             calls: Calls::default(),
             follow: Follow::default(),
             wants_state: false,
+            wants_datagrams: false,
             takes_shortcuts: false,
             keeps_time: false,
             shortcut: None,
@@ -277,6 +281,9 @@ impl Session {
         if self.wants_state {
             open = open.with_number("state", 1);
         }
+        if self.wants_datagrams {
+            open = open.with_number("datagrams", 1);
+        }
         if let Some(opened) = &self.opened {
             let seen = self.seats.values().map(|seat| (seat.target.clone(), int(seat.seq)));
             let resume = [
@@ -337,6 +344,7 @@ impl Session {
             node: opened.text("node").to_owned(),
             resumed: opened.is_true("resumed"),
             frame_max: opened.number("frame_max"),
+            datagrams: opened.get("datagrams").and_then(read_offer),
             resume_token: opened.text("resume_token").to_owned(),
         });
         self.wire.open_again_at = None;
@@ -488,4 +496,14 @@ fn by_match(opened: &Message, field: &str) -> BTreeMap<String, Message> {
         _ => None,
     });
     entries.map(|entry| (entry.text("match").to_owned(), entry)).collect()
+}
+
+fn read_offer(offer: &Tree) -> Option<DatagramOffer> {
+    let offer = super::json_of(offer.clone());
+    let text = |value: &serde_json::Value| value.as_str().map(str::to_owned);
+    Some(DatagramOffer {
+        url: text(&offer["url"])?,
+        hashes: offer["hashes"].as_array()?.iter().filter_map(text).collect(),
+        ticket: text(&offer["ticket"])?,
+    })
 }

@@ -1,14 +1,17 @@
 //! A script with synced state, played through real links while calls fail, connections break, owners die, clients stall and resume on other
 //! gateways, and upgrades change the schema. After every frame a client's copy is a view that the owner had for its seat.
 
+mod datagrams;
+
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use rookery_datagrams::simulation::{CLIENT, Connection};
 use rookery_gateway::FrameInput;
 use rookery_protocol::peer::Returning;
 use rookery_runtime::wasm::preinit::Budget;
 use rookery_script::{ENGINE, Project};
-use rookery_state::wire::{self, CONFIRM_FRAMES, Kind};
+use rookery_state::wire::{self, CONFIRM_FRAMES, ClientFrame, Kind};
 use rookery_state::{Mirror, Schema};
 use serde_json::{Value, json};
 
@@ -149,6 +152,10 @@ struct Player {
     stalled_until_ms: u64,
     /// How many messages of each type and frames of each kind it has read.
     counts: BTreeMap<String, u64>,
+    /// The network to its gateway, if it has datagrams. Otherwise frames arrive at once.
+    connection: Option<Connection>,
+    /// The seat whose secret its datagrams have carried.
+    secret_of: Option<Seat>,
 }
 
 /// The views that the owners had, by seat, match time and input.
@@ -256,6 +263,7 @@ struct Game {
     gateways: Vec<Gateway>,
     players: Vec<Player>,
     views: Views,
+    seen: datagrams::Seen,
 }
 
 impl Game {
@@ -291,6 +299,7 @@ impl Game {
             gateways: gateways.into(),
             players: Vec::new(),
             views: Views::new(),
+            seen: datagrams::Seen::default(),
         };
         for index in 0..5 {
             let socket = game.connect(index, index % 3, None);
@@ -305,6 +314,8 @@ impl Game {
                 received: (0, 0),
                 stalled_until_ms: 0,
                 counts: BTreeMap::new(),
+                connection: None,
+                secret_of: None,
             });
         }
         game
@@ -401,7 +412,9 @@ impl Game {
         if now_ms < player.stalled_until_ms {
             return;
         }
-        let frames = player.socket.frames.lock().split_off(0);
+        let carried = player.carry(now_ms, &mut self.seen);
+        let [frames, mut arrived] =
+            carried.unwrap_or_else(|| [player.socket.frames.lock().split_off(0).into(), Vec::new()]);
         frames.iter().for_each(|frame| player.read(frame, &self.views));
         let (Some(seat), Gateway { link, uplink, .. }) = (player.seat, &mut self.gateways[player.gateway]) else {
             return;
@@ -409,16 +422,39 @@ impl Game {
         let sends = sends && player.next_n <= INPUTS;
         if sends || player.received.0 >= player.received.1 + CONFIRM_FRAMES as u64 {
             player.received.1 = player.received.0;
-            link.confirm_frames(now_ms, &player.socket, seat, player.received.0);
+            let (n, payload, seen_ms) = (
+                player.next_n,
+                player.next_n.to_string(),
+                Some(now_ms.saturating_sub(200)),
+            );
+            player.next_n += u64::from(sends);
+            let input = sends.then_some(wire::Input {
+                n,
+                seen_ms,
+                payload: payload.as_bytes(),
+            });
+            let (channel, received) = (3, player.received.0);
+            let frame = ClientFrame {
+                channel,
+                received,
+                input,
+            }
+            .encode()
+            .into();
+            match &mut player.connection {
+                Some(connection) => connection.send(CLIENT, frame),
+                None => arrived.push(frame),
+            }
         }
-        if sends {
-            let (n, data) = (player.next_n, Bytes::from(player.next_n.to_string()));
-            player.next_n += 1;
+        for bytes in arrived {
+            let frame = ClientFrame::read(&bytes).unwrap();
+            link.confirm_frames(now_ms, &player.socket, seat, frame.received);
+            let Some(wire::Input { n, seen_ms, payload }) = frame.input else {
+                continue;
+            };
+            let data = bytes.slice_ref(payload);
             match player.mirror.is_some() {
-                true => {
-                    let seen_ms = Some(now_ms.saturating_sub(200));
-                    link.send_from_frame(now_ms, &player.socket, seat, FrameInput { n, seen_ms, data }, uplink);
-                }
+                true => link.send_from_frame(now_ms, &player.socket, seat, FrameInput { n, seen_ms, data }, uplink),
                 false => {
                     let (id, n, data) = (None, Some(n), Payload::Json(data));
                     link.send(now_ms, &player.socket, seat, ClientInput { id, n, data }, uplink);
@@ -480,6 +516,9 @@ impl Game {
         let socket = self.connect(index, gateway, Some(returning));
         let player = &mut self.players[index];
         (player.socket, player.gateway, player.seat) = (socket, gateway, None);
+        if let Some(old) = &mut player.connection {
+            *old = Connection::new(old.below(u64::MAX), self.now_ms, old.weather);
+        }
     }
 
     fn kill_owner(&mut self) {
@@ -522,7 +561,9 @@ fn synced_state_rides_through_everything() {
     an_input_in_a_frame_that_crosses_the_end_is_not_refused();
     old_clients_take_turns_when_their_rows_are_too_much_work();
     let count = std::env::var("ROOKERY_SEEDS").map_or(6, |seeds| seeds.parse().unwrap());
-    for seed in seeds().into_iter().take(count).chain(SEEDS..count as u64) {
+    let seeds = || seeds().into_iter().take(count).chain(SEEDS..count as u64);
+    datagrams::every_promise_holds_over_datagrams(seeds());
+    for seed in seeds() {
         println!("ROOKERY_SEED={seed}");
         let versions = [&versions().ticking, &versions().quiet][seed as usize % 2];
         let mut game = Game::new(seed, &versions[0]);

@@ -32,11 +32,21 @@ macro_rules! files {
 
 /// The view's files by their names. A node serves those of `node/assets` too, as the page with the playground alone.
 const FILES: &[(&str, &str)] = files! {
-    "typescript/view": "bot.html", "view.ts", "figures.ts", "network.ts", "player.ts", "published.ts", "storage.ts", "synced.ts";
+    "typescript/view": "bot.html", "view.ts", "datagrams.ts", "figures.ts", "network.ts", "player.ts", "published.ts", "storage.ts", "synced.ts";
+    "clients/typescript/src/datagrams": "envelope.ts", "incoming.ts";
+    "clients/typescript/src/state": "bits.ts";
     "node/assets/dev": "index.html", "view.css", "playground.css", "playground.js", "player.js", "payload.js";
     "node/assets/app": "elements.js";
     "node/assets": "style.css", "favicon.svg", "msgpack.js";
 };
+
+/// The view's files are served from one folder. These are their imports from others, and what they become.
+const IMPORTS: [(&str, &str); 4] = [
+    ("../../clients/typescript/src/msgpack.ts", "./msgpack.js"),
+    ("../../clients/typescript/src/datagrams/", "./"),
+    ("../state/bits.js", "./bits.ts"),
+    ("./envelope.js", "./envelope.ts"),
+];
 
 /// Lets the view give a page a network and a storage of its own, before the page's scripts run.
 const HOOK: &str = "<script>parent.rookeryAdopt?.(window)</script>";
@@ -56,10 +66,8 @@ pub(super) fn routes(board: SharedBoard, nodes: Arc<Nodes>, outside: Option<Outs
         .chain([("client.js", CLIENT_JS), ("state.js", STATE_JS)])
     {
         let text = if name.ends_with(".ts") {
-            rookery_script::to_javascript(
-                name,
-                &text.replace("../../clients/typescript/src/msgpack.ts", "./msgpack.js"),
-            )?
+            let flat = (IMPORTS.iter()).fold(text.to_owned(), |text, (from, to)| text.replace(from, to));
+            rookery_script::to_javascript(name, &flat)?
         } else {
             text.into()
         };

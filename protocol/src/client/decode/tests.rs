@@ -42,6 +42,10 @@ fn requests() -> Vec<(&'static str, Envelope)> {
             with(None, Request::SessionOpen(SessionOpen::default())),
         ),
         (
+            r#"{"type":"session.open","datagrams":1}"#,
+            with(None, Request::SessionOpen(SessionOpen { datagrams: 1, ..SessionOpen::default() })),
+        ),
+        (
             r#"{"type":"session.open","state":1}"#,
             with(None, Request::SessionOpen(SessionOpen { state: 1, ..SessionOpen::default() })),
         ),
@@ -57,6 +61,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     token: Some("t".into()),
                     state: 0,
                     via: None,
+                    datagrams: 0,
                     resume: Some(Resume {
                         token: "r".into(),
                         matches: vec![("a".into(), 5), ("b".into(), 1 << 40)],

@@ -40,6 +40,13 @@ impl Session {
         self
     }
 
+    /// Asks nodes for datagrams. The machine only reports their offers, in [`Session::opened`]: the frames are the same either way.
+    #[must_use]
+    pub fn with_datagrams(mut self) -> Self {
+        self.wants_datagrams = true;
+        self
+    }
+
     /// Returns whether the session asks for synced state.
     pub fn has_state(&self) -> bool {
         self.wants_state

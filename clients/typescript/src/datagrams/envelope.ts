@@ -1,0 +1,71 @@
+// The bytes of a datagram, and of the mark that numbers frames on the socket. docs/datagrams.md has the format.
+
+import { DamagedFrame, Reader, writeVarint } from "../state/bits.js";
+
+/** The room for frames with their lengths in a datagram of 1,024 bytes, after the longest header. */
+export const FRAMES_ROOM = 1007;
+const MARK = [0xc1, 7];
+const SEES_LOSS = 1;
+const ASKS = 2;
+
+export interface Header {
+  /** The sender has missed datagrams of late. */
+  seesLoss: boolean;
+  /** The sender wants an answer at once. */
+  asks: boolean;
+  /** Counts the sender's datagrams from 1, and wraps. */
+  count: number;
+  /** The `count` of the last datagram that the sender got. */
+  echo: number;
+  /** The sender has all frames up to this number. */
+  received: number;
+}
+
+export interface Envelope extends Header {
+  /** The number of the first frame. */
+  first: number;
+  frames: Uint8Array[];
+}
+
+/** Throws for bytes that are no datagram. */
+export function readEnvelope(bytes: Uint8Array): Envelope {
+  const reader = new Reader(bytes);
+  const [flags, count, echo, received] = [reader.bits(8), reader.bits(8), reader.bits(8), reader.varint()];
+  const first = reader.left ? reader.varint() : 0;
+  const frames: Uint8Array[] = [];
+  while (reader.left) {
+    const length = reader.varint();
+    if (length * 8 > reader.left) throw new DamagedFrame("it ends too early");
+    frames.push(bytes.subarray(reader.at / 8, reader.at / 8 + length));
+    reader.at += length * 8;
+  }
+  return { seesLoss: !!(flags & SEES_LOSS), asks: !!(flags & ASKS), count, echo, received, first, frames };
+}
+
+export function writeEnvelope({ seesLoss, asks, count, echo, received }: Header, first: number, frames: Uint8Array[]): Uint8Array {
+  const bytes = [(seesLoss ? SEES_LOSS : 0) + (asks ? ASKS : 0), count, echo];
+  writeVarint(received, bytes);
+  if (frames.length) writeVarint(first, bytes);
+  for (const frame of frames) {
+    writeVarint(frame.length, bytes);
+    for (const byte of frame) bytes.push(byte);
+  }
+  return new Uint8Array(bytes);
+}
+
+/** Returns how much of `FRAMES_ROOM` a frame takes. */
+export function roomFor({ length }: Uint8Array): number {
+  return length + (length < 128 ? 1 : 2);
+}
+
+/** Returns the frame that says which number the next frame on the socket has. */
+export function writeMark(number: number): Uint8Array {
+  const bytes = [...MARK];
+  writeVarint(number, bytes);
+  return new Uint8Array(bytes);
+}
+
+/** Returns the number in a mark; none for any other frame. */
+export function readMark(frame: string | Uint8Array): number | undefined {
+  return frame[0] === MARK[0] && frame[1] === MARK[1] ? new Reader((frame as Uint8Array).subarray(2)).varint() : undefined;
+}

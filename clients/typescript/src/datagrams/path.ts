@@ -1,0 +1,114 @@
+// Judges the way of the datagrams: whether it works, how long it takes, and whether it loses some. Pure.
+// `datagrams/src/sequencer/path.rs` has the same rules, and the reasons for these times.
+
+import type { Header } from "./envelope.js";
+
+const NEVER = Number.POSITIVE_INFINITY;
+const CONFIRM_MS = 100;
+const LOSSY_FOR_MS = 30_000;
+const FIRST_PROBE_MS = 250;
+const LAST_PROBE_MS = 2000;
+const FIRST_REST_MS = 1000;
+const LAST_REST_MS = 30_000;
+const ROUND_TRIP_MAX_MS = 1000;
+const TIMED_MAX = 32;
+
+export class Path {
+  phase: "probing" | "working" | "closed" = "probing";
+  /** When the phase began. While probing that may be ahead: answers count from then on. */
+  #since = 0;
+  #probeAt = 0;
+  #pauseMs = FIRST_PROBE_MS;
+  #restMs = FIRST_REST_MS;
+  /** The count of the last datagram that was sent, and the peer's last echo. */
+  #sent = 0;
+  #echoed = 0;
+  /** The counts of the peer's datagram that came last, and of its newest one. */
+  #lastHeard = 0;
+  #newestHeard: number | undefined;
+  #answerAt = NEVER;
+  /** When the first datagram since the last answer left that wants one. */
+  #waitsSince = NEVER;
+  /** When datagrams that want an answer left, by their counts. */
+  readonly #timed: [number, number][] = [];
+  #roundTripMs: number | undefined;
+  #seesLossUntil = 0;
+  #peerSeesLoss = false;
+
+  /** After this time an answer is missing. */
+  get answerWithinMs(): number {
+    return (this.#roundTripMs ?? CONFIRM_MS) + CONFIRM_MS + 50;
+  }
+
+  /** Without any answer for this time the path has failed. */
+  get patienceMs(): number {
+    return 2 * (this.#roundTripMs ?? CONFIRM_MS) + 400;
+  }
+
+  get nextWake(): number {
+    if (this.phase === "closed") return NEVER;
+    return Math.min(this.#answerAt, this.phase === "probing" ? this.#probeAt : this.#waitsSince + this.patienceMs);
+  }
+
+  hasLoss(now: number): boolean {
+    return this.#peerSeesLoss || now < this.#seesLossUntil;
+  }
+
+  heard(now: number, { count, echo, seesLoss, asks }: Header, hasFrames: boolean): void {
+    const ahead = (count - (this.#newestHeard ?? count - 1)) & 255;
+    const isNewest = ahead >= 1 && ahead <= 128;
+    const hasMissed = isNewest && ahead > 1;
+    if (isNewest) {
+      this.#newestHeard = count;
+      this.#peerSeesLoss = seesLoss;
+    }
+    this.#lastHeard = count;
+    if (asks || (hasMissed && now >= this.#seesLossUntil)) this.#answerAt = now;
+    else if (hasFrames) this.#answerAt = Math.min(this.#answerAt, now + CONFIRM_MS);
+    if (hasMissed) this.#seesLossUntil = now + LOSSY_FOR_MS;
+    if (echo === this.#echoed) return;
+    this.#echoed = echo;
+    this.#waitsSince = NEVER;
+    const timed = this.#timed.splice(0, this.#timed.map(([sent]) => sent).lastIndexOf(echo) + 1).pop();
+    if (timed) {
+      const tookMs = Math.min(now - timed[1], ROUND_TRIP_MAX_MS);
+      this.#roundTripMs = Math.floor((3 * (this.#roundTripMs ?? tookMs) + tookMs) / 4);
+    }
+    if (this.phase !== "probing" || now < this.#since) return;
+    this.phase = "working";
+    this.#since = now;
+  }
+
+  /** Falls back to the socket if the patience is over. */
+  giveUpIfSilent(now: number): void {
+    if (this.phase !== "working" || now < this.#waitsSince + this.patienceMs) return;
+    if (now >= this.#since + LAST_REST_MS) this.#restMs = FIRST_REST_MS;
+    this.phase = "probing";
+    this.#since = this.#probeAt = now + this.#restMs;
+    this.#pauseMs = FIRST_PROBE_MS;
+    this.#restMs = Math.min(2 * this.#restMs, LAST_REST_MS);
+  }
+
+  /** Returns whether a probe is due, which the caller then sends. */
+  takeProbe(now: number): boolean {
+    if (this.phase !== "probing" || now < this.#probeAt) return false;
+    this.#probeAt = now + this.#pauseMs;
+    this.#pauseMs = Math.min(2 * this.#pauseMs, LAST_PROBE_MS);
+    return true;
+  }
+
+  owesAnswer(now: number): boolean {
+    return this.phase !== "closed" && this.#answerAt <= now;
+  }
+
+  /** Returns the header of a datagram that leaves now. */
+  header(now: number, received: number, asks: boolean, hasFrames: boolean): Header {
+    this.#sent = (this.#sent + 1) & 255;
+    this.#answerAt = NEVER;
+    if (asks || hasFrames) {
+      this.#waitsSince = Math.min(this.#waitsSince, now);
+      if (this.#timed.push([this.#sent, now]) > TIMED_MAX) this.#timed.shift();
+    }
+    return { seesLoss: now < this.#seesLossUntil, asks, count: this.#sent, echo: this.#lastHeard, received };
+  }
+}

@@ -1,0 +1,20 @@
+//! A connection's frames over WebTransport datagrams, for nodes and for the Rust client. It knows nothing of what the frames mean.
+//!
+//! ```text
+//!                              ┌─▶ datagrams, each with repeats of the frames before ─┐
+//! frames ──▶ Sequencer::flush ─┤                                                      ├─▶ Sequencer::next_frame ──▶ frames
+//!                              └─▶ the WebSocket: large frames, bursts, repairs ──────┘
+//! ```
+//!
+//! Invariant: the frames of a direction arrive in order and each once, whichever way each takes. So all that holds on a WebSocket holds
+//! here, and nothing above this crate knows the difference. docs/datagrams.md has the format, and
+//! `clients/typescript/src/datagrams` the same rules.
+
+pub mod envelope;
+mod sequencer;
+#[cfg(feature = "sim")]
+pub mod simulation;
+pub mod webtransport;
+
+pub use self::envelope::Damaged;
+pub use self::sequencer::{Counts, Sequencer, Transport, Wires};

@@ -1,0 +1,161 @@
+//! Numbers this end's frames, keeps those that left in datagrams until they are confirmed, and chooses which a datagram carries.
+//!
+//! Invariant: before a frame takes the socket, all unconfirmed frames before it do. So the socket has no gap, and nothing that it has
+//! carried needs to be kept.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use bytes::Bytes;
+
+use super::Wires;
+use super::incoming::WINDOW;
+use crate::envelope::{self, Damaged, FRAMES_ROOM, room_for};
+
+/// More than this at once is a burst, for which TCP's pacing and congestion control are better.
+const FRESH_BYTES_MAX: usize = 3 * FRAMES_ROOM;
+
+/// The most that is unconfirmed. At a round trip of 150 ms it allows about 1 Mbit/s.
+const KEPT_BYTES_MAX: usize = 32 << 10;
+
+/// Which earlier frames go along with new ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Repeats {
+    /// Those that were new the last time, where there is room. One lost datagram then costs nothing.
+    Last,
+    /// All unconfirmed ones, in up to two further datagrams: one with the newest that are left, and one with the oldest.
+    All,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Outgoing {
+    /// The unconfirmed frames with the times when they left, and then the fresh ones.
+    kept: VecDeque<(Bytes, u64)>,
+    /// The room that they take.
+    kept_bytes: usize,
+    fresh: usize,
+    /// The frames up to this number are confirmed, or on the socket.
+    settled: u64,
+    /// The number that the peer gives to the next frame on the socket; none until frames have numbers.
+    on_socket: Option<u64>,
+    /// The first of the frames that were fresh the last time.
+    last_from: u64,
+    /// The datagrams of this flush, the last one first.
+    planned: Vec<Range<u64>>,
+}
+
+impl Outgoing {
+    pub(super) fn push(&mut self, frame: Bytes) {
+        self.kept_bytes += room_for(&frame);
+        self.kept.push_back((frame, 0));
+        self.fresh += 1;
+    }
+
+    /// How many frames have not left yet.
+    pub(super) fn fresh(&self) -> usize {
+        self.fresh
+    }
+
+    /// How many frames have left in datagrams, and are not confirmed.
+    pub(super) fn unconfirmed(&self) -> usize {
+        self.kept.len() - self.fresh
+    }
+
+    /// When the first of those left.
+    pub(super) fn oldest_ms(&self) -> Option<u64> {
+        self.kept.front().filter(|_| self.unconfirmed() > 0).map(|kept| kept.1)
+    }
+
+    pub(super) fn confirm(&mut self, received: u64) -> Result<(), Damaged> {
+        if received > self.settled + self.unconfirmed() as u64 {
+            return Err(Damaged("it confirms frames that were not sent"));
+        }
+        while self.settled < received
+            && let Some((frame, _)) = self.kept.pop_front()
+        {
+            self.kept_bytes -= room_for(&frame);
+            self.settled += 1;
+        }
+        Ok(())
+    }
+
+    /// Whether the fresh frames can go in datagrams.
+    pub(super) fn fits(&self) -> bool {
+        let sizes = || self.kept.range(self.unconfirmed()..).map(|(frame, _)| room_for(frame));
+        self.kept.len() <= WINDOW
+            && self.kept_bytes <= KEPT_BYTES_MAX
+            && sizes().sum::<usize>() <= FRESH_BYTES_MAX
+            && sizes().all(|size| size <= FRAMES_ROOM)
+    }
+
+    /// Sends all that is kept over the socket.
+    pub(super) fn send_on_socket(&mut self, wires: &mut impl Wires) {
+        if let Some(on_socket) = self.on_socket.as_mut().filter(|_| !self.kept.is_empty()) {
+            if *on_socket != self.settled + 1 {
+                wires.socket(&envelope::mark(self.settled + 1));
+            }
+            self.settled += self.kept.len() as u64;
+            *on_socket = self.settled + 1;
+        }
+        self.kept.drain(..).for_each(|(frame, _)| wires.socket(&frame));
+        self.kept.shrink_to(WINDOW);
+        (self.kept_bytes, self.fresh) = (0, 0);
+    }
+
+    /// Tells the peer where on the socket the numbers begin, before the first frame leaves in a datagram.
+    pub(super) fn begin(&mut self, wires: &mut impl Wires) {
+        if self.on_socket.is_none() {
+            wires.socket(&envelope::mark(1));
+            self.on_socket = Some(1);
+        }
+    }
+
+    /// Plans the datagrams for the fresh frames and their repeats. The frames must [fit](Self::fits).
+    pub(super) fn take_fresh(&mut self, now_ms: u64, repeats: Repeats) {
+        let (oldest, unconfirmed) = (self.settled + 1, self.unconfirmed());
+        let (fresh_from, end) = (oldest + unconfirmed as u64, oldest + self.kept.len() as u64);
+        let wanted = match repeats {
+            Repeats::Last => self.last_from.max(oldest),
+            Repeats::All => oldest,
+        };
+        let mut left = wanted..end;
+        while left.end > fresh_from || (repeats == Repeats::All && !left.is_empty() && self.planned.len() < 2) {
+            let from = left.end - self.fitting(left.clone().rev());
+            self.planned.push(from..left.end);
+            left.end = from;
+        }
+        if repeats == Repeats::All && !left.is_empty() {
+            self.planned.push(oldest..oldest + self.fitting(left));
+        }
+        if self.fresh > 0 {
+            self.last_from = fresh_from;
+        }
+        self.kept.range_mut(unconfirmed..).for_each(|kept| kept.1 = now_ms);
+        self.fresh = 0;
+    }
+
+    /// The numbers of the frames for the next planned datagram.
+    pub(super) fn next_datagram(&mut self) -> Option<Range<u64>> {
+        self.planned.pop()
+    }
+
+    pub(super) fn frames(&self, numbers: Range<u64>) -> impl Iterator<Item = &[u8]> {
+        numbers.map(|number| self.frame(number))
+    }
+
+    fn frame(&self, number: u64) -> &[u8] {
+        &self.kept[(number - self.settled - 1) as usize].0
+    }
+
+    /// How many of these frames one datagram takes.
+    fn fitting(&self, numbers: impl Iterator<Item = u64>) -> u64 {
+        let mut bytes = 0;
+        let fit = numbers.take_while(|number| {
+            bytes += room_for(self.frame(*number));
+            bytes <= FRAMES_ROOM
+        });
+        fit.count() as u64
+    }
+}

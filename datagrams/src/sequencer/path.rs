@@ -1,0 +1,234 @@
+//! Judges the way of the datagrams: whether it works, how long it takes, and whether it loses some.
+//!
+//! Each datagram echoes the count of the last one that its sender got. A new echo is an answer: it proves both directions.
+//!
+//! Invariant: frames take datagrams only after an answer, and never for longer than the patience without one.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::VecDeque;
+
+use super::Transport;
+use crate::envelope::Header;
+
+/// A datagram with frames is answered within this time. Usually a frame for the other direction comes first, and takes the answer along.
+const CONFIRM_MS: u64 = 100;
+
+/// After a missed datagram the path counts as lossy for so long.
+const LOSSY_FOR_MS: u64 = 30_000;
+
+/// The pauses between probes double from the first to the last.
+const PROBE_MS: (u64, u64) = (250, 2_000);
+
+/// How long the socket is kept after a fall-back. It doubles each time, since each failure of datagrams is a freeze for the player, and begins
+/// anew when they have worked for the longest of these times.
+const REST_MS: (u64, u64) = (1_000, 30_000);
+
+/// A longer round trip was an answer that came late for another reason.
+const ROUND_TRIP_MAX_MS: u64 = 1_000;
+
+/// So many of the last datagrams are timed.
+const TIMED_MAX: usize = 32;
+
+#[derive(Debug, Clone, Copy)]
+enum Phase {
+    /// On the socket. An answer from `from_ms` on ends this.
+    Probing {
+        from_ms: u64,
+        probe_at_ms: u64,
+        pause_ms: u64,
+    },
+    Working {
+        since_ms: u64,
+    },
+    Closed,
+}
+
+#[derive(Debug)]
+pub(super) struct Path {
+    phase: Phase,
+    rest_ms: u64,
+    /// The count of the last datagram that was sent, and the peer's last echo.
+    sent: u8,
+    echoed: u8,
+    /// The counts of the peer's datagram that came last, and of its newest one.
+    last_heard: u8,
+    newest_heard: Option<u8>,
+    /// When the peer must have an answer.
+    answer_at_ms: Option<u64>,
+    /// When the first datagram since the last answer left that wants one.
+    waits_since_ms: Option<u64>,
+    /// The counts and times of datagrams that want an answer.
+    timed: VecDeque<(u8, u64)>,
+    /// From a datagram to its answer, smoothed. It includes the time for which the peer holds answers back.
+    round_trip_ms: Option<u64>,
+    sees_loss_until_ms: u64,
+    peer_sees_loss: bool,
+}
+
+impl Default for Path {
+    fn default() -> Self {
+        Self {
+            phase: probing(0),
+            rest_ms: REST_MS.0,
+            sent: 0,
+            echoed: 0,
+            last_heard: 0,
+            newest_heard: None,
+            answer_at_ms: None,
+            waits_since_ms: None,
+            timed: VecDeque::new(),
+            round_trip_ms: None,
+            sees_loss_until_ms: 0,
+            peer_sees_loss: false,
+        }
+    }
+}
+
+fn probing(from_ms: u64) -> Phase {
+    Phase::Probing {
+        from_ms,
+        probe_at_ms: from_ms,
+        pause_ms: PROBE_MS.0,
+    }
+}
+
+impl Path {
+    pub(super) fn transport(&self) -> Transport {
+        match self.phase {
+            Phase::Working { .. } => Transport::Datagrams,
+            Phase::Probing { .. } | Phase::Closed => Transport::WebSocket,
+        }
+    }
+
+    pub(super) fn close(&mut self) {
+        self.phase = Phase::Closed;
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        matches!(self.phase, Phase::Closed)
+    }
+
+    /// Whether either direction has lost datagrams of late. Loss in one is a good sign of loss in the other.
+    pub(super) fn has_loss(&self, now_ms: u64) -> bool {
+        self.peer_sees_loss || now_ms < self.sees_loss_until_ms
+    }
+
+    /// After this time an answer is missing.
+    pub(super) fn answer_within_ms(&self) -> u64 {
+        self.round_trip_ms() + CONFIRM_MS + 50
+    }
+
+    /// Without any answer for this time the path has failed. It leaves room for a repeat and its answer.
+    fn patience_ms(&self) -> u64 {
+        2 * self.round_trip_ms() + 400
+    }
+
+    /// A frame that is unconfirmed for this time, although answers come, is beyond the reach of repeats.
+    pub(super) fn overdue_ms(&self) -> u64 {
+        self.patience_ms() + self.answer_within_ms()
+    }
+
+    fn round_trip_ms(&self) -> u64 {
+        self.round_trip_ms.unwrap_or(CONFIRM_MS)
+    }
+
+    pub(super) fn next_wake(&self) -> Option<u64> {
+        let due_ms = match self.phase {
+            Phase::Probing { probe_at_ms, .. } => Some(probe_at_ms),
+            Phase::Working { .. } => self.waits_since_ms.map(|since_ms| since_ms + self.patience_ms()),
+            Phase::Closed => return None,
+        };
+        due_ms.into_iter().chain(self.answer_at_ms).min()
+    }
+
+    /// Takes the header of the peer's datagram. Returns how many before it are missing.
+    pub(super) fn heard(&mut self, now_ms: u64, header: Header, has_frames: bool) -> u64 {
+        let ahead = (self.newest_heard).map_or(1, |newest| header.count.wrapping_sub(newest));
+        let is_newest = (1..=128).contains(&ahead);
+        let missed = if is_newest { ahead - 1 } else { 0 };
+        if is_newest {
+            (self.newest_heard, self.peer_sees_loss) = (Some(header.count), header.sees_loss);
+        }
+        self.last_heard = header.count;
+        // The peer must learn of a first loss at once: its repeats may not reach back far enough.
+        let is_urgent = header.asks || (missed > 0 && now_ms >= self.sees_loss_until_ms);
+        if missed > 0 {
+            self.sees_loss_until_ms = now_ms + LOSSY_FOR_MS;
+        }
+        if is_urgent {
+            self.answer_at_ms = Some(now_ms);
+        } else if has_frames {
+            self.answer_at_ms.get_or_insert(now_ms + CONFIRM_MS);
+        }
+        if std::mem::replace(&mut self.echoed, header.echo) != header.echo {
+            self.answered(now_ms);
+        }
+        missed.into()
+    }
+
+    fn answered(&mut self, now_ms: u64) {
+        self.waits_since_ms = None;
+        if let Some(place) = self.timed.iter().rposition(|(count, _)| *count == self.echoed) {
+            let took_ms = now_ms.saturating_sub(self.timed[place].1).min(ROUND_TRIP_MAX_MS);
+            self.round_trip_ms = Some(self.round_trip_ms.map_or(took_ms, |ms| (3 * ms + took_ms) / 4));
+            self.timed.drain(..=place);
+        }
+        if matches!(self.phase, Phase::Probing { from_ms, .. } if now_ms >= from_ms) {
+            self.phase = Phase::Working { since_ms: now_ms };
+        }
+    }
+
+    /// Falls back to the socket if the patience is over, and returns whether it did.
+    pub(super) fn give_up_if_silent(&mut self, now_ms: u64) -> bool {
+        let (Phase::Working { since_ms }, Some(waits_since_ms)) = (self.phase, self.waits_since_ms) else {
+            return false;
+        };
+        if now_ms < waits_since_ms + self.patience_ms() {
+            return false;
+        }
+        if now_ms >= since_ms + REST_MS.1 {
+            self.rest_ms = REST_MS.0;
+        }
+        self.phase = probing(now_ms + self.rest_ms);
+        self.rest_ms = (2 * self.rest_ms).min(REST_MS.1);
+        true
+    }
+
+    /// Returns whether a probe is due, which the caller then sends.
+    pub(super) fn take_probe(&mut self, now_ms: u64) -> bool {
+        match &mut self.phase {
+            Phase::Probing {
+                probe_at_ms, pause_ms, ..
+            } if now_ms >= *probe_at_ms => {
+                (*probe_at_ms, *pause_ms) = (now_ms + *pause_ms, (2 * *pause_ms).min(PROBE_MS.1));
+                true
+            }
+            Phase::Probing { .. } | Phase::Working { .. } | Phase::Closed => false,
+        }
+    }
+
+    pub(super) fn owes_answer(&self, now_ms: u64) -> bool {
+        !self.is_closed() && self.answer_at_ms.is_some_and(|at_ms| at_ms <= now_ms)
+    }
+
+    /// Returns the header of a datagram that leaves now.
+    pub(super) fn header(&mut self, now_ms: u64, received: u64, asks: bool, has_frames: bool) -> Header {
+        self.sent = self.sent.wrapping_add(1);
+        self.answer_at_ms = None;
+        if asks || has_frames {
+            self.waits_since_ms.get_or_insert(now_ms);
+            if self.timed.len() == TIMED_MAX {
+                self.timed.pop_front();
+            }
+            self.timed.push_back((self.sent, now_ms));
+        }
+        Header {
+            sees_loss: now_ms < self.sees_loss_until_ms,
+            asks,
+            count: self.sent,
+            echo: self.last_heard,
+            received,
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! The format's bytes, and peers that break its rules.
+
+use bytes::Bytes;
+use rookery_datagrams::Sequencer;
+use rookery_datagrams::envelope::{self, DATAGRAM_MAX, Envelope, Header};
+
+#[test]
+fn the_bytes_are_those_of_the_reference() {
+    let header = Header {
+        sees_loss: true,
+        asks: false,
+        count: 9,
+        echo: 7,
+        received: 300,
+    };
+    let mut bytes = Vec::new();
+    envelope::write(&mut bytes, header, 5, [&b"ab"[..], b"c"]);
+    assert_eq!(bytes, b"\x01\x09\x07\xac\x02\x05\x02ab\x01c");
+    let read = Envelope::read(&bytes).unwrap();
+    assert_eq!(
+        (read.header, read.frames().collect()),
+        (header, vec![(5, &b"ab"[..]), (6, b"c")])
+    );
+    assert_eq!(envelope::mark(300), b"\xc1\x07\xac\x02");
+}
+
+#[test]
+fn a_damaged_datagram_is_refused_whole() {
+    let too_long = [&[0, 1, 0, 0, 1][..], &[0; DATAGRAM_MAX]].concat();
+    for datagram in [
+        &b""[..],
+        b"\x00\x01\x00",
+        b"\x00\x01\x00\x80",
+        b"\x00\x01\x00\xff\xff\xff\xff\xff\xff\xff\x01",
+        b"\x00\x01\x00\x00\x00\x01a",
+        b"\x00\x01\x00\x00\x01",
+        b"\x00\x01\x00\x00\x01\x01a\x02b",
+        // It confirms a frame that was never sent.
+        b"\x00\x01\x00\x01\x01\x01a",
+        &too_long,
+    ] {
+        let mut sequencer = Sequencer::default();
+        assert_eq!(sequencer.take_from_socket(&envelope::mark(1)), Ok(false));
+        assert!(
+            sequencer.take_datagram(0, &Bytes::copy_from_slice(datagram)).is_err(),
+            "{datagram:?}"
+        );
+        assert_eq!(sequencer.next_frame(), None);
+    }
+}
+
+#[test]
+fn a_mark_may_neither_go_back_nor_leave_a_gap() {
+    for (number, is_taken) in [(0, false), (2, false), (3, true), (4, false)] {
+        let mut sequencer = Sequencer::default();
+        assert!(sequencer.take_from_socket(&envelope::mark(2)).is_err());
+        for frame in [&envelope::mark(1)[..], b"a", b"b"] {
+            sequencer.take_from_socket(frame).unwrap();
+        }
+        assert_eq!(sequencer.take_from_socket(&envelope::mark(number)).is_ok(), is_taken);
+    }
+}
+
+#[test]
+fn only_a_window_of_frames_waits_behind_a_gap() {
+    let mut sequencer = Sequencer::default();
+    for first in (2..1_000).chain([1 << 48]) {
+        let mut bytes = Vec::new();
+        envelope::write(&mut bytes, Header::default(), first, [&b"early"[..]]);
+        sequencer.take_datagram(0, &bytes.into()).unwrap();
+    }
+    assert_eq!(sequencer.take_from_socket(&envelope::mark(1)), Ok(false));
+    assert_eq!(sequencer.take_from_socket(b"first"), Ok(true));
+    assert_eq!(std::iter::from_fn(|| sequencer.next_frame()).count(), 127);
+}

@@ -1,0 +1,93 @@
+//! A client's datagrams, and a node's sequencer under them. An input is a series of pieces, as for synced state.
+
+use bytes::Bytes;
+use rookery_datagrams::envelope::{self, DATAGRAM_MAX, Envelope, Header};
+use rookery_datagrams::{Sequencer, Wires};
+
+use super::state::{joined, pieces};
+
+/// The first byte of a piece, but for its higher bits, which say how much time has passed.
+const DATAGRAM: u8 = 0;
+const SOCKET: u8 = 1;
+const PUSH: u8 = 2;
+const FLUSH: u8 = 3;
+
+struct Checked;
+
+impl Wires for Checked {
+    fn socket(&mut self, _: &[u8]) {}
+
+    fn datagram(&mut self, datagram: &[u8]) {
+        assert!(datagram.len() <= DATAGRAM_MAX && Envelope::read(datagram).is_ok());
+    }
+}
+
+/// What is read is written alike, and no peer makes a sequencer panic, spin, or send a damaged datagram.
+pub(super) fn sequencer(input: &[u8]) {
+    let (mut sequencer, mut now_ms) = (Sequencer::default(), 0);
+    for (kind, bytes) in pieces(input).filter_map(<[u8]>::split_first) {
+        now_ms += u64::from(kind / 4).pow(2);
+        match kind % 4 {
+            DATAGRAM => {
+                if let Ok(read) = Envelope::read(bytes) {
+                    let mut again = Vec::new();
+                    envelope::write(
+                        &mut again,
+                        read.header,
+                        read.first,
+                        read.frames().map(|(_, frame)| frame),
+                    );
+                    assert!(
+                        Envelope::read(&again)
+                            .is_ok_and(|again| again.header == read.header && again.frames().eq(read.frames()))
+                    );
+                }
+                let _ = sequencer.take_datagram(now_ms, &Bytes::copy_from_slice(bytes));
+            }
+            SOCKET if sequencer.take_from_socket(bytes).is_err() => return,
+            SOCKET => {}
+            PUSH => sequencer.push(Bytes::copy_from_slice(bytes)),
+            _ => {
+                sequencer.flush(now_ms, &mut Checked);
+                assert!(sequencer.next_wake().is_none_or(|at_ms| at_ms > now_ms));
+            }
+        }
+        while sequencer.next_frame().is_some() {}
+    }
+}
+
+pub(super) fn sequencer_seeds() -> Vec<Vec<u8>> {
+    let datagram = |count, received, first, frames: &[&[u8]]| {
+        let (mut piece, echo) = (vec![DATAGRAM], count);
+        let header = Header {
+            count,
+            echo,
+            received,
+            ..Header::default()
+        };
+        envelope::write(&mut piece, header, first, frames.iter().copied());
+        piece
+    };
+    let (mark, large) = (
+        [vec![SOCKET], envelope::mark(1)].concat(),
+        [vec![PUSH], vec![7; 900]].concat(),
+    );
+    let (flush, later) = (vec![FLUSH], vec![FLUSH + 80]);
+    vec![
+        joined(&[
+            datagram(1, 0, 2, &[b"b", b"c"]),
+            mark,
+            vec![SOCKET, b'a'],
+            flush.clone(),
+        ]),
+        joined(&[
+            datagram(1, 0, 0, &[]),
+            large.clone(),
+            large,
+            flush,
+            datagram(4, 1, 0, &[]),
+            later.clone(),
+            later,
+        ]),
+    ]
+}
