@@ -21,6 +21,7 @@ const MARK: [u8; 2] = [0xC1, 0x07];
 
 const SEES_LOSS: u8 = 1;
 const ASKS: u8 = 2;
+const SEES_FRESH_LOSS: u8 = 4;
 
 /// The peer has broken the format or its rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -32,6 +33,8 @@ pub struct Damaged(pub &'static str);
 pub struct Header {
     /// The sender has missed datagrams of late.
     pub sees_loss: bool,
+    /// It has missed one in the last seconds.
+    pub sees_fresh_loss: bool,
     /// The sender wants an answer at once.
     pub asks: bool,
     /// Counts the sender's datagrams from 1, and wraps.
@@ -63,6 +66,7 @@ impl<'a> Envelope<'a> {
         let ([flags, count, echo], mut frames) = bytes.split_first_chunk().ok_or(ENDS_EARLY)?;
         let header = Header {
             sees_loss: flags & SEES_LOSS != 0,
+            sees_fresh_loss: flags & SEES_FRESH_LOSS != 0,
             asks: flags & ASKS != 0,
             count: *count,
             echo: *echo,
@@ -91,7 +95,9 @@ impl<'a> Envelope<'a> {
 
 /// Appends a datagram. The frames must fit into [`FRAMES_ROOM`].
 pub fn write<'a>(out: &mut Vec<u8>, header: Header, first: u64, frames: impl IntoIterator<Item = &'a [u8]>) {
-    let flags = u8::from(header.sees_loss) * SEES_LOSS + u8::from(header.asks) * ASKS;
+    let flags = u8::from(header.sees_loss) * SEES_LOSS
+        + u8::from(header.sees_fresh_loss) * SEES_FRESH_LOSS
+        + u8::from(header.asks) * ASKS;
     out.extend([flags, header.count, header.echo]);
     write_varint(out, header.received);
     for (index, frame) in frames.into_iter().enumerate() {

@@ -21,6 +21,10 @@ use crate::envelope::{self, Damaged, Envelope};
 /// On a path with loss, unconfirmed frames are repeated after so long without a new one. A game of 15 Hz or more never waits for it.
 const REPEAT_MS: u64 = 70;
 
+/// While loss is fresh, new frames are sent a second time after so long. A lost datagram then costs this and not a whole tick, which a paced
+/// match would add to the delay of all that player's inputs.
+const COPY_MS: u64 = 20;
+
 /// The way that an end's frames take.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub enum Transport {
@@ -61,6 +65,7 @@ pub struct Sequencer {
     path: Path,
     /// When frames last left in a datagram.
     sent_at_ms: u64,
+    copy_at_ms: Option<u64>,
     counts: Counts,
     datagram: Vec<u8>,
 }
@@ -82,6 +87,7 @@ impl Sequencer {
     /// No more datagrams can be sent, or the socket is about to be closed. The next flush puts all unconfirmed frames on the socket.
     pub fn close(&mut self) {
         self.path.close();
+        self.copy_at_ms = None;
     }
 
     /// Takes a datagram.
@@ -117,16 +123,22 @@ impl Sequencer {
 
     /// When a flush has something to do without a new frame. It may be in the past.
     pub fn next_wake(&self) -> Option<u64> {
-        [self.path.next_wake(), self.repair_at_ms(), self.repeat_at_ms()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            self.path.next_wake(),
+            self.repair_at_ms(),
+            self.repeat_at_ms(),
+            self.copy_at_ms,
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Sends the frames that were pushed, and whatever else is due.
     pub fn flush(&mut self, now_ms: u64, wires: &mut impl Wires) {
         self.counts.fallbacks += u64::from(self.path.give_up_if_silent(now_ms));
         let is_due = |at_ms: Option<u64>| at_ms.is_some_and(|at_ms| at_ms <= now_ms);
+        let copies = self.copy_at_ms.take_if(|at_ms| *at_ms <= now_ms).is_some();
         if self.transport() == Transport::WebSocket || is_due(self.repair_at_ms()) {
             if !self.path.is_closed() {
                 self.counts.repaired += self.outgoing.unconfirmed() as u64;
@@ -142,15 +154,22 @@ impl Sequencer {
                 false => Repeats::Last,
             };
             self.outgoing.begin(wires);
-            self.outgoing.take_fresh(now_ms, repeats);
-            while let Some(numbers) = self.outgoing.next_datagram() {
-                self.send(now_ms, numbers, asks, wires);
-            }
+            self.send_frames(now_ms, repeats, asks, wires);
             self.sent_at_ms = now_ms;
+            self.copy_at_ms = (!asks && self.path.has_fresh_loss(now_ms)).then_some(now_ms + COPY_MS);
+        } else if copies {
+            self.send_frames(now_ms, Repeats::Copy, false, wires);
         }
         let probes = self.path.take_probe(now_ms);
         if probes || self.path.owes_answer(now_ms) {
             self.send(now_ms, 0..0, probes, wires);
+        }
+    }
+
+    fn send_frames(&mut self, now_ms: u64, repeats: Repeats, asks: bool, wires: &mut impl Wires) {
+        self.outgoing.take_fresh(now_ms, repeats);
+        while let Some(numbers) = self.outgoing.next_datagram() {
+            self.send(now_ms, numbers, asks, wires);
         }
     }
 

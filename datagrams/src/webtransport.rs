@@ -2,6 +2,7 @@
 //! to quinn directly, so no task of a library stands between the socket and the session.
 
 mod dial;
+mod endpoint;
 mod pinned;
 mod window;
 
@@ -15,6 +16,7 @@ use web_transport_proto::http::StatusCode;
 use web_transport_proto::{ConnectError, ConnectRequest, ConnectResponse, Settings, SettingsError};
 
 pub use self::dial::dial;
+pub use self::endpoint::endpoint;
 pub use self::pinned::certificate_hash;
 use self::window::FixedWindow;
 
@@ -52,7 +54,7 @@ pub enum HandshakeError {
 /// Returns the settings of QUIC for both ends. They bound what a connection can make its peer keep to about 100 KiB.
 pub fn transport_config() -> Arc<TransportConfig> {
     let (mut config, mut acks) = (TransportConfig::default(), AckFrequencyConfig::default());
-    acks.max_ack_delay(Some(ACK_DELAY));
+    acks.max_ack_delay(Some(ACK_DELAY)).ack_eliciting_threshold(4_u8.into());
     config
         .max_concurrent_bidi_streams(1_u8.into())
         // HTTP/3 needs three, and a browser may open one of a reserved type.

@@ -74,7 +74,9 @@ function carried(style: "writable" | "createWritable" = "writable") {
     await turn();
   };
   const answer = (first = 0, ...frames: string[]) =>
-    receive(writeEnvelope({ seesLoss: false, asks: false, count: 1, echo: 1, received: 0 }, first, frames.map(encoded)));
+    receive(
+      writeEnvelope({ seesLoss: false, seesFreshLoss: false, asks: false, count: 1, echo: 1, received: 0 }, first, frames.map(encoded)),
+    );
   const work = async () => {
     peer.open();
     await turn();

@@ -27,6 +27,8 @@ pub(super) enum Repeats {
     Last,
     /// All unconfirmed ones, in up to two further datagrams: one with the newest that are left, and one with the oldest.
     All,
+    /// There are no new ones: all that were new the last time, once more.
+    Copy,
 }
 
 #[derive(Debug, Default)]
@@ -117,11 +119,11 @@ impl Outgoing {
         let (oldest, unconfirmed) = (self.settled + 1, self.unconfirmed());
         let (fresh_from, end) = (oldest + unconfirmed as u64, oldest + self.kept.len() as u64);
         let wanted = match repeats {
-            Repeats::Last => self.last_from.max(oldest),
+            Repeats::Last | Repeats::Copy => self.last_from.max(oldest),
             Repeats::All => oldest,
         };
-        let mut left = wanted..end;
-        while left.end > fresh_from || (repeats == Repeats::All && !left.is_empty() && self.planned.len() < 2) {
+        let (mut left, needed) = (wanted..end, if repeats == Repeats::Copy { wanted } else { fresh_from });
+        while left.end > needed || (repeats == Repeats::All && !left.is_empty() && self.planned.len() < 2) {
             let from = left.end - self.fitting(left.clone().rev());
             self.planned.push(from..left.end);
             left.end = from;

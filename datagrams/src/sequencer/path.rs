@@ -17,6 +17,9 @@ const CONFIRM_MS: u64 = 100;
 /// After a missed datagram the path counts as lossy for so long.
 const LOSSY_FOR_MS: u64 = 30_000;
 
+/// For so long the loss is fresh. At 2 % that is nearly always so, and at 0.1 % seldom.
+const FRESH_FOR_MS: u64 = 5_000;
+
 /// The pauses between probes double from the first to the last.
 const PROBE_MS: (u64, u64) = (250, 2_000);
 
@@ -63,7 +66,8 @@ pub(super) struct Path {
     /// From a datagram to its answer, smoothed. It includes the time for which the peer holds answers back.
     round_trip_ms: Option<u64>,
     sees_loss_until_ms: u64,
-    peer_sees_loss: bool,
+    /// The peer's newest header.
+    of_peer: Header,
 }
 
 impl Default for Path {
@@ -80,7 +84,7 @@ impl Default for Path {
             timed: VecDeque::new(),
             round_trip_ms: None,
             sees_loss_until_ms: 0,
-            peer_sees_loss: false,
+            of_peer: Header::default(),
         }
     }
 }
@@ -111,7 +115,15 @@ impl Path {
 
     /// Whether either direction has lost datagrams of late. Loss in one is a good sign of loss in the other.
     pub(super) fn has_loss(&self, now_ms: u64) -> bool {
-        self.peer_sees_loss || now_ms < self.sees_loss_until_ms
+        self.of_peer.sees_loss || now_ms < self.sees_loss_until_ms
+    }
+
+    pub(super) fn has_fresh_loss(&self, now_ms: u64) -> bool {
+        self.of_peer.sees_fresh_loss || self.sees_fresh_loss(now_ms)
+    }
+
+    fn sees_fresh_loss(&self, now_ms: u64) -> bool {
+        now_ms + LOSSY_FOR_MS - FRESH_FOR_MS < self.sees_loss_until_ms
     }
 
     /// After this time an answer is missing.
@@ -148,7 +160,7 @@ impl Path {
         let is_newest = (1..=128).contains(&ahead);
         let missed = if is_newest { ahead - 1 } else { 0 };
         if is_newest {
-            (self.newest_heard, self.peer_sees_loss) = (Some(header.count), header.sees_loss);
+            (self.newest_heard, self.of_peer) = (Some(header.count), header);
         }
         self.last_heard = header.count;
         // The peer must learn of a first loss at once: its repeats may not reach back far enough.
@@ -225,6 +237,7 @@ impl Path {
         }
         Header {
             sees_loss: now_ms < self.sees_loss_until_ms,
+            sees_fresh_loss: self.sees_fresh_loss(now_ms),
             asks,
             count: self.sent,
             echo: self.last_heard,

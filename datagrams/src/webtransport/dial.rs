@@ -7,13 +7,12 @@ use std::sync::Arc;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use quinn::crypto::rustls::QuicClientConfig;
-use quinn::{ClientConfig, Connection, Endpoint, EndpointConfig, TokioRuntime};
-use quinn_proto::RandomConnectionIdGenerator;
+use quinn::{ClientConfig, Connection, Runtime, TokioRuntime};
 use rustls::RootCertStore;
 use url::Url;
 
 use super::pinned::PinnedCertificates;
-use super::{ALPN, HandshakeError, transport_config};
+use super::{ALPN, HandshakeError, endpoint, transport_config};
 
 /// Connects to the `url` of an offer, at whichever of its addresses answers first. The node must show a certificate with one of the
 /// `hashes`, or if there are none, one that `roots` vouch for. The caller sets the deadline.
@@ -52,10 +51,7 @@ async fn connect(config: ClientConfig, to: SocketAddr, host: &str) -> Result<Con
         SocketAddr::V4(_) => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?,
         SocketAddr::V6(_) => UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0))?,
     };
-    // The socket has one connection, so the node's packets need not name it.
-    let mut endpoint = EndpointConfig::default();
-    endpoint.cid_generator(|| Box::new(RandomConnectionIdGenerator::new(0)));
-    let endpoint = Endpoint::new(endpoint, None, socket, Arc::new(TokioRuntime))?;
+    let endpoint = endpoint(TokioRuntime.wrap_udp_socket(socket)?, None)?;
     Ok(endpoint
         .connect_with(config, to, host)
         .map_err(io::Error::other)?

@@ -8,6 +8,7 @@ use rookery_datagrams::envelope::{self, DATAGRAM_MAX, Envelope, Header};
 fn the_bytes_are_those_of_the_reference() {
     let header = Header {
         sees_loss: true,
+        sees_fresh_loss: false,
         asks: false,
         count: 9,
         echo: 7,

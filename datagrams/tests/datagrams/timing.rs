@@ -101,7 +101,7 @@ fn frames_that_fill_a_datagram_are_repaired_in_a_round_trip_and_then_in_a_tick()
 #[test]
 fn the_last_frame_before_a_rest_is_repeated_without_a_fall_back() {
     let mut connection = connected(0);
-    for expected_ms in [300, 70] {
+    for expected_ms in [300, 20] {
         connection.weather.blocks[NODE] = true;
         send(&mut connection, NODE, 80);
         connection.run_until(connection.now_ms + 10);
@@ -113,12 +113,16 @@ fn the_last_frame_before_a_rest_is_repeated_without_a_fall_back() {
 }
 
 #[test]
-fn at_ten_percent_loss_hardly_a_frame_is_late_by_more_than_two_ticks() {
+fn at_ten_percent_loss_few_frames_are_late_by_a_tick_and_none_by_more_than_two() {
     let mut connection = connected(100);
     tick(&mut connection, 6_000, 80);
     for at in [NODE, CLIENT] {
-        let late = lateness(&mut connection, at).into_iter().filter(|ms| *ms > 100).count();
-        assert!((1..20).contains(&late), "{late} of 6,000");
+        let lateness = lateness(&mut connection, at);
+        let [late, very_late] = [20, 100].map(|by| lateness.iter().filter(|ms| **ms > by).count());
+        assert!(
+            (1..120).contains(&late) && very_late == 0,
+            "{late} and {very_late} of 6,000"
+        );
         assert_eq!(connection.ends[at].sequencer.take_counts().fallbacks, 0);
     }
 }

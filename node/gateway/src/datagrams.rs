@@ -13,7 +13,7 @@ use anyhow::Context;
 use parking_lot::Mutex;
 use prometheus::{IntCounter, IntGauge};
 use quinn::crypto::rustls::QuicServerConfig;
-use quinn::{Connecting, Connection, Endpoint, EndpointConfig, Incoming, ServerConfig, TokioRuntime};
+use quinn::{Connecting, Connection, Endpoint, Incoming, ServerConfig};
 use rookery_datagrams::webtransport::{self, ALPN, Request};
 use rookery_gossip::Listen;
 use rookery_protocol::client::DatagramOffer;
@@ -120,9 +120,8 @@ impl Listener {
             .max_incoming(WAITING_MAX)
             .incoming_buffer_size(8 << 10);
         let socket = Listen::from(socket).into_socket().context("cannot use the socket")?;
-        let runtime = Arc::new(TokioRuntime);
         Ok(Self {
-            endpoint: Endpoint::new_with_abstract_socket(EndpointConfig::default(), Some(config), socket, runtime)?,
+            endpoint: webtransport::endpoint(socket, Some(config))?,
             url: format!("https://{address}{}", webtransport::PATH),
             certificates,
             admission: Mutex::default(),

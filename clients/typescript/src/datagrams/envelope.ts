@@ -7,10 +7,13 @@ export const FRAMES_ROOM = 1007;
 const MARK = [0xc1, 7];
 const SEES_LOSS = 1;
 const ASKS = 2;
+const SEES_FRESH_LOSS = 4;
 
 export interface Header {
   /** The sender has missed datagrams of late. */
   seesLoss: boolean;
+  /** It has missed one in the last seconds. */
+  seesFreshLoss: boolean;
   /** The sender wants an answer at once. */
   asks: boolean;
   /** Counts the sender's datagrams from 1, and wraps. */
@@ -39,11 +42,13 @@ export function readEnvelope(bytes: Uint8Array): Envelope {
     frames.push(bytes.subarray(reader.at / 8, reader.at / 8 + length));
     reader.at += length * 8;
   }
-  return { seesLoss: !!(flags & SEES_LOSS), asks: !!(flags & ASKS), count, echo, received, first, frames };
+  const [seesLoss, seesFreshLoss, asks] = [!!(flags & SEES_LOSS), !!(flags & SEES_FRESH_LOSS), !!(flags & ASKS)];
+  return { seesLoss, seesFreshLoss, asks, count, echo, received, first, frames };
 }
 
-export function writeEnvelope({ seesLoss, asks, count, echo, received }: Header, first: number, frames: Uint8Array[]): Uint8Array {
-  const bytes = [(seesLoss ? SEES_LOSS : 0) + (asks ? ASKS : 0), count, echo];
+export function writeEnvelope(header: Header, first: number, frames: Uint8Array[]): Uint8Array {
+  const { seesLoss, seesFreshLoss, asks, count, echo, received } = header;
+  const bytes = [(seesLoss ? SEES_LOSS : 0) + (seesFreshLoss ? SEES_FRESH_LOSS : 0) + (asks ? ASKS : 0), count, echo];
   writeVarint(received, bytes);
   if (frames.length) writeVarint(first, bytes);
   for (const frame of frames) {

@@ -10,6 +10,12 @@ const KEPT_BYTES_MAX = 32 * 1024;
 
 export type Send = (bytes: Uint8Array) => void;
 
+/**
+ * Which earlier frames go along. `last`: those that were fresh the last time, where there is room. `all`: all unconfirmed ones, in up to two
+ * further datagrams. `copy`: nothing is fresh, and all that were fresh the last time go once more.
+ */
+export type Repeats = "last" | "all" | "copy";
+
 export class Outgoing {
   /** The frames that have not left yet. */
   readonly fresh: Uint8Array[] = [];
@@ -57,16 +63,14 @@ export class Outgoing {
     for (const frame of frames) this.socket(frame);
   }
 
-  /**
-   * Returns the datagrams for the fresh frames, which must fit, each as the number of its first frame and its frames. They repeat the
-   * frames that were fresh the last time where there is room, or else all unconfirmed ones, in up to two further datagrams.
-   */
-  takeFresh(now: number, repeatsAll: boolean): [number, Uint8Array[]][] {
+  /** Returns the datagrams for the fresh frames, which must fit, and their repeats: each as its first number and its frames. */
+  takeFresh(now: number, repeats: Repeats): [number, Uint8Array[]][] {
     if (!this.#onSocket) {
       this.#onSocket = 1;
       this.socket(writeMark(1));
     }
     const [kept, oldest, freshFrom] = [this.#kept, this.#settled + 1, this.#kept.length];
+    const repeatsAll = repeats === "all";
     const wanted = repeatsAll ? 0 : Math.max(this.#lastFrom - oldest, 0);
     if (this.fresh.length) this.#lastFrom = oldest + freshFrom;
     for (const frame of this.fresh.splice(0)) {
@@ -75,7 +79,7 @@ export class Outgoing {
     }
     const planned: [number, Uint8Array[]][] = [];
     let end = kept.length;
-    while (end > freshFrom || (repeatsAll && end > 0 && planned.length < 2)) {
+    while (end > (repeats === "copy" ? wanted : freshFrom) || (repeatsAll && end > 0 && planned.length < 2)) {
       const from = end - fitting(kept.slice(wanted, end).reverse());
       planned.unshift([oldest + from, kept.slice(from, end)]);
       end = from;

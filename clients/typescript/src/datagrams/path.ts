@@ -6,6 +6,7 @@ import type { Header } from "./envelope.js";
 const NEVER = Number.POSITIVE_INFINITY;
 const CONFIRM_MS = 100;
 const LOSSY_FOR_MS = 30_000;
+const FRESH_FOR_MS = 5000;
 const FIRST_PROBE_MS = 250;
 const LAST_PROBE_MS = 2000;
 const FIRST_REST_MS = 1000;
@@ -33,7 +34,8 @@ export class Path {
   readonly #timed: [number, number][] = [];
   #roundTripMs: number | undefined;
   #seesLossUntil = 0;
-  #peerSeesLoss = false;
+  /** The peer's newest header. */
+  #ofPeer: Header | undefined;
 
   /** After this time an answer is missing. */
   get answerWithinMs(): number {
@@ -51,16 +53,25 @@ export class Path {
   }
 
   hasLoss(now: number): boolean {
-    return this.#peerSeesLoss || now < this.#seesLossUntil;
+    return this.#ofPeer?.seesLoss || now < this.#seesLossUntil;
   }
 
-  heard(now: number, { count, echo, seesLoss, asks }: Header, hasFrames: boolean): void {
+  hasFreshLoss(now: number): boolean {
+    return this.#ofPeer?.seesFreshLoss || this.#seesFreshLoss(now);
+  }
+
+  #seesFreshLoss(now: number): boolean {
+    return now + LOSSY_FOR_MS - FRESH_FOR_MS < this.#seesLossUntil;
+  }
+
+  heard(now: number, header: Header, hasFrames: boolean): void {
+    const { count, echo, asks } = header;
     const ahead = (count - (this.#newestHeard ?? count - 1)) & 255;
     const isNewest = ahead >= 1 && ahead <= 128;
     const hasMissed = isNewest && ahead > 1;
     if (isNewest) {
       this.#newestHeard = count;
-      this.#peerSeesLoss = seesLoss;
+      this.#ofPeer = header;
     }
     this.#lastHeard = count;
     if (asks || (hasMissed && now >= this.#seesLossUntil)) this.#answerAt = now;
@@ -109,6 +120,7 @@ export class Path {
       this.#waitsSince = Math.min(this.#waitsSince, now);
       if (this.#timed.push([this.#sent, now]) > TIMED_MAX) this.#timed.shift();
     }
-    return { seesLoss: now < this.#seesLossUntil, asks, count: this.#sent, echo: this.#lastHeard, received };
+    const [seesLoss, seesFreshLoss] = [now < this.#seesLossUntil, this.#seesFreshLoss(now)];
+    return { seesLoss, seesFreshLoss, asks, count: this.#sent, echo: this.#lastHeard, received };
   }
 }

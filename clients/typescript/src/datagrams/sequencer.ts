@@ -8,6 +8,9 @@ import { Path } from "./path.js";
 
 /** On a path with loss, unconfirmed frames are repeated after so long without a new one. */
 const REPEAT_MS = 70;
+/** While loss is fresh, new frames are sent a second time after so long. */
+const COPY_MS = 20;
+const NEVER = Number.POSITIVE_INFINITY;
 
 /** After each datagram and each message of the socket, take `incoming.next()` until there is none. */
 export class Sequencer {
@@ -16,6 +19,7 @@ export class Sequencer {
   readonly #path = new Path();
   /** When frames last left in a datagram. */
   #sentAt = 0;
+  #copyAt = NEVER;
 
   constructor(
     socket: Send,
@@ -31,7 +35,7 @@ export class Sequencer {
 
   /** When a flush has something to do without a new frame. It may be in the past. */
   get nextWake(): number {
-    return Math.min(this.#path.nextWake, this.#repairAt, this.#repeatAt);
+    return Math.min(this.#path.nextWake, this.#repairAt, this.#repeatAt, this.#copyAt);
   }
 
   /** Queues a frame for the next flush. */
@@ -42,6 +46,7 @@ export class Sequencer {
   /** No more datagrams can be sent, or the socket is about to be closed. The next flush puts all unconfirmed frames on the socket. */
   close(): void {
     this.#path.phase = "closed";
+    this.#copyAt = NEVER;
   }
 
   /** Throws if the peer has broken the rules. */
@@ -57,13 +62,16 @@ export class Sequencer {
     const [outgoing, path] = [this.#outgoing, this.#path];
     const send = (asks: boolean, first = 0, frames: Uint8Array[] = []) =>
       this.datagram(writeEnvelope(path.header(now, this.incoming.received, asks, first > 0), first, frames));
+    const copies = this.#copyAt <= now;
+    if (copies) this.#copyAt = NEVER;
     path.giveUpIfSilent(now);
     if (!this.isWorking || this.#repairAt <= now || !outgoing.fits) outgoing.sendOnSocket();
     else if (outgoing.fresh.length || this.#repeatAt <= now) {
       const asks = !outgoing.fresh.length;
-      for (const [first, frames] of outgoing.takeFresh(now, asks || path.hasLoss(now))) send(asks, first, frames);
+      for (const [first, frames] of outgoing.takeFresh(now, asks || path.hasLoss(now) ? "all" : "last")) send(asks, first, frames);
       this.#sentAt = now;
-    }
+      this.#copyAt = !asks && path.hasFreshLoss(now) ? now + COPY_MS : NEVER;
+    } else if (copies) for (const [first, frames] of outgoing.takeFresh(now, "copy")) send(false, first, frames);
     const probes = path.takeProbe(now);
     if (probes || path.owesAnswer(now)) send(probes);
   }

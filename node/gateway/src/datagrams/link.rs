@@ -13,6 +13,7 @@ use rookery_datagrams::webtransport::{Datagrams, Session};
 use rookery_datagrams::{Damaged, Sequencer, Transport, Wires};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
 use tracing::debug;
 
 use super::{Counters, Outcome};
@@ -165,7 +166,9 @@ impl Running {
     /// Serves the session until its connection ends.
     pub(super) async fn run(mut self, mut session: Session) {
         let (link, connection) = (Arc::clone(&self.link), session.connection().clone());
-        let (mut timer, mut ended) = (pin!(sleep_until(link.began)), pin!(session.ended()));
+        // In a task of its own, or each datagram would have the stream read too. The session closes its connection when it is dropped.
+        let _session = AbortOnDropHandle::new(tokio::spawn(async move { session.ended().await }));
+        let mut timer = pin!(sleep_until(link.began));
         let (mut sooner, mut now) = (pin!(link.sooner.notified()), Instant::now());
         let fault = loop {
             let now_ms = link.ms(now);
@@ -186,7 +189,6 @@ impl Running {
                     sooner.set(link.sooner.notified());
                     None
                 }
-                () = &mut ended => break None,
             };
             now = Instant::now();
             if let Some((datagram, socket)) = datagram.zip(self.socket.upgrade())
