@@ -3,17 +3,18 @@
 
 round_trip_ms=150
 
-# play_over_line SCENARIO TRANSPORT LOSS_PERCENT SECONDS: keeps the figures as TRANSPORT.SCENARIO.ROUND.
+# play_over_line SCENARIO TRANSPORT LOSS_PERCENT SECONDS: keeps the figures as TRANSPORT.SCENARIO.ROUND. The scenario `tls` has encrypted sockets.
 play_over_line() {
     local line
+    [[ $1 != tls ]] || local -x ROOKERY_TLS__CERT=$scratch/cert.pem ROOKERY_TLS__KEY=$scratch/key.pem NODE_CERT=$scratch/cert.pem
     say "$1: $2, round $round"
-    rm -rf "$scratch/data"
+    rm -rf "$scratch/data"/rookery.db*
     ip netns exec "$far" env ROOKERY_NODE__DATA_DIR="$scratch/data" ROOKERY_LISTEN__CLIENT=0.0.0.0:7700 ROOKERY_LISTEN__DATAGRAMS=0.0.0.0:7700 \
         ROOKERY_ADVERTISE__CLIENT=10.77.0.1:7700 ROOKERY_LIMITS__ACCOUNTS='1000000/s burst 1000000' \
         taskset -c "$server_cores" "$rookery" node >"$scratch/server.out" 2>"$scratch/server.err" &
     server=$!
     ready_line rookery >/dev/null
-    ip netns exec "$far" "$rookery" module publish tests/guests/wanderers/paced.ts >/dev/null || die "the reference game cannot be published"
+    ip netns exec "$far" "$rookery" module publish tests/guests/wanderers/paced.ts >/dev/null 2>&1 || die "the reference game cannot be published"
     if [[ $1 == strangers ]]; then
         # They begin when the players are there, and take only the time that those leave.
         ip netns exec "$far" taskset -c "$client_cores" chrt --idle 0 sh -c "sleep $warmup; exec \"\$0\" strangers" "$binaries/datagrams" &
@@ -26,16 +27,17 @@ play_over_line() {
     stop_server
     while read -r line; do
         [[ -z ${ROOKERY_BENCH_VERBOSE:-} ]] || say "  $line"
-        echo "$line" >"$scratch/$(sed 's/.*"transport":"\([a-z]*\)".*/\1/' <<<"$line").$1.$round"
+        [[ $line =~ \"transport\":\"([a-z]+) ]] && echo "$line" >"$scratch/${BASH_REMATCH[1]}.$1.$round"
     done <"$scratch/lines"
 }
 
-# line_row TEXT SCENARIO FIGURE UNIT [LIMIT]: the limit is of the ratio to the WebSocket.
+# line_row TEXT SCENARIO FIGURE UNIT [LIMIT]: the limit is of the ratio to the WebSocket, whose scenario is `beside` if that is set.
 line_row() {
-    local who line="| $1 |"
-    for who in websocket datagrams; do line+=" $(figures $who "$2" "$3" | spread | show "$4") |"; done
-    echo -n "$line $(ratios datagrams "$2" websocket "$2" "$3" | spread | show '') |"
-    line_limit "$(ratios datagrams "$2" websocket "$2" "$3" | median)" "${5:-}"
+    local times
+    times=$(ratios datagrams "$2" websocket "${beside:-$2}" "$3" | spread)
+    echo -n "| $1 | $(figures websocket "${beside:-$2}" "$3" | spread | show "$4") | $(figures datagrams "$2" "$3" | spread | show "$4") |"
+    echo -n " $(show '' <<<"$times") |"
+    line_limit "${times%% *}" "${5:-}"
 }
 line_limit() {
     local held=yes
@@ -49,7 +51,9 @@ line_tables() {
     if played clean; then
         printf '%s\n' "| without loss | $head" "$rule"
         line_row 'CPU a tick of a room' clean tick_us µs 1.25
+        beside=tls line_row 'the same, beside a WebSocket with TLS' clean tick_us µs 1.25
         line_row 'bytes a tick and player, both ways, with all headers' clean bytes '' 1.6
+        beside=tls line_row 'the same, beside a WebSocket with TLS' clean bytes '' 1.6
         line_row 'packets a tick and player' clean packets ''
         line_row 'from an input to its frame, p50' clean input_p50_ms ms 1.02
         line_row 'from an input to its frame, p99' clean input_p99_ms ms 1.02
@@ -83,11 +87,11 @@ line_tables() {
     done
     echo "Machine: $(sed -n '/^model name/{s/^[^:]*: //p;q}' /proc/cpuinfo), $(nproc) cores; Linux $(uname -r); TCP with" \
         "$(ip netns exec "$far" cat /proc/sys/net/ipv4/tcp_congestion_control)."
-    echo "Run: $(date -u +%F), profile \`$profile\`; without loss $rounds rounds of $((seconds / 20)) s, with loss $seconds s."
+    echo "Run: $(date -u +%F), profile \`$profile\`; without loss $rounds rounds of $((seconds / 30)) s, with loss $seconds s."
 }
 
 bench_datagrams() {
-    local name round transport order=(websocket datagrams)
+    local name round turn order=(clean:websocket clean:datagrams tls:websocket)
     local -A loss_of=([lossy]=2 [bad]=10)
     : "${rounds:=6}" "${seconds:=300}" "${warmup:=8}"
     near=rookery-bench-$$-players far=rookery-bench-$$-node
@@ -98,14 +102,15 @@ bench_datagrams() {
     for name in $(chosen clean strangers lossy bad); do
         case $name in
             clean)
+                "$baseline" --make-certificate "$scratch"
                 for ((round = 1; round <= rounds; round++)); do
-                    for transport in "${order[@]}"; do play_over_line clean "$transport" 0 $((seconds / 20)); done
-                    order=("${order[1]}" "${order[0]}")
+                    for turn in "${order[@]}"; do play_over_line "${turn%:*}" "${turn#*:}" 0 $((seconds / 30)); done
+                    order=("${order[2]}" "${order[1]}" "${order[0]}")
                 done
                 ;;
             strangers)
                 ip -n "$far" route add local 10.78.0.0/16 dev lo
-                for ((round = 1; round <= (rounds + 1) / 2; round++)); do play_over_line strangers datagrams 0 $((seconds / 20)); done
+                for ((round = 1; round <= (rounds + 1) / 2; round++)); do play_over_line strangers datagrams 0 $((seconds / 30)); done
                 ;;
             lossy | bad) round=1 && play_over_line "$name" both "${loss_of[$name]}" "$seconds" ;;
             *) die "datagrams has the scenarios clean, strangers, lossy and bad" ;;

@@ -32,7 +32,8 @@ prepare_servers() {
     local file tools=(machine) with_server=(-p rookery --bin rookery)
     case $mode in
         node | scale) tools+=(baseline) ;;
-        hostile | calls | boards | writes | datagrams) tools+=("$mode") ;;
+        hostile | calls | boards | writes) tools+=("$mode") ;;
+        datagrams) tools+=(baseline datagrams) ;;
         scripts) tools+=(runtime messages) ;;
         physics) tools+=(messages) ;;
     esac

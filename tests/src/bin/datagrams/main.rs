@@ -11,20 +11,23 @@
 mod line;
 mod player;
 mod strangers;
+mod stream;
+mod wire;
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 use futures_util::future::try_join_all;
-use rookery_client::Transport;
+use rookery_datagrams::Transport;
 use serde_json::json;
 
 use self::line::Line;
-use self::player::{Player, Seen};
+use self::player::{Seen, play};
+use self::wire::Wire;
 
 const ROOMS: usize = 20;
 const SEATS: usize = 10;
-const URL: &str = "http://10.77.0.1:7700";
+const NODE: &str = "10.77.0.1:7700";
 
 /// A longer time between two frames is a freeze.
 const FREEZE_MS: f64 = 150.0;
@@ -45,13 +48,13 @@ async fn main() -> anyhow::Result<()> {
     };
     let line = Line::lay(namespace, Duration::from_millis(round_trip_ms.parse()?) / 2)?;
     let rooms = transports.iter().cycle().take(ROOMS).map(|transport| room(*transport));
-    let players: Vec<Player> = try_join_all(rooms).await?.into_iter().flatten().collect();
+    let players: Vec<_> = try_join_all(rooms).await?.into_iter().flatten().collect();
     line.set_loss(loss.parse::<f64>()? / 100.0);
     let from = Instant::now() + Duration::from_secs(warmup.parse()?);
     let counted = from..from + Duration::from_secs(seconds.parse()?);
     let playing = players
         .into_iter()
-        .map(|player| tokio::spawn(player.play(counted.clone())));
+        .map(|(wire, id)| tokio::spawn(play(wire, id, counted.clone())));
     let playing: Vec<_> = playing.collect();
     let mut meters = Vec::new();
     for at in [counted.start, counted.end] {
@@ -89,19 +92,20 @@ async fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn room(transport: Transport) -> anyhow::Result<Vec<Player>> {
-    let host = Player::connect(URL, transport).await?;
-    let id = host.create("wanderers", json!({})).await?;
-    let others = try_join_all((1..SEATS).map(|_| Player::connect(URL, transport))).await?;
-    try_join_all(others.into_iter().chain([host]).map(|game| Player::join(game, &id))).await
+/// Makes a match, and the sessions that are to join it.
+async fn room(transport: Transport) -> anyhow::Result<Vec<(Wire, String)>> {
+    let node = NODE.parse()?;
+    let mut wires = try_join_all((0..SEATS).map(|_| Wire::open(node, transport))).await?;
+    let created = wires[0]
+        .ask(json!({"type": "match.create", "module": "wanderers"}))
+        .await?;
+    let id = created["match"].as_str().context("no match")?;
+    Ok(wires.into_iter().map(|wire| (wire, id.to_owned())).collect())
 }
 
-/// The processor time of all threads of a process.
+/// The user and system time of a process.
 fn cpu_ns(pid: &str) -> anyhow::Result<u64> {
-    let mut total = 0;
-    for thread in std::fs::read_dir(format!("/proc/{pid}/task"))? {
-        let stat = std::fs::read_to_string(thread?.path().join("schedstat"))?;
-        total += stat.split(' ').next().context("no schedstat")?.parse::<u64>()?;
-    }
-    Ok(total)
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
+    let times = stat.rsplit_once(") ").context("no stat")?.1.split(' ').skip(11).take(2);
+    Ok(times.map(str::parse::<u64>).sum::<Result<u64, _>>()? * 10_000_000)
 }

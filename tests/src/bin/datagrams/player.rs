@@ -1,39 +1,19 @@
-//! A player of `tests/guests/wanderers/paced.ts` on the Rust client. It draws 60 times a second and makes its inputs at the node's pace,
-//! as a game does.
+//! A player of `tests/guests/wanderers/paced.ts`. It sends what the clients send, at the node's pace, and decodes no rows: 200 whole clients
+//! are more than a core carries. A frame's header says which inputs it shows.
 
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, ensure};
-use rookery_client::{Match, Rookery, Transport, World};
-use serde::de::IgnoredAny;
-use serde::{Deserialize, Serialize};
-use tokio::time::{MissedTickBehavior, interval_at, timeout};
+use anyhow::{bail, ensure};
+use rookery_datagrams::Transport;
+use rookery_state::wire::{self, CONFIRM_FRAMES, ClientFrame, Frame, Input, Kind};
+use serde_json::json;
+use tokio::time::sleep_until;
 
-/// A player's row has this key plus the seat.
-const PLAYER_KEYS: u64 = 100;
-const DRAW_EVERY: Duration = Duration::from_micros(16_667);
+use super::wire::Wire;
 
-#[derive(Serialize, Deserialize)]
-struct Row {
-    /// The game copies it from the last input.
-    mark: u8,
-}
-
-#[derive(Serialize)]
-#[serde(tag = "type", rename = "steer")]
-struct Steer {
-    dx: u8,
-    dy: u8,
-    mark: u8,
-}
-
-pub(crate) struct Player {
-    game: Rookery,
-    game_match: Match,
-    world: World<IgnoredAny>,
-}
+const TICK: Duration = Duration::from_millis(50);
 
 /// What a player has seen while it was counted.
 pub(crate) struct Seen {
@@ -44,75 +24,72 @@ pub(crate) struct Seen {
     pub(crate) switches: u64,
 }
 
-impl Player {
-    /// Returns when the session uses this transport.
-    pub(crate) async fn connect(url: &str, transport: Transport) -> anyhow::Result<Rookery> {
-        let connect = Rookery::connect(url).synced_state();
-        let game = connect
-            .datagrams(transport == Transport::Datagrams)
-            .guest("bot")
-            .await?;
-        let mut transports = game.watch_transport();
-        let used = timeout(Duration::from_secs(20), transports.wait_for(|used| *used == transport));
-        used.await.context("datagrams do not work")??;
-        Ok(game)
-    }
-
-    pub(crate) async fn join(game: Rookery, id: &str) -> anyhow::Result<Self> {
-        let game_match = game.join(id, ()).await?;
-        let world = game_match.sync().await?;
-        Ok(Self {
-            game,
-            game_match,
-            world,
-        })
-    }
-
-    pub(crate) async fn play(self, counted: Range<Instant>) -> anyhow::Result<Seen> {
-        let (key, mut transports) = (PLAYER_KEYS + self.game_match.seat(), self.game.watch_transport());
-        let mut seen = Seen {
-            transport: *transports.borrow_and_update(),
-            gaps_ms: Vec::new(),
-            inputs_ms: Vec::new(),
-            switches: 0,
+/// Joins a match, and plays until all of the counted time has shown.
+pub(crate) async fn play(mut wire: Wire, id: String, counted: Range<Instant>) -> anyhow::Result<Seen> {
+    wire.ask(json!({"type": "match.join", "match": id})).await?;
+    let mut seen = Seen {
+        transport: wire.transport(),
+        gaps_ms: Vec::new(),
+        inputs_ms: Vec::new(),
+        switches: 0,
+    };
+    let (began, mut transport) = (Instant::now(), seen.transport);
+    let (mut framed_at, mut step_at, mut pace) = (began, began + TICK.mul_f64(1.0 + rand::random::<f64>()), 1.0);
+    let (mut waiting, mut sent, mut direction) = (VecDeque::<Instant>::new(), 0, (50, 50));
+    let (mut received, mut confirmed) = (0, 0);
+    let ms = |since: Instant, now: Instant| (now - since).as_secs_f64() * 1_000.0;
+    while framed_at < counted.end || waiting.front().is_some_and(|at| *at < counted.end) {
+        let frame = tokio::select! {
+            frame = wire.next() => Some(frame?),
+            () = sleep_until(step_at.into()) => None,
         };
-        let mut me = self.world.predict("bodies", key, |_: &mut Row, _: &Steer| {}, 20)?;
-        let mut draws = interval_at(
-            (Instant::now() + DRAW_EVERY.mul_f64(3.0 * rand::random::<f64>())).into(),
-            DRAW_EVERY,
-        );
-        draws.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        let (mut waiting, mut mark, mut direction) = (VecDeque::<(u8, Instant)>::new(), 0, (50, 50));
-        let mut framed_at = Instant::now();
-        let ms = |since: Instant, now: Instant| (now - since).as_secs_f64() * 1_000.0;
-        // The last frames and inputs count however late they are.
-        while framed_at < counted.end || waiting.front().is_some_and(|(_, at)| *at < counted.end) {
-            tokio::select! {
-                _ = draws.tick() => me.advance(Instant::now(), |_| {
-                    if rand::random() {
-                        direction = (rand::random_range(0..=100), rand::random_range(0..=100));
-                    }
-                    mark = mark % 255 + 1;
-                    waiting.push_back((mark, Instant::now()));
-                    Some(Steer { dx: direction.0, dy: direction.1, mark })
-                })?,
-                goes_on = self.world.changed() => {
-                    ensure!(goes_on, "the match is over");
-                    let now = Instant::now();
-                    seen.gaps_ms.extend(counted.contains(&framed_at).then(|| ms(framed_at, now)));
-                    framed_at = now;
-                    let shown = self.world.row::<Row>("bodies", key)?.context("the player has no row")?.mark;
-                    let count = waiting.iter().position(|(mark, _)| *mark == shown).map_or(0, |at| at + 1);
-                    let times = waiting.drain(..count).map(|(_, at)| at).filter(|at| counted.contains(at));
-                    seen.inputs_ms.extend(times.map(|at| ms(at, now)));
+        let (now, mut payload) = (Instant::now(), None);
+        match frame {
+            None => {
+                if rand::random() {
+                    direction = (rand::random_range(0..=100), rand::random_range(0..=100));
                 }
-                _ = transports.changed() => seen.switches += 1,
+                (sent, step_at) = (sent + 1, step_at + TICK.div_f64(pace));
+                let (dx, dy, mark) = (direction.0, direction.1, 1 + sent % 255);
+                payload = Some(format!(r#"{{"type":"steer","dx":{dx},"dy":{dy},"mark":{mark}}}"#));
+                waiting.push_back(now);
             }
-            ensure!(
-                Instant::now() < counted.end + Duration::from_secs(60),
-                "an input never shows"
+            Some(bytes) => match Frame::read(&bytes) {
+                Ok(Frame { kind: None, .. }) => pace = wire::read_pace(&bytes)?.unwrap_or(pace),
+                Ok(frame) if frame.kind == Some(Kind::Schema) => ensure!(received == 0, "the state began again"),
+                Ok(frame) => {
+                    received += 1;
+                    seen.gaps_ms
+                        .extend(counted.contains(&framed_at).then(|| ms(framed_at, now)));
+                    framed_at = now;
+                    let shown = waiting
+                        .drain(..frame.inputs()? as usize)
+                        .filter(|at| counted.contains(at));
+                    seen.inputs_ms.extend(shown.map(|at| ms(at, now)));
+                }
+                Err(_) if bytes.starts_with(br#"{"type":"error""#) => bail!("the node sent {bytes:?}"),
+                Err(_) => {}
+            },
+        }
+        if payload.is_some() || received >= confirmed + CONFIRM_FRAMES as u64 {
+            let input = payload.as_ref().map(|payload| Input {
+                n: sent,
+                seen_ms: Some(ms(began, now) as u64),
+                payload: payload.as_bytes(),
+            });
+            confirmed = received;
+            wire.send(
+                ClientFrame {
+                    channel: 0,
+                    received,
+                    input,
+                }
+                .encode()
+                .into(),
             );
         }
-        Ok(seen)
+        seen.switches += u64::from(std::mem::replace(&mut transport, wire.transport()) != transport);
+        ensure!(now < counted.end + Duration::from_secs(60), "an input never shows");
     }
+    Ok(seen)
 }

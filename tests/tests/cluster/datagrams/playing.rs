@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 
 use rookery_client::{Encoding, Event, Match, Rookery, Transport, World};
-use rookery_tests::harness::placed::{command, create_on, metric_becomes, pair};
+use rookery_tests::harness::placed::{command, create_on, metric_becomes, pair, seated};
 use rookery_tests::harness::{PATIENCE, eventually, free_ports, publish_script};
 use serde::Deserialize;
 use serde_json::json;
@@ -168,11 +168,12 @@ async fn nothing_is_lost_or_doubled_while_udp_is_lossy_blocked_and_open_again() 
             ana.play(transport, 60).await;
         }
         // The last words of a client arrive, although their datagrams do not.
+        let watcher = seated(&cluster, 0, &ana.game_match.id()).await;
         loss.store(100, Relaxed);
         ana.game.close().await;
+        let gone = watcher.push_where("she is gone", |push| push["left"][0].is_object());
+        assert_eq!(gone.await["left"][0]["reason"], "left");
         loss.store(0, Relaxed);
-        let view = async || cluster.ops(0).match_view(&ana.game_match.id()).await;
-        eventually("the seat is given up", async || view().await["players"] == json!([])).await;
         metric_becomes(&cluster, 0, ON_DATAGRAMS, 0.0).await;
     };
     play(Encoding::Json).await;
