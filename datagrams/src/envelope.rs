@@ -4,10 +4,16 @@
 //! datagram = flags, count, echo, varint(received), [varint(first), (varint(length), frame)…]
 //! mark     = 0xC1, 0x07, varint(number)
 //! ```
+//!
+//! One input is much like the next. With the flag for it, each frame but the first leaves out one span that the frame before has at the same
+//! place, and has `varint(start), varint(span's length)` after its length.
 
 #![deny(clippy::disallowed_methods)]
 
-/// The largest datagram. Every path that carries QUIC has room for it, and every browser sends it.
+use std::borrow::Cow;
+use std::ops::Range;
+
+/// The largest datagram, also with its spans filled in. Every path that carries QUIC has room for it, and every browser sends it.
 pub const DATAGRAM_MAX: usize = 1_024;
 
 /// The room for frames with their lengths, after the longest header.
@@ -22,6 +28,10 @@ const MARK: [u8; 2] = [0xC1, 0x07];
 const SEES_LOSS: u8 = 1;
 const ASKS: u8 = 2;
 const SEES_FRESH_LOSS: u8 = 4;
+const HAS_SPANS: u8 = 8;
+
+/// The most that it takes to name a span.
+const SPAN_BYTES: usize = 4;
 
 /// The peer has broken the format or its rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -46,12 +56,13 @@ pub struct Header {
 }
 
 /// A datagram whose lengths are checked.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Envelope<'a> {
     pub header: Header,
     /// The number of the first frame; 0 if there is none.
     pub first: u64,
-    frames: &'a [u8],
+    /// Whole frames, each after its length.
+    frames: Cow<'a, [u8]>,
 }
 
 impl<'a> Envelope<'a> {
@@ -79,7 +90,11 @@ impl<'a> Envelope<'a> {
                 return Err(Damaged("it has no frame, or one with the number 0"));
             }
         }
-        let mut rest = frames;
+        let frames = match flags & HAS_SPANS {
+            0 => Cow::Borrowed(frames),
+            _ => Cow::Owned(fill_spans(frames)?),
+        };
+        let mut rest = &*frames;
         while !rest.is_empty() {
             read_frame(&mut rest)?;
         }
@@ -87,26 +102,75 @@ impl<'a> Envelope<'a> {
     }
 
     /// The frames, with their numbers.
-    pub fn frames(&self) -> impl Iterator<Item = (u64, &'a [u8])> + use<'a> {
-        let mut rest = self.frames;
+    pub fn frames(&self) -> impl Iterator<Item = (u64, &[u8])> + Clone {
+        let mut rest = &*self.frames;
         (self.first..).zip(std::iter::from_fn(move || read_frame(&mut rest).ok()))
     }
 }
 
 /// Appends a datagram. The frames must fit into [`FRAMES_ROOM`].
-pub fn write<'a>(out: &mut Vec<u8>, header: Header, first: u64, frames: impl IntoIterator<Item = &'a [u8]>) {
-    let flags = u8::from(header.sees_loss) * SEES_LOSS
-        + u8::from(header.sees_fresh_loss) * SEES_FRESH_LOSS
-        + u8::from(header.asks) * ASKS;
+pub fn write<'a>(out: &mut Vec<u8>, header: Header, first: u64, frames: impl Iterator<Item = &'a [u8]> + Clone) {
+    let later = frames.clone().zip(frames.clone().skip(1));
+    let spans = later.map(|(before, frame)| (frame, common_span(before, frame)));
+    let saved = spans.clone().map(|(_, span)| span.len() as isize - SPAN_BYTES as isize);
+    let has_spans = saved.sum::<isize>() > 0;
+    let flags = [
+        (header.sees_loss, SEES_LOSS),
+        (header.asks, ASKS),
+        (header.sees_fresh_loss, SEES_FRESH_LOSS),
+        (has_spans, HAS_SPANS),
+    ];
+    let flags = flags.map(|(is_set, flag)| u8::from(is_set) * flag).iter().sum();
     out.extend([flags, header.count, header.echo]);
     write_varint(out, header.received);
-    for (index, frame) in frames.into_iter().enumerate() {
+    for (index, frame) in frames.take(if has_spans { 1 } else { usize::MAX }).enumerate() {
         if index == 0 {
             write_varint(out, first);
         }
         write_varint(out, frame.len() as u64);
         out.extend_from_slice(frame);
     }
+    for (frame, span) in spans.take(if has_spans { usize::MAX } else { 0 }) {
+        [frame.len(), span.start, span.len()]
+            .into_iter()
+            .for_each(|number| write_varint(out, number as u64));
+        out.extend_from_slice(&frame[..span.start]);
+        out.extend_from_slice(&frame[span.end..]);
+    }
+}
+
+/// The first of the longest spans in which two frames are equal.
+fn common_span(before: &[u8], frame: &[u8]) -> Range<usize> {
+    let (mut longest, mut start) = (0..0, 0);
+    for (at, (old, new)) in before.iter().zip(frame).enumerate() {
+        if old != new {
+            start = at + 1;
+        } else if at + 1 - start > longest.len() {
+            longest = start..at + 1;
+        }
+    }
+    longest
+}
+
+/// Returns the frames whole, each after its length.
+fn fill_spans(mut bytes: &[u8]) -> Result<Vec<u8>, Damaged> {
+    let (mut out, first) = (Vec::with_capacity(2 * bytes.len()), read_frame(&mut bytes)?);
+    write_varint(&mut out, first.len() as u64);
+    let mut before = out.len()..out.len() + first.len();
+    out.extend_from_slice(first);
+    while !bytes.is_empty() {
+        let (len, start, span) = (read_len(&mut bytes)?, read_len(&mut bytes)?, read_len(&mut bytes)?);
+        if start + span > len.min(before.len()) || out.len() + len > FRAMES_ROOM {
+            return Err(Damaged("a span is out of place, or makes it too long"));
+        }
+        let (head, tail) = bytes.split_off(..len - span).ok_or(ENDS_EARLY)?.split_at(start);
+        write_varint(&mut out, len as u64);
+        let from = std::mem::replace(&mut before, out.len()..out.len() + len).start + start;
+        out.extend_from_slice(head);
+        out.extend_from_within(from..from + span);
+        out.extend_from_slice(tail);
+    }
+    Ok(out)
 }
 
 /// How much of [`FRAMES_ROOM`] a frame takes.
@@ -136,8 +200,13 @@ pub fn read_mark(frame: &[u8]) -> Result<Option<u64>, Damaged> {
 const ENDS_EARLY: Damaged = Damaged("it ends too early");
 
 fn read_frame<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], Damaged> {
-    let len = usize::try_from(read_varint(bytes)?).map_err(|_| ENDS_EARLY)?;
+    let len = read_len(bytes)?;
     bytes.split_off(..len).ok_or(ENDS_EARLY)
+}
+
+fn read_len(bytes: &mut &[u8]) -> Result<usize, Damaged> {
+    let len = Some(read_varint(bytes)?).filter(|len| *len <= DATAGRAM_MAX as u64);
+    len.map(|len| len as usize).ok_or(ENDS_EARLY)
 }
 
 fn read_varint(bytes: &mut &[u8]) -> Result<u64, Damaged> {

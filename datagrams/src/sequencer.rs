@@ -100,7 +100,7 @@ impl Sequencer {
         self.counts.received += 1;
         self.counts.missed += self.path.heard(now_ms, envelope.header, envelope.first > 0);
         for (number, frame) in envelope.frames() {
-            self.incoming.hold(number, || datagram.slice_ref(frame));
+            self.incoming.hold(number, || Bytes::copy_from_slice(frame));
         }
         Ok(())
     }

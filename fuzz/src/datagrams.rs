@@ -1,7 +1,7 @@
 //! A client's datagrams, and a node's sequencer under them. An input is a series of pieces, as for synced state.
 
 use bytes::Bytes;
-use rookery_datagrams::envelope::{self, DATAGRAM_MAX, Envelope, Header};
+use rookery_datagrams::envelope::{self, DATAGRAM_MAX, Envelope, FRAMES_ROOM, Header, room_for};
 use rookery_datagrams::{Sequencer, Wires};
 
 use super::state::{joined, pieces};
@@ -29,7 +29,9 @@ pub(super) fn sequencer(input: &[u8]) {
         now_ms += u64::from(kind / 4).pow(2);
         match kind % 4 {
             DATAGRAM => {
-                if let Ok(read) = Envelope::read(bytes) {
+                let fits =
+                    |read: &Envelope| read.frames().map(|(_, frame)| room_for(frame)).sum::<usize>() <= FRAMES_ROOM;
+                if let Some(read) = Envelope::read(bytes).ok().filter(fits) {
                     let mut again = Vec::new();
                     envelope::write(
                         &mut again,
@@ -75,7 +77,7 @@ pub(super) fn sequencer_seeds() -> Vec<Vec<u8>> {
     let (flush, later) = (vec![FLUSH], vec![FLUSH + 80]);
     vec![
         joined(&[
-            datagram(1, 0, 2, &[b"b", b"c"]),
+            datagram(1, 0, 2, &[b"a long frame", b"a long flame", b"c"]),
             mark,
             vec![SOCKET, b'a'],
             flush.clone(),

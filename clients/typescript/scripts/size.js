@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 
 const BUNDLES = [
   ["@rookery/client", "dist/rookery.min.js", 17_800],
-  ["@rookery/client/state", "dist/rookery-state.min.js", 17_700],
+  ["@rookery/client/state", "dist/rookery-state.min.js", 18_000],
   ["@rookery/client/backend", "dist/rookery-backend.min.js", 2_800],
 ];
 for (const [name, file, max] of BUNDLES) {

@@ -143,7 +143,7 @@ impl Outgoing {
         self.planned.pop()
     }
 
-    pub(super) fn frames(&self, numbers: Range<u64>) -> impl Iterator<Item = &[u8]> {
+    pub(super) fn frames(&self, numbers: Range<u64>) -> impl Iterator<Item = &[u8]> + Clone {
         numbers.map(|number| self.frame(number))
     }
 

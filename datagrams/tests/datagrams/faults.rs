@@ -15,7 +15,7 @@ fn the_bytes_are_those_of_the_reference() {
         received: 300,
     };
     let mut bytes = Vec::new();
-    envelope::write(&mut bytes, header, 5, [&b"ab"[..], b"c"]);
+    envelope::write(&mut bytes, header, 5, [&b"ab"[..], b"c"].into_iter());
     assert_eq!(bytes, b"\x01\x09\x07\xac\x02\x05\x02ab\x01c");
     let read = Envelope::read(&bytes).unwrap();
     assert_eq!(
@@ -26,8 +26,23 @@ fn the_bytes_are_those_of_the_reference() {
 }
 
 #[test]
+fn a_frame_leaves_out_what_the_one_before_has_at_the_same_place() {
+    let (mut bytes, frames) = (
+        Vec::new(),
+        [&b"1:steer left"[..], b"2:steer right", b"3:steer right", b""],
+    );
+    envelope::write(&mut bytes, Header::default(), 5, frames.into_iter());
+    assert_eq!(
+        bytes,
+        b"\x08\0\0\0\x05\x0c1:steer left\x0d\x01\x072right\x0d\x01\x0c3\0\0\0"
+    );
+    assert!(Envelope::read(&bytes).unwrap().frames().eq((5..).zip(frames)));
+}
+
+#[test]
 fn a_damaged_datagram_is_refused_whole() {
     let too_long = [&[0, 1, 0, 0, 1][..], &[0; DATAGRAM_MAX]].concat();
+    let swelling = [&[8, 1, 0, 0, 1, 100][..], &[0; 100], &[100, 0, 100].repeat(9)].concat();
     for datagram in [
         &b""[..],
         b"\x00\x01\x00",
@@ -36,6 +51,10 @@ fn a_damaged_datagram_is_refused_whole() {
         b"\x00\x01\x00\x00\x00\x01a",
         b"\x00\x01\x00\x00\x01",
         b"\x00\x01\x00\x00\x01\x01a\x02b",
+        // Spans beyond the frame before, and beyond their own.
+        b"\x08\x01\x00\x00\x01\x01a\x02\x00\x02",
+        b"\x08\x01\x00\x00\x01\x02ab\x01\x00\x02",
+        &swelling,
         // It confirms a frame that was never sent.
         b"\x00\x01\x00\x01\x01\x01a",
         &too_long,
@@ -67,7 +86,7 @@ fn only_a_window_of_frames_waits_behind_a_gap() {
     let mut sequencer = Sequencer::default();
     for first in (2..1_000).chain([1 << 48]) {
         let mut bytes = Vec::new();
-        envelope::write(&mut bytes, Header::default(), first, [&b"early"[..]]);
+        envelope::write(&mut bytes, Header::default(), first, [&b"early"[..]].into_iter());
         sequencer.take_datagram(0, &bytes.into()).unwrap();
     }
     assert_eq!(sequencer.take_from_socket(&envelope::mark(1)), Ok(false));

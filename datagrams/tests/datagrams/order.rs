@@ -54,6 +54,7 @@ fn every_frame_arrives_once_and_in_order_and_datagrams_come_back() {
     for seed in seeds() {
         println!("seed {seed}");
         let mut connection = Connection::new(seed, 0, Weather::default());
+        connection.change_weather();
         let sent = play(&mut connection, 30, [10, 50, 400][seed as usize % 3]);
         connection.weather = Weather::default();
         connection.run_until(70_000);

@@ -8,6 +8,9 @@ const MARK = [0xc1, 7];
 const SEES_LOSS = 1;
 const ASKS = 2;
 const SEES_FRESH_LOSS = 4;
+/** Each frame but the first leaves out a span that the frame before has at the same place. */
+const HAS_SPANS = 8;
+const SPAN_BYTES = 4;
 
 export interface Header {
   /** The sender has missed datagrams of late. */
@@ -37,10 +40,10 @@ export function readEnvelope(bytes: Uint8Array): Envelope {
   const first = reader.left ? reader.varint() : 0;
   const frames: Uint8Array[] = [];
   while (reader.left) {
-    const length = reader.varint();
-    if (length * 8 > reader.left) throw new DamagedFrame("it ends too early");
-    frames.push(bytes.subarray(reader.at / 8, reader.at / 8 + length));
-    reader.at += length * 8;
+    const [length, before] = [reader.varint(), flags & HAS_SPANS ? frames[frames.length - 1] : undefined];
+    const [start, span] = before ? [reader.varint(), reader.varint()] : [0, 0];
+    if (length > FRAMES_ROOM || start + span > Math.min(length, before?.length ?? 0)) throw new DamagedFrame("a length is out of place");
+    frames.push(new Uint8Array(length).map((_, at) => (at >= start && at < start + span ? (before?.[at] ?? 0) : reader.bits(8))));
   }
   const [seesLoss, seesFreshLoss, asks] = [!!(flags & SEES_LOSS), !!(flags & SEES_FRESH_LOSS), !!(flags & ASKS)];
   return { seesLoss, seesFreshLoss, asks, count, echo, received, first, frames };
@@ -48,14 +51,29 @@ export function readEnvelope(bytes: Uint8Array): Envelope {
 
 export function writeEnvelope(header: Header, first: number, frames: Uint8Array[]): Uint8Array {
   const { seesLoss, seesFreshLoss, asks, count, echo, received } = header;
-  const bytes = [(seesLoss ? SEES_LOSS : 0) + (seesFreshLoss ? SEES_FRESH_LOSS : 0) + (asks ? ASKS : 0), count, echo];
+  const spans = frames.slice(1).map((frame, index) => commonSpan(frames[index] as Uint8Array, frame));
+  const hasSpans = spans.reduce((saved, [, span]) => saved + span - SPAN_BYTES, 0) > 0;
+  const flags = (seesLoss ? SEES_LOSS : 0) + (seesFreshLoss ? SEES_FRESH_LOSS : 0) + (asks ? ASKS : 0) + (hasSpans ? HAS_SPANS : 0);
+  const bytes = [flags, count, echo];
   writeVarint(received, bytes);
   if (frames.length) writeVarint(first, bytes);
-  for (const frame of frames) {
-    writeVarint(frame.length, bytes);
-    for (const byte of frame) bytes.push(byte);
+  for (const [index, frame] of frames.entries()) {
+    const left = (hasSpans && spans[index - 1]) || [];
+    const [start = 0, span = 0] = left;
+    for (const number of [frame.length, ...left]) writeVarint(number, bytes);
+    for (const [at, byte] of frame.entries()) if (at < start || at >= start + span) bytes.push(byte);
   }
   return new Uint8Array(bytes);
+}
+
+/** Returns the start and the length of the first of the longest spans in which two frames are equal. */
+function commonSpan(before: Uint8Array, frame: Uint8Array): [number, number] {
+  let longest: [number, number] = [0, 0];
+  for (let at = 0, start = 0; at < frame.length; at++) {
+    if (before[at] !== frame[at]) start = at + 1;
+    else if (at + 1 - start > longest[1]) longest = [start, at + 1 - start];
+  }
+  return longest;
 }
 
 /** Returns how much of `FRAMES_ROOM` a frame takes. */

@@ -26,14 +26,15 @@ pub(crate) struct Seen {
 
 /// Joins a match, and plays until all of the counted time has shown.
 pub(crate) async fn play(mut wire: Wire, id: String, counted: Range<Instant>) -> anyhow::Result<Seen> {
+    let mut transport = wire.transport();
     wire.ask(json!({"type": "match.join", "match": id})).await?;
     let mut seen = Seen {
-        transport: wire.transport(),
+        transport,
         gaps_ms: Vec::new(),
         inputs_ms: Vec::new(),
         switches: 0,
     };
-    let (began, mut transport) = (Instant::now(), seen.transport);
+    let began = Instant::now();
     let (mut framed_at, mut step_at, mut pace) = (began, began + TICK.mul_f64(1.0 + rand::random::<f64>()), 1.0);
     let (mut waiting, mut sent, mut direction) = (VecDeque::<Instant>::new(), 0, (50, 50));
     let (mut received, mut confirmed) = (0, 0);

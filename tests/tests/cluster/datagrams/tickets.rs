@@ -131,7 +131,7 @@ impl Raw {
 
     fn ping(&self, number: u64) {
         let (mut datagram, frame) = (Vec::new(), json!({"type": "session.ping", "id": number}).to_string());
-        envelope::write(&mut datagram, Header::default(), number, [frame.as_bytes()]);
+        envelope::write(&mut datagram, Header::default(), number, [frame.as_bytes()].into_iter());
         self.session.datagrams().send(&datagram);
     }
 
@@ -184,7 +184,7 @@ async fn a_flood_of_repeats_or_a_damaged_datagram_costs_the_datagrams_and_not_th
         raw.ping(1);
         assert_eq!(next(&mut raw.socket).await["id"], 1);
         let (mut repeat, began) = (Vec::new(), Instant::now());
-        envelope::write(&mut repeat, Header::default(), 1, [&[b' '; 900][..]]);
+        envelope::write(&mut repeat, Header::default(), 1, [&[b' '; 900][..]].into_iter());
         while raw.session.connection().close_reason().is_none() {
             (0..15).for_each(|_| raw.session.datagrams().send(if floods { &repeat } else { b"\0" }));
             sleep(Duration::from_micros(100)).await;
