@@ -36,12 +36,13 @@ pub(crate) async fn connect(node: SocketAddr) -> anyhow::Result<Stream> {
 
 /// Returns the access token of a new guest.
 pub(crate) async fn guest(node: SocketAddr) -> anyhow::Result<Value> {
-    let (mut stream, mut answer) = (connect(node).await?, String::new());
+    let (mut stream, mut answer) = (connect(node).await?, Vec::new());
     let head = "POST /v1/auth/guest HTTP/1.1\r\nhost: node\r\nconnection: close\r\ncontent-type: application/json";
     stream
         .write_all(format!("{head}\r\ncontent-length: 2\r\n\r\n{{}}").as_bytes())
         .await?;
-    stream.read_to_string(&mut answer).await?;
-    let (_, body) = answer.split_once("\r\n\r\n").context("no answer")?;
+    // The node may hang up without the last record of TLS.
+    let _ = stream.read_to_end(&mut answer).await;
+    let (_, body) = str::from_utf8(&answer)?.split_once("\r\n\r\n").context("no answer")?;
     Ok(serde_json::from_str::<Value>(body)?["access_token"].take())
 }
