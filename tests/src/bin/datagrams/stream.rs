@@ -41,6 +41,7 @@ pub(crate) async fn guest(node: SocketAddr) -> anyhow::Result<Value> {
     stream
         .write_all(format!("{head}\r\ncontent-length: 2\r\n\r\n{{}}").as_bytes())
         .await?;
+    stream.flush().await?;
     // The node may hang up without the last record of TLS.
     let _ = stream.read_to_end(&mut answer).await;
     let (_, body) = str::from_utf8(&answer)?.split_once("\r\n\r\n").context("no answer")?;
