@@ -15,6 +15,8 @@ await play("arena.mjs", Arena, 800, async (stage, { first, second, out }) => {
   const { check } = stage;
   const ana = await stage.tab("the first tab", { colorScheme: "dark" });
   const ben = await stage.tab("the second tab", { colorScheme: "light" });
+  // This tab is taken offline below, and Chromium's pretence of that lets WebTransport through.
+  await ben.page.addInitScript(() => delete globalThis.WebTransport);
   let anaSeat;
   let benSeat;
 
