@@ -19,6 +19,7 @@ mod backend;
 /// When the conversations take place, in Unix milliseconds.
 const NOW: u64 = 1_790_000_000_000;
 
+#[allow(clippy::large_enum_variant, reason = "a page has a few dozen lines")]
 pub(crate) enum Line {
     Client(String),
     Node(Option<i64>, ServerMessage),
