@@ -83,7 +83,7 @@ export function roomFor({ length }: Uint8Array): number {
 
 /** Returns the frame that says which number the next frame on the socket has. */
 export function writeMark(number: number): Uint8Array {
-  const bytes = [...MARK];
+  const bytes = MARK.slice();
   writeVarint(number, bytes);
   return new Uint8Array(bytes);
 }
