@@ -50,10 +50,12 @@ async function hunt([count, withinMs]) {
   let reload = 0;
   let frames = [];
   const off = synced.on("shots", {
-    add({ by, hit }) {
+    add({ by, hit, angle }) {
       if (by !== match.seat || !fired) return;
       const isTimely = fired.isSteady && performance.now() - fired.atMs < ECHO_MS_MAX;
-      if (fired.seat && (hit === fired.seat || (isTimely && synced.state.ships.get(fired.seat)?.hp > 0))) results.push(hit === fired.seat);
+      // A corrected prediction can raise `reload` too, for an earlier shot.
+      const isAimed = fired.seat && Math.cos(angle - fired.angle) > Math.cos(0.02);
+      if (isAimed && (hit === fired.seat || (isTimely && synced.state.ships.get(fired.seat)?.hp > 0))) results.push(hit === fired.seat);
       fired = undefined;
     },
   });
@@ -64,7 +66,7 @@ async function hunt([count, withinMs]) {
     frames = [performance.now(), ...frames.slice(0, 2)];
     const isSteady = frames[0] - frames[2] < 2 * FRAME_MS_MAX;
     const predicted = me.state.ships.get(match.seat);
-    if (predicted.reload > reload) fired = { seat: aimed?.seat, isSteady, atMs: frames[0] };
+    if (predicted.reload > reload) fired = { ...aimed, isSteady, atMs: frames[0] };
     reload = predicted.reload;
     if (own.hp === 0) fired = undefined;
     const others = [...ships].filter(([seat, { hp }]) => seat !== match.seat && hp > 0).map(([seat, { x, y }]) => {
@@ -117,7 +119,7 @@ await play("swarm.mjs", Tab, 450, async (stage, { first: binary, second: dir, ou
   await shop.run("rookery new swarm --template arena");
   await check("the template `arena` passes its tests and the type checker", async () => {
     const said = await shop.run(`cd swarm && rookery test && ${TSC}`);
-    expect(said.includes("5 passed"), said);
+    expect(said.includes("6 passed"), said);
   });
   appendFileSync(path.join(shop.dir, "swarm/client/main.ts"), EXPOSE);
   await shop.run("rookery build swarm");

@@ -59,6 +59,20 @@ test("a wreck scores for the shooter, and comes back with a shield", () => {
   assertEqual([pilots.get(rook)?.score, ships.get(wren)?.hp, ships.get(wren)?.isShielded], [100, FULL_HP, true]);
 });
 
+test("a beam through a wreck does not hit the ship that has just started elsewhere", () => {
+  const { host, rook, wren, target } = duel();
+  target.hp = 1;
+  host.message(rook, FIRE);
+  for (let step = 0; step < 12; step++) host.message(rook, IDLE);
+  host.advance(WRECK_MS + 100);
+  const ship = host.game.state.ships.get(wren);
+  assert(ship?.hp);
+  Object.assign(ship, { x: 500, y: 2000, isShielded: false });
+  host.message(rook, FIRE, { seenAtMs: host.node.nowMs - 300 });
+  host.advance(100);
+  assertEqual([host.game.state.ships.get(rook)?.fired, ship.hp], [2, FULL_HP]);
+});
+
 test("inputs that are no controls do nothing, and a flood makes nobody faster", () => {
   const { host, rook, gunner } = duel();
   for (const input of [null, 7, {}, { ...IDLE, x: 99 }, { ...IDLE, x: "1" }, { ...FIRE, aim: 1e300 }])

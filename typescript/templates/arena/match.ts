@@ -70,7 +70,10 @@ export default class Arena implements Match<Types> {
     const { pilots, ships } = this.state;
     if (!pilots.has(seat)) return;
     const [x, y] = [CELL + ctx.random.below(SIZE - 2 * CELL), CELL + ctx.random.below(SIZE - 2 * CELL)];
-    ships.set(seat, Ship.create({ x, y, fired: ships.get(seat)?.fired, isShielded: !this.bots.has(seat) }));
+    const fired = ships.get(seat)?.fired;
+    // Deleting makes it a new row: no client blends it from the wreck, and `ctx.asSeen` does not find it there.
+    ships.delete(seat);
+    ships.set(seat, Ship.create({ x, y, fired, isShielded: !this.bots.has(seat) }));
   }
 
   private step(ctx: Context<Types>, seat: Seat, controls: Controls): void {

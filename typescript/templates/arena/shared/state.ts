@@ -6,8 +6,8 @@ import { type Infer, type Seen, t } from "rookery";
 export const SIGHT = 900;
 export const FULL_HP = 100;
 
-/** Clients blend a smooth field between two ticks, but not over the jump to a new start. */
-const coordinate = t.fixed(1 / 16).smooth({ jump: 100 });
+/** Clients blend a smooth field between two ticks. */
+const coordinate = t.fixed(1 / 16).smooth();
 
 export const Ship = t.struct({
   x: coordinate,
