@@ -1,4 +1,4 @@
-# Builds, tries and publishes the version of a tag. The steps are those of scripts/release; docs/releasing.md lists the secrets.
+# Builds, tries and publishes the version of a tag. The steps are those of scripts/release; docs/internals/releasing.md lists the secrets.
 name: release
 
 on:

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Invariant: the frames of a direction arrive in order and each once, whichever way each takes. So all that holds on a WebSocket holds
-//! here, and nothing above this crate knows the difference. docs/datagrams.md has the format, and
+//! here, and nothing above this crate knows the difference. docs/reference/datagrams.md has the format, and
 //! `clients/typescript/src/datagrams` the same rules.
 
 pub mod envelope;

@@ -81,7 +81,7 @@ spec:
           args: ["node", "--log-format", "json"]
           ports:
             - {name: client, containerPort: 7700}
-            # For datagrams (docs/datagrams.md), add this port and the three variables below. Players must reach each machine's address by
+            # For datagrams (docs/reference/datagrams.md), add this port and the three variables below. Players must reach each machine's address by
             # UDP, and a machine then has room for one pod. No service or ingress carries them.
             # - {name: datagrams, containerPort: 7700, hostPort: 7700, protocol: UDP}
             - {name: peer, containerPort: 7701, protocol: UDP}

@@ -1,4 +1,4 @@
-# Alerts for a Rookery cluster. Each says what it means and what to do first; docs/troubleshooting.md has the rest.
+# Alerts for a Rookery cluster. Each says what it means and what to do first; docs/reference/troubleshooting.md has the rest.
 groups:
   - name: rookery
     rules:

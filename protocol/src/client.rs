@@ -1,7 +1,7 @@
 //! Client protocol, version 1: what a WebSocket frame may say, and the frames that answer it.
 //!
 //! `request.rs` and `message.rs` list what clients and nodes say, and the files of the families (`matches.rs`, `queue.rs`, …) have the
-//! fields. `decode.rs` reads requests and `encode.rs` writes messages, in JSON and in MessagePack. `docs/protocol.md` is made of these files.
+//! fields. `decode.rs` reads requests and `encode.rs` writes messages, in JSON and in MessagePack. `docs/reference/protocol.md` is made of these files.
 
 mod channel;
 mod decode;

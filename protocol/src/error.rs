@@ -34,7 +34,7 @@ macro_rules! error_codes {
     };
 }
 
-// Of each code the first paragraph says what it means, and the second what a client should do. docs/protocol.md shows both.
+// Of each code the first paragraph says what it means, and the second what a client should do. docs/reference/protocol.md shows both.
 error_codes! {
     /// The frame is malformed, or a field is missing or invalid; `message` has the details. The 20th malformed frame
     /// within a minute closes the socket.

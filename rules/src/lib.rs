@@ -1,4 +1,4 @@
-//! The rules of the backend: what the requests of docs/backend-requests.md may say, and what commits do to values, counters, scores and
+//! The rules of the backend: what the requests of docs/reference/backend-requests.md may say, and what commits do to values, counters, scores and
 //! relations. The store applies them to the rows that it has locked, and [`memory`] to all rows of a namespace, for both mock hosts.
 //!
 //! Nothing here does IO, reads a clock or draws a random number. `cases.json` has the cases that nodes and both mocks answer alike.

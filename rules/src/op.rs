@@ -1,4 +1,4 @@
-//! Reads and checks the fields of operations and requests, in the format of docs/backend-requests.md. An operation that passes can be stored by
+//! Reads and checks the fields of operations and requests, in the format of docs/reference/backend-requests.md. An operation that passes can be stored by
 //! both databases, so no commit makes a statement fail for the others of its transaction.
 
 use std::borrow::Cow;

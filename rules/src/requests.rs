@@ -1,4 +1,4 @@
-//! The requests of docs/backend-requests.md that change nothing: their fields, their limits, and the shape of their answers. A node and
+//! The requests of docs/reference/backend-requests.md that change nothing: their fields, their limits, and the shape of their answers. A node and
 //! the mocks only fetch the rows in between. An answer adds to `seen` what a function's commit then depends on.
 
 mod boards;

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154
-# The costs and the plan of docs/capacity.md: three nodes on the server's core, a private PostgreSQL, and scripts/peers/capacity.ts on the
+# The costs and the plan of docs/reference/capacity.md: three nodes on the server's core, a private PostgreSQL, and scripts/peers/capacity.ts on the
 # other core. The scenario `search` checks what `rookery load game` finds.
 
 # The process that holds PostgreSQL, and the one that takes webhooks; the cgroup of the search's node.
@@ -195,6 +195,6 @@ bench_capacity() {
         machine | grep '^Machine'
         echo "Run: $(date -u +%F), with the profile \`$profile\`; rounds: $rounds, of $seconds s for requests and $((6 * seconds)) s for players."
     } >"$scratch/table"
-    publish costs docs/capacity.md <"$scratch/table"
-    [[ -n $only ]] || { echo; plan_table | publish plan docs/capacity.md; }
+    publish costs docs/reference/capacity.md <"$scratch/table"
+    [[ -n $only ]] || { echo; plan_table | publish plan docs/reference/capacity.md; }
 }

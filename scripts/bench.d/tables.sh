@@ -155,7 +155,7 @@ machine() {
 
 # publish NAME [PAGE]: prints what comes in, and writes it into the page between the marks of that name. A void run is not written.
 publish() {
-    local file=$scratch/published page=${2:-docs/benchmarks.md}
+    local file=$scratch/published page=${2:-docs/internals/benchmarks.md}
     tee "$file"
     [[ $write == yes ]] && ((complaints == 0)) || return 0
     grep -q "<!-- bench:$1:begin -->" "$page" || die "$page has no place for $1"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Plays a launch day on three nodes and a large PostgreSQL database: an upgrade, a publish, a greedy player, erasures, an operator, a
-# stopped node and a killed one. docs/chaos.md says what is checked. The code is in tests/launch.
+# stopped node and a killed one. docs/internals/chaos.md says what is checked. The code is in tests/launch.
 #
 #     scripts/chaos launch --seed N | --seeds A..B [OPTION...]
 #
@@ -14,7 +14,7 @@
 #     --binary PATH        the version after; else ROOKERY_BIN, or a build with the profile `dist`. Give both the same optimisation
 #     --only-released      the released version in both roles, which must fail
 #     --short              the form of CI: dev builds, 2,000 players, no zod, and no check of times or of the share of successes
-#     --write              puts the table of the seeds into docs/chaos.md
+#     --write              puts the table of the seeds into docs/internals/chaos.md
 #     --logs DIR           for the nodes' logs and each seed's report, instead of a new directory in target/chaos
 #
 # The databases are in TMPDIR (/var/tmp), and are deleted afterwards. The nodes take ROOKERY_SECTION__KEY from the environment.

@@ -31,7 +31,7 @@ select_changed() {
         case $file in
             '') ;;
             # The step plays the example of this page.
-            docs/csharp.md) steps+=(csharp) ;;&
+            docs/reference/csharp.md) steps+=(csharp) ;;&
             # Pages: the tests of their links, and those that generate or read one.
             docs/* | *.md | llms.txt)
                 steps+=(unit cluster client table)

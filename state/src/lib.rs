@@ -5,8 +5,8 @@
 //!                (the owner)               (each gateway)      (each seat)              (each client)
 //! ```
 //!
-//! A step encodes each changed row once, and a [`Viewer`] joins its client's frame from those bits. docs/state-tables.md has the schema and the
-//! rows, and docs/protocol.md the frames.
+//! A step encodes each changed row once, and a [`Viewer`] joins its client's frame from those bits. docs/reference/state-tables.md has the schema and the
+//! rows, and docs/reference/protocol.md the frames.
 //!
 //! Invariants: after each frame a mirror equals what its seat may see of the replica, and no frame depends on a value that the seat may not see.
 //! No bytes make anything here panic.

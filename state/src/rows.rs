@@ -1,4 +1,4 @@
-//! Rows as bits: the grammar that steps, snapshots and frames share (docs/protocol.md), and the one decoder of it.
+//! Rows as bits: the grammar that steps, snapshots and frames share (docs/reference/protocol.md), and the one decoder of it.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! The headers of the binary frames between a node and a client, in both directions. docs/protocol.md has the format.
+//! The headers of the binary frames between a node and a client, in both directions. docs/reference/protocol.md has the format.
 
 use crate::bits::{Damaged, Reader, Writer};
 

@@ -1,4 +1,4 @@
-// Tries the packages of the C# client on a real node. The example of docs/csharp.md runs as it is printed, with the .nupkg in a new project
+// Tries the packages of the C# client on a real node. The example of docs/reference/csharp.md runs as it is printed, with the .nupkg in a new project
 // outside the checkout, and the JavaScript of the WebGL transport runs in a page. Usage: node csharp.mjs BINARY FOLDER OUT_DIR
 //
 // FOLDER/rookery-packages has the .nupkg. FOLDER is the home directory of the page's commands.
@@ -17,7 +17,7 @@ const sawTheRace = (text) => [/seat 1 is at/, /seat 2 is at/, /is at \d\d/].ever
 
 await play("csharp.mjs", Tab, 600, async (stage, { first: binary, second: folder }) => {
   const { check } = stage;
-  const page = await readFile("docs/csharp.md", "utf8");
+  const page = await readFile("docs/reference/csharp.md", "utf8");
   const blocks = [...page.matchAll(/^```(\w+)\n(.*?)^```/gms)];
   const block = (language, words) => blocks.find(([, said, text]) => said === language && text.includes(words))[2];
 

@@ -1,4 +1,4 @@
-// `scripts/chaos launch`: fills one database, and plays each seed on a copy of it. docs/chaos.md says what happens, and what is checked.
+// `scripts/chaos launch`: fills one database, and plays each seed on a copy of it. docs/internals/chaos.md says what happens, and what is checked.
 
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

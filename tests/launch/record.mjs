@@ -4,7 +4,7 @@ import { inTime, sleep } from "./waiting.mjs";
 
 /** Longer than the client's own 40 s. */
 const ANSWER_MS = 60_000;
-/** What docs/operating.md tells a client to repeat during a drain. */
+/** What docs/reference/operating.md tells a client to repeat during a drain. */
 const REPEATED = ["draining", "unavailable"];
 
 export class Record {

@@ -1,10 +1,10 @@
-// The tables of a seed, and the table of all seeds for docs/chaos.md.
+// The tables of a seed, and the table of all seeds for docs/internals/chaos.md.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { groupBy, isPlayers, measure, percentile, SLOWER_MAX } from "./judge.mjs";
 
-const PAGE = new URL("../../docs/chaos.md", import.meta.url);
+const PAGE = new URL("../../docs/internals/chaos.md", import.meta.url);
 const MARKED = /(?<=<!-- launch:begin -->\n)[\s\S]*(?=<!-- launch:end -->)/;
 const FAULTS_SHOWN = 3;
 
@@ -96,7 +96,7 @@ Run: ${new Date().toISOString().slice(0, 10)}.`;
 
 export function writePage(text) {
   const page = readFileSync(PAGE, "utf8");
-  if (!MARKED.test(page)) throw new Error("docs/chaos.md lacks the markers launch:begin and launch:end");
+  if (!MARKED.test(page)) throw new Error("docs/internals/chaos.md lacks the markers launch:begin and launch:end");
   writeFileSync(
     PAGE,
     page.replace(MARKED, () => `\n${text}\n\n`),

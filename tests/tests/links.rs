@@ -78,7 +78,7 @@ fn links_between_pages_lead_somewhere() {
     let pages: Vec<&String> = files.iter().filter(|file| file.ends_with(".md")).collect();
     let (mut checked, mut broken) = (0, Vec::new());
     for page in pages {
-        // Templates are pages of other people's projects, and the frame of docs/protocol.md stands elsewhere than that page.
+        // Templates are pages of other people's projects, and the frame of docs/reference/protocol.md stands elsewhere than that page.
         if page.starts_with("examples/templates") || page == "protocol/tests/reference/page.md" {
             continue;
         }

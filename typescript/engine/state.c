@@ -1,4 +1,4 @@
-/* The walk: writes the objects of a match's state as the rows of docs/state-tables.md. It is compiled as part of quickjs.c, whose types it
+/* The walk: writes the objects of a match's state as the rows of docs/reference/state-tables.md. It is compiled as part of quickjs.c, whose types it
  * reads. sdk/walk.ts lays out its plan, and puts its faults into words.
  *
  * An entry that was set after its Map had lost one may have the key of a row that it is not. The walk names it after the table's rows, and the

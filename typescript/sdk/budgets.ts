@@ -1,4 +1,4 @@
-// Holds the calls of a match in a test against a node's default budgets (docs/modding.md), and warns of what a node would have done.
+// Holds the calls of a match in a test against a node's default budgets (docs/reference/matches.md), and warns of what a node would have done.
 
 import { engine, type Host, LEVELS } from "./host.ts";
 import type { Runner } from "./runner.ts";

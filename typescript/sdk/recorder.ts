@@ -13,7 +13,7 @@ export interface Request {
   [argument: string]: unknown;
 }
 
-// biome-ignore lint/suspicious/noExplicitAny: the fields of a request, which the SDK has checked. docs/backend-requests.md has them.
+// biome-ignore lint/suspicious/noExplicitAny: the fields of a request, which the SDK has checked. docs/reference/backend-requests.md has them.
 export type Fields = Record<string, any>;
 
 /** A request that the mock backend can perform. */

@@ -78,7 +78,7 @@ export class Replica {
     return !!row.isRenewed && this.#synced.has(table);
   }
 
-  /** The smooth fields of a row, as docs/protocol.md interpolates them. */
+  /** The smooth fields of a row, as docs/reference/protocol.md interpolates them. */
   past(table: number, key: string | number, atMs: number): number[] {
     const changes = this.#changes[table];
     const shownMs = Math.max(atMs, (changes.at(-1)?.atMs ?? 0) - (this.tables[table].history ?? 0));

@@ -1,4 +1,4 @@
-// The requests of docs/backend-requests.md that matches and functions have in common.
+// The requests of docs/reference/backend-requests.md that matches and functions have in common.
 
 import { any, type Check, natural, oneOf, optionsOf, ownerOf, text, texts, toJson, whole } from "./arguments.ts";
 import { type Answer, type Awaited, entriesOf } from "./awaited.ts";

@@ -364,7 +364,7 @@ export interface Storage extends Values {
   scan(request: number, prefix: string, limit: number, cursor?: string): void;
 }
 
-/** Describes synced state (docs/state.md) and inputs (docs/inputs.md). A page can import the file with the schema too. */
+/** Describes synced state (docs/reference/state.md) and inputs (docs/reference/inputs.md). A page can import the file with the schema too. */
 export const t: Types;
 
 /** The value that a schema describes, as match logic has it: `Infer<typeof Car>`. */

@@ -1,5 +1,5 @@
 // `t`, which describes synced state and inputs. Pages import this file too, so it needs nothing of the engine. rookery.d.ts has the
-// author's types, and tables.ts turns a description into the tables of docs/state-tables.md.
+// author's types, and tables.ts turns a description into the tables of docs/reference/state-tables.md.
 
 import { givenFields, makerOf, WORD_MAX } from "./fitting.ts";
 import type { Types } from "./rookery.d.ts";
@@ -294,7 +294,7 @@ const makers = {
   },
 };
 
-/** Describes synced state (docs/state.md) and inputs (docs/inputs.md). A page can import the file with the schema too. */
+/** Describes synced state (docs/reference/state.md) and inputs (docs/reference/inputs.md). A page can import the file with the schema too. */
 export const t: Types = makers as unknown as Types;
 
 function itemOf(type: Type, where: string): Type {

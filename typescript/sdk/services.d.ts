@@ -1,4 +1,4 @@
-// The backend of a game, as a script sees it (docs/backend.md, docs/functions.md). Amounts and scores are whole numbers, and times are
+// The backend of a game, as a script sees it (docs/reference/backend.md, docs/reference/functions.md). Amounts and scores are whole numbers, and times are
 // milliseconds since 1970. A request that fails throws a `RequestError`.
 
 import type { Manifest, MatchClass, Random } from "./rookery.d.ts";

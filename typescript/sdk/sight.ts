@@ -1,4 +1,4 @@
-// What a seat sees of a match's synced state, in tests. The rules are those of docs/state-tables.md.
+// What a seat sees of a match's synced state, in tests. The rules are those of docs/reference/state-tables.md.
 
 import { type Copied, idOf, type Replica, ROOT } from "./replica.ts";
 import type { Seat } from "./rookery.d.ts";

@@ -1,4 +1,4 @@
-// A schema as the tables of docs/state-tables.md. Throws for a schema that cannot be one, and names the place.
+// A schema as the tables of docs/reference/state-tables.md. Throws for a schema that cannot be one, and names the place.
 
 import type { Parts, Rule, Scalar, Type } from "./schema.ts";
 

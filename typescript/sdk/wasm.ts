@@ -1,4 +1,4 @@
-// The global `WebAssembly`, for scripts that mention it. docs/webassembly.md has what differs from a browser.
+// The global `WebAssembly`, for scripts that mention it. docs/reference/webassembly.md has what differs from a browser.
 
 import { WASM_FILES } from "./facts.ts";
 import { engine } from "./host.ts";

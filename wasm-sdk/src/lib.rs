@@ -53,7 +53,7 @@
 //! `rookery new NAME` makes a crate with a match like this one, `rookery build` compiles it (its `crate-type` must contain `cdylib`)
 //! and makes the component. [`synced`] gives clients a live copy of the state, and [`backend`] has rewards, leaderboards and functions.
 //! Worked examples are in [`guide`]; what a match may rely on, its budgets and what each failure
-//! looks like are in `docs/modding.md` of Rookery.
+//! looks like are in `docs/reference/matches.md` of Rookery.
 
 #![warn(missing_docs)]
 

@@ -3,7 +3,7 @@
 //!
 //! It gives the same guarantees as a node: the order of calls, seats that are never reused, `leave` after a kick,
 //! payloads that fit the codec. A call that exceeds a budget (host calls, bytes, log lines, published state, timers;
-//! see docs/modding.md) panics with the node's message, so the test fails where the match would. It does not model CPU
+//! see docs/reference/matches.md) panics with the node's message, so the test fails where the match would. It does not model CPU
 //! time, memory, or the delivery of outputs to clients. [`Host::view`] shows the synced state that a seat has.
 //!
 //! A match that uses the [backend](crate::backend) runs [on](Builder::on) a [`Cluster`], which also calls functions.

@@ -4,7 +4,7 @@
 
 namespace Rookery
 {
-    /// <summary>Proves to a sign-in provider of the server who the player is. docs/accounts.md says which fields each provider takes.</summary>
+    /// <summary>Proves to a sign-in provider of the server who the player is. docs/reference/accounts.md says which fields each provider takes.</summary>
     public sealed class Proof
     {
         /// <summary>An ID token, a Steam ticket in hexadecimal, or Discord's access token.</summary>

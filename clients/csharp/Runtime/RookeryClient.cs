@@ -164,7 +164,7 @@ namespace Rookery
             if (!isPolling) Poll();
         }
 
-        /// <summary>Makes any request of docs/protocol.md, and returns its answer. Cancelling stops the waiting; a request that was sent may still count.</summary>
+        /// <summary>Makes any request of docs/reference/protocol.md, and returns its answer. Cancelling stops the waiting; a request that was sent may still count.</summary>
         /// <exception cref="ArgumentException">The fields cannot be written as JSON.</exception>
         public Task<Json> RequestAsync(string type, Json? fields = null, CancellationToken cancellation = default) =>
             RequestAsync(type, fields, answer => answer, cancellation);

@@ -10,7 +10,7 @@ use crate::machine::Message;
 /// The machine-readable kind of an [`Error`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Code {
-    /// The server refused the request. `docs/protocol.md` explains each code.
+    /// The server refused the request. `docs/reference/protocol.md` explains each code.
     Server(ErrorCode),
     /// The connection ended before the answer. The request may or may not have been applied.
     ConnectionLost,

@@ -71,7 +71,7 @@ pub use world::{Prediction, Rows, ShownRows, World, World as SyncedState};
 
 /// The examples of the manual.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/clients.md")]
+#[doc = include_str!("../../../docs/reference/clients.md")]
 struct Manual;
 
 /// How many pushes are buffered for [`Rookery::next_push`]. Beyond that the oldest are dropped.

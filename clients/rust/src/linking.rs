@@ -12,7 +12,7 @@ use crate::command::{Command, Status, ask};
 use crate::error::Error;
 use crate::rookery::{Connect, Rookery};
 
-/// Proves to a sign-in provider of the server who the player is. `docs/accounts.md` says which fields each provider takes.
+/// Proves to a sign-in provider of the server who the player is. `docs/reference/accounts.md` says which fields each provider takes.
 #[derive(Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Proof {
     /// An ID token, a Steam ticket in hexadecimal, or Discord's access token.

@@ -21,7 +21,7 @@ const options = {
   bundle: true,
   minify: true,
   format: "esm",
-  // The oldest browsers of docs/clients.md.
+  // The oldest browsers of docs/reference/clients.md.
   target: ["es2022", "chrome91", "firefox90", "safari15"],
   define: { "Number.POSITIVE_INFINITY": "Infinity" },
   tsconfigRaw: { compilerOptions: { useDefineForClassFields: false } },

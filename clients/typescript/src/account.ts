@@ -23,7 +23,7 @@ export interface Account {
  */
 export type Keep = "memory" | "tab" | "browser";
 
-/** Proves to a sign-in provider of the server who the player is. docs/accounts.md says which fields each provider takes. */
+/** Proves to a sign-in provider of the server who the player is. docs/reference/accounts.md says which fields each provider takes. */
 export interface Proof {
   /** An ID token, a Steam ticket in hexadecimal, or Discord's access token. */
   token?: string;

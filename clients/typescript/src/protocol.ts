@@ -1,5 +1,5 @@
 // The messages of the client protocol, version 1: what a client may ask, what it is answered, and what the server says by itself.
-// Made from docs/protocol.md. Change the server's types, then run `ROOKERY_WRITE_GOLDEN=1 npm test`.
+// Made from docs/reference/protocol.md. Change the server's types, then run `ROOKERY_WRITE_GOLDEN=1 npm test`.
 
 /** A value that belongs to the match logic: JSON for modules of codec `json`, bytes for those of codec `binary`. */
 export type Payload = unknown;

@@ -1,4 +1,4 @@
-// A cluster in memory and in virtual time, for tests of the public API. It follows docs/protocol.md where calls can collide: a refresh
+// A cluster in memory and in virtual time, for tests of the public API. It follows docs/reference/protocol.md where calls can collide: a refresh
 // token works once, a player has one seat in a match and one ticket in a queue, and requests other than chat overtake each other.
 
 import { setImmediate } from "node:timers/promises";

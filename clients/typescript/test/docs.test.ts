@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 
 test("the examples of the documentation have the types that they should have", () => {
-  const pages = ["README.md", "../../docs/clients.md"].map((page) => readFileSync(page, "utf8"));
+  const pages = ["README.md", "../../docs/reference/clients.md"].map((page) => readFileSync(page, "utf8"));
   const examples = pages.flatMap((page) => [...page.matchAll(/^```ts\n(.*?)^```/gms)].map((match) => match[1] ?? ""));
   assert.ok(examples.length >= 5);
   mkdirSync("build/examples", { recursive: true });

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { golden } from "./golden.js";
 import { readReference, writeTypes } from "./reference.js";
 
-const reference = readReference(readFileSync("../../docs/protocol.md", "utf8"));
+const reference = readReference(readFileSync("../../docs/reference/protocol.md", "utf8"));
 
-test("the types are those of docs/protocol.md", () => {
+test("the types are those of docs/reference/protocol.md", () => {
   const types = writeTypes(reference);
   if (process.env.ROOKERY_WRITE_GOLDEN) writeFileSync("src/protocol.ts", types);
   assert.equal(readFileSync("src/protocol.ts", "utf8"), types);

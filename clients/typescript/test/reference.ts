@@ -1,4 +1,4 @@
-// Reads docs/protocol.md, which is made from the server's own types, and writes src/protocol.ts from it. It knows how that page is laid
+// Reads docs/reference/protocol.md, which is made from the server's own types, and writes src/protocol.ts from it. It knows how that page is laid
 // out and nothing of what the messages mean.
 
 interface Field {
@@ -24,7 +24,7 @@ export interface Reference {
 }
 
 const HEADER = `// The messages of the client protocol, version 1: what a client may ask, what it is answered, and what the server says by itself.
-// Made from docs/protocol.md. Change the server's types, then run \`ROOKERY_WRITE_GOLDEN=1 npm test\`.
+// Made from docs/reference/protocol.md. Change the server's types, then run \`ROOKERY_WRITE_GOLDEN=1 npm test\`.
 
 /** A value that belongs to the match logic: JSON for modules of codec \`json\`, bytes for those of codec \`binary\`. */
 export type Payload = unknown;
@@ -129,7 +129,7 @@ function typeOf(words: string): string {
     "text or null": "string | null",
   };
   const type = known[words];
-  if (!type) throw new Error(`docs/protocol.md has a type that is not known here: ${words}`);
+  if (!type) throw new Error(`docs/reference/protocol.md has a type that is not known here: ${words}`);
   return type;
 }
 

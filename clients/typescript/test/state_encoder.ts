@@ -1,4 +1,4 @@
-// Writes frames of synced state for plain objects, as docs/protocol.md says. It shares no code with the decoder.
+// Writes frames of synced state for plain objects, as docs/reference/protocol.md says. It shares no code with the decoder.
 
 import type { FieldJson, SchemaJson, TableJson } from "../src/state.js";
 

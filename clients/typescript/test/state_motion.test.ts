@@ -136,7 +136,7 @@ test("drawing reuses its objects, and a page that does not draw keeps only a sec
   assertWithin([stage.time - drawn.x], 99, 101);
 });
 
-test("rounding is that of docs/state-tables.md", () => {
+test("rounding is that of docs/reference/state-tables.md", () => {
   const check = (field: Omit<FieldJson, "path">, cases: [unknown, unknown][]) => {
     const laidOut = layOut({ tables: [{ key: "none", fields: [{ path: ["a"], ...field }] }] }).tables[0]?.fields[0] ?? assert.fail();
     for (const [value, rounded] of cases) assert.equal(roundField(laidOut, value), rounded, `${field.type} ${value}`);

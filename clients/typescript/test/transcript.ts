@@ -1,4 +1,4 @@
-// The transcripts of clients/transcripts, which every client replays: how they are recorded, written and read. docs/clients.md has the format.
+// The transcripts of clients/transcripts, which every client replays: how they are recorded, written and read. docs/reference/clients.md has the format.
 
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -94,7 +94,7 @@ pub(crate) struct Reply {
 /// Why a request has no answer. The texts are for authors and operators, and follow the endpoint's name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum EndpointError {
-    #[error("is not configured on this node, see `endpoints` in docs/configuration.md")]
+    #[error("is not configured on this node, see `endpoints` in docs/reference/configuration.md")]
     Unknown,
     /// Nothing was sent, and nothing will be while the request and the configuration stay the same.
     #[error("refuses this: {0}")]
@@ -128,7 +128,7 @@ impl EndpointError {
     }
 }
 
-/// The request `http` of docs/backend-requests.md.
+/// The request `http` of docs/reference/backend-requests.md.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Asked {

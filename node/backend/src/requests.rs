@@ -1,4 +1,4 @@
-//! The requests that matches and functions make of the backend, in the format of docs/backend-requests.md. `rookery_rules` reads them and
+//! The requests that matches and functions make of the backend, in the format of docs/reference/backend-requests.md. `rookery_rules` reads them and
 //! shapes their answers, and this file fetches the rows. Commits do not pass through here.
 
 mod gather;

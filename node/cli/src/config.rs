@@ -24,7 +24,7 @@ enum ConfigCommand {
     #[command(after_help = "Example:\n  ROOKERY_LIMITS__FRAME=128KiB rookery config print")]
     Print(FileOption),
     /// List every key with its default and what it does, as Markdown.
-    #[command(after_help = "Example:\n  rookery config reference > docs/configuration.md")]
+    #[command(after_help = "Example:\n  rookery config reference > docs/reference/configuration.md")]
     Reference,
 }
 

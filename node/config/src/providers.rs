@@ -213,7 +213,10 @@ fn check_keys(provider: &Provider, kind: ProviderKind, fault: &mut impl FnMut(&s
         match (is_set, needed.contains(&key)) {
             (false, true) => fault(
                 key,
-                &format!("needed for `{}`; docs/accounts.md has an example", kind.as_str()),
+                &format!(
+                    "needed for `{}`; docs/reference/accounts.md has an example",
+                    kind.as_str()
+                ),
             ),
             (true, false) if !optional.contains(&key) => fault(key, &format!("has no effect for `{}`", kind.as_str())),
             (true | false, _) => {}

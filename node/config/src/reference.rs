@@ -1,4 +1,4 @@
-//! Every key with its default and documentation, as `docs/configuration.md` and `rookery config reference` show it.
+//! Every key with its default and documentation, as `docs/reference/configuration.md` and `rookery config reference` show it.
 
 use super::Config;
 

@@ -1,4 +1,4 @@
-//! All keys: one struct for each section, in which each key has its type, default and documentation. `docs/configuration.md` is
+//! All keys: one struct for each section, in which each key has its type, default and documentation. `docs/reference/configuration.md` is
 //! generated from this file, and a test compares the two. Rules over several keys are in `rules.rs`.
 
 mod network;

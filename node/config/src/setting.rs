@@ -15,7 +15,7 @@ use super::units::{Rate, Secret, Size, parse_duration, print_duration};
 use super::urls::unquoted;
 use crate::signature::PublicKey;
 
-/// The documentation of one key, as `docs/configuration.md` lists it.
+/// The documentation of one key, as `docs/reference/configuration.md` lists it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyDoc {
     /// The path, with `<name>` where operators use names of their own.

@@ -659,11 +659,11 @@ fn players_are_told_an_address_for_datagrams_that_they_can_reach() {
 
 #[test]
 fn the_page_of_keys_is_up_to_date() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/configuration.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/configuration.md");
     let page = std::fs::read_to_string(path).unwrap_or_default();
     assert!(
         page == Config::reference_page(),
-        "run `rookery config reference > docs/configuration.md`"
+        "run `rookery config reference > docs/reference/configuration.md`"
     );
 }
 

@@ -1,5 +1,5 @@
 //! The backend that a module declares in its manifest: functions, gates, leaderboards and schedules. It is checked when the module is
-//! published; docs/backend-requests.md has the format.
+//! published; docs/reference/backend-requests.md has the format.
 
 mod boards;
 

@@ -18,7 +18,7 @@ mod news;
 mod receipts;
 pub(super) mod scores;
 
-/// Reads and checks the fields of operations and requests, in the format of docs/backend-requests.md.
+/// Reads and checks the fields of operations and requests, in the format of docs/reference/backend-requests.md.
 pub mod op {
     pub use rookery_rules::op::{Json, Rejection, WHOLE_MAX, check_text, op_of, player, read};
 }

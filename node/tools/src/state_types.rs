@@ -55,7 +55,7 @@ pub fn source(schema: &Schema, language: Language, namespace: Option<&Namespace>
         }
 }
 
-/// Returns the tables that are sets. A node keeps only the text of their mark, which docs/state-tables.md describes.
+/// Returns the tables that are sets. A node keeps only the text of their mark, which docs/reference/state-tables.md describes.
 fn sets_of(schema: &Schema) -> BTreeSet<usize> {
     let declared: Value = serde_json::from_str(schema.text()).unwrap_or_default();
     let member = json!([{"path": [], "type": "bool", "values": ["set"]}]);

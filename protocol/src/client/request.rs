@@ -1,6 +1,6 @@
 //! What clients may ask: one variant of [`Request`] a `type`, or one a family where the cluster's services answer.
 //!
-//! The comments here are for authors of clients: `docs/protocol.md` is made of them (`protocol/tests/reference`), so they call fields by
+//! The comments here are for authors of clients: `docs/reference/protocol.md` is made of them (`protocol/tests/reference`), so they call fields by
 //! their names in a frame.
 
 use super::channel::ChannelRequest;

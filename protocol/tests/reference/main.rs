@@ -1,4 +1,4 @@
-//! `docs/protocol.md` is made here, of the types in `src/client` and their comments, of `page.md` beside this file, and of frames that the
+//! `docs/reference/protocol.md` is made here, of the types in `src/client` and their comments, of `page.md` beside this file, and of frames that the
 //! real code reads and writes. The tests hold the comments against the golden files: a field without a comment fails, and so does one that
 //! no frame has.
 //!
@@ -21,7 +21,7 @@ use self::page::Reference;
 
 #[test]
 fn the_page_of_the_protocol_is_up_to_date() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/protocol.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/protocol.md");
     let page = Reference::read().page();
     if std::env::var_os("ROOKERY_WRITE_GOLDEN").is_some() {
         std::fs::write(&path, &page).unwrap();

@@ -139,7 +139,7 @@ mod tests {
     /// The SDK compares the same page with the budgets of its mock host.
     #[test]
     fn the_page_for_authors_has_these_figures() {
-        let page = include_str!("../../../docs/modding.md");
+        let page = include_str!("../../../docs/reference/matches.md");
         let limits = Limits::default();
         let mib = |bytes: u64| format!("{} MiB", bytes >> 20);
         for row in [
@@ -170,7 +170,7 @@ mod tests {
             format!("| timers set | {} |", thousands(limits.timers.into())),
             format!("| what `save` returns | {} |", mib(limits.save_bytes)),
         ] {
-            assert!(page.contains(&row), "docs/modding.md does not say {row}");
+            assert!(page.contains(&row), "docs/reference/matches.md does not say {row}");
         }
     }
 

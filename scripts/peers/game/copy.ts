@@ -1,4 +1,4 @@
-// Decodes Rookery's frames for the benchmark's players, from docs/protocol.md alone, so that they need no build of the client.
+// Decodes Rookery's frames for the benchmark's players, from docs/reference/protocol.md alone, so that they need no build of the client.
 // It knows only what their games use: top-level tables with keys that are numbers, and no optional fields or doubles.
 
 const STEP = 0;

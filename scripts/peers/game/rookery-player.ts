@@ -1,5 +1,5 @@
 // A player of Rookery. It sends what the TypeScript client sends for `world.send`: numbered compact inputs with the time shown, and
-// confirmations (docs/protocol.md, "Synced state").
+// confirmations (docs/reference/protocol.md, "Synced state").
 
 import { Copy, Reader } from "./copy.ts";
 import { Player, post, type Row, type Seating } from "./player.ts";

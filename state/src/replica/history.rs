@@ -229,7 +229,7 @@ impl History {
 /// The words of a row from which and to which it is blended, and the share of the way that it has come.
 type Way<'a> = (&'a [u32], &'a [u32], f64);
 
-/// The rule of docs/protocol.md, for a row's last change and its next one.
+/// The rule of docs/reference/protocol.md, for a row's last change and its next one.
 fn way<'a>((from_ms, from): (u64, &'a [u32]), next: Option<(u64, &'a [u32])>, at_ms: f64, tick_ms: f64) -> Way<'a> {
     let Some((to_ms, to)) = next else {
         return (from, from, 0.0);

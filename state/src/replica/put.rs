@@ -1,4 +1,4 @@
-//! The rows that a guest puts (docs/state-tables.md): collected during a call, and read one by one. They are the guest's word, so reading never
+//! The rows that a guest puts (docs/reference/state-tables.md): collected during a call, and read one by one. They are the guest's word, so reading never
 //! fails: it stops, or repairs a value.
 
 use std::borrow::Cow;

@@ -1,4 +1,4 @@
-//! Who sees what: the rules of docs/state-tables.md. Visibility is computed anew for each frame, from indexes that are built once a step and
+//! Who sees what: the rules of docs/reference/state-tables.md. Visibility is computed anew for each frame, from indexes that are built once a step and
 //! shared by all viewers, so a frame costs as much as the rows that its seat sees.
 
 use super::grid::{Grid, Point, position};

@@ -1,4 +1,4 @@
-//! The way from a lone node on SQLite to a cluster on PostgreSQL, as docs/operating.md has it.
+//! The way from a lone node on SQLite to a cluster on PostgreSQL, as docs/reference/operating.md has it.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! What `deploy/` and docs/load-balancers.md promise: names of metrics exist, rules and configurations are accepted by the
+//! What `deploy/` and docs/reference/load-balancers.md promise: names of metrics exist, rules and configurations are accepted by the
 //! programs that read them, and a load balancer's cookie changes nothing but the way.
 
 use std::collections::BTreeSet;

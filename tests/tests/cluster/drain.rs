@@ -1,5 +1,5 @@
 //! Draining: a node leaves without dropping anybody, by SIGTERM and by the operators' call, and comes back; and a rolling restart
-//! by the procedure of docs/operating.md, under players.
+//! by the procedure of docs/reference/operating.md, under players.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -20,7 +20,7 @@ use tokio_tungstenite::tungstenite::Error as SocketError;
 /// Generous: what ends a node is its deadline, and then its last states and its farewell.
 const GONE_WITHIN: Duration = Duration::from_secs(40);
 
-/// What a player may hear while nodes come and go (docs/operating.md).
+/// What a player may hear while nodes come and go (docs/reference/operating.md).
 const DOCUMENTED: [&str; 4] = ["draining", "unavailable", "match.closed", "match.not_joined"];
 
 /// Where a node of `nodes` listens.

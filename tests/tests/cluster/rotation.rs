@@ -1,6 +1,6 @@
-//! The cluster's secret is replaced by the procedure of docs/operating.md ("Secrets"), node by node, under a player who goes on playing:
+//! The cluster's secret is replaced by the procedure of docs/reference/operating.md ("Secrets"), node by node, under a player who goes on playing:
 //! each time its node is restarted it goes on at another one, let in by its resume token alone, in the same seat, and every input is
-//! applied once and in turn. (What was said while it was away is not said again in this version; docs/protocol.md.) Afterwards the old
+//! applied once and in turn. (What was said while it was away is not said again in this version; docs/reference/protocol.md.) Afterwards the old
 //! secret opens nothing.
 
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Holds docs/cross-cutting.md against the server. Every request, push, route and table needs a row there, and the cells are tried.
+//! Holds docs/reference/cross-cutting.md against the server. Every request, push, route and table needs a row there, and the cells are tried.
 //!
 //! One scene is played without any rule, and once under each. Ana is the player whom the rule is about, and Ben asks about her. A cell
 //! says how an outcome differs from that of the plain scene.
@@ -61,7 +61,7 @@ async fn every_request_push_route_and_table_has_its_row() {
             faults.push(format!("{} has a namespace", row.name));
         }
     }
-    assert!(faults.is_empty(), "in docs/cross-cutting.md: {faults:#?}");
+    assert!(faults.is_empty(), "in docs/reference/cross-cutting.md: {faults:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

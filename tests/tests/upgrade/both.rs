@@ -548,7 +548,7 @@ impl Journey {
     }
 }
 
-/// What docs/operating.md says may be answered while nodes come and go.
+/// What docs/reference/operating.md says may be answered while nodes come and go.
 fn assert_documented(code: &str) {
     assert!(["draining", "unavailable"].contains(&code), "{code} is not documented");
 }

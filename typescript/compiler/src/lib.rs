@@ -1,4 +1,4 @@
-//! Compiles the bytecode of an evaluated script to WebAssembly. `docs/compiler.md` explains the design.
+//! Compiles the bytecode of an evaluated script to WebAssembly. `docs/internals/compiler.md` explains the design.
 //!
 //! The input is the engine's memory with its description (`typescript/engine/describe.h`). The output is a core module that imports the
 //! engine's exports, and changes to that memory. Compiled code has fast paths only: where a guard fails, the interpreter goes on from

@@ -1,5 +1,5 @@
 //! Rewrites the WebAssembly that a script instantiates, usually that of an npm package, to run beside the engine of scripts.
-//! `docs/webassembly.md` explains the design.
+//! `docs/reference/webassembly.md` explains the design.
 //!
 //! The package's memory becomes a *window*: a block of the engine's heap, whose address and size are in two globals. The rewritten module
 //! exports one function, the *dispatcher*, with a numbered *entry* for all that JavaScript can reach. Its imports call one function of the

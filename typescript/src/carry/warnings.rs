@@ -253,7 +253,7 @@ impl<'o> Review<'o> {
                 .filter(|(_, has_awaited)| is_late || *has_awaited)
             {
                 let text = "this Refusal comes after an `await` in `join`: by then the player is seated, and has seen the state and the other \
-                    players. Check in `gates.join` (\"A gate before the seat\" in docs/scripts.md)";
+                    players. Check in `gates.join` (\"A gate before the seat\" in docs/reference/scripts.md)";
                 self.warn("late refusals", module, *place, text.into());
             }
             let own = if self.chain(class).contains(&id.0) { class } else { id.0 };

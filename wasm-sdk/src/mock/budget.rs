@@ -91,7 +91,7 @@ mod tests {
     /// The node compares the same page with its own limits.
     #[test]
     fn the_figures_are_those_that_authors_are_told() {
-        let page = include_str!("../../../docs/modding.md");
+        let page = include_str!("../../../docs/reference/matches.md");
         let mib = |bytes: usize| format!("{} MiB", bytes >> 20);
         for row in [
             format!("| calls of imports | {} |", thousands(HOST_CALLS_MAX as usize)),
@@ -117,7 +117,7 @@ mod tests {
             format!("| label | {LABEL_KEYS_MAX} keys, texts of {LABEL_TEXT_BYTES_MAX} bytes |"),
             format!("| what `save` returns | {} |", mib(SAVE_BYTES_MAX)),
         ] {
-            assert!(page.contains(&row), "docs/modding.md does not say {row}");
+            assert!(page.contains(&row), "docs/reference/matches.md does not say {row}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! The tables of a state's shape, and their schema as JSON (docs/state-tables.md). The node checks the schema; this file only
+//! The tables of a state's shape, and their schema as JSON (docs/reference/state-tables.md). The node checks the schema; this file only
 //! resolves the names in rules.
 
 use std::fmt::Write;

@@ -1,4 +1,4 @@
-//! Collects the rows of all tables in the format of docs/state-tables.md. It knows no types, and never fails: a value that does not
+//! Collects the rows of all tables in the format of docs/reference/state-tables.md. It knows no types, and never fails: a value that does not
 //! fit is replaced, and noted as a fault.
 
 use std::mem;

@@ -1,4 +1,4 @@
-// The schema of docs/state-tables.md, checked and laid out in columns.
+// The schema of docs/reference/state-tables.md, checked and laid out in columns.
 
 #nullable enable
 

@@ -1,4 +1,4 @@
-// The state as it was a moment ago: changes wait here until their time is shown, and smooth fields are blended as docs/protocol.md says.
+// The state as it was a moment ago: changes wait here until their time is shown, and smooth fields are blended as docs/reference/protocol.md says.
 // Showing a time makes no objects but for the rows that appear.
 
 #nullable enable

@@ -1,4 +1,4 @@
-// The session's inputs and effects as clients/transcripts writes them. docs/clients.md has the format.
+// The session's inputs and effects as clients/transcripts writes them. docs/reference/clients.md has the format.
 
 using System;
 using System.Globalization;

@@ -1,4 +1,4 @@
-// Writes frames of synced state for JSON values, as docs/protocol.md says. It shares no code with the decoder.
+// Writes frames of synced state for JSON values, as docs/reference/protocol.md says. It shares no code with the decoder.
 
 using System;
 using System.Collections.Generic;

@@ -1,5 +1,5 @@
 //! A small model of the server's side of one match, for one player: outputs with `seq`, inputs with `n`, published values, and a session
-//! that can be opened on any connection. It follows docs/protocol.md and can do what a cluster does: answer as the first release or as
+//! that can be opened on any connection. It follows docs/reference/protocol.md and can do what a cluster does: answer as the first release or as
 //! one that resumes sessions, forget old outputs, refuse inputs for their rate, and go on from a save.
 
 use std::collections::{BTreeMap, VecDeque};

@@ -1,4 +1,4 @@
-// The bytes of a datagram, and of the mark that numbers frames on the socket. docs/datagrams.md has the format.
+// The bytes of a datagram, and of the mark that numbers frames on the socket. docs/reference/datagrams.md has the format.
 
 import { DamagedFrame, Reader, writeVarint } from "../state/bits.js";
 

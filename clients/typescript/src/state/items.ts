@@ -1,5 +1,5 @@
 // Which item of a list is which after a frame. Frames have lists by place, so items are known by their values. Pure, and linear in the
-// places that have changed. docs/clients.md has the rules, and the other clients follow them.
+// places that have changed. docs/reference/clients.md has the rules, and the other clients follow them.
 
 /** An item as plain values that are equal if its own are. */
 export interface Item {

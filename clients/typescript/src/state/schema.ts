@@ -1,4 +1,4 @@
-// The schema of docs/state-tables.md, checked and laid out in columns, and the rules of its values: reading a word, and rounding.
+// The schema of docs/reference/state-tables.md, checked and laid out in columns, and the rules of its values: reading a word, and rounding.
 
 export type FieldType = "bool" | "int" | "enum" | "fixed" | "angle" | "float" | "double" | "text" | "bytes";
 export type KeyType = "none" | "int" | "seat" | "text" | "index";

@@ -1,4 +1,4 @@
-//! Generates docs/metrics.md from the declarations of the metrics.
+//! Generates docs/reference/metrics.md from the declarations of the metrics.
 
 use std::collections::BTreeSet;
 
@@ -41,7 +41,7 @@ fn page() -> String {
 
 #[test]
 fn the_page_of_metrics_is_up_to_date() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.md");
     if std::env::var_os("ROOKERY_WRITE_GOLDEN").is_some() {
         std::fs::write(path, page()).unwrap();
     }

@@ -1,4 +1,4 @@
-//! Generates docs/commands.md from the commands' own help.
+//! Generates docs/reference/commands.md from the commands' own help.
 
 use std::fmt::Write as _;
 
@@ -71,7 +71,7 @@ fn page() -> String {
 
 #[test]
 fn the_page_of_commands_is_up_to_date() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/commands.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/commands.md");
     if std::env::var_os("ROOKERY_WRITE_GOLDEN").is_some() {
         std::fs::write(path, page()).unwrap();
     }

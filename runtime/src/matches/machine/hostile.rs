@@ -124,7 +124,7 @@ fn cut_off(guest: &Guest, export: &'static str, kind: TrapKind, message: &str) -
     assert!(!failure.message.contains('\n'), "one sentence, not {failure}");
     assert!(
         is_shown_to_authors(&failure.to_string()),
-        "docs/modding.md does not show: {failure}"
+        "docs/reference/matches.md does not show: {failure}"
     );
     assert_eq!(stage.record().outcome, Outcome::Trapped(kind));
     match (export, image) {
@@ -277,7 +277,7 @@ fn there_is_an_end_to_bots() {
 
 /// Whether the page for authors lists this message among the exact words.
 fn is_shown_to_authors(failure: &str) -> bool {
-    let page = include_str!("../../../../docs/modding.md");
+    let page = include_str!("../../../../docs/reference/matches.md");
     let words = page
         .split("The exact words")
         .nth(1)

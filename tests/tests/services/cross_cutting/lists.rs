@@ -17,10 +17,10 @@ pub(super) fn read(file: &str) -> String {
     std::fs::read_to_string(root().join(file)).unwrap()
 }
 
-/// Reads docs/protocol.md, which a test of the protocol keeps equal to its types.
+/// Reads docs/reference/protocol.md, which a test of the protocol keeps equal to its types.
 pub(super) fn requests_and_pushes() -> (BTreeSet<String>, BTreeSet<String>) {
     let (mut requests, mut pushes) = (BTreeSet::new(), BTreeSet::from(["error".to_owned()]));
-    for section in read("docs/protocol.md").split("\n#") {
+    for section in read("docs/reference/protocol.md").split("\n#") {
         let Some((kind, text)) = section.strip_prefix("## `").and_then(|rest| rest.split_once("`\n\n")) else {
             continue;
         };

@@ -1,4 +1,4 @@
-//! Reads the tables of docs/cross-cutting.md.
+//! Reads the tables of docs/reference/cross-cutting.md.
 
 use std::collections::BTreeSet;
 
@@ -67,7 +67,7 @@ impl Row {
 impl Page {
     pub(super) fn read() -> Self {
         let (mut rows, mut section) = (Vec::new(), None);
-        for line in super::lists::read("docs/cross-cutting.md").lines() {
+        for line in super::lists::read("docs/reference/cross-cutting.md").lines() {
             if let Some(heading) = line.strip_prefix("## ") {
                 section = section_of(heading);
             }

@@ -1,5 +1,5 @@
 //! The state as it was a moment ago: a second mirror gets each frame when its time is shown, and smooth fields are blended towards the frames
-//! that still wait, as docs/protocol.md says.
+//! that still wait, as docs/reference/protocol.md says.
 
 #![deny(clippy::disallowed_methods)]
 
