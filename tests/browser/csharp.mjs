@@ -1,5 +1,5 @@
-// Tries the packages of the C# client on a real node. The example of docs/reference/csharp.md runs as it is printed, with the .nupkg in a new project
-// outside the checkout, and the JavaScript of the WebGL transport runs in a page. Usage: node csharp.mjs BINARY FOLDER OUT_DIR
+// Tries the packages of the C# client on a real node. The example of docs/guides/games/csharp.md runs as it is printed, with the .nupkg in a new
+// project outside the checkout, and the JavaScript of the WebGL transport runs in a page. Usage: node csharp.mjs BINARY FOLDER OUT_DIR
 //
 // FOLDER/rookery-packages has the .nupkg. FOLDER is the home directory of the page's commands.
 
@@ -13,11 +13,29 @@ import { Workshop } from "./workshop.mjs";
 const PRINTED_URL = "http://127.0.0.1:7700";
 const NO_REGISTRY = "<configuration><packageSources><clear /></packageSources></configuration>";
 
+// The members of Godot 4 that the page's node uses.
+const GODOT = `namespace Godot;
+public class Json;
+public static class GD
+{
+    public static void PushWarning(string message) { }
+    public static void PushWarning(params object[] what) { }
+}
+public class Node
+{
+    public enum ProcessModeEnum { Always }
+    public ProcessModeEnum ProcessMode { get; set; }
+    public virtual void _Ready() { }
+    public virtual void _Process(double delta) { }
+    public virtual void _ExitTree() { }
+}
+`;
+
 const sawTheRace = (text) => [/seat 1 is at/, /seat 2 is at/, /is at \d\d/].every((pattern) => pattern.test(text));
 
 await play("csharp.mjs", Tab, 600, async (stage, { first: binary, second: folder }) => {
   const { check } = stage;
-  const page = await readFile("docs/reference/csharp.md", "utf8");
+  const page = await readFile("docs/guides/games/csharp.md", "utf8");
   const blocks = [...page.matchAll(/^```(\w+)\n(.*?)^```/gms)];
   const block = (language, words) => blocks.find(([, said, text]) => said === language && text.includes(words))[2];
 
@@ -49,6 +67,11 @@ await play("csharp.mjs", Tab, 600, async (stage, { first: binary, second: folder
     const said = () => players.map(({ output }) => output).join("\n");
     await eventually(() => `both end; they printed ${said()}`, () => players.every(({ code }) => code !== undefined), 90000);
     expect(players.every(({ code, output }) => code === 0 && sawTheRace(output)), said());
+  });
+  await check("the page's node for Godot compiles", async () => {
+    await writeFile(path.join(folder, "Runner/Godot.cs"), GODOT);
+    await writeFile(path.join(folder, "Runner/Network.cs"), block("csharp", "using Godot"));
+    await shop.run(`${atHome} cd Runner; dotnet build`);
   });
 
   await playWebGL(stage, url);
