@@ -116,3 +116,41 @@ jobs:
           IMAGE: ${{ vars.IMAGE }}
           IMAGE_USER: ${{ vars.IMAGE_USER || github.actor }}
           IMAGE_TOKEN: ${{ secrets.IMAGE_TOKEN || github.token }}
+
+  manual:
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: read
+      pages: read
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - id: pages
+        uses: actions/configure-pages@v5
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: scripts/site --rustdoc
+        env:
+          SITE_BASE: ${{ steps.pages.outputs.base_path }}/
+          SITE_SOURCES: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.sha }}
+      - uses: actions/upload-pages-artifact@v4
+        with:
+          path: target/site
+
+  publish-manual:
+    # The site describes the newest release, and a candidate such as v1.0.0-rc.1 is none.
+    if: github.event_name == 'push' && !contains(github.ref_name, '-')
+    needs: [manual, publish]
+    runs-on: ubuntu-24.04
+    environment:
+      name: github-pages
+      url: ${{ steps.deployed.outputs.page_url }}
+    permissions:
+      pages: write
+      id-token: write
+    steps:
+      - id: deployed
+        uses: actions/deploy-pages@v4

@@ -204,24 +204,20 @@ game_loads() {
     done
 }
 
-# The README's table: medians, and their ratios to Colyseus within the rounds.
+# The README's table of medians.
 game_headline() {
     local text name figure unit who line
-    echo '| 20 ticks a second, one core | Colyseus on Node.js | Rookery, Rust logic | Rookery, TypeScript logic |'
+    echo '| the same TypeScript game, 20 ticks a second | Rookery | Colyseus on Node.js | Colyseus on Bun |'
     echo '| --- | --- | --- | --- |'
     while IFS='|' read -r text name figure unit; do
-        line="| $text | $(figures colyseus "$name" "$figure" | median | show "$unit") |"
-        for who in rust script; do
-            line+=" $(figures $who "$name" "$figure" | median | show "$unit") ($(ratios $who "$name" colyseus "$name" "$figure" | median | show ×)) |"
-        done
+        line="| $text |"
+        for who in script colyseus colyseus-bun; do line+=" $(figures $who "$name" "$figure" | median | show "$unit") |"; done
         echo "$line"
     done <<'END'
-10 players among 50 moving bodies: bytes a tick and player|rooms|bytes|
-the server's CPU a tick of such a room|rooms|tick_us|µs
-from an input to the frame that shows it, p99|rooms|input_p99_ms|ms
-a zone of 500 players who each see 50: bytes a tick and player|zone|bytes|
-the server's CPU a tick of the zone|zone|tick_us|µs
-from an input to the frame that shows it, p99|zone|input_p99_ms|ms
+a room of 10 players and 50 bodies: CPU a tick|paced|tick_us|µs
+bytes a tick and player|paced|bytes|
+from an input to the frame that shows it, p99|paced|input_p99_ms|ms
+a zone of 500 players: CPU a tick|zone|tick_us|µs
 END
 }
 
@@ -326,5 +322,5 @@ bench_game() {
         machine
     } >"$scratch/table"
     publish game < <(cat -s "$scratch/table")
-    if played rooms && played zone && ((${#ours[@]} == 2)); then publish game README.md < <(game_headline) >/dev/null; fi
+    if played paced && played zone && takes_part script && takes_part colyseus-bun; then publish game README.md < <(game_headline) >/dev/null; fi
 }

@@ -165,4 +165,5 @@ publish() {
         !skip' "$page" >"$scratch/page"
     cp "$scratch/page" "$page"
     say "written to $page"
+    scripts/site --write || say "bench: the charts were not all drawn"
 }

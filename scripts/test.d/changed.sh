@@ -31,13 +31,14 @@ select_changed() {
         case $file in
             '') ;;
             # The step plays the example of this page.
-            docs/reference/csharp.md) steps+=(csharp) ;;&
-            # Pages: the tests of their links, and those that generate or read one.
+            docs/guides/games/csharp.md) steps+=(csharp) ;;&
+            # Pages: the checks of the manual, and the tests that generate or read one.
             docs/* | *.md | llms.txt)
-                steps+=(unit cluster client table)
+                steps+=(unit cluster client table manual)
                 tested+=(rookery-protocol rookery-config rookery-base rookery-cli rookery-sdk)
                 ;;&
             docs/* | llms.txt) ;;
+            site/* | examples/tutorial/* | tests/manual/* | scripts/site | scripts/manual-test) steps+=(shell scripts manual) ;;
             .github/*) steps+=(workflows) ;;
             platform/*) steps+=(platform) ;;&
             scripts/release) steps+=(shell packages) ;;
@@ -76,7 +77,7 @@ select_changed() {
             cargo tree --locked --workspace --invert "$crate" --edges normal,dev --prune rookery-features --prefix none | cut -d ' ' -f 1
         )
     done
-    selection='binary(links) | binary(layers) | test(deploy::)'
+    selection='binary(layers) | test(deploy::)'
     for crate in $(printf '%s\n' "${tested[@]}" | sort -u); do
         selection+=" | package($crate)"
         case $crate in

@@ -47,6 +47,7 @@ step_scripts() {
     $tools/tsc -p typescript && $tools/tsc -p node/assets/console || return
     $tools/biome ci --error-on-warnings --config-path typescript/lint.jsonc \
         typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,prize,scene,swarm,terrain,wanderers} runtime/src/matches/machine/scripts/compiled \
+        examples/tutorial site/src site/.vitepress/{config.mts,theme} tests/manual \
         scripts/dist.d scripts/peers/game tests/browser/datagrams.mjs tests/games tests/launch tests/openapi tests/packages deploy/packages node/assets/console || return
     typescript/engine/build "$target/engine.wasm" || return
     cmp -s "$target/engine.wasm" typescript/engine/engine.wasm ||
@@ -72,6 +73,9 @@ step_packages() {
     scripts/package-test | tee "$logs/packages.out" || return
     counted tail -n 1 "$logs/packages.out" > /dev/null
 }
+
+# The pages, the site, and the tutorial's game at each chapter.
+step_manual() { counted scripts/manual-test --binary "$bin/rookery"; }
 
 # The same match in Rust, C, AssemblyScript, JavaScript and Python.
 step_languages() { counted scripts/languages; }

@@ -33,8 +33,8 @@ install_tools() {
     local wanted=()
     ! asked unit cluster portable || wanted+=(promtool:prometheus)
     ! asked cluster measured portable || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer ip:iproute2)
-    ! asked cluster upgrade client csharp scripts browser packages portable windows || wanted+=(npm:npm)
-    ! asked csharp browser packages windows || wanted+=(chromium:chromium)
+    ! asked cluster upgrade client csharp scripts browser packages manual portable windows || wanted+=(npm:npm)
+    ! asked csharp browser packages manual windows || wanted+=(chromium:chromium)
     ! asked browser || wanted+=(nginx:nginx-light)
     ! asked packages || wanted+=(systemd-analyze:systemd zip:zip unzip:unzip)
     ! asked windows || wanted+=(x86_64-w64-mingw32-gcc:gcc-mingw-w64-x86-64-win32 wine:wine wineserver:wine64 zip:zip)
@@ -46,7 +46,7 @@ install_tools() {
     ! asked workflows || from_conda actionlint 1.7.12 || echo 'actionlint is missing: install it, or micromamba'
     ! asked licences || for_cargo cargo-deny 0.19.0 || return
     # Once for all steps, some of which run side by side.
-    if asked upgrade client csharp scripts browser packages portable windows && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
+    if asked upgrade client csharp scripts browser packages manual portable windows && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
         npm --prefix clients/typescript ci --no-audit --no-fund
     fi
 }

@@ -174,15 +174,14 @@ async function commands({ stage: { check }, author }) {
     expect((await author.run("cd gems && node schema.mjs")).includes("lobby"), "it has no default");
   });
   await check("the scripts of the docs pass the check, and make the same module as Windows saves them", async () => {
-    for (const page of ["docs/reference/matches.md", "docs/reference/assistants.md"]) {
-      const blocks = [...readFileSync(page, "utf8").matchAll(/^```ts\n(\/\/ (\S+)\n.*?)^```/gms)];
-      for (const [, text, file] of blocks) author.write(`gems/docs/${file}`, text);
-      const checked = () => author.run("cd gems && node_modules/.bin/rookery module check docs/match.ts");
-      const clean = await checked();
-      await author.run(`cd gems && ${TSC} && npm test`);
-      author.write("gems/docs/match.ts", Buffer.from(`\ufeff${blocks[0][1].replaceAll("\n", "\r\n")}`, "utf16le"));
-      expect((await checked()) === clean, page);
-    }
+    const page = "docs/guides/games/matches.md";
+    const blocks = [...readFileSync(page, "utf8").matchAll(/^```ts\n(\/\/ (\S+)\n.*?)^```/gms)];
+    for (const [, text, file] of blocks) author.write(`gems/docs/${file}`, text);
+    const checked = () => author.run("cd gems && node_modules/.bin/rookery module check docs/match.ts");
+    const clean = await checked();
+    await author.run(`cd gems && ${TSC} && npm test`);
+    author.write("gems/docs/match.ts", Buffer.from(`\ufeff${blocks[0][1].replaceAll("\n", "\r\n")}`, "utf16le"));
+    expect((await checked()) === clean, page);
   });
 }
 

@@ -1,4 +1,4 @@
-// Plays race.ts of docs/reference/csharp.md. Add this component to an empty object, turn "Keep Account" off, and start the game twice.
+// Plays race.ts of docs/guides/games/csharp.md. Add this component to an empty object, turn "Keep Account" off, and start the game twice.
 
 #nullable enable
 
