@@ -1,0 +1,51 @@
+// match.ts
+import type { Context, Manifest, Match, Player, Seat } from "rookery";
+import { HEIGHT, move, type Point, type Steer, touches, WIDTH } from "./shared/rules.ts";
+import { Dot, Gem, State } from "./shared/state.ts";
+
+type Types = { input: Steer };
+
+const GEMS = 5;
+
+export default class Gems implements Match<Types> {
+  static manifest: Manifest = {
+    name: "gems",
+    maxPlayers: 4,
+    tickHz: 20,
+  };
+  static schema = State;
+
+  state = State.create();
+  nextGem = 1;
+
+  join(ctx: Context<Types>, { seat, name }: Player): void {
+    this.state.dots.set(seat, Dot.create({ name, ...randomSpot(ctx) }));
+  }
+
+  leave(_ctx: Context<Types>, seat: Seat): void {
+    this.state.dots.delete(seat);
+  }
+
+  message(_ctx: Context<Types>, from: Seat, input: Steer): void {
+    const dot = this.state.dots.get(from);
+    if (dot) move(dot, input);
+  }
+
+  tick(ctx: Context<Types>): void {
+    const { dots, gems } = this.state;
+    for (const dot of dots.values()) {
+      for (const [key, gem] of gems) {
+        if (!touches(dot, gem)) continue;
+        gems.delete(key);
+        dot.score += 1;
+      }
+    }
+    while (gems.size < GEMS) {
+      gems.set(this.nextGem++, Gem.create(randomSpot(ctx)));
+    }
+  }
+}
+
+function randomSpot({ random }: Context<Types>): Point {
+  return { x: 40 + random.below(WIDTH - 80), y: 40 + random.below(HEIGHT - 80) };
+}
