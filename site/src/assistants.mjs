@@ -31,7 +31,7 @@ function traps(file) {
 
 /** @returns {string} */
 function assistantsPage() {
-  const example = read("docs/guides/games/matches.md").match(/^```ts\n\/\/ \S+\.ts\n.*?^```\n/gms) ?? [];
+  const example = read("docs/guides/games/state.md").match(/^```ts\n\/\/ \S+\.ts\n.*?^```\n/gms) ?? [];
   return read("site/src/assistants.txt")
     .replace("{example}\n", () => example.join("\n"))
     .replace("{traps}\n", () => GUIDES.map((name) => traps(`docs/guides/games/${name}.md`)).join("\n"));
