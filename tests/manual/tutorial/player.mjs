@@ -10,21 +10,21 @@ export const PATIENCE_MS = 60000;
  * @typedef {{ gems: Gem[], dots: Record<string, Dot> }} Field
  */
 
-/** Runs in each page before its scripts, and keeps the field that was drawn last in `globalThis.field`. */
+/** Runs in each page before its scripts, and keeps the field that was drawn last in `field`. While `top.isFrozen`, the canvas stands still. */
 export function watchCanvas() {
   const pen = CanvasRenderingContext2D.prototype;
   const { clearRect, fillText } = pen;
   let dot;
   pen.clearRect = function (...area) {
     globalThis.field = { gems: [], dots: {} };
-    clearRect.apply(this, area);
+    if (!top.isFrozen) clearRect.apply(this, area);
   };
   pen.fillText = function (text, x, y) {
     const [name, score] = text.split(" ");
     if (text === "◆") field.gems.push({ x, y, isGolden: this.fillStyle === "#ffcf4d" });
     else if (text === "●") dot = { x, y };
     else field.dots[name] = { ...dot, score: Number(score) };
-    fillText.call(this, text, x, y);
+    if (!top.isFrozen) fillText.call(this, text, x, y);
   };
 }
 

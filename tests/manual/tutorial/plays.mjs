@@ -73,7 +73,7 @@ async function steerWithLatency(reader) {
   await reader.view.evaluate(watchRook, x);
   const key = x < 240 ? "ArrowRight" : "ArrowLeft";
   await reader.view.keyboard.down(key);
-  await rook.sees("the own dot move", ({ dots }) => dots.Rook.x !== x);
+  await rook.sees("the own dot move", ({ dots }) => Math.abs(dots.Rook.x - x) > 60);
   await reader.picture();
   await wren.sees("Rook move", ({ dots }) => dots.Rook.x !== x);
   await reader.view.keyboard.up(key);

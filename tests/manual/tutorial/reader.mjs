@@ -172,10 +172,14 @@ export class Reader {
     if (!this.#pictures) return;
     const file = path.join(this.#pictures, `tutorial-${name}.png`);
     if (subject) return subject.screenshot({ path: file });
+    /** @param {boolean} isFrozen */
+    const freeze = (isFrozen) => this.view.evaluate((isFrozen) => void Object.assign(globalThis, { isFrozen }), isFrozen);
+    await freeze(true);
     // The rest of the view gives its room to the pages.
     const style = "footer, #synced, #playground, .player > details { display: none !important } body { min-height: 0 !important }";
     const tallest = Math.max(...(await Promise.all(this.players.map(({ frame }) => frame.evaluate(pageHeight)))));
-    return this.view.locator("body").screenshot({ path: file, style: `${style} iframe { min-height: ${tallest}px !important }` });
+    await this.view.locator("body").screenshot({ path: file, style: `${style} iframe { min-height: ${tallest}px !important }` });
+    await freeze(false);
   }
 
   /**
