@@ -67,20 +67,26 @@ async function steerWithLatency(reader) {
   await reader.newMatch();
   const [rook, wren] = reader.players;
   const { x } = (await settled(rook, wren)).dots.Rook;
-  const latency = reader.view.locator("[name=latency]").first();
-  await latency.fill("1000");
+  await reader.view.locator("[name=latency]").first().fill("1000");
   await rook.frame.click("canvas");
   await reader.view.evaluate(watchRook, x);
-  const key = x < 240 ? "ArrowRight" : "ArrowLeft";
+  let key = x < 240 ? "ArrowRight" : "ArrowLeft";
   await reader.view.keyboard.down(key);
   await rook.sees("the own dot move", ({ dots }) => Math.abs(dots.Rook.x - x) > 60);
   await reader.picture();
-  await wren.sees("Rook move", ({ dots }) => dots.Rook.x !== x);
+  // On a busy machine frames come too late to be blended at times, so Rook goes to and fro until some are.
+  const hasGlided = async () => {
+    const { atHome, isBetweenSteps } = await reader.view.evaluate(() => seenOfRook);
+    if (key === "ArrowRight" ? atHome > 440 : atHome < 40) {
+      await reader.view.keyboard.up(key);
+      key = key === "ArrowRight" ? "ArrowLeft" : "ArrowRight";
+      await reader.view.keyboard.down(key);
+    }
+    return isBetweenSteps;
+  };
+  await eventually("Wren sees Rook between two steps", hasGlided, PATIENCE_MS);
   await reader.view.keyboard.up(key);
-  await settled(rook, wren);
-  const seen = await reader.view.evaluate(() => seenOfRook);
-  expect(seen.isAheadAtHome, "Rook's dot did not move on Rook's page before it did on Wren's");
-  expect(seen.isBetweenSteps, "Wren never saw Rook between two steps");
+  expect(await reader.view.evaluate(() => seenOfRook.isAheadAtHome), "Rook's dot did not move on Rook's page before it did on Wren's");
 }
 
 /**
@@ -88,9 +94,10 @@ async function steerWithLatency(reader) {
  * @param {number} startX
  */
 function watchRook(startX) {
-  globalThis.seenOfRook = { isAheadAtHome: false, isBetweenSteps: false };
+  globalThis.seenOfRook = { atHome: startX, isAheadAtHome: false, isBetweenSteps: false };
   requestAnimationFrame(function compare() {
     const [atHome, forWren] = [0, 1].map((index) => frames[index].field.dots.Rook.x);
+    seenOfRook.atHome = atHome;
     seenOfRook.isAheadAtHome ||= atHome !== startX && forWren === startX;
     seenOfRook.isBetweenSteps ||= !Number.isInteger(forWren);
     requestAnimationFrame(compare);
@@ -114,8 +121,10 @@ async function queueAndWin(reader) {
 async function earnRewards(reader) {
   await reader.reloading(() => reader.edit());
   await reader.server.says(/stays as it is/);
-  await reader.newMatch();
   const [rook, wren] = reader.players;
+  // Pages that are still loading would find their match ended, and be queueing when "New match" reloads them.
+  await settled(rook, wren);
+  await reader.newMatch();
   await winAndGetPaid(rook, wren);
   await reader.picture();
   const board = await reader.type("rookery leaderboard show");
