@@ -1,7 +1,7 @@
 // The reference pages of the TypeScript SDK and client, which TypeDoc makes of their declarations.
 
 import path from "node:path";
-import { Application } from "typedoc";
+import { Application, ReflectionKind } from "typedoc";
 import { ROOT } from "./contents.mjs";
 
 /** What users import, and the file that declares it. */
@@ -52,6 +52,9 @@ export async function writeApi(pages) {
   for (const module of project.children) {
     const file = project.getSymbolIdFromReflection(module)?.fileName ?? "";
     module.name = Object.entries(MODULES).find(([, source]) => file.endsWith(source))?.[0] ?? module.name;
+  }
+  for (const parameter of project.getReflectionsByKind(ReflectionKind.Parameter)) {
+    if (parameter.name === "__namedParameters") parameter.name = "options";
   }
   await typedoc.generateOutputs(project);
 }

@@ -3,6 +3,7 @@ hero:
   name: Rookery
   text: A multiplayer game server for one machine or many
   tagline: Write a match in TypeScript or Rust. Players connect to any node, and a replicated match continues when its node dies.
+  image: { src: /game.png, alt: The game of the tutorial }
   actions:
     - { theme: brand, text: Start the tutorial, link: /tutorial/ }
     - { theme: alt, text: Quickstart, link: /guides/quickstart }

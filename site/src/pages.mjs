@@ -16,6 +16,7 @@ const OUTSIDE = {
   "CONTRIBUTING.md": "internals/contributing.md",
   "SECURITY.md": "reference/security.md",
   "CHANGELOG.md": "reference/changelog.md",
+  "examples/tutorial/README.md": "tutorial/files.md",
   "wasm-sdk/README.md": "reference/rust-sdk.md",
   "examples/languages/README.md": "reference/languages.md",
 };
@@ -35,11 +36,21 @@ function write(file, text) {
   writeFileSync(path.join(PAGES, file), text);
 }
 
-/** Operators copy the files of deploy/, and may have no clone. @param {string} file @returns {string | undefined} */
+/** Readers copy the files of deploy/ and of the tutorial, and may have no clone. @param {string} file @returns {string | undefined} */
 function attach(file) {
-  if (!file.startsWith("deploy/") || !statSync(path.join(ROOT, file)).isFile()) return;
+  if (!/^(deploy|examples\/tutorial)\//.test(file) || !statSync(path.join(ROOT, file)).isFile()) return;
   write(`public/${file}.txt`, read(file));
   return `${file}.txt`;
+}
+
+/** A forge lists these folders by itself. @returns {string} */
+function listTutorialFiles() {
+  const files = readdirSync(path.join(ROOT, "examples/tutorial"), { recursive: true, encoding: "utf8" }).sort();
+  const lines = files.map((file) => {
+    const attached = file.includes("/") && attach(`examples/tutorial/${file}`);
+    return attached ? `- [${file}](../${attached})\n` : "";
+  });
+  return `\n## The files\n\n${lines.join("")}`;
 }
 
 /** @param {boolean} hasRustdoc */
@@ -47,6 +58,7 @@ export function writePages(hasRustdoc) {
   rmSync(PAGES, { recursive: true, force: true });
   cpSync(path.join(ROOT, "docs/images"), path.join(PAGES, "images"), { recursive: true });
   cpSync(path.join(ROOT, "node/assets/favicon.svg"), path.join(PAGES, "public/favicon.svg"));
+  cpSync(path.join(ROOT, "docs/images/tutorial-game.png"), path.join(PAGES, "public/game.png"));
   const inDocs = readdirSync(path.join(ROOT, "docs"), { recursive: true }).map((file) => `docs/${file}`);
   const files = [...inDocs.filter((file) => file.endsWith(".md")), ...Object.keys(OUTSIDE)];
   const listed = contents().flatMap(({ entries }) => entries.map(({ file }) => file));
@@ -64,11 +76,12 @@ export function writePages(hasRustdoc) {
     })
       .replace(/^<!-- (check|from|run by): .*?-->\n/gms, "")
       .replaceAll("```rust,no_run", "```rust");
+    const appendix = file === "examples/tutorial/README.md" ? listTutorialFiles() : "";
     const head = file === "docs/README.md" ? read("site/src/home.yaml") : `description: ${JSON.stringify(summary(file))}\n`;
-    write(here, `---\n${head}---\n\n${file === "docs/README.md" ? text.slice(text.indexOf("\n## ")) : text}`);
+    write(here, `---\n${head}---\n\n${file === "docs/README.md" ? text.slice(text.indexOf("\n## ")) : text}${appendix}`);
     written.set(file, text);
     // For assistants, which read Markdown. VitePress would take a file that ends in .md for a page.
-    write(`public/${here}.txt`, text);
+    write(`public/${here}.txt`, text + appendix);
   }
   write(
     "public/llms.txt",

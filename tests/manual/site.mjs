@@ -4,6 +4,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, play, Tab } from "../browser/stage.mjs";
 
@@ -17,7 +18,24 @@ const SEARCHES = {
 };
 const PAGES = ["", "tutorial/3-prediction.html", "guides/concepts.html", "reference/benchmarks.html", "api/rookery.testing.html"];
 
+/** The links of the built pages that lead to no file or no element, those that TypeDoc made included. @param {string} site @returns {string[]} */
+function brokenLinks(site) {
+  const pages = readdirSync(site, { recursive: true }).filter((file) => /^(?!rust\/).*\.html$/.test(file));
+  const texts = new Map(pages.map((page) => [`/${page}`, readFileSync(path.join(site, page), "utf8")]));
+  return [...texts].flatMap(([page, text]) =>
+    [...text.matchAll(/<a [^>]*href="(?!\w+:)([^"]*)"/g)].flatMap(([, link]) => {
+      const { pathname, hash } = new URL(link, `file://${page}`);
+      const file = decodeURIComponent(pathname).replace(/\/$/, "/index.html");
+      const isThere = hash ? texts.get(file)?.includes(` id="${decodeURIComponent(hash.slice(1))}"`) : existsSync(path.join(site, file));
+      return isThere || hash === "#VPContent" ? [] : `${page}: ${link}`;
+    }),
+  );
+}
+
 await play("site.mjs", Tab, 900, async (stage, { first: site, out }) => {
+  const broken = brokenLinks(site);
+  await stage.check("every link leads to a page and a heading", () => expect(broken.length === 0, broken.join("\n")));
+
   const server = spawn(process.execPath, ["site/src/serve.mjs", site], { stdio: ["ignore", "pipe", "inherit"] });
   process.on("exit", () => server.kill());
   const home = String((await once(server.stdout, "data"))[0]).match(/http\S+/)[0];
