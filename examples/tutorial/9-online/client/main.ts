@@ -10,8 +10,10 @@ import { findMatch, show } from "./lobby.ts";
 import { showRewards } from "./rewards.ts";
 
 const game = new Rookery(server, { keep: "browser" });
-game.on("link", (link) => {
-  show("link", link === "online" ? `Connected to ${game.node}` : "Connecting…");
+game.on("link", (link, why) => {
+  if (link === "online") show("link", `Connected to ${game.node}`);
+  else if (link === "offline") show("link", why?.message ?? "Offline");
+  else show("link", "Connecting…");
 });
 await game.guest(new URLSearchParams(location.search).get("name") ?? "Guest");
 await showRewards(game);
