@@ -3,7 +3,7 @@
 import { read } from "./contents.mjs";
 
 /**
- * @typedef {{ value: number, unit: string, least: number, greatest: number, text: string }} Figure
+ * @typedef {{ value: number, least: number, greatest: number, text: string }} Figure
  * @typedef {{ label: string, figure: Figure }} Bar
  * @typedef {{ title: string, bars: Bar[] }} Panel
  */
@@ -20,7 +20,8 @@ function figure(/** @type {string} */ table, /** @type {string} */ row, /** @typ
   const [found, text, value, unit = "", least = value, greatest = value] =
     /^(([\d.]+)( [^\s(]+)?)(?: \(([\d.]+)–([\d.]+)\))?$/.exec(cell) ?? [];
   if (!found) throw new Error(`${TABLES} has no figure in the table "${table}", row "${row}", column "${column}"`);
-  return { value: Number(value), unit, least: Number(least), greatest: Number(greatest), text };
+  const shown = unit === " KiB" && Number(value) > 4096 ? `${Math.round(Number(value) / 1024)} MiB` : text.replace(/\d(?=(\d{3})+ )/g, "$&,");
+  return { value: Number(value), least: Number(least), greatest: Number(greatest), text: shown };
 }
 
 /** `places` has each bar's label, and its row or column. @returns {Panel} */
@@ -115,7 +116,6 @@ function messages() {
   const of = (title, row) => panel(title, RELAYS, (column) => figure("further medians | the baseline", row, column));
   return chart("Plain messages", [
     of("Messages echoed on one core (more is better)", "echo: messages"),
-    of("From sender to receiver in rooms of ten, p99", "rooms of 10: p99"),
     of("Memory of the server with 1,000 players", "echo: memory"),
   ]);
 }
