@@ -20,7 +20,8 @@ function figure(/** @type {string} */ table, /** @type {string} */ row, /** @typ
   const [found, text, value, unit = "", least = value, greatest = value] =
     /^(([\d.]+)( [^\s(]+)?)(?: \(([\d.]+)–([\d.]+)\))?$/.exec(cell) ?? [];
   if (!found) throw new Error(`${TABLES} has no figure in the table "${table}", row "${row}", column "${column}"`);
-  const shown = unit === " KiB" && Number(value) > 4096 ? `${Math.round(Number(value) / 1024)} MiB` : text.replace(/\d(?=(\d{3})+ )/g, "$&,");
+  const shown =
+    unit === " KiB" && Number(value) > 4096 ? `${Math.round(Number(value) / 1024)} MiB` : text.replace(/\d(?=(\d{3})+ )/g, "$&,");
   return { value: Number(value), least: Number(least), greatest: Number(greatest), text: shown };
 }
 

@@ -22,7 +22,8 @@ export class Rounding {
     }
     this.#isTold = true;
     const shown = digits.length > DIGITS_SHOWN_MAX ? `${digits.slice(0, DIGITS_SHOWN_MAX)}…` : digits;
-    const remedy = "Have it sent as a text, or take its digits from the JSON itself, such as `ctx.body` of a hook (docs/reference/scripts.md)";
+    const remedy =
+      "Have it sent as a text, or take its digits from the JSON itself, such as `ctx.body` of a hook (docs/reference/scripts.md)";
     this.host.log(LEVELS.warn, `the integer ${shown} in JSON is rounded to ${Number(digits)}, since a number holds 53 bits. ${remedy}`);
   }
 
