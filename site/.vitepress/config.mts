@@ -55,6 +55,8 @@ export default defineConfig({
         miniSearch: {
           searchOptions: {
             combineWith: "AND",
+            // With a typing error allowed, "ban" would also find "an".
+            fuzzy: (term: string): number | false => term.length > 4 && 0.2,
             // A guide comes before the reference of its subject, and a page's beginning before its sections. This runs in the browser.
             boostDocument: (id: string, _term: string, fields?: Record<string, unknown>): number => {
               const part = /\/guides\//.test(id) ? 4 : /\/tutorial\//.test(id) ? 2 : /\/reference\//.test(id) ? 1 : 0.5;
