@@ -29,6 +29,12 @@ export default defineConfig({
     // The pages are written for a forge too, where braces are text.
     attrs: { disable: true },
     config(markdown) {
+      // Without a target, the site's router would look for rustdoc's pages among its own.
+      markdown.core.ruler.push("rustdoc", ({ tokens }) => {
+        for (const token of tokens.flatMap(({ children }) => children ?? [])) {
+          if (token.attrGet("href")?.includes("/rust/rookery_")) token.attrSet("target", "_self");
+        }
+      });
       markdown.renderer.rules.code_inline = (tokens, index) => `<code v-pre>${markdown.utils.escapeHtml(tokens[index].content)}</code>`;
     },
   },
