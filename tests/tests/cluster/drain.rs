@@ -20,7 +20,7 @@ use tokio_tungstenite::tungstenite::Error as SocketError;
 /// Generous: what ends a node is its deadline, and then its last states and its farewell.
 const GONE_WITHIN: Duration = Duration::from_secs(40);
 
-/// What a player may hear while nodes come and go (docs/reference/operating.md).
+/// The error codes that a player may get while nodes start and stop (docs/reference/operating.md).
 const DOCUMENTED: [&str; 4] = ["draining", "unavailable", "match.closed", "match.not_joined"];
 
 /// Where a node of `nodes` listens.
