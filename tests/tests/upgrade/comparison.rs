@@ -158,11 +158,13 @@ impl Comparison {
             .unwrap_or_else(|| text.into())
     }
 
-    /// Whether two texts are the same but for ids in them, each of which is always the same other one.
+    /// Whether two texts are the same but for ids in them, each of which is always the same other one, and for the folders of the pages
+    /// that they refer to.
     fn is_same_text(&mut self, then: &str, now: &str) -> bool {
         let Some(ids) = &mut self.ids else {
             return then == now;
         };
+        let (then, now) = (without_folders_of_pages(then), without_folders_of_pages(now));
         let between = |letter: char| !letter.is_ascii_alphanumeric();
         if !then.matches(between).eq(now.matches(between)) {
             return false;
@@ -186,6 +188,36 @@ impl Comparison {
 
 fn is_id(word: &str) -> bool {
     word.len() == ID_LEN && word.starts_with('0')
+}
+
+/// Each release refers to a page of the manual by the place that it has in that release.
+fn without_folders_of_pages(text: &str) -> String {
+    let words = text.split(' ').map(|word| match word.rsplit_once('/') {
+        Some((_, page)) if word.starts_with("docs/") && page.contains(".md") => page,
+        _ => word,
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn a_page_that_a_message_refers_to_may_move() {
+    let then = Value::from("see `endpoints` in docs/configuration.md");
+    let is_kept = |mut comparison: Comparison, now: &str| {
+        comparison.compare("error", &then, &now.into());
+        comparison.lost.is_empty()
+    };
+    let moved = "see `endpoints` in docs/reference/configuration.md";
+    assert!(is_kept(Comparison::of_two(), moved));
+    for other in [
+        "see `endpoints` in docs/reference/jobs.md",
+        "see `queues` in docs/reference/configuration.md",
+    ] {
+        assert!(!is_kept(Comparison::of_two(), other), "{other}");
+    }
+    assert!(
+        !is_kept(Comparison::of_the_same(&[]), moved),
+        "a stored text stays as it is"
+    );
 }
 
 #[test]
