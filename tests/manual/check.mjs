@@ -84,7 +84,9 @@ try {
   ]);
   if (chosen.length === 0) {
     // Kept databases and the tests of upgrades name the pages of released versions.
-    const sources = files.filter((file) => !/^(docs|tests\/kept|fuzz\/corpus)\/|\.(wasm|png)$|upgrade\/(frames|comparison)\.rs$/.test(file));
+    const sources = files.filter(
+      (file) => !/^(docs|tests\/kept|fuzz\/corpus)\/|\.(wasm|png)$|upgrade\/(frames|comparison)\.rs$/.test(file),
+    );
     report(
       "pages named in sources",
       sources.map((file) => checkPagesNamedIn(file, complain)),
