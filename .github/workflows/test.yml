@@ -33,6 +33,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: scripts/test
+      - run: scripts/test long
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

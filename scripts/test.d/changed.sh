@@ -72,7 +72,7 @@ select_changed() {
         esac
     done <<< "$files"
     for crate in "${changed[@]}"; do
-        steps+=(fmt clippy docs)
+        steps+=(fmt clippy docs rustdoc)
         mapfile -t -O ${#tested[@]} tested < <(
             cargo tree --locked --workspace --invert "$crate" --edges normal,dev --prune rookery-features --prefix none | cut -d ' ' -f 1
         )

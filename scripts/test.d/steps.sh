@@ -29,11 +29,10 @@ step_clippy() {
     ! grep -q '^warning' <<< "$said" && return $status
 }
 
-# The documentation, and the examples in it, which nextest does not run.
-step_docs() {
-    RUSTDOCFLAGS='-D warnings -A rustdoc::private_intra_doc_links' linting doc --no-deps &&
-        counted cargo test --locked --quiet --workspace --doc
-}
+# The examples in the documentation, which nextest does not run.
+step_docs() { counted cargo test --locked --quiet --workspace --doc; }
+
+step_rustdoc() { RUSTDOCFLAGS='-D warnings -A rustdoc::private_intra_doc_links' linting doc --no-deps; }
 
 # The rules of the example matches, played natively on the SDK's mock host.
 step_guests() {
