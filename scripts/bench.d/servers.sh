@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 # Starts one server at a time, puts a scenario on it and keeps the generator's line of figures.
 
-# 500 players fill the core of a slow machine, and two short rounds of latencies then differ by a factor of five. So CI has fewer.
+# 500 players fill the core of a slow machine, and two short rounds of latencies then differ by a factor of five. So --ci has fewer.
 fanout_players=$((slack > 1 ? 200 : 500))
 
 # What the generator plays, by the names that the rows and --only have.
