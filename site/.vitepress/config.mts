@@ -35,6 +35,8 @@ export default defineConfig({
           if (token.attrGet("href")?.includes("/rust/rookery_")) token.attrSet("target", "_self");
         }
       });
+      // Vue drops a line break between two elements, and would join the words.
+      markdown.renderer.rules.softbreak = () => " ";
       markdown.renderer.rules.code_inline = (tokens, index) => `<code v-pre>${markdown.utils.escapeHtml(tokens[index].content)}</code>`;
     },
   },

@@ -35,6 +35,11 @@ function brokenLinks(site) {
 await play("site.mjs", Tab, 900, async (stage, { first: site, out }) => {
   const broken = brokenLinks(site);
   await stage.check("every link leads to a page and a heading", () => expect(broken.length === 0, broken.join("\n")));
+  await stage.check("no words are run together", () => {
+    const pages = readdirSync(site, { recursive: true }).filter((file) => /^(tutorial|guides)\/.*\.html$/.test(file));
+    const joined = pages.filter((page) => /<\/(strong|code)><(strong|code)[ >]/.test(readFileSync(path.join(site, page), "utf8")));
+    expect(pages.length > 0 && joined.length === 0, joined.join("\n"));
+  });
 
   const server = spawn(process.execPath, ["site/src/serve.mjs", site], { stdio: ["ignore", "pipe", "inherit"] });
   process.on("exit", () => server.kill());
