@@ -10,7 +10,7 @@
 #     --tables 40          pairs of bots that play at a time
 #     --visits 4           players a second who sign in, look around and leave
 #     --sessions 300       sessions of the greedy player
-#     --released PATH      the version before; else that of ROOKERY_RELEASED, or of `scripts/released --release`
+#     --released PATH      the version before; else that of ROOKERY_RELEASED, or of `scripts/tools/released --release`
 #     --binary PATH        the version after; else ROOKERY_BIN, or a build with the profile `dist`. Give both the same optimisation
 #     --only-released      the released version in both roles, which must fail
 #     --short              the form of CI: dev builds, 2,000 players, no zod, and no check of times or of the share of successes
@@ -35,7 +35,7 @@ node "$root/tests/launch/launch.mjs" --check "$@"
 builds=(--profile dist -p rookery --bin rookery) release=(--release)
 ! given --short || builds=(--bins -p rookery -p rookery-features) release=()
 if ! given --released && [[ -z ${ROOKERY_RELEASED:-} ]]; then
-    ROOKERY_RELEASED=$(dirname "$("$root/scripts/released" "${release[@]}")")
+    ROOKERY_RELEASED=$(dirname "$("$root/scripts/tools/released" "${release[@]}")")
 fi
 if ! given --binary && ! given --only-released && [[ -z ${ROOKERY_BIN:-} ]]; then
     echo "building the server" >&2

@@ -42,7 +42,7 @@ if [[ -z ${ROOKERY_MIGRATE_RUNS:-} ]]; then
     built=$(cargo test --locked --no-run -p rookery-tests --test upgrade --message-format json-render-diagnostics)
     ROOKERY_MIGRATE_RUNS=$(program 'upgrade-[0-9a-f]*')
 fi
-ROOKERY_RELEASED=${ROOKERY_RELEASED:-$(dirname "$(scripts/released)")}
+ROOKERY_RELEASED=${ROOKERY_RELEASED:-$(dirname "$(scripts/tools/released)")}
 
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT

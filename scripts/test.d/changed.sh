@@ -38,7 +38,7 @@ select_changed() {
                 tested+=(rookery-protocol rookery-config rookery-base rookery-cli rookery-sdk)
                 ;;&
             docs/* | llms.txt) ;;
-            site/* | examples/tutorial/* | tests/manual/* | scripts/site | scripts/manual-test) steps+=(shell scripts manual) ;;
+            site/* | examples/tutorial/* | tests/manual/* | scripts/site | scripts/checks/manual) steps+=(shell scripts manual) ;;
             .github/*) steps+=(workflows) ;;
             platform/*) steps+=(platform) ;;&
             scripts/release) steps+=(shell packages) ;;
@@ -48,7 +48,7 @@ select_changed() {
             clients/typescript/*) steps+=(client) changed+=(rookery-tools) ;;
             clients/csharp/*) steps+=(csharp) ;;
             clients/transcripts/*) steps+=(client csharp) changed+=(rookery-client) ;;
-            scripts/csharp-test | scripts/unity-metas) steps+=(shell csharp) ;;
+            scripts/checks/csharp | scripts/tools/unity-metas) steps+=(shell csharp) ;;
             examples/* | tests/guests/* | wasm-sdk/*) steps+=(guests rebuilt) changed+=(rookery-sdk rookery-runtime) ;;
             typescript/load/* | typescript/templates/* | typescript/view/*) steps+=(scripts) changed+=(rookery-tools) ;;
             typescript/compiler/*) changed+=(rookery-compiler) ;;

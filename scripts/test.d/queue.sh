@@ -32,7 +32,7 @@ build_the_rest() {
     local job jobs=() status=0
     ! asked rebuilt || { quietly=yes timed modules build_guests & jobs+=($!); }
     ! asked packages windows || { quietly=yes timed package scripts/package --debug & jobs+=($!); }
-    ! asked upgrade || { quietly=yes timed released scripts/released & jobs+=($!); }
+    ! asked upgrade || { quietly=yes timed released scripts/tools/released & jobs+=($!); }
     for job in "${jobs[@]}"; do wait "$job" || status=1; done
     return $status
 }
@@ -91,7 +91,7 @@ run_queue() {
     local step filter='none()' rebuilt
     for step in "${queued[@]}"; do ! asked "$step" || filter+=" | (${tests_of[$step]})"; done
     ! asked sim || filter="($filter) - $many_seeds"
-    ! asked upgrade || ROOKERY_RELEASED=$(dirname "$(scripts/released)")
+    ! asked upgrade || ROOKERY_RELEASED=$(dirname "$(scripts/tools/released)")
     if asked rebuilt; then
         rebuilt=$(printf '%s:' "$target"/languages/*.wasm)
         export ROOKERY_REBUILT_MODULES=$target/modules ROOKERY_CONFORMANCE=${rebuilt%:}

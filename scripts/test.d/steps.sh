@@ -8,7 +8,7 @@ step_fmt() {
 
 # Every shell script but those that are older than this check.
 step_shell() {
-    local older='^(examples/languages/|typescript/engine/build|scripts/(browser-test|build-modules|languages|package|package-test|readme-table|templates-test|wasm-clang|wasm-target|with-postgres)$)'
+    local older='^(examples/languages/|typescript/engine/build|scripts/(build-modules|languages|package|wasm-target|with-postgres|checks/(browser|packages|table|templates)|tools/wasm-clang)$)'
     git grep --untracked -lIE '^(#!/.*[/ ](ba)?sh$|# shellcheck shell=)' -- . ':!*.md' ':!fuzz/corpus' | grep -vE "$older" | xargs shellcheck --external-sources
 }
 
@@ -59,22 +59,22 @@ step_client() {
 }
 
 # The C# client on .NET and Mono, and its packages.
-step_csharp() { counted scripts/csharp-test --binary "$bin/rookery"; }
+step_csharp() { counted scripts/checks/csharp --binary "$bin/rookery"; }
 
-step_browser() { counted scripts/browser-test --binary "$bin/rookery"; }
+step_browser() { counted scripts/checks/browser --binary "$bin/rookery"; }
 
-step_table() { counted scripts/readme-table --binary "$bin/rookery"; }
+step_table() { counted scripts/checks/table --binary "$bin/rookery"; }
 
 # From `rookery new` to a match that is played, for each template.
-step_templates() { counted scripts/templates-test --binary "$bin/rookery"; }
+step_templates() { counted scripts/checks/templates --binary "$bin/rookery"; }
 
 step_packages() {
-    scripts/package-test | tee "$logs/packages.out" || return
+    scripts/checks/packages | tee "$logs/packages.out" || return
     counted tail -n 1 "$logs/packages.out" > /dev/null
 }
 
 # The pages, the site, and the tutorial's game at each chapter.
-step_manual() { counted scripts/manual-test --binary "$bin/rookery"; }
+step_manual() { counted scripts/checks/manual --binary "$bin/rookery"; }
 
 # The same match in Rust, C, AssemblyScript, JavaScript and Python.
 step_languages() { counted scripts/languages; }

@@ -8,7 +8,7 @@ windows_target=x86_64-pc-windows-gnu
 # lint_for TARGET SELECTION...: Clippy, with any warning as a failure. Most tests are written for Unix, and are left out.
 lint_for() (
     local variables
-    variables=$(scripts/cross-target check "$1") && eval "$variables" || return
+    variables=$(scripts/tools/cross-target check "$1") && eval "$variables" || return
     cargo clippy --locked --quiet --target "$@" -- -D warnings
 )
 
@@ -28,7 +28,7 @@ step_portable() { ROOKERY_PLATFORM=portable nextest portable "${tests_of[cluster
 # It adds to the packages of a build for debugging, whose binary is the other side when recordings and data move between the systems.
 step_windows() (
     local variables work status=0
-    variables=$(scripts/cross-target build $windows_target) && eval "$variables" || return
+    variables=$(scripts/tools/cross-target build $windows_target) && eval "$variables" || return
     echo 'building for Windows'
     cargo build --locked --release --target $windows_target -p rookery || return
     x86_64-w64-mingw32-strip -o "$bin/rookery.exe" "$target/$windows_target/release/rookery.exe" || return

@@ -1,4 +1,4 @@
-// What scripts/games runs: publishes the matches of this folder on a cluster, and plays them beside 500 light ones.
+// What scripts/checks/games runs: publishes the matches of this folder on a cluster, and plays them beside 500 light ones.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

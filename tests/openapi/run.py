@@ -1,4 +1,4 @@
-"""Starts two nodes, fills them, and runs schemathesis against the first. scripts/openapi-test provides the Python for it."""
+"""Starts two nodes, fills them, and runs schemathesis against the first. scripts/checks/openapi provides the Python for it."""
 
 import argparse
 import contextlib
@@ -53,7 +53,7 @@ def start_node(stack: contextlib.ExitStack, binary: str, directory: Path, name: 
     log = stack.enter_context(open(directory / "nodes.log", "a", encoding="utf-8"))
     ready = spawn(stack, [binary, "node"], env=environment, stderr=log).stdout.readline()
     if not ready:
-        sys.exit(f"openapi-test: the node has not started:\n{(directory / 'nodes.log').read_text()}")
+        sys.exit(f"checks/openapi: the node has not started:\n{(directory / 'nodes.log').read_text()}")
     return dict(word.split("=") for word in ready.split()[2:])
 
 
@@ -71,7 +71,7 @@ def fill(stack: contextlib.ExitStack, binary: str, node: dict[str, str], name: s
     steps = [f"match.join match={match}", "channel.join channel=room:hall", "channel.send channel=room:hall text=hello"]
     command = [binary, "call", "--url", f"ws://{node['client']}", "--token", guest["access_token"], "--within", "60s", "--listen", "1h"]
     if not any("channel.sent" in line for line in spawn(stack, command + steps, env=ENVIRONMENT).stdout):
-        sys.exit("openapi-test: the player has not joined")
+        sys.exit("checks/openapi: the player has not joined")
     ops = [
         {"op": "relate", "kind": "member", "player": player, "name": name},
         {"op": "add", "owner": player, "name": "gold", "amount": 5},
@@ -100,7 +100,7 @@ def fill(stack: contextlib.ExitStack, binary: str, node: dict[str, str], name: s
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="scripts/openapi-test")
+    parser = argparse.ArgumentParser(prog="scripts/checks/openapi")
     parser.add_argument("--binary", default=HERE / "../../target/debug/rookery", type=Path)
     parser.add_argument("--examples", default=25, type=int)
     parser.add_argument("--seconds", default=900, type=int)
@@ -135,7 +135,7 @@ def main() -> int:
         try:
             status = subprocess.run(command, env=environment, cwd=directory, timeout=options.seconds, check=False).returncode
         except subprocess.TimeoutExpired:
-            sys.exit(f"openapi-test: not done after {options.seconds} s; raise --seconds or lower --examples")
+            sys.exit(f"checks/openapi: not done after {options.seconds} s; raise --seconds or lower --examples")
 
         labels = {f"{method.upper()} {path}" for path, methods in paths.items() for method in methods}
         never = sorted(labels - {"GET /v1/openapi.json", *succeeded.read_text().splitlines()})

@@ -1,4 +1,4 @@
-// What `scripts/games packages` runs: a scene of 100 bodies for each package, on a cluster and in Node.js. All their places must be equal.
+// What `scripts/checks/games packages` runs: a scene of 100 bodies for each package, on a cluster and in Node.js. All their places must be equal.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// The directory that `scripts/released` made: `rookery`, and `source` with the repository as it was released.
+/// The directory that `scripts/tools/released` made: `rookery`, and `source` with the repository as it was released.
 const VARIABLE: &str = "ROOKERY_RELEASED";
 
 /// The script behind the component `tally`.

@@ -1,4 +1,4 @@
-//! Checks what `rookery new` writes, without compiling it. scripts/templates-test compiles it.
+//! Checks what `rookery new` writes, without compiling it. scripts/checks/templates compiles it.
 
 use std::collections::BTreeMap;
 use std::path::Path;

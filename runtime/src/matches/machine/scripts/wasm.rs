@@ -1,4 +1,4 @@
-//! WebAssembly in a script. `rookery_wasm_packages` has the tests of rewritten code, and `scripts/games packages` plays real packages.
+//! WebAssembly in a script. `rookery_wasm_packages` has the tests of rewritten code, and `scripts/checks/games packages` plays real packages.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use parking_lot::Mutex;
