@@ -226,3 +226,12 @@ fn circles_of_files_stay_small() {
         knots.join("\n")
     );
 }
+
+#[test]
+fn the_gateways_settings_outbox_and_datagrams_are_in_no_circle() {
+    for circle in Graph::read(&path("node/gateway/src")).circles() {
+        for part in ["settings", "outbox", "datagrams"] {
+            assert!(!circle.iter().any(|file| file.starts_with(part)), "{circle:?}");
+        }
+    }
+}

@@ -3,6 +3,7 @@
 
 mod admission;
 mod certificates;
+mod counters;
 pub(crate) mod link;
 
 use std::net::{IpAddr, UdpSocket};
@@ -11,7 +12,6 @@ use std::time::Duration;
 
 use anyhow::Context;
 use parking_lot::Mutex;
-use prometheus::{IntCounter, IntGauge};
 use quinn::crypto::rustls::QuicServerConfig;
 use quinn::{Connecting, Connection, Endpoint, Incoming, ServerConfig};
 use rookery_datagrams::webtransport::{self, ALPN, Request};
@@ -24,7 +24,8 @@ use tracing::debug;
 
 use self::admission::{Admission, Verdict};
 use self::certificates::Certificates;
-use self::link::{Link, Socket};
+pub use self::counters::{Counters, Outcome};
+use self::link::task::{Running, Socket};
 use super::tls::CertificateResolver;
 
 /// How long a connection may take to show its ticket: three round trips, and some lost packets.
@@ -39,45 +40,6 @@ const HANDSHAKE_EVERY: Duration = Duration::from_millis(1);
 
 /// So many first packets wait for their handshake. Further ones are dropped, and their clients send them again.
 const WAITING_MAX: usize = 1_024;
-
-/// The metrics that this listener moves. They are declared and exported elsewhere.
-#[derive(Debug, Clone)]
-pub struct Counters {
-    /// `rookery_sessions_by_transport{transport="datagrams"}`
-    pub sessions: IntGauge,
-    /// `rookery_datagrams_total`, in and out
-    pub datagrams: [IntCounter; 2],
-    /// `rookery_datagrams_lost_total`, in and out
-    pub lost: [IntCounter; 2],
-    /// `rookery_datagram_repairs_total`
-    pub repairs: IntCounter,
-    /// `rookery_datagram_oversized_total`
-    pub oversized: IntCounter,
-    /// `rookery_datagram_fallbacks_total`
-    pub fallbacks: IntCounter,
-    /// `rookery_datagram_offers_total`
-    pub offers: IntCounter,
-    /// `rookery_datagram_connections_total`, by [`Outcome`]
-    pub connections: [IntCounter; 4],
-}
-
-/// What became of a connection.
-#[derive(Debug, Clone, Copy)]
-pub enum Outcome {
-    Opened,
-    /// It showed no valid ticket in time.
-    NoTicket,
-    /// Too many had shown none yet.
-    TurnedAway,
-    /// It was open, and then sent too much or broke the format.
-    Expelled,
-}
-
-impl Counters {
-    fn count(&self, outcome: Outcome) {
-        self.connections[outcome as usize].inc();
-    }
-}
 
 /// A node's endpoint for the datagrams of players.
 pub struct Listener {
@@ -199,10 +161,10 @@ impl Listener {
         link.run(session).await;
     }
 
-    async fn open(&self, request: Request) -> Option<(link::Running, webtransport::Session)> {
+    async fn open(&self, request: Request) -> Option<(Running, webtransport::Session)> {
         let ticket = request.ticket().and_then(|text| u128::from_str_radix(text, 16).ok());
         let socket = ticket.and_then(|ticket| self.admission.lock().redeem(Instant::now().into_std(), ticket));
-        match socket.and_then(|socket| Link::attach(socket, request.datagrams(), &self.counters)) {
+        match socket.and_then(|socket| Running::attach(socket, request.datagrams(), &self.counters)) {
             Some(link) => Some((link, request.accept().await.ok()?)),
             None => {
                 request.refuse().await;

@@ -15,7 +15,8 @@ use rookery_protocol::client::{self, Envelope};
 use rookery_runtime::prefetch::Region;
 use tokio::time::Instant;
 
-use super::datagrams::link::{self, Attached, Link};
+use super::datagrams::link::Link;
+use super::datagrams::link::task::{self, Attached};
 use super::framing::{kind_of, whole_message};
 use super::host::{SessionHandle, SessionHost};
 use super::intake::{FRAMES_PER_TURN, Intake};
@@ -95,7 +96,7 @@ impl<H: SessionHost> DirectReader for SharedIntake<H> {
     }
 }
 
-impl<H: SessionHost> link::Socket for SharedIntake<H> {
+impl<H: SessionHost> task::Socket for SharedIntake<H> {
     fn attach(&self, link: &Arc<Link>) -> Option<Attached> {
         self.lock().attach(link)
     }

@@ -28,6 +28,7 @@ pub mod settings;
 mod shared_socket;
 mod stream;
 pub mod tls;
+mod write_queue;
 mod writers;
 
 pub use host::{FrameInput, SessionHandle, SessionHost, SocketInfo, StateFrame};

@@ -25,7 +25,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::OpCode;
 use super::datagrams::link::Link;
 use super::framing::{is_state, kind_of};
 use super::shared_socket::{Room, SharedSocket};
-use super::writers::WriteQueue;
+use super::write_queue::WriteQueue;
 use rookery_runtime::matches::ring;
 
 /// About how much is written with one system call. What the socket does not accept of it no longer counts as queued.
@@ -175,7 +175,7 @@ impl Drop for OwnedLink {
 #[derive(Debug)]
 struct Direct {
     socket: Arc<SharedSocket>,
-    queue: Arc<WriteQueue>,
+    queue: Arc<WriteQueue<Outbox>>,
     messages_out: IntCounter,
     this: Weak<Outbox>,
 }
@@ -211,7 +211,7 @@ impl Outbox {
     pub(super) fn write_directly(
         self: &Arc<Self>,
         socket: &Arc<SharedSocket>,
-        queue: &Arc<WriteQueue>,
+        queue: &Arc<WriteQueue<Outbox>>,
         messages_out: &IntCounter,
     ) {
         self.lock().direct = Some(Direct {

@@ -224,8 +224,8 @@ mod tests {
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+    use super::super::counters::Counters;
     use super::super::poller::Pollers;
-    use super::super::settings::Counters;
     use super::super::stream::tests::pair;
     use super::*;
 

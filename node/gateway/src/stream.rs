@@ -161,7 +161,7 @@ pub(super) mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpStream};
 
-    use super::super::settings::Counters;
+    use super::super::counters::Counters;
     use super::*;
 
     /// A client, and its connection with little room for writing.

@@ -10,7 +10,8 @@ use tokio_tungstenite::tungstenite::protocol::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::Data;
 
 use super::{Ending, Intake, Turn};
-use crate::datagrams::link::{Attached, Link};
+use crate::datagrams::link::Link;
+use crate::datagrams::link::task::Attached;
 use crate::framing::kind_of;
 use crate::host::SessionHost;
 use crate::outbox::Close;

@@ -1,0 +1,175 @@
+//! The task of a link. It hands the client's datagrams to the socket's intake, and has the outbox write when the sequencer is due.
+
+use std::pin::pin;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use rookery_datagrams::Damaged;
+use rookery_datagrams::webtransport::{Datagrams, Session};
+use tokio::time::{Instant, sleep_until};
+use tokio_util::task::AbortOnDropHandle;
+use tracing::debug;
+
+use super::Link;
+use crate::datagrams::counters::{Counters, Outcome};
+use crate::outbox::Outbox;
+
+/// While the socket is full nothing can be flushed. What is due is tried again after this time.
+const BLOCKED_PAUSE_MS: u64 = 20;
+
+/// How often a link counts for the metrics and checks the client's packets: while datagrams come, and at the least.
+const AUDIT_EVERY_MS: (u64, u64) = (500, 5_000);
+
+/// What a link needs of its socket's receiving side.
+pub(crate) trait Socket: Send + Sync {
+    /// Has the socket's frames pass through the link from now on. None if its session is over.
+    fn attach(&self, link: &Arc<Link>) -> Option<Attached>;
+
+    /// Takes a datagram, and handles the frames that are next in order.
+    fn take_datagram(&self, now: Instant, datagram: &Bytes) -> Result<(), Damaged>;
+}
+
+/// What a socket tells its new link.
+pub(crate) struct Attached {
+    pub(crate) outbox: Arc<Outbox>,
+    /// How many frames its limits let the client send in a second, bursts included.
+    pub(crate) frames_per_s: u64,
+}
+
+/// The task's side of a link. When it is dropped, the socket takes over.
+pub(crate) struct Running {
+    link: Arc<Link>,
+    /// Weak, so that the socket is closed when its own task ends.
+    socket: Weak<dyn Socket>,
+    outbox: Arc<Outbox>,
+    frames_per_s: u64,
+    audited: Audited,
+}
+
+/// QUIC's counts of packets at the last audit.
+#[derive(Default)]
+struct Audited {
+    at_ms: u64,
+    received: u64,
+    sent: u64,
+    lost: u64,
+}
+
+impl Running {
+    /// Makes the link of a socket. None if that is gone.
+    pub(crate) fn attach(socket: Weak<dyn Socket>, datagrams: Datagrams, counters: &Arc<Counters>) -> Option<Self> {
+        let link = Arc::new(Link::new(datagrams, counters));
+        let Attached { outbox, frames_per_s } = socket.upgrade()?.attach(&link)?;
+        Some(Self {
+            link,
+            socket,
+            outbox,
+            frames_per_s,
+            audited: Audited::default(),
+        })
+    }
+
+    /// Serves the session until its connection ends.
+    pub(crate) async fn run(mut self, mut session: Session) {
+        let (link, connection) = (Arc::clone(&self.link), session.connection().clone());
+        // In a task of its own, or each datagram would have the stream read too. The session closes its connection when it is dropped.
+        let _session = AbortOnDropHandle::new(tokio::spawn(async move { session.ended().await }));
+        let mut timer = pin!(sleep_until(link.began));
+        let (mut sooner, mut now) = (pin!(link.sooner.notified()), Instant::now());
+        let fault = loop {
+            let now_ms = link.ms(now);
+            if now_ms >= self.audited.at_ms + AUDIT_EVERY_MS.0 && !self.audit(now_ms, &connection) {
+                break Some(Damaged("there are too many"));
+            }
+            timer
+                .as_mut()
+                .reset(link.began + Duration::from_millis(self.flush_if_due(now_ms)));
+            let datagram = tokio::select! {
+                biased;
+                datagram = link.datagrams.receive() => match datagram {
+                    Some(datagram) => Some(datagram),
+                    None => break None,
+                },
+                () = &mut timer => None,
+                () = &mut sooner => {
+                    sooner.set(link.sooner.notified());
+                    None
+                }
+            };
+            now = Instant::now();
+            if let Some((datagram, socket)) = datagram.zip(self.socket.upgrade())
+                && let Err(damaged) = socket.take_datagram(now, &datagram)
+            {
+                break Some(damaged);
+            }
+            tokio::task::consume_budget().await;
+        };
+        if let Some(error) = fault {
+            debug!(
+                target: "rookery_gateway::datagrams::link",
+                peer = %connection.remote_address(), %error, "a client's datagrams are not taken any more"
+            );
+            link.counters.count(Outcome::Expelled);
+        }
+        self.audit(link.ms(now), &connection);
+    }
+
+    /// Returns when the task has to wake.
+    fn flush_if_due(&self, now_ms: u64) -> u64 {
+        let mut state = self.link.state.lock();
+        let mut due_ms = state.sequencer.next_wake();
+        if due_ms.is_some_and(|due_ms| due_ms <= now_ms) {
+            state.wake_ms = 0;
+            drop(state);
+            self.outbox.write_unless_awake();
+            state = self.link.state.lock();
+            let later = |due_ms| {
+                if due_ms <= now_ms {
+                    now_ms + BLOCKED_PAUSE_MS
+                } else {
+                    due_ms
+                }
+            };
+            due_ms = state.sequencer.next_wake().map(later);
+        }
+        state.wake_ms = due_ms.unwrap_or(u64::MAX).min(self.audited.at_ms + AUDIT_EVERY_MS.1);
+        state.wake_ms
+    }
+
+    /// Moves the metrics. Returns whether the client has sent no more packets than its frames, their repeats and its answers need. The
+    /// session's limits count only frames, so this bounds repeats and whatever else QUIC lets a client send.
+    fn audit(&mut self, now_ms: u64, connection: &quinn::Connection) -> bool {
+        let (stats, counters) = (connection.stats(), &self.link.counters);
+        let now = Audited {
+            at_ms: now_ms,
+            received: stats.udp_rx.datagrams,
+            sent: stats.udp_tx.datagrams,
+            lost: stats.path.lost_packets,
+        };
+        let counts = self.link.state.lock().sequencer.take_counts();
+        for (counter, by) in [
+            (&counters.datagrams[0], counts.received),
+            (&counters.datagrams[1], counts.sent),
+            (&counters.lost[0], counts.missed),
+            (&counters.lost[1], now.lost.saturating_sub(self.audited.lost)),
+            (&counters.repairs, counts.repaired),
+            (&counters.oversized, counts.oversized),
+            (&counters.fallbacks, counts.fallbacks),
+        ] {
+            counter.inc_by(by);
+        }
+        let seconds = (now_ms - self.audited.at_ms).div_ceil(1_000);
+        let allowed = 3 * self.frames_per_s * seconds + (now.sent - self.audited.sent).min(2_000 * seconds);
+        let received = now.received - self.audited.received;
+        self.audited = now;
+        received <= allowed
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.link.leave_to_socket();
+        self.outbox.write_unless_awake();
+    }
+}
