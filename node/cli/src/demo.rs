@@ -8,6 +8,9 @@ use rookery_tools::demo;
 
 use super::log_options::LogOptions;
 
+/// The default log level: warnings, except that the limit of open files is too low for a crowd.
+const LEVEL: &str = "warn,rookery::node::open_files=error";
+
 /// Start a cluster of real nodes on loopback with the example modules and some bots, to play on and to watch.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery demo --nodes 5 --port 8800")]
@@ -30,7 +33,7 @@ pub(super) struct Demo {
 
 impl Demo {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let level = self.log.level_or("warn");
+        let level = self.log.level_or(LEVEL);
         log::init(self.log.log_format, &level, None)?;
         let bots = if self.no_bots {
             demo::Bots::None

@@ -12,6 +12,7 @@ mod content;
 mod counters;
 mod demo;
 mod dev;
+mod development;
 mod drain;
 mod functions;
 mod health;

@@ -7,6 +7,8 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use rookery_load::{self as load, Scenario};
 
+use super::development;
+
 /// Put a server under load, verify order and loss meanwhile, and report rates, latencies and cost.
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  rookery load echo --connections 100 --seconds 5")]
@@ -24,6 +26,9 @@ enum Kind {
 
 impl Load {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        if let Some(notice) = development::NOTICE {
+            eprintln!("{notice}");
+        }
         match self.kind {
             Kind::Game(game) => game.run(),
             Kind::Scenario(scenario) => load::run(&scenario),

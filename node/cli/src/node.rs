@@ -20,6 +20,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tracing::{info, warn};
 
 use super::config::FileOption;
+use super::development;
 use super::log_options::LogOptions;
 
 /// How long a drained node may take to stop: it saves its last states and leaves the cluster.
@@ -94,6 +95,9 @@ impl Node {
             &self.log.level_or(log::DEFAULT_LEVEL),
             traces.as_ref(),
         )?;
+        if let Some(notice) = development::NOTICE {
+            info!("{notice}");
+        }
         for warning in &warnings {
             warn!("configuration: {warning}");
         }

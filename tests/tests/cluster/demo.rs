@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rookery_tests::harness::{Ops, free_ports, rookery_binary, until_within};
 use rustix::process::{Pid, Signal, kill_process};
+use tempfile::NamedTempFile;
 
 /// A debug build on a busy machine takes its time to bring three nodes and a world up.
 const WITHIN: Duration = Duration::from_secs(90);
@@ -18,16 +19,19 @@ struct Demo {
 }
 
 impl Demo {
-    /// Starts one on ports that are free, and waits until it can be opened.
+    /// Starts one on ports that are free, and waits until it can be opened. It must not open with advice for production.
     async fn start() -> Self {
         for _ in 0..5 {
             // Node 1 has the first three, node 2 those from ten later, and node 3 those from twenty later.
             let port = free_ports(23)[0];
-            let mut child = Command::new(rookery_binary())
+            let log = NamedTempFile::new().unwrap();
+            let mut child = Command::new("sh")
+                .args(["-c", r#"ulimit -n 1024 && exec "$0" "$@""#])
+                .arg(rookery_binary())
                 .args(["demo", "--no-bots", "--port", &port.to_string()])
                 .stdin(Stdio::null())
                 .stdout(Stdio::piped())
-                .stderr(Stdio::null())
+                .stderr(log.reopen().unwrap())
                 .spawn()
                 .expect("the binary starts");
             let said = child.stdout.take().expect("it is piped");
@@ -36,7 +40,10 @@ impl Demo {
                 lines.any(|line| line.starts_with("open "))
             });
             if opened.await.expect("reading does not panic") {
-                return Self { child, port };
+                let demo = Self { child, port };
+                let log = std::fs::read_to_string(log).unwrap();
+                assert!(!log.contains("open files") && !log.contains("development build"), "{log}");
+                return demo;
             }
             // A port was taken: it says so and ends.
             let _ = child.wait();

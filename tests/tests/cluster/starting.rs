@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use rookery_tests::harness::{NodeProcess, NodeSpec, eventually, free_ports};
+use rookery_tests::harness::{NodeProcess, NodeSpec, eventually, free_ports, rookery_binary};
 use sqlx::Connection as _;
 
 /// The promise for a database that cannot be reached.
@@ -31,6 +31,20 @@ async fn a_node_without_any_configuration_runs_alone_on_sqlite() {
     assert!(dir.path().join("rookery-data/rookery.db").exists());
     let (status, text) = node.ops().get_text("/readyz").await.unwrap();
     assert_eq!((status, text.as_str()), (200, "ready\n"));
+}
+
+#[tokio::test]
+async fn only_a_development_build_says_that_it_is_one() {
+    let dir = temporary();
+    let mut node = NodeSpec::new("any", dir.path()).spawn();
+    node.ready().await;
+    let mut load = std::process::Command::new(rookery_binary());
+    load.args(["load", "game", "--bot", "missing.ts", "--ops"]);
+    let load = load.arg(format!("http://{}", node.ops_address())).output().unwrap();
+    for said in [node.log(), String::from_utf8(load.stderr).unwrap()] {
+        let times = said.matches("this is a development build").count();
+        assert_eq!(times, usize::from(cfg!(debug_assertions)), "{said}");
+    }
 }
 
 #[tokio::test]
