@@ -1,17 +1,18 @@
 use super::*;
 use crate::migrate::MIGRATIONS;
 
-/// Nodes of 0.2.0 read these tables by `select *`. PostgreSQL refuses such a prepared statement once its result has another column.
-const READ_WHOLE: [&str; 6] = [
+/// Released nodes read these tables by `select *`. PostgreSQL refuses such a prepared statement once its result has another column.
+const READ_WHOLE: [&str; 7] = [
     "boards",
     "board_scores",
     "inboxes",
     "ledger",
+    "notifications",
     "player_groups",
     "relations",
 ];
 
-/// The migrations of 0.2.0.
+/// The migrations of 0.2.0, the first release that reads them so.
 const RELEASED: usize = 20;
 
 #[test]
@@ -22,7 +23,7 @@ fn every_migration_can_run_beside_older_nodes() {
                 let widens = matches!(step.kind, Kind::AddColumn { table } if READ_WHOLE.contains(&table));
                 assert!(
                     number <= RELEASED || !widens,
-                    "migration {number}: after `{}` running nodes of 0.2.0 fail with \"cached plan must not change result type\", \
+                    "migration {number}: after `{}` released nodes fail with \"cached plan must not change result type\", \
                      since they read all columns of this table: put the column into a table of its own",
                     step.sql
                 );
