@@ -26,7 +26,7 @@ export async function buy(record, game, name, reason, price) {
 function moveOf({ top, suit }, hand) {
   const [rankOf, suitOf] = [(card) => card.slice(0, -1), (card) => card.slice(-1)];
   const card = hand.find((card) => suitOf(card) === suit || rankOf(card) === rankOf(top)) ?? hand.find((card) => rankOf(card) === "8");
-  return card ? { do: "play", card, suit: suitOf(hand.find((other) => other !== card) ?? card) } : { do: "draw" };
+  return card ? { type: "play", card, suit: suitOf(hand.find((other) => other !== card) ?? card) } : { type: "draw" };
 }
 
 /** What both players see of a table. Every move changes it. */
@@ -194,7 +194,9 @@ export class Bots {
         if (!seat || !own(seat)) throw Object.assign(new Error("nobody at the table can move"), { code: "no seat" });
         const { state } = seat.synced;
         const seen = summary(state);
-        await seat.match.send(state.turn ? moveOf(state, own(seat).hand) : { do: "ready" });
+        const move = state.turn ? moveOf(state, own(seat).hand) : { type: "ready" };
+        // The template of 0.2.0 reads `do` in place of `type`.
+        await seat.match.send({ ...move, do: move.type });
         await agreement(seats, seen);
       });
     }

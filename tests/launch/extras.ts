@@ -5,7 +5,7 @@ import { checked, EDITION } from "./edition.ts";
 import { functions as shop } from "./shop.ts";
 
 export const functions = {
-  shop: shop.shop,
+  ...shop,
   wear: (ctx, back: unknown) => shop.wear(ctx, checked(back)),
   edition: () => EDITION,
 

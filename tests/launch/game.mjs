@@ -30,7 +30,11 @@ export async function buildGame(dir, { released, binary, isShort }) {
   const rules = readFileSync(join(project, "match.ts"), "utf8");
   const exported = 'export { functions } from "./shop.ts";';
   if (!rules.includes(exported)) throw new Error(`the template's match.ts lacks the line: ${exported}`);
-  writeFileSync(join(project, "match.ts"), rules.replace(exported, 'export { functions, gates } from "./extras.ts";'));
+  const gates = "export const gates = {";
+  const extended = rules.replace(exported, 'import { gates as extraGates } from "./extras.ts";\nexport { functions } from "./extras.ts";');
+  // The template of 0.2.0 has no gates of its own.
+  const gated = extended.includes(gates) ? extended : `${extended}${gates}};\n`;
+  writeFileSync(join(project, "match.ts"), gated.replace(gates, `${gates} ...extraGates,`));
   if (!isShort) {
     const zod = new URL("../games/node_modules/zod", import.meta.url);
     if (!existsSync(zod)) throw new Error("zod is not installed: scripts/chaos launch installs it in tests/games");

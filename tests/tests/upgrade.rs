@@ -1,7 +1,8 @@
 //! Released means released: what the released version wrote, said and took is read, said and taken by this one, and nodes of both are
 //! one cluster. `scripts/test upgrade` builds that version and says where it is; without it these tests say so and ask nothing.
 //!
-//! Earlier releases are not built. What they stored is kept in `tests/kept/format-<n>`, and the tests of those files need no other binary.
+//! The tests that need `earlier` are about a node of 0.2.0, which only `scripts/test all` builds. What each release stored is kept in
+//! `tests/kept/format-<n>`, and the tests of those files need no other binary.
 
 mod upgrade {
     mod admission;
@@ -14,6 +15,7 @@ mod upgrade {
     mod databases;
     mod directory;
     mod frames;
+    mod guarded;
     mod kept;
     mod launch;
     mod metrics;

@@ -1,4 +1,4 @@
-//! Nodes of the released version, beside a match that turns players away and beside the gate `join`.
+//! Nodes of 0.2.0, beside a match that turns players away and beside the gate `join`.
 
 use rookery_tests::harness::placed::{create_on, move_to, output, pair, pushed_so_far, seated};
 use rookery_tests::harness::{DOOR, Encoding, TestCluster, publish_script, rookery_binary};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::released::{Released, run};
 
-/// The node of this version, and that of the released one.
+/// The node of this version, and that of 0.2.0.
 const NOW: usize = 0;
 const THEN: usize = 1;
 
@@ -15,20 +15,20 @@ export const gates = { join() {} };
 export default class { static manifest = { name: "club" }; }"#;
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
-async fn a_released_node_leaks_nothing_to_the_kicked_replays_their_joins_and_seats_nobody_past_a_gate() {
-    let released = Released::find();
+#[ignore = "needs earlier"]
+async fn an_earlier_node_leaks_nothing_to_the_kicked_replays_their_joins_and_seats_nobody_past_a_gate() {
+    let earlier = Released::earlier();
     let mut cluster = TestCluster::start(1).await;
     let club = cluster.dir().join("club.ts");
     std::fs::write(&club, CLUB).unwrap();
     publish_script(&cluster, &club).await;
-    let mut older = cluster.newcomer("older").program(&released.program()).spawn();
+    let mut older = cluster.newcomer("older").program(&earlier.program()).spawn();
     older.ready().await;
     cluster.adopt(older);
     cluster.settled().await;
     let guest = async |node: usize| cluster.node(node).guest(Encoding::Json).await;
 
-    let door = released.build(&std::fs::read_to_string(DOOR).unwrap());
+    let door = earlier.build(&std::fs::read_to_string(DOOR).unwrap());
     cluster.ops(NOW).publish(&door).await;
     let id = create_on(&cluster, "door", NOW).await;
     assert_eq!(pair(&cluster, NOW, &id).await, (NOW, THEN));
@@ -43,7 +43,7 @@ async fn a_released_node_leaks_nothing_to_the_kicked_replays_their_joins_and_sea
         let pushes = Value::from(pushed_so_far(&stranger).await).to_string();
         assert!(!pushes.contains("secret"), "{pushes}");
     }
-    // The released node replays the records that it has got as the backup.
+    // The older node replays the records that it has got as the backup.
     move_to(&cluster, &id, THEN).await;
     inside.send(&id, 1, json!({})).await;
     output(&inside, &id, |data| data["count"] == 3).await;

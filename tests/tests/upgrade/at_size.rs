@@ -50,6 +50,14 @@ impl Release {
         Self {
             commit: "e33e6ba",
             migrations: 20,
+            program: Some(Released::earlier().program()),
+        }
+    }
+
+    fn third() -> Self {
+        Self {
+            commit: "1eb9e4eb",
+            migrations: 25,
             program: Some(Released::find().program()),
         }
     }
@@ -82,15 +90,27 @@ async fn a_postgres_database_of_8de8104_is_upgraded_under_its_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
+#[ignore = "needs earlier"]
 async fn a_sqlite_file_of_e33e6ba_is_upgraded_under_its_node() {
     upgrade(Release::second(), Kind::Sqlite).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released, PostgreSQL"]
+#[ignore = "needs earlier, PostgreSQL"]
 async fn a_postgres_database_of_e33e6ba_is_upgraded_under_its_node() {
     upgrade(Release::second(), Kind::Postgres).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
+async fn a_sqlite_file_of_1eb9e4eb_is_upgraded_under_its_node() {
+    upgrade(Release::third(), Kind::Sqlite).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released, PostgreSQL"]
+async fn a_postgres_database_of_1eb9e4eb_is_upgraded_under_its_node() {
+    upgrade(Release::third(), Kind::Postgres).await;
 }
 
 /// A database and the directory of its nodes.

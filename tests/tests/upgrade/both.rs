@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use rookery_mesh_tests::full_scale;
 use rookery_tests::harness::placed::move_to;
 use rookery_tests::harness::{
     Account, Builder, Client, Encoding, Refused, TestCluster, Trouble, eventually, rookery_binary, until,
@@ -22,8 +23,8 @@ const NOW: usize = 1;
 
 const GONE_WITHIN: Duration = Duration::from_secs(40);
 
-/// Starts a cluster in which all nodes but one are of this version.
-async fn both(released: &Released, builder: Builder) -> TestCluster {
+/// Starts a cluster in which all nodes but one are of this version, and publishes these modules.
+async fn both(released: &Released, builder: Builder, modules: &[&str]) -> TestCluster {
     let builder = builder
         .program_on(THEN, &released.program())
         .set("queues.duel.module", "duel")
@@ -31,7 +32,7 @@ async fn both(released: &Released, builder: Builder) -> TestCluster {
         .set("worlds.town.zones.well", "counter");
     let cluster = builder.start().await;
     let ops = cluster.ops(THEN);
-    for module in ["courier", "counter", "duel", "ledger"] {
+    for module in modules {
         ops.publish(&released.component(module)).await;
     }
     cluster
@@ -58,9 +59,19 @@ enum Backups {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
+#[ignore = "needs earlier"]
 async fn presence_shows_no_private_match_if_the_player_or_the_watcher_is_on_this_version() {
-    let cluster = both(&Released::find(), TestCluster::builder(2)).await;
+    watch_private_matches(&Released::earlier()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
+async fn presence_shows_no_private_match_between_this_version_and_the_released_one() {
+    watch_private_matches(&Released::find()).await;
+}
+
+async fn watch_private_matches(released: &Released) {
+    let cluster = both(released, TestCluster::builder(2), &["ledger"]).await;
     // Returns the match that the watcher is shown after the player has joined one on this node.
     let shown = async |player: &Client, watcher: &Client, private: bool, owner: usize| {
         let made = player
@@ -127,16 +138,16 @@ async fn a_match_gives_up_its_backup_on_a_released_node_without_backups_and_has_
 }
 
 async fn move_between_versions(module: &str, backups: Backups) {
-    const ROUNDS: u64 = 8;
     const INPUTS: u64 = 25;
+    // In two rounds from each first owner, each version is asked for a move in each direction.
+    let rounds: u64 = if full_scale() { 8 } else { 2 };
     let released = Released::find();
     let builder = match backups {
         Backups::Both => TestCluster::builder(2),
         Backups::Ours => TestCluster::builder(2).set_on(THEN, "node.without", "backups"),
         Backups::OursAndAThird => TestCluster::builder(3).set_on(THEN, "node.without", "backups"),
     };
-    let cluster = both(&released, builder).await;
-    cluster.ops(THEN).publish(&released.component(module)).await;
+    let cluster = both(&released, builder, &["counter", module]).await;
     for first in [THEN, NOW] {
         let players = [
             cluster.node(THEN).guest(Encoding::Json).await,
@@ -147,10 +158,10 @@ async fn move_between_versions(module: &str, backups: Backups) {
         for player in &players {
             seats.push(player.join(&game_match).await.unwrap()["seat"].clone());
         }
-        for round in 0..ROUNDS {
+        for round in 0..rounds {
             let to = cluster.node((first + 1 + round as usize) % 2).name();
             let path = format!("/v1/matches/{game_match}/move");
-            let ops = cluster.ops(round as usize / 2 % 2);
+            let ops = cluster.ops((first + round as usize / 2) % 2);
             // Asked too soon after the last move, a node says to try again.
             let moving = until("the match moves", async || {
                 let (status, moved) = ops.post(&path, json!({ "to": to })).await;
@@ -181,7 +192,7 @@ async fn move_between_versions(module: &str, backups: Backups) {
         }
         for player in &players {
             let (mut heard, mut seq) = (0, 0);
-            while heard < 2 * ROUNDS * INPUTS {
+            while heard < 2 * rounds * INPUTS {
                 let push = player.expect_push().await;
                 match push["type"].as_str().expect("a push has a type") {
                     "match.data" if push["data"]["sum"].is_number() => {
@@ -205,10 +216,10 @@ async fn move_between_versions(module: &str, backups: Backups) {
             let joined = back.join(&game_match).await.unwrap();
             assert_eq!(
                 (&joined["seat"], &joined["n"]),
-                (&seats[index], &json!(ROUNDS * INPUTS))
+                (&seats[index], &json!(rounds * INPUTS))
             );
-            back.send(&game_match, ROUNDS * INPUTS + 1, json!({"add": 0})).await;
-            back.push_where("the next step", |push| push["data"]["sum"] == 2 * ROUNDS * INPUTS)
+            back.send(&game_match, rounds * INPUTS + 1, json!({"add": 0})).await;
+            back.push_where("the next step", |push| push["data"]["sum"] == 2 * rounds * INPUTS)
                 .await;
         }
     }
@@ -218,7 +229,7 @@ async fn move_between_versions(module: &str, backups: Backups) {
 #[ignore = "needs released"]
 async fn players_on_nodes_of_both_versions_talk_travel_and_are_matched() {
     let released = Released::find();
-    let cluster = both(&released, TestCluster::builder(2)).await;
+    let cluster = both(&released, TestCluster::builder(2), &["courier", "counter", "duel"]).await;
     cluster.ops(NOW).publish(&released.component("sprint")).await;
     for (here, there) in [(THEN, NOW), (NOW, THEN)] {
         let ana = cluster.node(here).guest(Encoding::Json).await;

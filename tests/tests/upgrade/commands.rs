@@ -149,6 +149,10 @@ async fn every_command_and_option_of_the_released_version_is_understood() {
         lines.len() > 40,
         "the help of the released version was not understood: {lines:?}"
     );
+    // Other names of options, which `--help` does not show.
+    for line in ["load echo --floor", "operator add --classes view"] {
+        lines.push((line.split(' ').map(Into::into).collect(), Vec::new()));
+    }
     let refusals = stream::iter(&lines).map(|(command, words)| {
         let then = &then;
         async move {
@@ -165,8 +169,9 @@ async fn every_command_and_option_of_the_released_version_is_understood() {
     assert!(refusals.is_empty(), "not understood any more:\n{}", refusals.join("\n"));
 }
 
-/// What operators' scripts ask, in order. `FILE` is a component, `OUT` a file to be written, `PLAYER` who sits in the match `hall`.
-const ORDERS: [&str; 36] = [
+/// What operators' scripts ask, in order. `FILE` is a component, `OUT` a file to be written, `DIR` a new data directory, `PLAYER`
+/// who sits in the match `hall`.
+const ORDERS: [&str; 39] = [
     "module check FILE",
     "module publish FILE",
     "module list",
@@ -184,6 +189,7 @@ const ORDERS: [&str; 36] = [
     "match kick hall PLAYER --reason loud",
     "match end hall",
     "records --module echo",
+    "records --recorded",
     "content put items duel FILE",
     "content list items",
     "content get items duel",
@@ -202,6 +208,8 @@ const ORDERS: [&str; 36] = [
     "operator list",
     "join nowhere",
     "module remove echo@0000",
+    "module remove echo@0000 --force",
+    "store migrate --data-dir DIR",
     "node forget nobody",
 ];
 
@@ -214,7 +222,10 @@ async fn what_commands_print_for_scripts_has_every_field_that_it_had() {
         let dir = tempfile::tempdir().expect("a directory");
         let (file, out) = (dir.path().join("echo.wasm"), dir.path().join("hall.recording"));
         std::fs::write(&file, released.component("echo")).expect("there is room");
-        let mut node = NodeSpec::new("rook", dir.path()).program(node).spawn();
+        let mut node = NodeSpec::new("rook", dir.path())
+            .program(node)
+            .set("modules.echo.record", "all")
+            .spawn();
         node.ready().await;
         node.ops().publish(&released.component("echo")).await;
         let ana = node.guest(Encoding::Json).await;
@@ -228,12 +239,13 @@ async fn what_commands_print_for_scripts_has_every_field_that_it_had() {
             let words = order.split(' ').map(|word| match word {
                 "FILE" => file.to_str().expect("a plain path"),
                 "OUT" => out.to_str().expect("a plain path"),
+                "DIR" => dir.path().to_str().expect("a plain path"),
                 "PLAYER" => ana.player(),
                 word => word,
             });
             let mut words: Vec<&str> = words.collect();
             words.push("--json");
-            if !order.starts_with("module check") {
+            if !order.starts_with("module check") && !order.starts_with("store") {
                 words.extend(["--ops", &ops]);
             }
             if order.starts_with("records") {
@@ -244,7 +256,11 @@ async fn what_commands_print_for_scripts_has_every_field_that_it_had() {
             }
             let output = run(command, &words, &[]).await;
             let text = String::from_utf8_lossy(&output.stdout);
-            let printed: Value = serde_json::from_str(&text).unwrap_or(Value::Null);
+            let mut printed: Value = serde_json::from_str(&text).unwrap_or(Value::Null);
+            if order.starts_with("store migrate") {
+                // A later version has more migrations.
+                printed["to"] = printed["to"].is_u64().into();
+            }
             answers.push(json!({"exit": output.status.code(), "printed": printed}));
         }
         answers

@@ -28,6 +28,7 @@ fn write_files(dir: &Path) {
     write("webhooks", "whsec_ZXhhbXBsZS1vbmx5LW1ha2UteW91ci1vd24=\n");
     write("headers", "Authorization: Bearer 0123456789\n");
     std::fs::create_dir(dir.join("page")).expect("there is room");
+    write("page/index.html", "<!doctype html>\n");
     let key = || KeyPair::generate().expect("a key can be made");
     let mut authority = CertificateParams::new(Vec::new()).expect("no names");
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);

@@ -11,16 +11,20 @@ use serde_json::Value;
 use super::comparison::Comparison;
 use super::conversation::{Conversation, Said};
 use super::kept::{Kept, now_ms, renewed};
-use super::released::Released;
+use super::released::{Released, share_compiled};
 
 const FILLED: &str = include_str!("filled.txt");
 const SEEN: &str = include_str!("seen.txt");
 const PLAYED_ON: &str = include_str!("played_on.txt");
 
 /// How the node is configured that fills a database. It has its own secret: that of kept tokens must not change with the harness.
-const SETTINGS: [(&str, &str); 7] = [
+const SETTINGS: [(&str, &str); 11] = [
     ("cluster.secret", "the secret of a cluster whose database is kept"),
     ("cluster.profile", "lan"),
+    ("auth.renames", "1"),
+    ("modules.duel.record", "all"),
+    ("reads.top.module", "tally"),
+    ("reads.top.cache", "0s"),
     ("queues.duel.module", "duel"),
     ("queues.duel.match_on", "mode"),
     ("queues.duel.expires", "1h"),
@@ -38,6 +42,8 @@ const OF_THE_MOMENT: &[&str] = &[
     "nodes",
     "resumed",
     "seq",
+    "now",
+    "retry_ms",
     "waited_ms",
     "oldest_ms",
     "estimate_ms",
@@ -190,6 +196,7 @@ async fn check_kept(empty: Builder, kept: &Kept, folder: &str) {
     kept.load_database(&format!("{folder}/database.sql"), place.store_url(), beside.kept_at_ms)
         .await;
     let mut spec = NodeSpec::new(&beside.node, place.dir());
+    share_compiled(&mut spec, place.dir());
     for (key, value) in &beside.settings {
         spec.set(key, value);
     }

@@ -9,18 +9,38 @@ use serde_json::{Value, json};
 
 use super::comparison::Comparison;
 use super::conversation::{Conversation, lines};
-use super::released::Released;
+use super::released::{Released, share_compiled};
 
 const SCRIPT: &str = include_str!("conversation.txt");
+
+/// The routes of the clients' listener that the table in protocol.md leaves to other pages.
+const FURTHER_ROUTES: [(&str, &str); 4] = [
+    ("POST", "/v1/auth/export"),
+    ("POST", "/v1/auth/erase"),
+    ("POST", "/v1/hooks/{name}"),
+    ("GET", "/v1/reads/{name}"),
+];
+
+/// How the path of a call ends that is meant to find nothing. Such a call does not show that its route is there.
+const NOTHING: &str = "/nothing";
 
 /// A node alone that has what the script asks for.
 async fn node(name: &str, released: &Released, is_released: bool, dir: &std::path::Path) -> NodeProcess {
     let mut spec = NodeSpec::new(name, dir);
+    share_compiled(&mut spec, dir);
     if is_released {
         spec.program(&released.program());
     }
     for (key, value) in [
         ("ops.faults", "true"),
+        ("listen.datagrams", "127.0.0.1:0"),
+        ("auth.renames", "1"),
+        ("modules.duel.record", "all"),
+        ("hooks.paid.module", "sprint"),
+        ("hooks.paid.check", "token"),
+        ("hooks.paid.secret", "what the sender of payments knows"),
+        ("reads.boots.module", "sprint"),
+        ("reads.boots.function", "buy"),
         ("queues.duel.module", "duel"),
         ("queues.duel.match_on", "mode"),
         ("queues.duel.skill.property", "skill"),
@@ -52,6 +72,14 @@ async fn what_clients_and_operators_of_the_released_version_say_is_answered_as_i
         let (then, now) = tokio::join!(said(true), said(false));
         let mut comparison = Comparison::of_two();
         for (then, now) in then.iter().zip(&now) {
+            let (status, code) = (&then.heard["http"], &then.heard["code"]);
+            let is_stray = status == 405 || status == 404 && code == "unknown_type";
+            assert!(
+                !is_stray || then.line.split(' ').any(|word| word.ends_with(NOTHING)),
+                "{}: a node without the route answers the same: {}",
+                then.line,
+                then.heard
+            );
             comparison.compare(
                 &format!("{encoding:?} {}", then.line),
                 &settled(&then.heard),
@@ -62,10 +90,20 @@ async fn what_clients_and_operators_of_the_released_version_say_is_answered_as_i
     }
 }
 
-/// Without what is drawn by lot: a party's code (a refusal's has the same name, and is compared), and the world of the arena, which is the
-/// only one that speaks in bytes.
+/// Without what is drawn by lot: a party's code (a refusal's has the same name, and is compared), the texts of an offer of datagrams,
+/// and the world of the arena, which is the only one that speaks in bytes.
 fn settled(heard: &Value) -> Value {
     let mut heard = heard.clone();
+    for path in [
+        "/datagrams/url",
+        "/datagrams/ticket",
+        "/datagrams/hashes/0",
+        "/datagrams/hashes/1",
+    ] {
+        if let Some(Value::String(text)) = heard.pointer_mut(path) {
+            text.clear();
+        }
+    }
     let drawn = match heard["type"].as_str() {
         Some("party.state") => "code",
         Some("match.data") if heard["data"].is_string() => "data",
@@ -153,34 +191,59 @@ async fn the_conversation_has_every_request_and_route_of_the_released_version() 
         .collect();
 
     // Clients' routes are the rows of a table that begin with a path, and all are posts.
-    let page = released.source("docs/protocol.md");
+    let page = released.source("docs/reference/protocol.md");
     let cells = page
         .lines()
         .filter_map(|row| row.strip_prefix("| `")?.split('`').next());
     let paths = cells.filter(|cell| cell.starts_with('/'));
-    let mut routes: Vec<(String, &str)> = paths.map(|path| ("POST".into(), path)).collect();
+    let mut routes: Vec<Route> = paths.map(|path| ("POST".into(), path.into())).collect();
     assert!(routes.len() > 5, "the table of routes was not understood: {routes:?}");
-    let dir = tempfile::tempdir().expect("a directory");
-    let node = node("rook", &released, true, dir.path()).await;
-    let (_, document) = node.ops().get("/v1/openapi.json").await;
-    for (path, methods) in document["paths"].as_object().expect("operators have routes") {
-        let methods = methods.as_object().expect("a path has methods").keys();
-        routes.extend(methods.map(|method| (method.to_uppercase(), path.as_str())));
-    }
+    routes.extend(FURTHER_ROUTES.map(|(method, path)| (method.into(), path.into())));
+    routes.extend(routes_of_operators(&released, true).await);
     for (method, path) in routes {
-        let is_called = lines(SCRIPT).any(|line| line.what.starts_with(&method) && is_of_route(line.rest, path));
+        let is_called = lines(SCRIPT).any(|line| line.what.starts_with(&method) && is_of_route(line.rest, &path));
         // metrics.rs compares the metrics. The document describes the other routes, in words that may change.
-        if !is_called && !["/metrics", "/v1/openapi.json"].contains(&path) {
+        if !is_called && !["/metrics", "/v1/openapi.json"].contains(&path.as_str()) {
             missing.push(format!("{method} {path}"));
         }
     }
     assert!(missing.is_empty(), "add these to conversation.txt: {missing:?}");
 }
 
+/// The conversation alone can miss this: without `/v1/matches/{target}/profile`, that path is taken for a zone, and not found either.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs released"]
+async fn every_route_that_the_released_version_has_for_operators_is_there() {
+    let released = Released::find();
+    let (mut gone, now) = tokio::join!(
+        routes_of_operators(&released, true),
+        routes_of_operators(&released, false)
+    );
+    gone.retain(|route| !now.contains(route));
+    assert!(gone.is_empty(), "not there any more: {gone:?}");
+}
+
+/// A method and a path.
+type Route = (String, String);
+
+/// The routes in a node's OpenAPI document, which is made of the same table as its router.
+async fn routes_of_operators(released: &Released, is_released: bool) -> Vec<Route> {
+    let dir = tempfile::tempdir().expect("a directory");
+    let node = node("rook", released, is_released, dir.path()).await;
+    let (_, document) = node.ops().get("/v1/openapi.json").await;
+    let mut routes = Vec::new();
+    for (path, methods) in document["paths"].as_object().expect("operators have routes") {
+        let methods = methods.as_object().expect("a path has methods").keys();
+        routes.extend(methods.map(|method| (method.to_uppercase(), path.clone())));
+    }
+    routes
+}
+
 /// Whether a call has the path of a route such as `/v1/matches/{id}/end`.
 fn is_of_route(call: &str, route: &str) -> bool {
     let path = call.split([' ', '?']).next().unwrap_or_default();
     let mut parts = path.split('/').zip(route.split('/'));
-    path.split('/').count() == route.split('/').count()
+    !path.ends_with(NOTHING)
+        && path.split('/').count() == route.split('/').count()
         && parts.all(|(part, name)| part == name || name.starts_with('{'))
 }

@@ -18,7 +18,7 @@ use tempfile::TempDir;
 const ALL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/kept");
 
 /// The formats of all releases.
-const FORMATS: [u32; 3] = [1, 2, 6];
+const FORMATS: [u32; 4] = [1, 2, 6, 8];
 
 /// The directory in which the files of the released version stay after the tests, to become the next kept format.
 const VARIABLE: &str = "ROOKERY_KEEP";

@@ -1,6 +1,7 @@
 //! Recordings of the released version and of earlier ones replay to the same state in this one, with the same outputs.
 
-use rookery_tests::harness::{Client, Encoding, NodeProcess, TestCluster, rookery_binary, until};
+use rookery_test_guest::tape;
+use rookery_tests::harness::{Client, Encoding, NodeProcess, TestCluster, eventually, rookery_binary, until};
 use serde_json::{Value, json};
 
 use super::comparison::Comparison;
@@ -40,7 +41,11 @@ async fn what_the_released_version_recorded_is_replayed_to_the_same_state() {
     let released = Released::find();
     let dir = tempfile::tempdir().expect("a directory");
     let kept = Kept::to_write();
-    let cluster = TestCluster::builder(1).program_on(0, &released.program()).start().await;
+    let cluster = TestCluster::builder(1)
+        .program_on(0, &released.program())
+        .set("modules.tape.record", "all")
+        .start()
+        .await;
     let node = cluster.node(0);
     let players = [node.guest(Encoding::Json).await, node.guest(Encoding::Json).await];
     for (module, input) in played() {
@@ -66,8 +71,30 @@ async fn what_the_released_version_recorded_is_replayed_to_the_same_state() {
             let _ = player.ask("match.leave", json!({"match": target})).await;
         }
     }
+    keep_whole(&released, node, &players, &kept).await;
     drop(cluster);
     replay_all(&kept).await;
+}
+
+/// Records a match across an upgrade. That gives two chapters, which have a file format of their own.
+async fn keep_whole(released: &Released, node: &NodeProcess, players: &[Client], kept: &Kept) {
+    let ops = node.ops();
+    ops.publish(&tape("1.0.0").component()).await;
+    let target = players[0].create("tape").await;
+    for player in players {
+        player.join(&target).await.unwrap();
+    }
+    say(players, &target, &json!(1)).await;
+    ops.publish(&tape("2.0.0").component()).await;
+    let path = format!("/v1/matches/{target}/upgrade");
+    eventually("it is upgraded", async || ops.post(&path, json!({})).await.0 == 200).await;
+    say(players, &target, &json!(2)).await;
+    let file = "recordings/tape.recording";
+    let then = until("the export has both chapters", async || {
+        let then = recorded(released, node, &target, &kept.path(file)).await?;
+        kept.bytes(file).starts_with(b"rookrec\x02").then_some(then)
+    });
+    kept.write("recordings/tape.txt", then.await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

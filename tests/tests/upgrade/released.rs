@@ -3,8 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use rookery_tests::harness::NodeSpec;
+
 /// The directory that `scripts/tools/released` made: `rookery`, and `source` with the repository as it was released.
 const VARIABLE: &str = "ROOKERY_RELEASED";
+
+/// The same for 0.2.0, made by `scripts/tools/released --earlier`.
+const EARLIER: &str = "ROOKERY_EARLIER";
 
 /// The script behind the component `tally`.
 const TALLY: &str = include_str!("tally.ts");
@@ -21,11 +26,17 @@ impl Released {
         Self { dir: dir.into() }
     }
 
+    /// 0.2.0, for the tests of what its nodes lack. Mark the test as ignored, with the reason "needs earlier".
+    pub(super) fn earlier() -> Self {
+        let dir = std::env::var_os(EARLIER).expect("`scripts/test all` builds 0.2.0");
+        Self { dir: dir.into() }
+    }
+
     pub(super) fn program(&self) -> PathBuf {
         self.dir.join("rookery")
     }
 
-    /// A file of the repository as it was released. Paths are those of e33e6ba: check them when another commit is released.
+    /// A file of the repository as it was released. Paths are those of 1eb9e4eb: check them when another commit is released.
     pub(super) fn source(&self, path: &str) -> String {
         let path = self.dir.join("source").join(path);
         std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
@@ -53,6 +64,16 @@ impl Released {
         let output = tokio::task::block_in_place(|| command.output()).expect("the program starts");
         assert!(output.status.success(), "{output:?}");
         std::fs::read(dir.path().join("match.wasm")).expect("it was built")
+    }
+}
+
+/// Lets a node below `dir` use the compiled code that the nodes of a `TestCluster` share.
+pub(super) fn share_compiled(spec: &mut NodeSpec, dir: &Path) {
+    // The harness links the compiled modules only into a data directory that exists.
+    std::fs::create_dir_all(dir.join(spec.name())).expect("there is room");
+    let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
+    if let Some(cache) = cache.or_else(|| Some(std::env::home_dir()?.join(".cache"))) {
+        spec.set("node.engines_dir", cache.join("rookery/engines").display());
     }
 }
 

@@ -1,4 +1,4 @@
-//! The released version knows the rows of synced state by their keys alone. A match does so too for as long as a node of that version has
+//! Version 0.2.0 knows the rows of synced state by their keys alone. A match does so too for as long as a node of that version has
 //! its copy, and tells rows apart afterwards.
 
 use rookery_tests::harness::placed::{create_on, move_to, pair, seated};
@@ -22,7 +22,7 @@ export default class {
   }
 }"#;
 
-/// The node of this version, and that of the released one.
+/// The node of this version, and that of 0.2.0.
 const NOW: usize = 0;
 const THEN: usize = 1;
 
@@ -43,11 +43,11 @@ async fn tells_rows_apart(player: &Client, id: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
-async fn rows_are_told_apart_only_while_no_released_node_has_a_copy() {
-    let (released, dir) = (Released::find(), tempfile::tempdir().expect("a directory"));
+#[ignore = "needs earlier"]
+async fn rows_are_told_apart_only_while_no_earlier_node_has_a_copy() {
+    let (earlier, dir) = (Released::earlier(), tempfile::tempdir().expect("a directory"));
     let mut cluster = TestCluster::builder(2)
-        .program_on(THEN, &released.program())
+        .program_on(THEN, &earlier.program())
         .start()
         .await;
     let script = dir.path().join("match.js");
@@ -55,7 +55,7 @@ async fn rows_are_told_apart_only_while_no_released_node_has_a_copy() {
     publish_script(&cluster, &script).await;
     let id = create_on(&cluster, "balls", NOW).await;
     assert_eq!(pair(&cluster, NOW, &id).await, (NOW, THEN));
-    // The player's gateway is of the released version.
+    // The player's gateway is of 0.2.0.
     let player = seated(&cluster, THEN, &id).await;
     let file = dir.path().join("balls.recording").display().to_string();
     for owner in [NOW, THEN, NOW] {

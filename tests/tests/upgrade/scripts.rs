@@ -1,6 +1,9 @@
 //! A script is an ordinary component, so the released version runs it too, and keeps it in the same way. Projects that the released
 //! version wrote are tested and built by this one. The other files use `tally.ts` as the released version builds it.
 
+use std::process::Command;
+
+use rookery_mesh_tests::full_scale;
 use rookery_tests::harness::{Encoding, TestCluster, rookery_binary, until};
 use serde_json::json;
 
@@ -43,12 +46,12 @@ const COMPUTES: &str = "export default class {
 }";
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
+#[ignore = "needs earlier"]
 async fn a_module_and_its_recording_keep_the_math_of_their_engine() {
     const THEN: &str = "-0.9055783620066239 0.960170286650366 178482300.96318725 1.0986122886681098 2.1586538444215795 \
         1.8027756377319946 5.6843418860808015e-14";
-    let released = Released::find();
-    let (program, component) = (released.program(), released.build(COMPUTES));
+    let earlier = Released::earlier();
+    let (program, component) = (earlier.program(), earlier.build(COMPUTES));
     let play = async |cluster: &TestCluster| {
         cluster.node(0).ops().publish(&component).await;
         let player = cluster.node(0).guest(Encoding::Json).await;
@@ -81,7 +84,11 @@ async fn a_module_and_its_recording_keep_the_math_of_their_engine() {
 async fn a_project_of_the_released_version_passes_its_tests_and_is_built() {
     let released = Released::find();
     let dir = tempfile::tempdir().expect("a directory");
-    for template in ["realtime", "turn-based", "zone", "arena", "cards"] {
+    let templates: &[&str] = match full_scale() {
+        true => &["realtime", "turn-based", "zone", "arena", "cards", "physics"],
+        false => &["arena", "cards"],
+    };
+    for &template in templates {
         let path = dir.path().join(template);
         let project = path.to_str().expect("a plain path");
         printed(
@@ -89,6 +96,12 @@ async fn a_project_of_the_released_version_passes_its_tests_and_is_built() {
             &["new", project, "--lang", "ts", "--template", template],
         )
         .await;
+        if template == "physics" {
+            let mut npm = Command::new("npm");
+            npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+            let installed = npm.current_dir(&path).output().expect("npm is installed");
+            assert!(installed.status.success(), "{installed:?}");
+        }
         printed(rookery_binary(), &["test", project]).await;
         // Its page is built by Vite.
         if template == "cards" {

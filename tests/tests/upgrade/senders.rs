@@ -1,4 +1,4 @@
-//! A match whose backup is of the released version is told nothing, and draws nothing, that the backup would replay differently.
+//! A match whose backup is of 0.2.0 is told nothing, and draws nothing, that the backup would replay differently.
 
 use rookery_tests::harness::placed::{create_on, move_to, pair, seated};
 use rookery_tests::harness::{Client, TestCluster, publish_script};
@@ -8,7 +8,7 @@ use super::released::Released;
 
 const KEEP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/guests/keep/match.ts");
 
-/// The node of this version, and that of the released one.
+/// The node of this version, and that of 0.2.0.
 const NOW: usize = 0;
 const THEN: usize = 1;
 
@@ -27,11 +27,11 @@ async fn heard(player: &Client, key: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs released"]
-async fn a_released_backup_follows_refusals_transfers_and_failed_draws_and_a_released_sender_is_refused() {
-    let released = Released::find();
+#[ignore = "needs earlier"]
+async fn an_earlier_backup_follows_refusals_transfers_and_failed_draws_and_an_earlier_sender_is_refused() {
+    let earlier = Released::earlier();
     let cluster = TestCluster::builder(2)
-        .program_on(THEN, &released.program())
+        .program_on(THEN, &earlier.program())
         .start()
         .await;
     publish_script(&cluster, KEEP).await;
@@ -54,7 +54,7 @@ async fn a_released_backup_follows_refusals_transfers_and_failed_draws_and_a_rel
     guard.send(&keep, 1, json!({"fail": true})).await;
     guard.send(&keep, 2, json!({"draw": true})).await;
     let drawn = heard(&guard, "drawn").await;
-    // The released node replays the records that it has got as the backup.
+    // The older node replays the records that it has got as the backup.
     move_to(&cluster, &keep, THEN).await;
     guard.send(&keep, 3, json!({"draw": true})).await;
     assert_ne!(heard(&guard, "drawn").await, drawn);

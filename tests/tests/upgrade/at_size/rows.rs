@@ -6,7 +6,7 @@ use rookery_tests::harness::SqlConnection;
 type Table = (&'static str, usize, u64, &'static str, &'static str);
 
 /// `OWNER` is one of the players, `ID` another id for each row, `NOW` the time, and `BYTES` a small value.
-const TABLES: [Table; 10] = [
+const TABLES: [Table; 12] = [
     (
         "players",
         1,
@@ -71,6 +71,14 @@ const TABLES: [Table; 10] = [
         "id, name, name_key, open, max_members, created_at",
         "ID, 'Group ' || i, 'group ' || i, 1, 50, NOW",
     ),
+    (
+        "receipt_accounts",
+        21,
+        10,
+        "player, debt_ms, at, answer_bytes",
+        "ID, 0, NOW, 0",
+    ),
+    ("group_sizes", 22, 100, "id, members", "ID, 0"),
 ];
 
 /// Returns the number of rows in all tables.
