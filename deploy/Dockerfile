@@ -8,7 +8,7 @@ FROM rust:1-slim-bookworm AS build
 WORKDIR /src
 RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev && rm -rf /var/lib/apt/lists/*
 COPY . .
-RUN cargo build --profile dist --locked --bin rookery && scripts/tools/licences > THIRD-PARTY-LICENSES
+RUN cargo build --profile dist --locked -p rookery --bin rookery && scripts/tools/licences > THIRD-PARTY-LICENSES
 
 FROM debian:bookworm-slim
 RUN useradd --system --uid 10001 --home-dir /var/lib/rookery --create-home rookery
