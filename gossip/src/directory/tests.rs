@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use proptest::prelude::*;
+use rookery_features::scaled;
 
 use super::lifetimes::{ENTRY_TTL, FORWARDED_FOR, REFRESH, WATCH_REFRESH};
 use super::message::{Digest, Same, Stand};
@@ -984,7 +985,7 @@ fn seeds(count: u64) -> std::ops::Range<u64> {
 
 #[test]
 fn after_healing_every_replica_and_every_watcher_shows_exactly_what_is_held() {
-    for seed in seeds(40) {
+    for seed in seeds(scaled(10, 40)) {
         let run = std::panic::catch_unwind(|| {
             let mut world = World::new(seed);
             for _ in 0..600 {

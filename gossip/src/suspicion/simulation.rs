@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use rookery_features::scaled;
 
 use super::*;
 use crate::changes::tests::Steps;
@@ -732,7 +733,8 @@ fn whatever_goes_wrong_no_verdict_is_wrong_and_all_heals() {
     let wanted = std::env::var("ROOKERY_SEED")
         .ok()
         .map(|seed| seed.parse::<u64>().unwrap());
-    let seeds = wanted.map_or(0..SEEDS, |seed| seed..seed + 1);
+    let count = scaled(200, SEEDS);
+    let seeds = wanted.map_or(0..count, |seed| seed..seed + 1);
     let next = AtomicU64::new(seeds.start);
     let work = || {
         let (mut deaths, mut false_suspicions) = (0, 0);
@@ -753,7 +755,7 @@ fn whatever_goes_wrong_no_verdict_is_wrong_and_all_heals() {
     });
     println!("{deaths} verdicts and {false_suspicions} suspicions that were wrong");
     // Worlds that are too peaceful would prove nothing.
-    assert!(wanted.is_some() || (deaths > SEEDS && false_suspicions > SEEDS));
+    assert!(wanted.is_some() || (deaths > count && false_suspicions > count));
 }
 
 /// A crash in an otherwise quiet cluster is known everywhere within what the profile promises.

@@ -105,7 +105,7 @@ fn every_seed_keeps_every_promise() {
         return run_and_show(seed);
     }
     let first = variable("ROOKERY_SIM_FIRST").unwrap_or(0);
-    let seeds = first..first + variable("ROOKERY_SIM_SEEDS").unwrap_or(SEEDS);
+    let seeds = first..first + variable("ROOKERY_SIM_SEEDS").unwrap_or(rookery_features::scaled(10, SEEDS));
     let next = AtomicU64::new(seeds.start);
     let failures = Mutex::new(Vec::new());
     let kept = Mutex::new(Vec::new());

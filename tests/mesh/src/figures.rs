@@ -52,12 +52,6 @@ impl fmt::Display for Figures {
     }
 }
 
-/// Whether a test should run at the length that its promise is about, rather than at what every run of all tests can spend:
-/// `ROOKERY_SCALE=full`.
-pub fn full_scale() -> bool {
-    std::env::var("ROOKERY_SCALE").is_ok_and(|scale| scale == "full")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

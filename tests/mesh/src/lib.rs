@@ -21,7 +21,7 @@ pub use binary::workspace_binary;
 pub use clock::{now_us, used_us};
 pub use cluster::MeshCluster;
 pub use eventually::{LOOK_EVERY, PATIENCE, eventually, until, until_within};
-pub use figures::{Figures, full_scale};
+pub use figures::Figures;
 pub use lines::Lines;
 pub use order::{Answer, Event, EventKind, Numbered, Order, Pace, Report, Said, Seen, Setup, Tally, Try};
 pub use ports::free_ports;

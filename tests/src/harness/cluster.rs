@@ -26,6 +26,7 @@ pub struct Builder {
     programs: Vec<(usize, PathBuf)>,
     /// The PostgreSQL server that holds the cluster's database; none for a SQLite file.
     postgres: Option<String>,
+    compiles_alone: bool,
 }
 
 impl Builder {
@@ -35,6 +36,7 @@ impl Builder {
             settings: Vec::new(),
             programs: Vec::new(),
             postgres: None,
+            compiles_alone: false,
         }
     }
 
@@ -61,6 +63,12 @@ impl Builder {
     /// Shortens leases and time-outs (`Timing::SHORT`): a node's lease lasts 5 s instead of 10.
     pub fn short_timing(self) -> Self {
         self.set("cluster.timing", "short")
+    }
+
+    /// See [`NodeSpec::compiling_alone`].
+    pub fn compiling_alone(mut self) -> Self {
+        self.compiles_alone = true;
+        self
     }
 
     /// Sets a configuration key on one node.
@@ -121,6 +129,9 @@ impl Builder {
             }
             for (_, program) in self.programs.iter().filter(|(node, _)| *node == index) {
                 spec.program(program);
+            }
+            if self.compiles_alone {
+                spec.compiling_alone();
             }
             match nodes.first() {
                 None => {

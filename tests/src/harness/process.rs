@@ -27,6 +27,7 @@ pub struct NodeSpec {
     arguments: Vec<String>,
     environment: BTreeMap<String, String>,
     working_dir: PathBuf,
+    compiles_alone: bool,
 }
 
 impl NodeSpec {
@@ -49,6 +50,7 @@ impl NodeSpec {
             arguments: Vec::new(),
             environment: BTreeMap::new(),
             working_dir: dir.into(),
+            compiles_alone: false,
         }
     }
 
@@ -79,8 +81,27 @@ impl NodeSpec {
         self
     }
 
+    /// The node finds no module compiled by another one: for tests of what happens while it compiles.
+    pub fn compiling_alone(&mut self) -> &mut Self {
+        self.compiles_alone = true;
+        self
+    }
+
+    /// Links the node's cache of compiled modules to that of the whole run, if `scripts/test` has made one. A node that has to create its
+    /// data directory, or has a cache, is left alone.
+    fn share_modules(&self) {
+        if let Some(shared) = std::env::var_os("ROOKERY_TEST_COMPILED")
+            && let Some(data_dir) = self.environment.get(&variable_of("node.data_dir"))
+            && self.program.is_none()
+            && !self.compiles_alone
+        {
+            let _ = std::os::unix::fs::symlink(shared, self.working_dir.join(data_dir).join("modules"));
+        }
+    }
+
     /// Starts the process and waits for nothing.
     pub fn spawn(&self) -> NodeProcess {
+        self.share_modules();
         let mut command = Command::new(self.program.as_deref().unwrap_or_else(|| rookery_binary()));
         command.args([
             "node",

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use rookery_features::scaled;
 use rookery_test_proxy::Trouble;
 use rookery_tests::harness::{Network, Relays, TestCluster, eventually};
 use serde_json::json;
@@ -66,7 +67,7 @@ async fn kill_nodes(profile: &str, kills: usize, limit_ms: u128) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn killed_nodes_lose_nothing_on_a_lan() {
-    kill_nodes("lan", size(3, 10), 3_000).await;
+    kill_nodes("lan", size(scaled(1, 3), 10), 3_000).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,7 @@
 //! Whatever a client sends, it gets the code of the contract, its connection goes on where the contract says so, and nobody
 //! else feels it.
 
+use rookery_features::scaled;
 use rookery_protocol::PlayerId;
 use rookery_tests::harness::Tokens;
 use rookery_tests::harness::{Account, Closing, Encoding, Ops, Socket, TestCluster, hostile};
@@ -819,14 +820,11 @@ async fn one_player_has_so_many_matches_and_no_more_however_fast_they_ask() {
     }
 }
 
-/// Numbered inputs of the flood.
-const INPUTS: u64 = 10_000;
-
 /// How many a client sends again before it looks whether they came.
 const WINDOW: u64 = 250;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ten_thousand_rapid_inputs_are_refused_by_rate_and_applied_in_order_once_sent_again() {
+async fn thousands_of_rapid_inputs_are_refused_by_rate_and_applied_in_order_once_sent_again() {
     let cluster = TestCluster::builder(1)
         .set("limits.inputs", "1000/s burst 300")
         .start()
@@ -852,13 +850,14 @@ async fn flood(cluster: &TestCluster, encoding: Encoding) -> (u64, u64) {
     let client = cluster.node(0).guest(encoding).await;
     let target = client.create("echo").await;
     client.join(&target).await.unwrap();
-    for n in 1..=INPUTS {
+    let inputs: u64 = scaled(2_000, 10_000);
+    for n in 1..=inputs {
         client.send(&target, n, json!({"n": n})).await;
     }
-    let (mut heard, mut acked, mut refused, mut sent) = (0, 0, 0, INPUTS);
+    let (mut heard, mut acked, mut refused, mut sent) = (0, 0, 0, inputs);
     // The end of the window that was sent last.
     let mut upto = 0;
-    while heard < INPUTS || acked < INPUTS {
+    while heard < inputs || acked < inputs {
         let push = client.next_push().await.expect("the connection stays open");
         match push["type"].as_str() {
             Some("match.data") => {
@@ -880,8 +879,8 @@ async fn flood(cluster: &TestCluster, encoding: Encoding) -> (u64, u64) {
             }
             Some("match.resend") => {
                 let from = push["n"].as_u64().unwrap();
-                assert!(from > heard && from <= INPUTS, "asked for {from} after {heard}");
-                upto = (from + WINDOW - 1).min(INPUTS);
+                assert!(from > heard && from <= inputs, "asked for {from} after {heard}");
+                upto = (from + WINDOW - 1).min(inputs);
                 for n in from..=upto {
                     client.send(&target, n, json!({"n": n})).await;
                 }
@@ -890,9 +889,9 @@ async fn flood(cluster: &TestCluster, encoding: Encoding) -> (u64, u64) {
             Some("match.players") => {}
             _ => panic!("unexpected: {push}"),
         }
-        if heard == upto && upto > 0 && upto < INPUTS {
+        if heard == upto && upto > 0 && upto < inputs {
             let from = upto + 1;
-            upto = (upto + WINDOW).min(INPUTS);
+            upto = (upto + WINDOW).min(inputs);
             for n in from..=upto {
                 client.send(&target, n, json!({"n": n})).await;
             }
@@ -904,10 +903,10 @@ async fn flood(cluster: &TestCluster, encoding: Encoding) -> (u64, u64) {
     let applied = client
         .ask(
             "match.send",
-            json!({"match": target, "n": INPUTS + 1, "data": {"n": "last"}}),
+            json!({"match": target, "n": inputs + 1, "data": {"n": "last"}}),
         )
         .await;
-    assert_eq!(applied.unwrap()["n"], INPUTS + 1);
+    assert_eq!(applied.unwrap()["n"], inputs + 1);
     (refused, sent)
 }
 

@@ -42,7 +42,10 @@ impl Demo {
             if opened.await.expect("reading does not panic") {
                 let demo = Self { child, port };
                 let log = std::fs::read_to_string(log).unwrap();
-                assert!(!log.contains("open files") && !log.contains("development build"), "{log}");
+                assert!(
+                    !log.contains("open files") && !log.contains("development build"),
+                    "{log}"
+                );
                 return demo;
             }
             // A port was taken: it says so and ends.

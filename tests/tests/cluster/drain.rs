@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use rand::RngExt;
+use rookery_features::scaled;
 use rookery_protocol::client::Tree;
 use rookery_tests::harness::{
     Account, Client, Encoding, Frame, Refused, Socket, TestCluster, Trouble, eventually, ledger,
@@ -392,9 +393,8 @@ struct Visit {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolling_restart_drops_nobody() {
-    const TABLES: usize = 20;
-    const PLAYERS: usize = 200;
     const DEADLINE: Duration = Duration::from_secs(8);
+    let (table_count, players): (usize, usize) = scaled((4, 40), (20, 200));
     let mut cluster = TestCluster::builder(3)
         .set("limits.accounts", "100000/s burst 100000")
         .start()
@@ -402,7 +402,7 @@ async fn a_rolling_restart_drops_nobody() {
     cluster.publish("echo").await;
     let first = cluster.node(0).guest(Encoding::Json).await;
     let mut tables = Vec::new();
-    for _ in 0..TABLES {
+    for _ in 0..table_count {
         tables.push(tokio::sync::Mutex::new(first.create("echo").await));
     }
     drop(first);
@@ -414,17 +414,17 @@ async fn a_rolling_restart_drops_nobody() {
         heard: AtomicU64::new(0),
         over: AtomicBool::new(false),
     });
-    let accounts = join_all((0..PLAYERS).map(|no| Account::guest(cluster.node(no % 3).client_address()))).await;
+    let accounts = join_all((0..players).map(|no| Account::guest(cluster.node(no % 3).client_address()))).await;
     let mut playing = Vec::new();
     for (no, account) in accounts.into_iter().enumerate() {
         let (round, address) = (Arc::clone(&round), cluster.node(no % 3).client_address());
         let encoding = [Encoding::Json, Encoding::MsgPack][no % 2];
         playing.push(tokio::spawn(async move {
-            round.play(account, address, encoding, no % TABLES).await
+            round.play(account, address, encoding, no % table_count).await
         }));
     }
     eventually("all play", async || {
-        round.heard.load(Ordering::Relaxed) > 2 * PLAYERS as u64
+        round.heard.load(Ordering::Relaxed) > 2 * players as u64
     })
     .await;
 
@@ -444,7 +444,7 @@ async fn a_rolling_restart_drops_nobody() {
     }
     let heard = round.heard.load(Ordering::Relaxed);
     eventually("all play on", async || {
-        round.heard.load(Ordering::Relaxed) > heard + 2 * PLAYERS as u64
+        round.heard.load(Ordering::Relaxed) > heard + 2 * players as u64
     })
     .await;
     round.over.store(true, Ordering::Relaxed);
@@ -458,7 +458,7 @@ async fn a_rolling_restart_drops_nobody() {
         "{moved} sessions were sent away, players heard of {} failed matches, errors {errors:?}",
         failed.len()
     );
-    assert!(moved >= PLAYERS as u64, "everybody was on a node that left");
+    assert!(moved >= players as u64, "everybody was on a node that left");
     for code in errors.keys() {
         assert!(DOCUMENTED.contains(&code.as_str()), "{code} is not documented");
     }

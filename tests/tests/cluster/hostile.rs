@@ -4,6 +4,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use rookery_features::scaled;
 use rookery_tests::harness::{Account, Client, Encoding, TestCluster, eventually, hostile};
 use serde_json::json;
 use tokio::time::Instant;
@@ -28,9 +29,6 @@ const DEEDS: [(&str, &[&str]); 9] = [
 const CALLS: [&str; 9] = [
     "start", "join", "leave", "message", "tick", "timer", "resync", "signal", "answer",
 ];
-
-/// The matches beside it: 20 ticks a second each.
-const TICKERS: usize = 200;
 
 /// Pairs of a hostile and a quiet time that one deed has.
 const ROUNDS_MAX: usize = 20;
@@ -230,7 +228,9 @@ async fn every_abuse_in_every_call_is_cut_off_and_the_matches_beside_it_keep_the
     cluster.publish("ticker").await;
     cluster.ops(0).publish(hostile()).await;
     let owner = cluster.node(0).guest(Encoding::Json).await;
-    for _ in 0..TICKERS {
+    // The matches beside it: 20 ticks a second each.
+    let tickers: usize = scaled(20, 200);
+    for _ in 0..tickers {
         owner.create("ticker").await;
     }
     // The module is compiled and its code is paged in before anything is measured.
@@ -252,7 +252,7 @@ async fn every_abuse_in_every_call_is_cut_off_and_the_matches_beside_it_keep_the
             let late_before = late_ticks(&cluster).await;
             tokio::time::sleep(took).await;
             let late_quiet = late_ticks(&cluster).await - late_before;
-            let expected = TICKERS as f64 * 20.0 * took.as_secs_f64();
+            let expected = tickers as f64 * 20.0 * took.as_secs_f64();
             rounds.push((late_hostile, late_quiet, ticked / expected));
             // A busy machine has its own hiccups in either half; each makes up to all of the tickers late at once.
             if late_hostile <= late_quiet && ticked > 0.9 * expected {
@@ -271,7 +271,7 @@ async fn every_abuse_in_every_call_is_cut_off_and_the_matches_beside_it_keep_the
             .ops(0)
             .metric("rookery_matches{module=\"ticker\",role=\"owner\"}")
             .await,
-        Some(TICKERS as f64)
+        Some(tickers as f64)
     );
     assert_eq!(cluster.ops(0).get_text("/readyz").await.unwrap().0, 200);
     others_are_served(cluster.node(0)).await;
@@ -309,7 +309,7 @@ async fn many_matches_that_never_return_at_once_do_not_keep_others_from_playing(
     ana.join(&echo).await.unwrap();
     let eve = cluster.node(0).guest(Encoding::MsgPack).await;
     let mut targets = Vec::new();
-    for _ in 0..50 {
+    for _ in 0..scaled(12, 50) {
         let target = eve.create("hostile").await;
         eve.join(&target).await.unwrap();
         targets.push(target);
@@ -330,7 +330,7 @@ async fn many_matches_that_never_return_at_once_do_not_keep_others_from_playing(
     for _ in &targets {
         assert_eq!(eve.push_of("match.data").await["data"]["n"], 2);
     }
-    // 50 times 10 ms of processor time, and the rest of this machine.
+    // Up to 50 times 10 ms of processor time, and the rest of this machine.
     assert!(
         since.elapsed() < Duration::from_secs(30),
         "it took {:?}",

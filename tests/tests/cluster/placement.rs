@@ -54,7 +54,7 @@ async fn a_node_on_an_empty_directory_is_ready_only_with_the_modules_that_are_in
     };
     cluster.node_mut(0).stop();
     Outage::Sqlite(lock).end().await;
-    let mut newcomer = cluster.newcomer("node-2").spawn();
+    let mut newcomer = cluster.newcomer("node-2").compiling_alone().spawn();
     let (_, listed) = newcomer.ready().await.ops().get("/v1/modules").await;
     let module = listed["modules"]
         .as_array()

@@ -58,6 +58,7 @@ async fn with_keys_a_cluster_runs_what_one_of_them_signed_and_nothing_else() {
     let (ours, next) = (keygen(&path("ours")).await, keygen(&path("next")).await);
     keygen(&path("others")).await;
     let mut cluster = TestCluster::builder(3)
+        .compiling_alone()
         .set("modules.keys", format!("{ours},{next}"))
         .start()
         .await;

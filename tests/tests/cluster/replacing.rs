@@ -49,7 +49,7 @@ async fn new_matches_are_of(cluster: &TestCluster, player: &Client, version: &Va
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_serves_the_old_version_for_as_long_as_it_has_not_compiled_the_new_one_and_says_so() {
-    let cluster = TestCluster::start(2).await;
+    let cluster = TestCluster::builder(2).compiling_alone().start().await;
     let (ana, ben) = (
         cluster.node(0).guest(Encoding::Json).await,
         cluster.node(1).guest(Encoding::Json).await,

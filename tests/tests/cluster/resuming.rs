@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use rookery_features::scaled;
 use rookery_tests::harness::{Account, Client, Encoding, Refused, TestCluster, eventually};
 use serde_json::{Value, json};
 
@@ -237,7 +238,7 @@ impl Player {
 
 /// `ROOKERY_STORM=300,180` plays with so many clients for so many seconds.
 fn size() -> (usize, u64) {
-    let given = std::env::var("ROOKERY_STORM").unwrap_or_else(|_| "30,20".into());
+    let given = std::env::var("ROOKERY_STORM").unwrap_or_else(|_| scaled("10,20", "30,20").into());
     let (players, seconds) = given.split_once(',').expect("players,seconds");
     (players.parse().expect("a number"), seconds.parse().expect("a number"))
 }

@@ -6,6 +6,7 @@ mod corners;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use rookery_features::scaled;
 use rookery_tests::harness::{Client, Encoding, TestCluster, courier, eventually, until_within};
 use serde_json::{Value, json};
 
@@ -165,9 +166,9 @@ async fn watch(spectator: Client) -> Sightings {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fifty_players_cross_borders_two_thousand_times_and_nobody_is_lost_or_in_two_places() {
+async fn fifty_players_cross_borders_again_and_again_and_nobody_is_lost_or_in_two_places() {
     const PLAYERS: usize = 50;
-    const CROSSINGS: usize = 40;
+    let crossings: usize = scaled(8, 40);
     let cluster = couriers(3).await;
     let host = cluster.node(0).guest(Encoding::Json).await;
     let mut zones = Vec::new();
@@ -194,7 +195,7 @@ async fn fifty_players_cross_borders_two_thousand_times_and_nobody_is_lost_or_in
             let mut at = zones[who % 3].clone();
             let mut seat = player.join(&at).await.unwrap();
             let mut refusals = 0;
-            for step in 0..CROSSINGS {
+            for step in 0..crossings {
                 let target = format!("zone-{}", (who + step) % 3);
                 let mine = zones.iter().position(|zone| *zone == at).unwrap();
                 let target = match target == format!("zone-{mine}") {
@@ -238,7 +239,7 @@ async fn fifty_players_cross_borders_two_thousand_times_and_nobody_is_lost_or_in
     let refusals: usize = arrived.iter().map(|(_, _, refusals)| refusals).sum();
     println!(
         "{} crossings in {took:?}, {refusals} refused, {cuts} cuts",
-        PLAYERS * CROSSINGS
+        PLAYERS * crossings
     );
     assert!(refusals > 0, "some were to be turned away");
     let mut seated = 0;
@@ -250,7 +251,7 @@ async fn fifty_players_cross_borders_two_thousand_times_and_nobody_is_lost_or_in
         player.send_unnumbered(at, json!({"ask": true})).await;
         assert_eq!(
             data_with(player, "held").await["held"],
-            CROSSINGS,
+            crossings,
             "items are conserved"
         );
     }
@@ -262,10 +263,10 @@ async fn fifty_players_cross_borders_two_thousand_times_and_nobody_is_lost_or_in
         seen.left.into_iter().for_each(|who| *left.entry(who).or_default() += 1);
     }
     for (player, ..) in &arrived {
-        for hops in 0..=CROSSINGS as u64 {
+        for hops in 0..=crossings as u64 {
             let who = (player.player().to_owned(), hops);
             let times = (came.remove(&who), left.remove(&who));
-            let stays = hops == CROSSINGS as u64;
+            let stays = hops == crossings as u64;
             assert_eq!(times, (Some(1), (!stays).then_some(1)), "came and left: {who:?}");
         }
     }

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use futures_util::future::join_all;
 use rookery_client::{MatchList, Rookery};
+use rookery_features::{full_scale, scaled};
 use rookery_tests::harness::{Encoding, NodeSpec, PATIENCE, TestCluster};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -62,8 +63,7 @@ async fn requests_during(cluster: &TestCluster, periods: u32) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crowd_that_watches_a_list_costs_no_more_requests_between_nodes_than_ten_do() {
     const SHARED: &str = "rookery_match_lists_shared_total";
-    let is_full = std::env::var("ROOKERY_SCALE").as_deref() == Ok("full");
-    let (crowd, periods) = if is_full { (1000, 10) } else { (45, 1) };
+    let (crowd, periods) = scaled((45, 1), (1000, 10));
     let builder = TestCluster::builder(NODES).set("limits.accounts", "1000/s burst 1000");
     let cluster = builder.start().await;
     cluster.publish("echo").await;
@@ -77,7 +77,7 @@ async fn a_crowd_that_watches_a_list_costs_no_more_requests_between_nodes_than_t
         "in {periods} periods: {of_ten} requests for 10 watchers, {of_crowd} for {crowd}, who shared {shared} answers"
     );
     // A measurement cuts a period at each end, so each node may have gathered once more or less.
-    assert!(!is_full || of_crowd <= of_ten + 2 * (NODES * (NODES - 1)) as u64);
+    assert!(!full_scale() || of_crowd <= of_ten + 2 * (NODES * (NODES - 1)) as u64);
 
     // A plain list has a new match at once, although the node has an answer for watchers. Neither has a private one.
     let ana = cluster.node(0).guest(Encoding::MsgPack).await;

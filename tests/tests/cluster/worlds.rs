@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use rookery_features::scaled;
 use rookery_tests::harness::{
     Account, Builder, Client, Encoding, Ops, TestCluster, counter, eventually, until, until_within,
 };
@@ -292,11 +293,7 @@ async fn no_zone_is_placed_twice_while_leaders_stand_still() {
     let mut cluster = with_zones(builder, COUNT).start().await;
     cluster.ops(0).publish(counter()).await;
     eventually("the world is online", async || is_online(&cluster.ops(0)).await).await;
-    let rounds = if std::env::var("ROOKERY_SCALE").as_deref() == Ok("full") {
-        10
-    } else {
-        3
-    };
+    let rounds = scaled(1, 10);
     let mut ended = 0;
     for round in 0..rounds {
         // The leader, or the other of the two; the third one only looks on.

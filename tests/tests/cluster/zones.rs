@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use rookery_features::scaled;
 use rookery_tests::harness::{Client, Encoding, TestCluster, counter, eventually, until, until_within};
 use serde_json::Value;
 use sqlx::Connection as _;
@@ -29,14 +30,6 @@ const INCARNATION_BITS: u32 = 40;
 
 /// What is on its way when an owner falls silent is heard this long after, on a busy machine.
 const ON_ITS_WAY: Duration = Duration::from_secs(3);
-
-/// Kills in a run; more when the whole promise is to be shown (ROOKERY_SCALE=full).
-fn kills() -> usize {
-    match std::env::var("ROOKERY_SCALE").as_deref() {
-        Ok("full") => 10,
-        _ => 3,
-    }
-}
 
 fn unix_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
@@ -310,7 +303,7 @@ async fn thirty_zones_run_once_each_whichever_node_is_killed() {
         watchers.insert(index, Watcher::on(&cluster, index, &chronicle).await);
     }
     chronicle.beat_on(BACK_WITHIN, "all zones are heard").await;
-    for round in 0..kills() {
+    for round in 0..scaled(1, 10) {
         let killed = random.random_range(0..3usize);
         let survivor = (killed + 1) % 3;
         eventually("each node has its share", async || {

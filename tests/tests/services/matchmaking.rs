@@ -159,17 +159,6 @@ async fn every_request_of_queues_is_answered_or_refused_in_both_encodings() {
     }
 }
 
-/// This percentage of a load, or the one that `ROOKERY_SCALE` names, or all of it with `full`. A full load takes both cores of a small
-/// machine.
-fn scaled(figure: usize, percent: usize) -> usize {
-    let percent = match std::env::var("ROOKERY_SCALE").as_deref() {
-        Ok("full") => 100,
-        Ok(named) => named.parse().unwrap_or(percent),
-        Err(_) => percent,
-    };
-    figure * percent / 100
-}
-
 /// A cluster on which thousands may come from one address.
 fn crowded() -> Builder {
     duels(3)

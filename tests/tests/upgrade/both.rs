@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use rookery_mesh_tests::full_scale;
+use rookery_features::full_scale;
 use rookery_tests::harness::placed::move_to;
 use rookery_tests::harness::{
     Account, Builder, Client, Encoding, Refused, TestCluster, Trouble, eventually, rookery_binary, until,

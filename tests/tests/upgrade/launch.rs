@@ -13,13 +13,13 @@ fn node() -> Command {
 }
 
 #[test]
-#[ignore = "needs released, PostgreSQL, Node.js"]
+#[ignore = "needs released, PostgreSQL, node"]
 fn a_short_launch_day_keeps_the_books() {
     play(&Released::find(), concat!(env!("CARGO_TARGET_TMPDIR"), "/launch"));
 }
 
 #[test]
-#[ignore = "needs earlier, PostgreSQL, Node.js"]
+#[ignore = "needs earlier, PostgreSQL, node"]
 fn a_short_launch_day_that_migrates_under_earlier_nodes_keeps_the_books() {
     play(
         &Released::earlier(),
@@ -38,7 +38,7 @@ fn play(before: &Released, logs: &str) {
 }
 
 #[test]
-#[ignore = "needs Node.js"]
+#[ignore = "needs node"]
 fn each_check_of_a_launch_day_fails_on_its_fault() {
     let status = node().args(["--test", "judge.test.mjs"]).status();
     assert!(status.expect("Node.js is installed").success());

@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use rookery_mesh_tests::full_scale;
+use rookery_features::full_scale;
 use rookery_tests::harness::{Encoding, TestCluster, rookery_binary, until};
 use serde_json::json;
 

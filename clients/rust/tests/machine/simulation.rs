@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rookery_client::Payload;
 use rookery_client::machine::{CallId, Effect, Input, MatchEvent, Message, Places, SeatId, Session, SocketId, Time};
+use rookery_features::scaled;
 use serde_json::{Value, json};
 
 use super::model_server::ModelServer;
@@ -292,7 +293,7 @@ fn whatever_happens_to_the_connection_outputs_come_in_order_and_once_and_inputs_
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let seeds = match number("ROOKERY_SEED") {
         Some(seed) => seed..seed + 1,
-        None => 1..number("ROOKERY_SIM_SEEDS").unwrap_or(SEEDS) + 1,
+        None => 1..number("ROOKERY_SIM_SEEDS").unwrap_or(scaled(100, SEEDS)) + 1,
     };
     let count = seeds.end - seeds.start;
     let (mut resets, mut heard, mut applied, mut overflows) = (0, 0, 0, 0);

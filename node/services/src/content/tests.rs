@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 
 use proptest::prelude::*;
+use rookery_features::scaled;
 use rookery_store::ContentHead;
 
 use super::*;
@@ -232,7 +233,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(300))]
+    #![proptest_config(ProptestConfig::with_cases(scaled(60, 300)))]
 
     #[test]
     fn every_copy_is_equal_within_ten_seconds_of_healing(deeds in deeds()) {

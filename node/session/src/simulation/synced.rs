@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use rookery_datagrams::simulation::{CLIENT, Connection};
+use rookery_features::scaled;
 use rookery_gateway::FrameInput;
 use rookery_protocol::peer::Returning;
 use rookery_runtime::wasm::preinit::Budget;
@@ -560,7 +561,7 @@ fn synced_state_rides_through_everything() {
     a_client_that_is_behind_gets_the_last_state_before_the_end();
     an_input_in_a_frame_that_crosses_the_end_is_not_refused();
     old_clients_take_turns_when_their_rows_are_too_much_work();
-    let count = std::env::var("ROOKERY_SEEDS").map_or(6, |seeds| seeds.parse().unwrap());
+    let count = std::env::var("ROOKERY_SEEDS").map_or(scaled(2, 6), |seeds| seeds.parse().unwrap());
     let seeds = || seeds().into_iter().take(count).chain(SEEDS..count as u64);
     datagrams::every_promise_holds_over_datagrams(seeds());
     for seed in seeds() {

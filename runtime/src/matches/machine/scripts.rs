@@ -61,8 +61,12 @@ const EVALUATES: &str = "message(ctx, from, code) { ctx.send(from, eval(code)); 
 
 /// With one player. The budget of time is wide, since the host's functions are not optimised here.
 fn started(module: &Module, seed: u64) -> Stage {
+    started_with(module, seed, 500_000)
+}
+
+fn started_with(module: &Module, seed: u64, call_cpu_us: u64) -> Stage {
     let mut start = start_record(module);
-    (start.seed, start.limits.call_cpu_us) = (seed, 500_000);
+    (start.seed, start.limits.call_cpu_us) = (seed, call_cpu_us);
     let game = Match::create(module, start).unwrap();
     let mut stage = Stage {
         game,

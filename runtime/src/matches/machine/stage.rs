@@ -19,7 +19,7 @@ pub(super) fn engine() -> &'static Engine {
     ENGINE.get_or_init(|| {
         // Under nextest each test is a process, and would compile the engine of scripts for seconds. It is kept by its digest.
         let config = EngineConfig {
-            cache_dir: None,
+            cache_dir: std::env::var_os("ROOKERY_TEST_COMPILED").map(Into::into),
             shared_cache_dir: Some(std::env::current_exe().unwrap().with_file_name("shared-code")),
         };
         Engine::new(config).unwrap()

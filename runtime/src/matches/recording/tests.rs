@@ -1,6 +1,7 @@
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
+use rookery_features::scaled;
 use rookery_protocol::client::{LeaveReason, Role};
 use rookery_protocol::output::Attachment;
 use rookery_protocol::{MatchId, PlayerId, Seat, SessionId};
@@ -16,9 +17,6 @@ const ARENA: &[u8] = include_bytes!("../../../../examples/arena/arena.wasm");
 const VILLAGE: &[u8] = include_bytes!("../../../../examples/village/village.wasm");
 const DUEL: &[u8] = include_bytes!("../../../../examples/duel/duel.wasm");
 const HOSTILE: &[u8] = include_bytes!("../../../../tests/guests/hostile/hostile.wasm");
-
-/// With the value `full`, the long run has a million events.
-const SCALE: &str = "ROOKERY_SCALE";
 
 fn engine() -> Engine {
     Engine::new(EngineConfig::default()).unwrap()
@@ -274,10 +272,7 @@ impl Moment {
 /// calls are aborted in their middle.
 #[test]
 fn a_long_match_with_traps_is_the_same_from_its_start_from_its_base_and_from_any_moment() {
-    let (events, one_in) = match std::env::var(SCALE).as_deref() {
-        Ok("full") => (1_000_000, 2_000),
-        _ => (12_000, 100),
-    };
+    let (events, one_in) = scaled((12_000, 100), (1_000_000, 2_000));
     let module = engine().compile(ARENA).unwrap();
     let mut play = Play::of(&module, 17);
     let (mut bases, mut moment) = (0, None);

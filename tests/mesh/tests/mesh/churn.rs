@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rookery_features::scaled;
 use rookery_mesh_tests::{Answer, EventKind, Figures, MeshCluster, Order, PATIENCE, Pace, now_us, until_within};
 use tokio::time::sleep;
 
@@ -12,7 +13,9 @@ const NODES: usize = 5;
 const STAY_ONE_OF: u64 = 20;
 
 /// Joined a second by each node, and left a second later.
-const JOINS_PER_S: u64 = 100;
+fn joins_per_s() -> u64 {
+    scaled(20, 100)
+}
 
 /// With groups that were left within the last quarter of an hour, a node may be in 800.
 const LASTS: Duration = Duration::from_secs(6);
@@ -77,7 +80,7 @@ async fn churn(cluster: &MeshCluster) -> BTreeMap<String, String> {
         .map(|node| {
             node.give(Order::Churn {
                 prefix: node.name().to_owned(),
-                joins_per_s: JOINS_PER_S,
+                joins_per_s: joins_per_s(),
                 stay_one_of: STAY_ONE_OF,
                 for_ms: LASTS.as_millis() as u64,
             })
@@ -158,7 +161,7 @@ async fn all_agree(cluster: &MeshCluster, staying: &BTreeMap<String, String>, jo
 async fn groups_that_come_and_go_leave_nothing_behind_and_none_is_lost() {
     let cluster = MeshCluster::start(NODES, Pace::Default).await;
     let staying = churn(&cluster).await;
-    all_agree(&cluster, &staying, JOINS_PER_S * LASTS.as_secs()).await;
+    all_agree(&cluster, &staying, joins_per_s() * LASTS.as_secs()).await;
     let what = "gossip states what stays, and nothing else";
     until_within(FORGOTTEN_WITHIN, what, async || {
         let stated: u64 = stats(&cluster, "groups_in_gossip").await.iter().sum();

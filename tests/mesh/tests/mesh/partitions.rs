@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rookery_features::scaled;
 use rookery_mesh_tests::faults::{Namespaces, Network, Relays};
 use rookery_mesh_tests::{
-    Answer, EventKind, Figures, MeshCluster, MeshProcess, Order, PATIENCE, Pace, Report, full_scale, now_us,
-    until_within,
+    Answer, EventKind, Figures, MeshCluster, MeshProcess, Order, PATIENCE, Pace, Report, now_us, until_within,
 };
 use tokio::time::{Instant, sleep};
 
@@ -230,11 +230,7 @@ async fn nothing_is_left(cluster: &MeshCluster, before: &[Report]) {
 }
 
 fn scale() -> (usize, Duration) {
-    if full_scale() {
-        (4, Duration::from_secs(30))
-    } else {
-        (1, Duration::from_secs(14))
-    }
+    scaled((1, Duration::from_secs(14)), (4, Duration::from_secs(30)))
 }
 
 mod measured {
@@ -267,7 +263,7 @@ mod measured {
             (alone["n1"].state == "dead" && alone["n2"].state == "dead" && others["n0"].state == "dead").then_some(())
         })
         .await;
-        sleep(Duration::from_secs(if full_scale() { 30 } else { 5 })).await;
+        sleep(Duration::from_secs(scaled(5, 30))).await;
         namespaces.link_up(0);
         let since = Instant::now();
         cluster.settled(HEALED_WITHIN).await;

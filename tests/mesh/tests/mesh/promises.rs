@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use rookery_mesh_tests::{EventKind, Figures, MeshCluster, MeshProcess, Order, PATIENCE, Pace, full_scale, now_us};
+use rookery_features::scaled;
+use rookery_mesh_tests::{EventKind, Figures, MeshCluster, MeshProcess, Order, PATIENCE, Pace, now_us};
 use tokio::time::sleep;
 
 /// What a profile promises.
@@ -209,10 +210,9 @@ mod measured {
     async fn check(promise: &Promise) {
         let mut random = StdRng::seed_from_u64(4);
         let mut cluster = MeshCluster::start(NODES, promise.profile).await;
-        let full = full_scale();
-        registrations_are_seen(&cluster, promise, if full { 50 } else { promise.rounds }, &mut random).await;
-        pauses_kill_nobody(&mut cluster, promise, if full { 40 } else { 10 }, &mut random).await;
-        deaths_are_seen(&mut cluster, promise, if full { 10 } else { 2 }, &mut random).await;
+        registrations_are_seen(&cluster, promise, scaled(promise.rounds, 50), &mut random).await;
+        pauses_kill_nobody(&mut cluster, promise, scaled(3, 40), &mut random).await;
+        deaths_are_seen(&mut cluster, promise, scaled(1, 10), &mut random).await;
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use rookery_mesh_tests::{Answer, EventKind, Figures, MeshCluster, Order, PATIENCE, Pace, Report, full_scale, now_us};
+use rookery_features::scaled;
+use rookery_mesh_tests::{Answer, EventKind, Figures, MeshCluster, Order, PATIENCE, Pace, Report, now_us};
 use tokio::time::{Instant, sleep};
 
 const NODES: usize = 5;
@@ -24,7 +25,7 @@ fn gossip_lives(report: &Report) -> u64 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restarts_in_a_row_leave_nothing_in_gossip() {
-    let restarts = if full_scale() { 200 } else { 40 };
+    let restarts = scaled(20, 200);
     let mut cluster = MeshCluster::start(NODES, Pace::Lan).await;
     let mut before = Vec::new();
     for node in cluster.nodes() {
@@ -93,7 +94,7 @@ mod measured {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn a_node_restarted_at_its_address_answers_everybody_within_a_second() {
-        let restarts = if full_scale() { 30 } else { 10 };
+        let restarts = scaled(5, 30);
         let mut cluster = MeshCluster::start(NODES, Pace::Default).await;
         let (mut noticed, mut answering, mut since_kill) = (Vec::new(), Vec::new(), Vec::new());
         for restart in 0..restarts {

@@ -17,10 +17,6 @@ mod measured {
     const MESSAGE_BYTES: usize = 16 << 10;
     const BROADCAST_BYTES: usize = 256 << 10;
 
-    fn is_full() -> bool {
-        std::env::var("ROOKERY_SCALE").is_ok_and(|scale| scale == "full")
-    }
-
     fn stat(report: &Report, name: &str) -> u64 {
         report.stats[name]
     }
@@ -188,7 +184,7 @@ mod measured {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn bulk_traffic_delays_neither_gossip_nor_probes() {
-        let lasts = Duration::from_secs(if is_full() { 20 } else { 5 });
+        let lasts = Duration::from_secs(if rookery_features::full_scale() { 20 } else { 5 });
         let cluster = MeshCluster::start(3, Pace::Lan).await;
         cluster.node(1).join(["bulk"]).await;
         let quiet = measure(&cluster, Duration::from_secs(2), false).await;
@@ -213,9 +209,9 @@ mod measured {
         );
         // A queue behind bulk data delays most probes and ticks. The last hundredth also shows what else the machine does, so only
         // `scripts/bench mesh` limits it: in a short run it is less than one tick.
-        let late_share_max = if is_full() { 0.01 } else { 0.5 };
+        let late_share_max = if rookery_features::full_scale() { 0.01 } else { 0.5 };
         for (way, [p50, p99, _]) in &flooded.trips {
-            let trip_ms = if is_full() { p99 } else { p50 };
+            let trip_ms = if rookery_features::full_scale() { p99 } else { p50 };
             assert!(*trip_ms <= LATE_MAX.as_secs_f64() * 1e3, "{way}: {trip_ms:.2} ms");
         }
         assert!(

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use rookery_features::scaled;
 use rookery_mesh_tests::faults::{Network, Relays, Weather};
-use rookery_mesh_tests::{EventKind, MeshCluster, Order, PATIENCE, Pace, full_scale, now_us};
+use rookery_mesh_tests::{EventKind, MeshCluster, Order, PATIENCE, Pace, now_us};
 use tokio::time::sleep;
 
 const NODES: usize = 5;
@@ -34,7 +35,7 @@ async fn bad_weather_kills_nobody_and_everything_arrives() {
         reorder: 0.05,
         held: Duration::from_millis(50),
     });
-    let rounds = if full_scale() { 60 } else { 10 };
+    let rounds = scaled(10, 60);
     for round in 0..rounds {
         let joiner = cluster.node(round % NODES);
         let group = format!("round/{round}");

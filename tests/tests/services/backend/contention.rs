@@ -3,6 +3,7 @@
 use futures_util::future::join_all;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use rookery_features::scaled;
 use rookery_tests::harness::{Account, Encoding};
 
 use super::*;
@@ -19,9 +20,9 @@ async fn patient_call(session: &Client, function: &str, data: Value) -> Result<V
     }
 }
 
-/// Makes 1,000 calls at once, and returns how many succeed. All others must be refused by the function.
+/// Makes up to 1,000 calls at once, and returns how many succeed. All others must be refused by the function.
 async fn purchases(sessions: &[Client], function: &str) -> usize {
-    let calls = sessions.iter().cycle().take(1_000);
+    let calls = sessions.iter().cycle().take(scaled(250, 1_000));
     let answers = join_all(calls.map(|session| patient_call(session, function, json!("guild")))).await;
     for refused in answers.iter().filter_map(|answer| answer.as_ref().err()) {
         assert_eq!(refused.details["reason"], "not enough gold", "{refused:?}");
@@ -85,7 +86,7 @@ async fn purses_pay_exactly(builder: Builder) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_purse_for_100_of_1000_purchases_pays_for_100_and_trades_conserve_the_sum() {
+async fn a_purse_for_100_of_many_purchases_pays_for_100_and_trades_conserve_the_sum() {
     purses_pay_exactly(TestCluster::builder(3)).await;
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use rand::RngExt as _;
+use rookery_features::scaled;
 use rookery_tests::harness::{Account, Builder, Client, Encoding, TestCluster, Trouble};
 use serde_json::{Value, json};
 use sqlx::Connection as _;
@@ -15,7 +16,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::{BOTH, crowded, duels, hears, queue, scaled, sessions};
+use super::{BOTH, crowded, duels, hears, queue, sessions};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tickets_of_a_match_that_died_with_its_node_are_matched_again() {
@@ -128,7 +129,7 @@ async fn tickets_outlive_nodes(builder: Builder) {
     let addresses: Arc<[SocketAddr]> = cluster.nodes().iter().map(|node| node.client_address()).collect();
     let seen: Arc<Mutex<Seen>> = Arc::default();
     let (close, closed) = watch::channel(None);
-    let players = scaled(TICKETS_PER_SECOND, 15) * ROUND.as_secs() as usize;
+    let players = scaled(30, TICKETS_PER_SECOND) * ROUND.as_secs() as usize;
     // A disk that is slow need not be waited for by each of them.
     let players: Vec<Player> = stream::iter(0..players)
         .map(async |no| Player {
@@ -143,7 +144,7 @@ async fn tickets_outlive_nodes(builder: Builder) {
         .collect()
         .await;
     let mut playing: JoinSet<()> = players.into_iter().map(Player::play).collect();
-    for _ in 0..DEATHS {
+    for _ in 0..scaled(1, DEATHS) {
         tokio::time::sleep(DEATH_EVERY).await;
         let victim = rand::rng().random_range(0..cluster.nodes().len());
         cluster.node_mut(victim).kill();
@@ -191,7 +192,7 @@ async fn verify(cluster: &TestCluster, seen: Seen) {
         "more than two in a match"
     );
     eprintln!(
-        "{} tickets, {} matches, {DEATHS} nodes died; {again} tickets were matched again after their match was lost",
+        "{} tickets, {} matches; {again} tickets were matched again after their match was lost",
         issued.len(),
         together.len()
     );

@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use rookery_features::scaled;
 use rookery_tests::harness::Builder;
 use serde_json::json;
 use tokio::task::JoinSet;
 
-use super::{crowded, queue, scaled, sessions};
+use super::{crowded, queue, sessions};
 
 /// Players that queue in the test of a crowd, all within four seconds.
 const CROWD: usize = 2_000;
@@ -36,7 +37,7 @@ async fn a_crowd_on_three_nodes_is_matched_as_fast_on_postgresql() {
 async fn crowd_is_matched(builder: Builder) {
     let cluster = builder.start().await;
     cluster.publish("duel").await;
-    let count = scaled(CROWD, 40) / 2 * 2;
+    let count = scaled(CROWD * 2 / 5, CROWD) / 2 * 2;
     let mut playing = JoinSet::new();
     let clients = sessions(&cluster, count).await;
     let (begin, arrival) = (tokio::time::Instant::now(), arrival(count));

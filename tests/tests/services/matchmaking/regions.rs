@@ -82,12 +82,12 @@ async fn matches_run_in_the_region_of_their_players_and_stay_there() {
         let (owner, backup) = pair(&cluster, 0, created.last().unwrap()).await;
         assert_eq!(owner + backup, 1);
     }
-    command(&cluster, 1, "drain").await;
+    command(&cluster, 1, "drain --deadline 8s").await;
     for id in &created {
         let left = async || Some(owner_of(&cluster, id).await).filter(|owner| *owner != 1);
         assert_eq!(until("the match has left the node", left).await, 0);
     }
-    command(&cluster, 2, "drain").await;
+    command(&cluster, 2, "drain --deadline 8s").await;
     eventually("only one region has a node", async || {
         european.ask("region.list", json!({})).await.unwrap()["regions"]
             .as_array()

@@ -8,6 +8,7 @@ use std::sync::OnceLock;
 use bytes::Bytes;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
+use rookery_features::scaled;
 use rookery_protocol::client::JoinRole;
 use rookery_protocol::output::{Attachment, Audience, Body};
 use rookery_protocol::peer::{Item, JoinRequest, MailMessage, Receipt, Standing, Up, UpBody, WirePayload};
@@ -427,7 +428,7 @@ fn attachment(player: u128) -> Attachment {
 fn seeds() -> Vec<u64> {
     match std::env::var("ROOKERY_SEED") {
         Ok(seed) => vec![seed.parse().unwrap()],
-        Err(_) => (0..SEEDS).collect(),
+        Err(_) => (0..scaled(50, SEEDS)).collect(),
     }
 }
 

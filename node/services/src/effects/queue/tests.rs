@@ -3,6 +3,7 @@
 
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
+use rookery_features::scaled;
 
 use super::*;
 
@@ -248,7 +249,7 @@ impl World {
 #[test]
 fn every_effect_happens_once_and_in_order_and_a_match_that_is_stuck_holds_up_no_other() {
     let only = std::env::var("ROOKERY_SEED").ok().map(|seed| seed.parse().unwrap());
-    for seed in only.map_or(0..SEEDS, |seed: u64| seed..seed + 1) {
+    for seed in only.map_or(0..scaled(60, SEEDS), |seed: u64| seed..seed + 1) {
         println!("seed {seed}");
         let mut world = World::new(seed);
         (0..600).for_each(|_| world.step());

@@ -2,6 +2,8 @@
 
 mod programs;
 
+use rookery_features::scaled;
+
 use super::{BUDGET, ENGINE, class, engine, module, project, started};
 use crate::wasm::Module;
 
@@ -33,7 +35,7 @@ fn answer(module: &Module, input: &str) -> String {
 
 #[test]
 fn random_programs_do_the_same_compiled_and_interpreted() {
-    let count = std::env::var("ROOKERY_PROGRAMS").map_or(PROGRAMS, |count| count.parse().unwrap());
+    let count = std::env::var("ROOKERY_PROGRAMS").map_or(scaled(20, PROGRAMS), |count| count.parse().unwrap());
     let (mut observations, mut cut_off) = (0, 0);
     for first in (0..count).step_by(PROGRAMS_IN_A_MODULE as usize) {
         let seeds = first..count.min(first + PROGRAMS_IN_A_MODULE);

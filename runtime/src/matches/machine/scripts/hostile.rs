@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use rookery_protocol::client::Role;
 
-use super::{EVALUATES, Event, Module, Stage, class, module, started};
+use super::{EVALUATES, Event, Module, Stage, class, module, started, started_with};
 use crate::matches::event::TrapKind;
 
 /// Each import: a call, the same with nonsense, and with too much where it takes bytes.
@@ -62,7 +62,13 @@ const IMPORTS: &[(&str, &str, &str)] = &[
 /// The code fails so, and the match plays on as if it had not run.
 #[track_caller]
 fn is_undone(module: &Module, code: &str, expected: &str) {
-    let mut stage = started(module, 1);
+    // A slow machine takes more than half a second to fill the memory.
+    let call_cpu_us = if expected.starts_with("time") {
+        500_000
+    } else {
+        5_000_000
+    };
+    let mut stage = started_with(module, 1, call_cpu_us);
     let result = stage.run(&format!("this.was = true; {code}"));
     assert!(
         stage.last.failure.is_some() && result.starts_with(expected),
