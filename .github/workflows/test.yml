@@ -1,4 +1,4 @@
-# Runs what developers run, and nothing else.
+# Runs all tests at their full size.
 name: test
 
 on:
@@ -13,7 +13,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 240
     # As root on Debian, scripts/test installs what it needs. Its tests make namespaces, and write to /dev/shm.
     container:
       image: rust:1.95-bookworm
@@ -32,8 +32,7 @@ jobs:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
-      - run: scripts/test
-      - run: scripts/test long
+      - run: scripts/test all
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

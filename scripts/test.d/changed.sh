@@ -23,7 +23,7 @@ crate_of() {
 }
 
 # select_changed COMMIT: a changed crate is tested with all crates that depend on it, and if the server is one of them, with the steps
-# that run it. A file that is not known here selects everything.
+# that run it. A file that is not known here selects what CI runs.
 select_changed() {
     local files file crate changed=() tested=()
     files=$(git diff --name-only --no-renames "$1" -- && git ls-files --others --exclude-standard) || refuse "cannot compare with $1"
@@ -39,6 +39,7 @@ select_changed() {
                 ;;&
             docs/* | llms.txt) ;;
             site/* | examples/tutorial/* | tests/manual/* | scripts/site | scripts/checks/manual) steps+=(shell scripts manual) ;;
+            scripts/*/cache) steps+=(shell cache) ;;
             .github/*) steps+=(workflows) ;;
             platform/*) steps+=(platform) ;;&
             scripts/release) steps+=(shell packages) ;;
@@ -50,7 +51,7 @@ select_changed() {
             clients/transcripts/*) steps+=(client csharp) changed+=(rookery-client) ;;
             scripts/checks/csharp | scripts/tools/unity-metas) steps+=(shell csharp) ;;
             examples/* | tests/guests/* | wasm-sdk/*) steps+=(guests rebuilt) changed+=(rookery-sdk rookery-runtime) ;;
-            typescript/load/* | typescript/templates/* | typescript/view/*) steps+=(scripts) changed+=(rookery-tools) ;;
+            typescript/load/* | typescript/templates/* | typescript/view/*) steps+=(scripts types) changed+=(rookery-tools) ;;
             typescript/compiler/*) changed+=(rookery-compiler) ;;
             typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
@@ -65,7 +66,7 @@ select_changed() {
                     changed+=("$crate")
                 elif [[ $file != *.md ]]; then
                     echo "everything depends on $file"
-                    steps=("${everything[@]}")
+                    steps=("${in_ci[@]}") is_short=yes
                     return
                 fi
                 ;;

@@ -3,12 +3,24 @@
 
 processes='(package(rookery-tests) | package(rookery-mesh-tests))'
 many_seeds='test(=every_seed_keeps_every_promise)'
+
+# tests_that_need NEED: their filterset.
+tests_that_need() {
+    git grep --untracked -h -A 1 -E "^ *#\[ignore = \"needs .*\b$1\b" -- '*.rs' | sed -nE 's/.*fn (\w+).*/test(\/(^|::)\1$\/) | /p' | tr -d '\n'
+    echo 'none()'
+}
+
+slow="($(sed -nE 's/^([^# ]+).*/test(\1) | /p' scripts/test.d/slow.txt | tr -d '\n')none())"
+earlier="($(tests_that_need earlier))"
+from_source="($(tests_that_need rebuilt))"
 # The tests of each step.
 declare -A tests_of=(
-    [unit]="not $processes"
-    [cluster]="$processes - binary(upgrade) - test(measured)"
-    [measured]="$processes & test(measured)"
-    [upgrade]='binary(upgrade)'
+    [unit]="(not $processes) - $slow - $from_source"
+    [cluster]="$processes - binary(upgrade) - test(measured) - $slow"
+    [measured]="($processes & test(measured)) - $slow"
+    [slow]="$slow - $earlier"
+    [upgrade]="binary(upgrade) - $earlier - $slow"
+    [earlier]=$earlier
     [rebuilt]='package(rookery-runtime) & (test(examples) | test(conformance))'
 )
 
@@ -20,7 +32,7 @@ build() {
     fi
     if [ -n "${ROOKERY_BIN:-}" ] && [[ ${steps[*]} =~ ^(csharp|manual)$ ]]; then
         [ "$ROOKERY_BIN" -ef "$bin/rookery" ] || cp --remove-destination "$ROOKERY_BIN" "$bin/rookery" || return
-    elif asked cluster upgrade rebuilt measured bench portable "${playing[@]}"; then
+    elif asked cluster measured slow upgrade earlier rebuilt types bench portable "${playing[@]}"; then
         echo 'building the server'
         cargo build --locked --quiet --bins -p rookery -p rookery-tests -p rookery-mesh-tests -p rookery-component -p rookery-features || return
         cp --remove-destination "$target"/debug/{rookery,mesh_node,baseline,machine,componentize} "$bin/" || return
@@ -32,7 +44,8 @@ build_the_rest() {
     local job jobs=() status=0
     ! asked rebuilt || { quietly=yes timed modules build_guests & jobs+=($!); }
     ! asked packages windows || { quietly=yes timed package scripts/package --debug & jobs+=($!); }
-    ! asked upgrade || { quietly=yes timed released scripts/tools/released & jobs+=($!); }
+    ! asked earlier || { quietly=yes timed earlier scripts/tools/released --earlier & jobs+=($!); }
+    ! asked upgrade slow || { quietly=yes timed released scripts/tools/released & jobs+=($!); }
     for job in "${jobs[@]}"; do wait "$job" || status=1; done
     return $status
 }
@@ -57,13 +70,6 @@ unmet_needs() {
     { command -v ip > /dev/null && unshare --net true 2> /dev/null; } || echo namespaces
     grep -qs '^0\{31\}1 ' /proc/net/if_inet6 || echo ipv6
     [ "$(id -u)" = 0 ] || echo root
-    asked rebuilt || echo rebuilt
-}
-
-# tests_that_need NEED: their filterset.
-tests_that_need() {
-    git grep -h -A 1 -E "^ *#\[ignore = \"needs .*\b$1\b" -- '*.rs' | sed -nE 's/.*fn (\w+).*/test(\/(^|::)\1$\/) | /p' | tr -d '\n'
-    echo 'none()'
 }
 
 # nextest NAME FILTERSET: runs these tests from what `build` has built. It calls no cargo, so other steps can compile meanwhile.
@@ -78,7 +84,7 @@ nextest() {
         remark "tests skipped for lack of $need: $count"
         echo "$count skipped" >> "$logs/counts"
         # CI has everything that can be installed. What the kernel offers is not up to it.
-        [ "${CI:-}" != true ] || [[ $need =~ namespaces|ipv6|rebuilt ]] || return 1
+        [ "${CI:-}" != true ] || [[ $need =~ namespaces|ipv6 ]] || return 1
     done
     rm -f "$target/nextest/$name/junit.xml"
     ROOKERY_BIN=$bin/rookery ROOKERY_MESH_NODE=$bin/mesh_node scripts/with-postgres cargo nextest run "${built[@]}" -E "$filter"
@@ -91,13 +97,14 @@ run_queue() {
     local step filter='none()' rebuilt
     for step in "${queued[@]}"; do ! asked "$step" || filter+=" | (${tests_of[$step]})"; done
     ! asked sim || filter="($filter) - $many_seeds"
-    ! asked upgrade || ROOKERY_RELEASED=$(dirname "$(scripts/tools/released)")
+    ! asked earlier || ROOKERY_EARLIER=$(dirname "$(scripts/tools/released --earlier)")
+    ! asked upgrade slow || ROOKERY_RELEASED=$(dirname "$(scripts/tools/released)")
     if asked rebuilt; then
         rebuilt=$(printf '%s:' "$target"/languages/*.wasm)
         export ROOKERY_REBUILT_MODULES=$target/modules ROOKERY_CONFORMANCE=${rebuilt%:}
     fi
-    export ROOKERY_RELEASED
-    nextest queue "$filter"
+    export ROOKERY_RELEASED ROOKERY_EARLIER
+    if [ "${ROOKERY_SCALE:-}" = full ]; then nextest full "$filter"; else nextest queue "$filter"; fi
 }
 
 # The mesh in virtual time, a process for each seed.

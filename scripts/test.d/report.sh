@@ -34,6 +34,24 @@ counted() {
 # remark TEXT: says at the end of the run what was not checked, and why.
 remark() { echo "$*" | tee -a "$logs/remarks"; }
 
+# short_without WHAT: whether a step runs its short form, which leaves this out.
+short_without() { [ -n "$is_short" ] && echo "$*" >> "$logs/left-out"; }
+
+say_what_is_left_out() {
+    local step others=()
+    printf '\n== left out\n'
+    for step in "${everything[@]}"; do asked "$step" || others+=("$step"); done
+    {
+        [ ${#others[@]} = 0 ] || echo "the steps ${others[*]}"
+        [ "$selection ${packages[*]}" = 'all() --workspace' ] || echo 'the Rust tests that were not selected'
+        [ "${ROOKERY_SCALE:-}" = full ] || echo 'most seeds, rounds and players of the long tests'
+        cat "$logs/left-out"
+    } | sed -e 's/^/  /' -e '1i what scripts/test all adds:'
+    others=()
+    for step in "${systems[@]}"; do asked "$step" || others+=("$step"); done
+    [ ${#others[@]} = 0 ] || echo "the steps of other systems, which run by name: ${others[*]}"
+}
+
 # The tests that nextest ran, one a line: seconds, outcome, name.
 nextest_results() {
     cat "$logs"/*.xml 2> /dev/null | awk -F '"' '
@@ -54,7 +72,7 @@ failures_of_steps() {
 }
 
 report() {
-    touch "$logs/counts" "$logs/remarks"
+    touch "$logs"/{counts,remarks,left-out}
     nextest_results > "$logs/tests"
     # Nextest's reports leave out the tests that it did not start.
     local unstarted
@@ -69,6 +87,7 @@ report() {
     failures_of_steps
     printf '\n== steps\n'
     sort -k 5,5n "$logs/steps"
+    say_what_is_left_out
     printf '\n== %d min %d s; logs are in %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$logs"
     cat "$logs/remarks"
     awk '$2 == "flaky" { print "passed only when repeated:", $3, $4 } $2 == "failed" { print "failed:", $3, $4 }' "$logs/tests"

@@ -18,6 +18,8 @@ step_licences() {
     cargo fetch --locked --quiet && cargo deny --offline check licenses
 }
 
+step_cache() { counted scripts/checks/cache; }
+
 # linting COMMAND...: cargo, with Clippy as the compiler of our crates. Lints and documentation then check each crate once between them.
 linting() { RUSTC_WORKSPACE_WRAPPER=clippy-driver cargo "$@" --locked --quiet --workspace; }
 
@@ -40,7 +42,7 @@ step_guests() {
 }
 
 # Linter and types of what scripts and the console are made of, with the client's tools; and the committed engine is what its sources make. The types of
-# the templates are checked where they are projects, in the steps `packages` and `browser`.
+# the templates are checked where they are projects, in the step `types`.
 step_scripts() {
     local tools=clients/typescript/node_modules/.bin
     $tools/tsc -p typescript && $tools/tsc -p node/assets/console || return
@@ -48,10 +50,25 @@ step_scripts() {
         typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,prize,scene,swarm,terrain,wanderers} runtime/src/matches/machine/scripts/compiled \
         examples/tutorial site/src site/.vitepress/{config.mts,theme} tests/manual \
         scripts/dist.d scripts/peers/game tests/browser/datagrams.mjs tests/games tests/launch tests/openapi tests/packages deploy/packages node/assets/console || return
+    ! short_without 'scripts: building the engine from its sources' || return 0
     typescript/engine/build "$target/engine.wasm" || return
     cmp -s "$target/engine.wasm" typescript/engine/engine.wasm ||
         remark 'the engine of scripts differs when it is built here: by another compiler, or typescript/engine/build is due'
 }
+
+# The types of each TypeScript template, as a new project.
+step_types() (
+    local tsc=$PWD/clients/typescript/node_modules/.bin/tsc work file template
+    work=$(mktemp -d)
+    trap 'rm -rf "$work"' EXIT
+    for file in "$PWD"/typescript/templates/*/match.ts; do
+        template=$(basename "${file%/*}")
+        echo "$template"
+        cd "$work" && "$bin/rookery" new "my-$template" --lang ts --template "$template" > /dev/null && cd "my-$template" || return
+        [ ! -f package-lock.json ] || npm ci --silent --no-audit --no-fund --prefer-offline || return
+        "$tsc" || return
+    done
+)
 
 # Types, linter and tests of the TypeScript client, which also plays on real nodes.
 step_client() {
@@ -59,9 +76,17 @@ step_client() {
 }
 
 # The C# client on .NET and Mono, and its packages.
-step_csharp() { counted scripts/checks/csharp --binary "$bin/rookery"; }
+step_csharp() {
+    local parts=()
+    ! short_without 'csharp: Mono, two of three cultures, the sample and the packed client' || parts=(build format unity short)
+    counted scripts/checks/csharp --binary "$bin/rookery" "${parts[@]}"
+}
 
-step_browser() { counted scripts/checks/browser --binary "$bin/rookery"; }
+step_browser() {
+    local short=()
+    ! short_without 'browser: the village, the playground, the templates and the console' || short=(--short)
+    counted scripts/checks/browser --binary "$bin/rookery" "${short[@]}"
+}
 
 step_table() { counted scripts/checks/table --binary "$bin/rookery"; }
 
@@ -69,12 +94,18 @@ step_table() { counted scripts/checks/table --binary "$bin/rookery"; }
 step_templates() { counted scripts/checks/templates --binary "$bin/rookery"; }
 
 step_packages() {
-    scripts/checks/packages | tee "$logs/packages.out" || return
+    local short=()
+    ! short_without 'packages: the rehearsal of a release, and the first hour with npm' || short=(--short)
+    scripts/checks/packages "${short[@]}" | tee "$logs/packages.out" || return
     counted tail -n 1 "$logs/packages.out" > /dev/null
 }
 
 # The pages, the site, and the tutorial's game at each chapter.
-step_manual() { counted scripts/checks/manual --binary "$bin/rookery"; }
+step_manual() {
+    local parts=()
+    ! short_without "manual: the site, and playing the tutorial's chapters" || parts=(pages)
+    counted scripts/checks/manual --binary "$bin/rookery" "${parts[@]}"
+}
 
 # The same match in Rust, C, AssemblyScript, JavaScript and Python.
 step_languages() { counted scripts/languages; }

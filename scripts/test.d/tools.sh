@@ -32,8 +32,8 @@ for_cargo() { from_conda "$1" "$2" || cargo install --quiet --locked --root "$to
 install_tools() {
     local wanted=()
     ! asked unit cluster portable || wanted+=(promtool:prometheus)
-    ! asked cluster measured portable || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer ip:iproute2)
-    ! asked cluster upgrade client csharp scripts browser packages manual portable windows || wanted+=(npm:npm)
+    ! asked cluster measured slow portable || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer ip:iproute2)
+    ! asked unit cluster slow upgrade earlier client csharp scripts types browser packages manual portable windows || wanted+=(npm:npm)
     ! asked csharp browser packages manual windows || wanted+=(chromium:chromium)
     ! asked browser || wanted+=(nginx:nginx-light)
     ! asked packages || wanted+=(systemd-analyze:systemd zip:zip unzip:unzip)
@@ -41,12 +41,12 @@ install_tools() {
     ! asked csharp || wanted+=(openssl:openssl)
     ! asked shell workflows || wanted+=(shellcheck:shellcheck)
     from_debian "${wanted[@]}" || return
-    ! asked unit cluster upgrade rebuilt sim measured portable || for_cargo cargo-nextest 0.9.143 || return
-    ! asked csharp || { install_dotnet && install_mono; } || return
+    ! asked unit cluster measured slow upgrade earlier rebuilt sim portable || for_cargo cargo-nextest 0.9.143 || return
+    ! asked csharp || install_dotnet || return
     ! asked workflows || from_conda actionlint 1.7.12 || echo 'actionlint is missing: install it, or micromamba'
     ! asked licences || for_cargo cargo-deny 0.19.0 || return
     # Once for all steps, some of which run side by side.
-    if asked upgrade client csharp scripts browser packages manual portable windows && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
+    if asked slow upgrade earlier client csharp scripts types browser packages manual portable windows && [ ! clients/typescript/node_modules/.package-lock.json -nt clients/typescript/package-lock.json ]; then
         npm --prefix clients/typescript ci --no-audit --no-fund
     fi
 }
