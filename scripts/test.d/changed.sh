@@ -55,7 +55,7 @@ select_changed() {
             typescript/compiler/*) changed+=(rookery-compiler) ;;
             typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
-            tests/launch/*) steps+=(scripts upgrade) changed+=(rookery-tests) ;;
+            tests/launch/*) steps+=(scripts upgrade slow) changed+=(rookery-tests) ;;
             tests/browser/*) steps+=(browser csharp) ;;
             fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;
             scripts/dist*) steps+=(shell scripts) ;;

@@ -35,7 +35,6 @@ install_tools() {
     ! asked cluster measured slow portable || wanted+=(nginx:nginx-light haproxy:haproxy pgbouncer:pgbouncer ip:iproute2)
     ! asked unit cluster slow upgrade earlier client csharp scripts types browser packages manual portable windows || wanted+=(npm:npm)
     ! asked csharp browser packages manual windows || wanted+=(chromium:chromium)
-    ! asked browser || wanted+=(nginx:nginx-light)
     ! asked packages || wanted+=(systemd-analyze:systemd zip:zip unzip:unzip)
     ! asked windows || wanted+=(x86_64-w64-mingw32-gcc:gcc-mingw-w64-x86-64-win32 wine:wine wineserver:wine64 zip:zip)
     ! asked csharp || wanted+=(openssl:openssl)

@@ -2,7 +2,7 @@
 
 /// None in an optimised build.
 pub(crate) const NOTICE: Option<&str> = if cfg!(debug_assertions) {
-    Some("this is a development build, which is slower: for production or measurements, use `cargo build --release`")
+    Some("this is a development build; for production or measurements, use `cargo build --release -p rookery`")
 } else {
     None
 };
