@@ -12,15 +12,11 @@ mod scenarios;
 mod store;
 mod world;
 
-use rookery_features::scaled;
-
 use self::world::{Counts, World};
 use crate::breaks::{self, Break};
 use crate::testing::invariants::Broken;
 
-fn usual_seeds() -> u64 {
-    scaled(2_000, 10_000)
-}
+const SEEDS: u64 = 10_000;
 
 /// Seeds within which a planted fault must be found.
 const SEEDS_PER_BREAK: u64 = 2_000;
@@ -29,7 +25,7 @@ fn seeds() -> Vec<u64> {
     match std::env::var("ROOKERY_SEED") {
         Ok(seed) => vec![seed.parse().unwrap()],
         Err(_) => {
-            let count = std::env::var("ROOKERY_SEEDS").map_or(usual_seeds(), |count| count.parse().unwrap());
+            let count = std::env::var("ROOKERY_SEEDS").map_or(SEEDS, |count| count.parse().unwrap());
             (0..count).collect()
         }
     }
@@ -60,7 +56,7 @@ fn whatever_fails_no_invariant_breaks() {
     }
     println!("{all:?}");
     let is_hard = all.taken_over.min(all.claimed).min(all.lost).min(all.moved) > 100 && all.claimed_early > 50;
-    assert!(is_hard || count < usual_seeds(), "the seeds are too easy: {all:?}");
+    assert!(is_hard || count < SEEDS, "the seeds are too easy: {all:?}");
 }
 
 /// The first invariant that breaks with a planted fault.
