@@ -1,4 +1,4 @@
-//! What the development build says of itself, where its speed could be taken for the product's.
+//! The notice that `rookery node` and `rookery load` print when they are a development build.
 
 /// None in an optimised build.
 pub(crate) const NOTICE: Option<&str> = if cfg!(debug_assertions) {

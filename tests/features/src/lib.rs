@@ -1,4 +1,4 @@
-//! What the tests of all crates share: one set of features, and the size of the run.
+//! One set of dependencies' features, and the size of the run, for the tests of all crates.
 //!
 //! This crate depends on everything that any crate of the workspace depends on, and is a dev-dependency of them all. Cargo chooses the
 //! features of a dependency by the packages that a command names. Without this crate, testing one crate chooses other features than

@@ -8,7 +8,7 @@ use rookery_tests::harness::NodeSpec;
 /// The directory that `scripts/tools/released` made: `rookery`, and `source` with the repository as it was released.
 const VARIABLE: &str = "ROOKERY_RELEASED";
 
-/// The same for 0.2.0, made by `scripts/tools/released --earlier`.
+/// Names the directory of 0.2.0, made by `scripts/tools/released --earlier`.
 const EARLIER: &str = "ROOKERY_EARLIER";
 
 /// The script behind the component `tally`.

@@ -1,4 +1,4 @@
-//! What the listener for WebTransport and its links count.
+//! The metrics of the WebTransport listener and its links.
 
 use prometheus::{IntCounter, IntGauge};
 
