@@ -12,6 +12,8 @@ select_crate() {
         rookery-tests | rookery-mesh-tests) steps=(cluster measured) ;;
         *) steps=(unit) ;;
     esac
+    # A test that is asked for by name runs whichever step it belongs to.
+    [[ -z $2 || ${steps[0]} == unit ]] || steps+=(slow upgrade earlier)
 }
 
 # crate_of FILE: the crate in whose directory a file lies, if any.
@@ -55,7 +57,7 @@ select_changed() {
             typescript/compiler/*) changed+=(rookery-compiler) ;;
             typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
-            tests/launch/*) steps+=(scripts upgrade slow) changed+=(rookery-tests) ;;
+            tests/launch/*) steps+=(scripts upgrade slow earlier) changed+=(rookery-tests) ;;
             tests/browser/*) steps+=(browser csharp) ;;
             fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;
             scripts/dist*) steps+=(shell scripts) ;;

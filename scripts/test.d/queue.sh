@@ -12,6 +12,8 @@ tests_that_need() {
 
 slow="($(sed -nE 's/^([^# ]+).*/test(\1) | /p' scripts/test.d/slow.txt | tr -d '\n')none())"
 earlier="($(tests_that_need earlier))"
+# These run after the other steps, so that the older versions are built while those wait.
+with_older="($(tests_that_need released) | $earlier)"
 from_source="($(tests_that_need rebuilt))"
 # The tests of each step.
 declare -A tests_of=(
@@ -24,6 +26,9 @@ declare -A tests_of=(
     [rebuilt]='package(rookery-runtime) & (test(examples) | test(conformance))'
 )
 
+# compiling COMMAND...: whatever builds the workspace runs through this. With another compiler cargo would build our crates again.
+compiling() { if [ -n "$lints_in_build" ]; then RUSTC_WORKSPACE_WRAPPER=clippy-driver "$@"; else "$@"; fi; }
+
 build() {
     if asked "${queued[@]}" sim portable; then
         echo 'building the tests'
@@ -32,22 +37,25 @@ build() {
     fi
     if [ -n "${ROOKERY_BIN:-}" ] && [[ ${steps[*]} =~ ^(csharp|manual)$ ]]; then
         [ "$ROOKERY_BIN" -ef "$bin/rookery" ] || cp --remove-destination "$ROOKERY_BIN" "$bin/rookery" || return
-    elif asked cluster measured slow upgrade earlier rebuilt types bench portable "${playing[@]}"; then
+    elif asked cluster measured slow upgrade earlier rebuilt module types bench portable "${playing[@]}"; then
         echo 'building the server'
         cargo build --locked --quiet --bins -p rookery -p rookery-tests -p rookery-mesh-tests -p rookery-component -p rookery-features || return
         cp --remove-destination "$target"/debug/{rookery,mesh_node,baseline,machine,componentize} "$bin/" || return
     fi
 }
 
-# Builds what the tests compare with, and the packages. Each of these leaves a core idle for most of its time, so they run side by side.
+# Builds the modules and the packages. Each of these leaves a core idle for most of its time, so they run side by side.
 build_the_rest() {
     local job jobs=() status=0
     ! asked rebuilt || { quietly=yes timed modules build_guests & jobs+=($!); }
-    ! asked packages windows || { quietly=yes timed package scripts/package --debug & jobs+=($!); }
-    ! asked earlier || { quietly=yes timed earlier scripts/tools/released --earlier & jobs+=($!); }
-    ! asked upgrade slow || { quietly=yes timed released scripts/tools/released & jobs+=($!); }
+    ! asked packages windows || { quietly=yes timed package compiling scripts/package --debug & jobs+=($!); }
     for job in "${jobs[@]}"; do wait "$job" || status=1; done
     return $status
+}
+
+build_older_versions() {
+    ! is_queued "$(tests_that_need released)" || timed released scripts/tools/released
+    ! is_queued "$earlier" || timed earlier scripts/tools/released --earlier
 }
 
 # The example modules from source, and the conformance match in the languages whose compilers are here.
@@ -72,13 +80,16 @@ unmet_needs() {
     [ "$(id -u)" = 0 ] || echo root
 }
 
-# nextest NAME FILTERSET: runs these tests from what `build` has built. It calls no cargo, so other steps can compile meanwhile.
+built=(--binaries-metadata "$bin/tests.json" --cargo-metadata "$bin/packages.json" --run-ignored all)
+
+count_of() { cargo nextest list "${built[@]}" --message-format oneline -E "$1" | wc -l; }
+
+# nextest PROFILE FILTERSET: runs these tests from what `build` has built. It calls no cargo, so other steps can compile meanwhile.
 nextest() {
     local name=$1 filter="($2) & ($selection)" need lacking count status
-    local built=(--binaries-metadata "$bin/tests.json" --cargo-metadata "$bin/packages.json" --run-ignored all --profile "$name")
     for need in $(unmet_needs); do
         lacking=$(tests_that_need "$need")
-        count=$(cargo nextest list "${built[@]}" --message-format oneline -E "($filter) & ($lacking)" | wc -l)
+        count=$(count_of "($filter) & ($lacking)")
         [ "$count" -gt 0 ] || continue
         filter="($filter) - ($lacking)"
         remark "tests skipped for lack of $need: $count"
@@ -87,24 +98,45 @@ nextest() {
         [ "${CI:-}" != true ] || [[ $need =~ namespaces|ipv6 ]] || return 1
     done
     rm -f "$target/nextest/$name/junit.xml"
-    ROOKERY_BIN=$bin/rookery ROOKERY_MESH_NODE=$bin/mesh_node scripts/with-postgres cargo nextest run "${built[@]}" -E "$filter"
+    ROOKERY_BIN=$bin/rookery ROOKERY_MESH_NODE=$bin/mesh_node scripts/with-postgres cargo nextest run "${built[@]}" --profile "$name" -E "$filter"
     status=$?
-    cp "$target/nextest/$name/junit.xml" "$logs/$name.xml"
+    cp "$target/nextest/$name/junit.xml" "$logs/$name-$BASHPID.xml"
     return $status
 }
 
-run_queue() {
-    local step filter='none()' rebuilt
+# The filterset of the steps of the queue that are asked for.
+queued_tests() {
+    local step filter='none()'
     for step in "${queued[@]}"; do ! asked "$step" || filter+=" | (${tests_of[$step]})"; done
     ! asked sim || filter="($filter) - $many_seeds"
-    ! asked earlier || ROOKERY_EARLIER=$(dirname "$(scripts/tools/released --earlier)")
-    ! asked upgrade slow || ROOKERY_RELEASED=$(dirname "$(scripts/tools/released)")
+    echo "($filter)"
+}
+
+# is_queued FILTERSET: whether this run has such a test. If they cannot be listed it has, so that the error fails the run.
+is_queued() {
+    local count
+    asked "${queued[@]}" && { ! count=$(count_of "$(queued_tests) & ($selection) & ($1)") || ((count > 0)); }
+}
+
+run_queued() {
+    if [ "${ROOKERY_SCALE:-}" = full ]; then nextest full "$(queued_tests) & $1"; else nextest queue "$(queued_tests) & $1"; fi
+}
+
+run_queue() {
+    local rebuilt
     if asked rebuilt; then
         rebuilt=$(printf '%s:' "$target"/languages/*.wasm)
         export ROOKERY_REBUILT_MODULES=$target/modules ROOKERY_CONFORMANCE=${rebuilt%:}
     fi
-    export ROOKERY_RELEASED ROOKERY_EARLIER
-    if [ "${ROOKERY_SCALE:-}" = full ]; then nextest full "$filter"; else nextest queue "$filter"; fi
+    ! is_queued "$with_older" || export NEXTEST_NO_TESTS=pass
+    run_queued "not $with_older"
+}
+
+run_queue_with_older() {
+    local program
+    ! is_queued "$(tests_that_need released)" || { program=$(scripts/tools/released) && export ROOKERY_RELEASED=${program%/*}; } || return
+    ! is_queued "$earlier" || { program=$(scripts/tools/released --earlier) && export ROOKERY_EARLIER=${program%/*}; } || return
+    run_queued "$with_older"
 }
 
 # The mesh in virtual time, a process for each seed.

@@ -65,7 +65,7 @@ nextest_results() {
 # The failed checks of each failed step, or else the end of its log. A reader of CI's output may see only its last lines.
 failures_of_steps() {
     local name
-    awk '$NF == "FAILED" && $1 != "queue" { print $1 }' "$logs/steps" | while read -r name; do
+    awk '$NF == "FAILED" && $1 !~ /^queue/ { print $1 }' "$logs/steps" | while read -r name; do
         printf '\n== failures of %s\n' "$name"
         { grep -aE -m 5 -A 8 '^ *(FAIL|not ok|✖)' "$logs/$name.log" || tail -n 20 "$logs/$name.log"; } | cut -c 1-300
     done

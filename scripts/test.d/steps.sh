@@ -25,14 +25,16 @@ linting() { RUSTC_WORKSPACE_WRAPPER=clippy-driver cargo "$@" --locked --quiet --
 
 # Any warning fails.
 step_clippy() {
-    local said status=0
-    said=$(linting check --all-targets --keep-going 2>&1) || status=1
+    local said status=0 targets=(check --all-targets)
+    # Cargo repeats the warnings of what it has built. `--all-targets` would also build tests of the targets that have none.
+    [ -z "$lints_in_build" ] || targets=(build --lib --bins --tests --examples --bench '*')
+    said=$(linting "${targets[@]}" --keep-going 2>&1) || status=1
     echo "$said"
     ! grep -q '^warning' <<< "$said" && return $status
 }
 
 # The examples in the documentation, which nextest does not run.
-step_docs() { counted cargo test --locked --quiet --workspace --doc; }
+step_docs() { counted compiling cargo test --locked --quiet --workspace --doc; }
 
 step_rustdoc() { RUSTDOCFLAGS='-D warnings -A rustdoc::private_intra_doc_links' linting doc --no-deps; }
 
@@ -40,6 +42,13 @@ step_rustdoc() { RUSTDOCFLAGS='-D warnings -A rustdoc::private_intra_doc_links' 
 step_guests() {
     CARGO_TARGET_DIR=$target/guests counted cargo test --locked --quiet --manifest-path examples/Cargo.toml
 }
+
+# One example from source, and with it the half of the SDK that exists only on wasm32. The step `rebuilt` builds and plays all of them.
+step_module() (
+    local variables
+    variables=$(scripts/wasm-target) && eval "$variables" || return
+    CARGO_TARGET_DIR=$target/guests "$bin/rookery" build examples/village --out "$bin/village.wasm"
+)
 
 # Linter and types of what scripts and the console are made of, with the client's tools; and the committed engine is what its sources make. The types of
 # the templates are checked where they are projects, in the step `types`.
