@@ -82,7 +82,7 @@ impl RenameLimit {
     ///
     /// # Errors
     /// The milliseconds until a change is allowed.
-    fn spend(self, until_ms: u64, now_ms: u64) -> Result<u64, u64> {
+    pub fn spend(self, until_ms: u64, now_ms: u64) -> Result<u64, u64> {
         let owed_ms = until_ms.saturating_sub(now_ms).saturating_add(self.every_ms);
         match owed_ms.saturating_sub(self.every_ms.saturating_mul(self.count.into())) {
             wait_ms if wait_ms > 0 && self.every_ms > 0 => Err(wait_ms),
@@ -191,23 +191,4 @@ fn renamed(row: &Row) -> Result<Renamed, StoreError> {
         name: row.get("name")?,
         at_ms: row.unsigned_opt("renamed_at")?.unwrap_or(0),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn changes_are_allowed_in_a_row_and_come_back_one_by_one() {
-        let limit = RenameLimit {
-            count: 2,
-            every_ms: 100,
-        };
-        assert_eq!(limit.spend(0, 1_000), Ok(1_100));
-        assert_eq!(limit.spend(1_100, 1_010), Ok(1_200));
-        assert_eq!(limit.spend(1_200, 1_020), Err(80));
-        assert_eq!(limit.spend(1_200, 1_100), Ok(1_300));
-        assert_eq!(limit.spend(1_300, 9_000), Ok(9_100));
-        assert!(RenameLimit { every_ms: 0, ..limit }.spend(1_200, 1_020).is_ok());
-    }
 }

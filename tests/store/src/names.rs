@@ -175,3 +175,17 @@ async fn a_name_finds_few_of_its_players_and_the_registered_one_first(place: &Pl
         assert_eq!((&*Vec::from_iter(names), more), (expected, false), "{typed}");
     }
 }
+
+#[test]
+fn changes_are_allowed_in_a_row_and_come_back_one_by_one() {
+    let limit = RenameLimit {
+        count: 2,
+        every_ms: 100,
+    };
+    assert_eq!(limit.spend(0, 1_000), Ok(1_100));
+    assert_eq!(limit.spend(1_100, 1_010), Ok(1_200));
+    assert_eq!(limit.spend(1_200, 1_020), Err(80));
+    assert_eq!(limit.spend(1_200, 1_100), Ok(1_300));
+    assert_eq!(limit.spend(1_300, 9_000), Ok(9_100));
+    assert!(RenameLimit { every_ms: 0, ..limit }.spend(1_200, 1_020).is_ok());
+}
