@@ -11,9 +11,10 @@ tests_that_need() {
 }
 
 slow="($(sed -nE 's/^([^# ]+).*/test(\1) | /p' scripts/test.d/slow.txt | tr -d '\n')none())"
+released="($(tests_that_need released))"
 earlier="($(tests_that_need earlier))"
 # These run after the other steps, so that the older versions are built while those wait.
-with_older="($(tests_that_need released) | $earlier)"
+with_older="($released | $earlier)"
 from_source="($(tests_that_need rebuilt))"
 # The tests of each step.
 declare -A tests_of=(
@@ -37,7 +38,7 @@ build() {
     fi
     if [ -n "${ROOKERY_BIN:-}" ] && [[ ${steps[*]} =~ ^(csharp|manual)$ ]]; then
         [ "$ROOKERY_BIN" -ef "$bin/rookery" ] || cp --remove-destination "$ROOKERY_BIN" "$bin/rookery" || return
-    elif asked cluster measured slow upgrade earlier rebuilt module types bench portable "${playing[@]}"; then
+    elif asked cluster measured slow upgrade earlier rebuilt guests types bench portable "${playing[@]}"; then
         echo 'building the server'
         cargo build --locked --quiet --bins -p rookery -p rookery-tests -p rookery-mesh-tests -p rookery-component -p rookery-features || return
         cp --remove-destination "$target"/debug/{rookery,mesh_node,baseline,machine,componentize} "$bin/" || return
@@ -48,14 +49,20 @@ build() {
 build_the_rest() {
     local job jobs=() status=0
     ! asked rebuilt || { quietly=yes timed modules build_guests & jobs+=($!); }
+    ! asked guests || asked rebuilt || { quietly=yes timed module build_one_guest & jobs+=($!); }
     ! asked packages windows || { quietly=yes timed package compiling scripts/package --debug & jobs+=($!); }
     for job in "${jobs[@]}"; do wait "$job" || status=1; done
     return $status
 }
 
 build_older_versions() {
-    ! is_queued "$(tests_that_need released)" || timed released scripts/tools/released
+    ! is_queued "$released" || timed released scripts/tools/released
     ! is_queued "$earlier" || timed earlier scripts/tools/released --earlier
+}
+
+# One example from source, and with it the half of the SDK that exists only on wasm32.
+build_one_guest() {
+    scripts/wasm-target && CARGO_TARGET_DIR=$target/guests "$bin/rookery" build examples/village --out "$bin/village.wasm"
 }
 
 # The example modules from source, and the conformance match in the languages whose compilers are here.
@@ -134,7 +141,7 @@ run_queue() {
 
 run_queue_with_older() {
     local program
-    ! is_queued "$(tests_that_need released)" || { program=$(scripts/tools/released) && export ROOKERY_RELEASED=${program%/*}; } || return
+    ! is_queued "$released" || { program=$(scripts/tools/released) && export ROOKERY_RELEASED=${program%/*}; } || return
     ! is_queued "$earlier" || { program=$(scripts/tools/released --earlier) && export ROOKERY_EARLIER=${program%/*}; } || return
     run_queued "$with_older"
 }

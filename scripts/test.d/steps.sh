@@ -43,13 +43,6 @@ step_guests() {
     CARGO_TARGET_DIR=$target/guests counted cargo test --locked --quiet --manifest-path examples/Cargo.toml
 }
 
-# One example from source, and with it the half of the SDK that exists only on wasm32. The step `rebuilt` builds and plays all of them.
-step_module() (
-    local variables
-    variables=$(scripts/wasm-target) && eval "$variables" || return
-    CARGO_TARGET_DIR=$target/guests "$bin/rookery" build examples/village --out "$bin/village.wasm"
-)
-
 # Linter and types of what scripts and the console are made of, with the client's tools; and the committed engine is what its sources make. The types of
 # the templates are checked where they are projects, in the step `types`.
 step_scripts() {
