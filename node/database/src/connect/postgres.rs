@@ -3,18 +3,20 @@
 //! Error messages, and whether a retry may help, are in `connect/advice.rs`. The start-up packet contains nothing that
 //! poolers refuse; settings are sent once the connection is open.
 
+mod pooler;
+
 use std::path::Path;
 use std::time::Duration;
 
 use rookery_base::standstill;
 use sqlx::postgres::{PgConnectOptions, PgPoolOptions, PgSslMode};
-use sqlx::{ConnectOptions, Connection, PgConnection, PgPool, Row};
+use sqlx::{ConnectOptions, Connection, PgConnection, PgPool};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use url::Url;
 
 use super::Schema;
-use super::advice::{Advice, SECOND_CONNECTION, advice, is_about_encryption};
+use super::advice::{Advice, advice, is_about_encryption};
 use crate::error::{Outage, StoreError};
 use crate::sql::{Database, Server, Sessions, Sql, args, timeouts};
 use crate::timing::POSTGRES_DEADLINE;
@@ -44,9 +46,6 @@ const FIRST_ATTEMPT_WITHIN: Duration = Duration::from_secs(15);
 
 /// The timeout of each attempt to connect. Creating the tables may take all of the remaining time.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
-
-/// How often two connections are compared to detect a pooler: some thirty round trips, once.
-const PROBES: u32 = 10;
 
 /// How often a node that waits for its database logs it.
 const LOG_EVERY: Duration = Duration::from_secs(15);
@@ -134,7 +133,7 @@ pub(super) async fn open(
 async fn attempt(target: &Target, options: &StoreOptions, schema: Schema) -> Result<Database, StoreError> {
     let connecting = async {
         let (options_used, first) = target.connect().await?;
-        let sessions = detect_pooler(first, &options_used).await?;
+        let sessions = pooler::detect(first, &options_used).await?;
         let pool = pool(options_used, sessions, options.connections).await?;
         Ok::<_, StoreError>(Server {
             pool,
@@ -278,46 +277,6 @@ fn check_roots(roots: &str) -> Result<(), String> {
         Some(Ok(_)) => Ok(()),
         Some(Err(_)) | None => Err(format!("sslrootcert={roots} holds no certificate in PEM")),
     }
-}
-
-/// Detects a pooler that assigns sessions for single transactions, by comparing the server processes that answer. While
-/// the second connection has an open transaction, the first one reaches another process than before, or the second one
-/// has its process. On a busy pooler one comparison may miss that, because other clients take and return sessions, too.
-/// Without such a pooler the processes never change.
-async fn detect_pooler(mut first: PgConnection, options: &PgConnectOptions) -> Result<Sessions, StoreError> {
-    let probing = async {
-        let mut second = PgConnection::connect_with(options).await?;
-        let before = process(&mut first, "select pg_backend_pid() as process").await?;
-        let mut is_pooled = false;
-        for _ in 0..PROBES {
-            let second_process = process(&mut second, "begin; select pg_backend_pid() as process").await?;
-            // If the second connection has the first one's process this query is skipped: there may be no other
-            // process, and it would wait forever.
-            is_pooled =
-                second_process == before || process(&mut first, "select pg_backend_pid() as process").await? != before;
-            sqlx::raw_sql("rollback").execute(&mut second).await?;
-            if is_pooled {
-                break;
-            }
-        }
-        // It does not matter whether the connections close properly.
-        let _ = second.close().await;
-        Ok::<_, StoreError>(if is_pooled {
-            Sessions::Pooled
-        } else {
-            Sessions::Dedicated
-        })
-    };
-    let probed = tokio::time::timeout(POSTGRES_DEADLINE, probing).await;
-    let _ = first.close().await;
-    // If a pooler has no second session, connecting waits for one until the timeout.
-    probed.map_err(|_| StoreError::late(SECOND_CONNECTION, POSTGRES_DEADLINE))?
-}
-
-/// The id of the server process that answers. Statements without arguments are sent as text, so nothing is prepared.
-async fn process(connection: &mut PgConnection, sql: &'static str) -> Result<i32, StoreError> {
-    let row = sqlx::raw_sql(sql).fetch_one(connection).await?;
-    Ok(row.try_get("process")?)
 }
 
 async fn pool(options: PgConnectOptions, sessions: Sessions, connections: u32) -> Result<PgPool, StoreError> {

@@ -1,0 +1,106 @@
+//! Detects a pooler that lends sessions for single transactions, by comparing the server processes that answer two connections.
+//! Without such a pooler each connection keeps a process of its own.
+
+use sqlx::postgres::PgConnectOptions;
+use sqlx::{Connection, PgConnection, Row};
+
+use crate::connect::advice::SECOND_CONNECTION;
+use crate::error::StoreError;
+use crate::sql::Sessions;
+use crate::timing::POSTGRES_DEADLINE;
+
+/// One round trip.
+#[derive(Debug, Clone, Copy)]
+enum Step {
+    /// The first connection asks for its process.
+    Ask,
+    /// The second one opens a transaction, and asks for its process.
+    Hold,
+    /// It ends that transaction.
+    Release,
+}
+
+/// After a release the connections take turns to go first. Otherwise a pooler can lend each the same session for ever.
+const ROUND: [Step; 7] = {
+    use Step::{Ask, Hold, Release};
+    [Ask, Hold, Ask, Release, Hold, Ask, Release]
+};
+
+/// On a busy pooler one round may miss, because other clients take and return sessions, too.
+const ROUNDS: usize = 4;
+
+pub(super) async fn detect(mut first: PgConnection, options: &PgConnectOptions) -> Result<Sessions, StoreError> {
+    let probing = async {
+        let mut second = PgConnection::connect_with(options).await?;
+        let (mut own, mut is_held, mut is_pooled) = (None, false, false);
+        for step in ROUND.repeat(ROUNDS) {
+            match step {
+                // The second connection may hold the only session, and the first one would wait for ever.
+                Step::Ask | Step::Hold if is_pooled => {}
+                Step::Ask => {
+                    let process = process(&mut first, "select pg_backend_pid()").await?;
+                    is_pooled = *own.get_or_insert(process) != process;
+                }
+                Step::Hold => {
+                    is_pooled = own == Some(process(&mut second, "begin; select pg_backend_pid()").await?);
+                    is_held = true;
+                }
+                Step::Release => {
+                    if std::mem::take(&mut is_held) {
+                        sqlx::raw_sql("rollback").execute(&mut second).await?;
+                    }
+                }
+            }
+        }
+        // It does not matter whether the connections close properly.
+        let _ = second.close().await;
+        Ok::<_, StoreError>(if is_pooled {
+            Sessions::Pooled
+        } else {
+            Sessions::Dedicated
+        })
+    };
+    let probed = tokio::time::timeout(POSTGRES_DEADLINE, probing).await;
+    let _ = first.close().await;
+    // If a pooler has no second session, connecting waits for one until the timeout.
+    probed.map_err(|_| StoreError::late(SECOND_CONNECTION, POSTGRES_DEADLINE))?
+}
+
+/// The id of the server process that answers. Statements without arguments are sent as text, so nothing is prepared.
+async fn process(connection: &mut PgConnection, sql: &'static str) -> Result<i32, StoreError> {
+    let row = sqlx::raw_sql(sql).fetch_one(connection).await?;
+    Ok(row.try_get(0)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::VecDeque;
+
+    use super::*;
+
+    /// Whether the steps after the first, which session 0 has answered, reveal a pooler that has these idle sessions.
+    fn reveals(steps: &[Step], idle: &[u8], lend: fn(&mut VecDeque<u8>) -> Option<u8>) -> bool {
+        let (mut idle, mut held) = (VecDeque::from(idle.to_vec()), None);
+        steps[1..].iter().any(|step| match step {
+            Step::Ask => lend(&mut idle).inspect(|lent| idle.push_back(*lent)) != Some(0),
+            Step::Hold => {
+                held = lend(&mut idle);
+                held == Some(0)
+            }
+            Step::Release => {
+                idle.extend(held.take());
+                false
+            }
+        })
+    }
+
+    #[test]
+    fn a_pooler_shows_in_whichever_order_other_clients_have_left_its_sessions() {
+        // PgBouncer lends the session that came back last, or with `server_round_robin` the one that came back first.
+        for lend in [VecDeque::pop_back, VecDeque::pop_front] {
+            for idle in [&[0][..], &[0, 1], &[1, 0], &[0, 1, 2], &[1, 0, 2], &[1, 2, 0]] {
+                assert!(reveals(&ROUND.repeat(ROUNDS), idle, lend), "{idle:?}");
+            }
+        }
+    }
+}
