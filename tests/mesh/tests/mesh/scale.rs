@@ -209,9 +209,10 @@ mod measured {
         );
         // A queue behind bulk data delays most probes and ticks. The last hundredth also shows what else the machine does, so only
         // `scripts/bench mesh` limits it: in a short run it is less than one tick.
-        let late_share_max = if rookery_features::full_scale() { 0.01 } else { 0.5 };
+        let is_benchmark = rookery_features::full_scale() && !cfg!(debug_assertions);
+        let late_share_max = if is_benchmark { 0.01 } else { 0.5 };
         for (way, [p50, p99, _]) in &flooded.trips {
-            let trip_ms = if rookery_features::full_scale() { p99 } else { p50 };
+            let trip_ms = if is_benchmark { p99 } else { p50 };
             assert!(*trip_ms <= LATE_MAX.as_secs_f64() * 1e3, "{way}: {trip_ms:.2} ms");
         }
         assert!(

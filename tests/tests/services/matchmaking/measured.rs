@@ -11,16 +11,16 @@ use tokio::task::JoinSet;
 
 use super::{crowded, queue, sessions};
 
-/// Players that queue in the test of a crowd, all within four seconds.
+/// Players that queue in the test of a crowd.
 const CROWD: usize = 2_000;
 
 /// What a machine with much else to do still keeps: from the answer to `queue.join` to `queue.matched`, of 99 in 100.
 const MATCHED_WITHIN: Duration = Duration::from_millis(1_500);
 
-/// Between two of the crowd. `ROOKERY_ARRIVAL_US=0` has all come in one instant.
-fn arrival(count: usize) -> Duration {
+/// Between two of the crowd: 500 come in a second, or 200 to a development build. `ROOKERY_ARRIVAL_US=0` has all come in one instant.
+fn arrival() -> Duration {
     let wanted = std::env::var("ROOKERY_ARRIVAL_US").ok().and_then(|us| us.parse().ok());
-    wanted.map_or(Duration::from_secs(4) / count as u32, Duration::from_micros)
+    Duration::from_micros(wanted.unwrap_or(if cfg!(debug_assertions) { 5_000 } else { 2_000 }))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -40,7 +40,7 @@ async fn crowd_is_matched(builder: Builder) {
     let count = scaled(CROWD * 2 / 5, CROWD) / 2 * 2;
     let mut playing = JoinSet::new();
     let clients = sessions(&cluster, count).await;
-    let (begin, arrival) = (tokio::time::Instant::now(), arrival(count));
+    let (begin, arrival) = (tokio::time::Instant::now(), arrival());
     for (no, client) in clients.into_iter().enumerate() {
         playing.spawn(async move {
             tokio::time::sleep_until(begin + arrival * no as u32).await;
