@@ -392,6 +392,8 @@ async fn become_owner(matches: &Arc<Matches>, handover: Handover) -> Result<(), 
             "the match is not its sender's any more",
         ));
     };
+    // Before the check, so that a node that stops either refuses the match or waits for it.
+    let _mark = matches.under_way.mark(match_id);
     if !matches.fence.is_open() {
         return Err(Refusal::new(ErrorCode::Unavailable, "the node's lease has lapsed"));
     }

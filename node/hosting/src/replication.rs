@@ -145,6 +145,12 @@ impl Replicator {
         self.unstarted.lock().len()
     }
 
+    /// How many copies have asked the store to become matches here. None begins to ask after the fence is sealed.
+    pub(crate) fn check_claims(&self) -> usize {
+        let _no_step_runs = self.copies.lock();
+        self.rows.check_claims()
+    }
+
     pub(crate) fn has_copy(&self, match_id: MatchId) -> bool {
         self.copies.lock().contains(match_id)
     }
@@ -312,17 +318,21 @@ impl Replicator {
     async fn ask_rows(self: Arc<Self>, promote: impl Fn(Vec<Promotion>)) {
         loop {
             let (asked_ms, answers) = self.rows.next(self.parts.context.store()).await;
-            let mut promotions = Vec::new();
+            let (mut promotions, mut answered) = (Vec::new(), Vec::new());
             for (match_id, asker, row) in answers {
                 match asker {
                     Asker::Owner => self.tell_owner(match_id, OwnerInput::Row(row.as_ref().map(ownership_of))),
-                    Asker::Backup => promotions.extend(self.with_copies(|copies| copies.row(match_id, asked_ms, row))),
+                    Asker::Backup => {
+                        promotions.extend(self.with_copies(|copies| copies.row(match_id, asked_ms, row)));
+                        answered.push(match_id);
+                    }
                 }
             }
             if !promotions.is_empty() {
                 promotions.sort_by_key(|promotion| std::cmp::Reverse(promotion.activity));
                 promote(promotions);
             }
+            self.rows.close_claims(&answered);
         }
     }
 

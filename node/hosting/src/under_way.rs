@@ -1,5 +1,5 @@
 //! The matches that this node is responsible for although they do not run: copies that wait to be rebuilt, and matches that are being
-//! created. Without this list they would count as missing (`audit`).
+//! created or moved here. Without this list they would count as missing (`audit`), and a node that stops would not save them.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -26,6 +26,10 @@ impl UnderWay {
             list: self.clone(),
             match_id,
         }
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.0.lock().len()
     }
 
     pub(crate) fn contains(&self, match_id: MatchId) -> bool {

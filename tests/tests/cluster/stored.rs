@@ -1,6 +1,7 @@
 //! Matches of durability `stored`: they come back with what was saved when their nodes are gone, each once, and their players are
 //! told from where they go on. The ledger (tests/guests/ledger) counts what happens to it.
 
+mod arriving;
 mod images;
 mod outages;
 mod room;

@@ -2,7 +2,7 @@
 //! node cost two statements. A request that fails is dropped: the machines ask again.
 
 use std::collections::hash_map::Entry;
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
@@ -34,11 +34,16 @@ pub(super) struct RowQueue {
 struct Requests {
     order: VecDeque<(MatchId, Asker)>,
     swaps: HashMap<(MatchId, Asker), Option<Swap<NodeLife>>>,
+    /// Matches whose backups have asked to own them, and have not had an answer.
+    claims: HashSet<MatchId>,
 }
 
 impl RowQueue {
     pub(super) fn ask(&self, match_id: MatchId, asker: Asker, swap: Option<Swap<NodeLife>>) {
-        let Requests { order, swaps } = &mut *self.waiting.lock();
+        let Requests { order, swaps, claims } = &mut *self.waiting.lock();
+        if asker == Asker::Backup && swap.is_some() {
+            claims.insert(match_id);
+        }
         match swaps.entry((match_id, asker)) {
             Entry::Vacant(entry) => {
                 order.push_back(*entry.key());
@@ -48,6 +53,25 @@ impl RowQueue {
             Entry::Occupied(_) => {}
         }
         self.ready.notify_one();
+    }
+
+    /// Counts the open claims, and has their rows read again: the answer to a swap may have been lost.
+    pub(super) fn check_claims(&self) -> usize {
+        let claims = self.waiting.lock().claims.clone();
+        claims
+            .iter()
+            .for_each(|match_id| self.ask(*match_id, Asker::Backup, None));
+        claims.len()
+    }
+
+    /// The backups of these matches have acted on their rows. That closes their claims, unless they have asked for another swap.
+    pub(super) fn close_claims(&self, answered: &[MatchId]) {
+        let Requests { swaps, claims, .. } = &mut *self.waiting.lock();
+        for match_id in answered {
+            if swaps.get(&(*match_id, Asker::Backup)).is_none_or(Option::is_none) {
+                claims.remove(match_id);
+            }
+        }
     }
 
     /// Returns the next rows, and when they were asked for.
@@ -78,7 +102,7 @@ impl RowQueue {
     }
 
     fn take(&self) -> Vec<Request> {
-        let Requests { order, swaps } = &mut *self.waiting.lock();
+        let Requests { order, swaps, .. } = &mut *self.waiting.lock();
         let taken = order.drain(..order.len().min(ROWS_AT_ONCE));
         taken.map(|key| (key.0, key.1, swaps.remove(&key).flatten())).collect()
     }
@@ -108,5 +132,35 @@ pub(super) fn ownership_of(row: &MatchRow) -> Row<NodeLife> {
         configuration: row.configuration.clone(),
         incarnation: row.incarnation,
         is_over: !row.status.is_live(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rookery_ownership::row::Configuration;
+
+    use super::*;
+
+    #[test]
+    fn a_claim_whose_answer_is_lost_stays_open_until_its_row_is_read() {
+        let (queue, id) = (RowQueue::default(), MatchId::from_u128(1));
+        let owner = NodeLife {
+            name: "a".parse().unwrap(),
+            generation: 1,
+        };
+        let from = Configuration {
+            epoch: 1,
+            owner: owner.clone(),
+            backup: None,
+        };
+        let to = from.next(owner, None);
+        queue.ask(id, Asker::Backup, Some(Swap { from, to }));
+        // The answer to an earlier read.
+        queue.close_claims(&[id]);
+        assert!(matches!(queue.take()[..], [(_, _, Some(_))]));
+        assert_eq!(queue.check_claims(), 1);
+        assert!(matches!(queue.take()[..], [(_, Asker::Backup, None)]));
+        queue.close_claims(&[id]);
+        assert_eq!(queue.check_claims(), 0);
     }
 }

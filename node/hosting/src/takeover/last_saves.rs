@@ -13,6 +13,12 @@ const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_s
 /// The most time for images of matches that have a saved state too. Nobody takes these matches over meanwhile.
 const IMAGES_WITHIN: Duration = Duration::from_secs(3);
 
+/// How long a node waits for matches that are arriving, and the least time for their saves.
+const ARRIVALS_WITHIN: Duration = Duration::from_secs(2);
+const ARRIVED_SAVES_WITHIN: Duration = Duration::from_millis(500);
+
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
 /// The result of the last saves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct LastSaves {
@@ -22,9 +28,34 @@ pub(super) struct LastSaves {
     pub(super) missing: usize,
 }
 
+/// Saves the matches that run here, and then those that were arriving: once a row names this node, no other can save the match.
+pub(super) async fn write(matches: &Matches, until: Instant) -> LastSaves {
+    // In the order in which a match passes through them.
+    let arriving = || matches.replicator.check_claims() + matches.under_way.count();
+    let has_arrivals = arriving() > 0;
+    let first = write_running(matches, until).await;
+    if !has_arrivals || first.missing > 0 {
+        return first;
+    }
+    let arrived_by = until.min(Instant::now() + ARRIVALS_WITHIN);
+    while let late @ 1.. = arriving() {
+        if Instant::now() >= arrived_by {
+            tracing::warn!(
+                matches = late,
+                "matches did not begin to run here before the stop: they go on from a backup or an earlier save, or are lost"
+            );
+            break;
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    let mut last = write_running(matches, until.max(Instant::now() + ARRIVED_SAVES_WITHIN)).await;
+    last.changed += first.changed;
+    last
+}
+
 /// Saves every match that has changed, until all are in the store or the time is over. No event may be applied to the
 /// matches meanwhile.
-pub(super) async fn write(matches: &Matches, until: Instant) -> LastSaves {
+async fn write_running(matches: &Matches, until: Instant) -> LastSaves {
     let (mut changed, mut missing, mut backoff) = (None, 0, RETRY);
     matches.saver.hurry();
     let writing = async {
