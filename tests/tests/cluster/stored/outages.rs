@@ -107,6 +107,15 @@ async fn sum_is(player: &Client, sum: i64) {
         .await;
 }
 
+/// The match's entry in the operators' list.
+async fn listed(ops: &Ops, game_match: &str) -> Value {
+    let (status, page) = ops.get("/v1/matches").await;
+    assert_eq!(status, 200, "{page}");
+    let mut matches = page["matches"].as_array().expect("a list").iter();
+    let shown = matches.find(|shown| shown["match"] == game_match);
+    shown.unwrap_or_else(|| panic!("{game_match} is not in {page}")).clone()
+}
+
 /// The lease of 10 s, counted from the last renewal, and half a second.
 const STANDS_STILL_AFTER: std::ops::Range<Duration> = Duration::from_secs(5)..Duration::from_secs(14);
 
@@ -119,6 +128,7 @@ async fn players_and_operators_hear_that_stored_matches_wait_for_the_store_and_t
     cluster.ops(0).publish(ledger()).await;
     let ana = cluster.node(0).guest(Encoding::Json).await;
     let ben = cluster.node(1).guest(Encoding::MsgPack).await;
+    ledger_on(&cluster, &cluster.node(0).guest(Encoding::Json).await, 0).await;
     let game_match = ledger_on(&cluster, &ana, 1).await;
     ben.join(&game_match).await.unwrap();
     ana.send(&game_match, 1, json!({"add": 1})).await;
@@ -134,17 +144,8 @@ async fn players_and_operators_hear_that_stored_matches_wait_for_the_store_and_t
         );
     }
     assert!(STANDS_STILL_AFTER.contains(&began.elapsed()), "{:?}", began.elapsed());
-    let (status, page) = cluster.ops(0).get("/v1/matches").await;
-    let shown = page["matches"]
-        .as_array()
-        .expect("a list")
-        .iter()
-        .find(|shown| shown["match"] == json!(game_match));
-    assert_eq!(
-        (status, shown.map(|shown| &shown["waits"])),
-        (200, Some(&json!("store"))),
-        "{page}"
-    );
+    let shown = listed(&cluster.ops(0), &game_match).await;
+    assert_eq!(shown["waits"], "store", "{shown}");
     ana.send(&game_match, 2, json!({"add": 1})).await;
     tokio::time::sleep_until(began + OUTAGE).await;
     outage.end().await;
@@ -153,8 +154,14 @@ async fn players_and_operators_hear_that_stored_matches_wait_for_the_store_and_t
     let goes_on = ben.push_where("it goes on", |push| push["type"] == "match.ack").await;
     assert_eq!((&goes_on["match"], &goes_on["n"]), (&json!(game_match), &json!(0)));
     sum_is(&ana, 2).await;
-    let (status, page) = cluster.ops(0).get("/v1/matches").await;
-    assert!(status == 200 && !page.to_string().contains("waits"), "{page}");
+    let shown = listed(&cluster.ops(0), &game_match).await;
+    assert!(shown.get("waits").is_none(), "{shown}");
+    // Each node renews its lease at its own time.
+    eventually("the other node's matches go on too", async || {
+        let (status, page) = cluster.ops(0).get("/v1/matches").await;
+        status == 200 && !page.to_string().contains("waits")
+    })
+    .await;
     let owner = cluster.node(1);
     assert_eq!(owner.log_lines("matches stand still until it does").len(), 1);
     // The log is written up to a quarter of a second after the matches continue.
