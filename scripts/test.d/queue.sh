@@ -71,7 +71,8 @@ build_guests() {
     export COMPONENTIZE=$bin/componentize
     scripts/build-modules --check "$target/modules" && read -ra languages < <(scripts/languages --found) || return
     for language in c assemblyscript; do
-        [[ " ${languages[*]} " == *" $language "* ]] || remark "the conformance match was not rebuilt in $language: scripts/languages fetches its compiler"
+        [[ " ${languages[*]} " == *" $language "* ]] || asked languages ||
+            remark "the conformance match was not rebuilt in $language: scripts/languages fetches its compiler"
     done
     rm -rf "$target/languages"
     scripts/languages --build "$target/languages" "${languages[@]}"
