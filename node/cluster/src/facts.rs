@@ -2,6 +2,7 @@
 //! [`LOAD`] and [`FULL`].
 
 use std::fmt;
+use std::time::Duration;
 
 use rookery_gossip::Member;
 use rookery_protocol::Digest;
@@ -18,6 +19,9 @@ pub const HEADROOM: &str = "head";
 pub const ZONE: &str = "zone";
 /// Its `node.region`, by [`zone_fact`].
 pub const REGION: &str = "region";
+/// Its round trip to the database in milliseconds, by [`store_distance_fact`].
+pub const STORE_DISTANCE: &str = "dbms";
+
 /// The modules that it has compiled, by [`modules_fact`].
 pub const MODULES: &str = "mods";
 /// The modules of which it serves an older version than the newest, by [`outdated_fact`].
@@ -111,6 +115,18 @@ pub fn zone_fact(configured: Option<&str>) -> Option<String> {
 /// The region that a member states.
 pub fn region_of(member: &Member) -> Option<&str> {
     member.facts.get(REGION).map(String::as_str)
+}
+
+/// A distance keeps its `stated` value until it is off by a tenth and 2 ms, so that gossip does not carry every change.
+pub fn store_distance_fact(stated: Option<Duration>, measured: Duration) -> String {
+    let holds = |stated: &Duration| stated.abs_diff(measured) < *stated / 10 + Duration::from_millis(2);
+    stated.filter(holds).unwrap_or(measured).as_millis().to_string()
+}
+
+/// The round trip to the database that a member states. None for a node of 0.3.0.
+pub fn store_distance_of(member: &Member) -> Option<Duration> {
+    let millis: u32 = member.facts.get(STORE_DISTANCE)?.parse().ok()?;
+    Some(Duration::from_millis(millis.into()))
 }
 
 pub fn modules_fact(mut digests: Vec<Digest>) -> String {

@@ -7,6 +7,7 @@ pub mod agreement;
 mod faults;
 mod key_source;
 mod outside;
+mod postgres_hosts;
 mod providers;
 mod raw;
 mod reachable;
@@ -41,6 +42,7 @@ pub use outside::{
     Endpoint, EndpointEvent, EndpointsSection, Headers, Hook, HookCheck, HooksSection, JobsSection, NODE_HEADERS,
     signing_key,
 };
+pub use postgres_hosts::PostgresHosts;
 pub use providers::{Provider, ProviderKind, ProvidersSection, SteamRefusal};
 pub use reads::{PublicRead, ReadsSection};
 pub use record::RecordShare;

@@ -213,7 +213,8 @@ section! {
     /// The database.
     StoreSection {
         /// `sqlite://path` or `postgres://user:password@host/database`. A SQLite file `rookery.db` in `node.data_dir` when it is not set.
-        /// Nodes of one cluster share one database; nodes on several machines need PostgreSQL.
+        /// Nodes of one cluster share one database; nodes on several machines need PostgreSQL. Of several hosts, as in
+        /// `postgres://user@one:5432,two:5432/database?target_session_attrs=read-write`, a node uses the one that takes writes.
         url: Option<String> = None,
         /// How many connections to PostgreSQL a node may open, at least 2. Lower it where all nodes together would want more than the
         /// server gives; raise it where `rookery_store_seconds` grows while the server is idle.

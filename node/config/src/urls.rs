@@ -7,6 +7,7 @@ use sqlx::postgres::PgConnectOptions;
 use url::Url;
 use url::form_urlencoded;
 
+use super::postgres_hosts::PostgresHosts;
 use super::units::Secret;
 
 /// How reserved characters are escaped in a password.
@@ -97,6 +98,10 @@ fn check_postgres(url: &str, rest: &str) -> Result<(), String> {
             return Err(format!("has an `@` behind a `/` or `?`: {ESCAPES}"));
         }
     }
+    PostgresHosts::of(url)?.urls.iter().try_for_each(|url| check_host(url))
+}
+
+fn check_host(url: &str) -> Result<(), String> {
     let parsed = Url::parse(url).map_err(|error| format!("is no URL ({error}): {ESCAPES}"))?;
     for (name, _) in parsed.query_pairs() {
         // The driver logs unknown parameters with their value.

@@ -135,9 +135,7 @@ impl<N: Default + Send + 'static> Writer<N> {
                 continue;
             }
             let began = Instant::now();
-            let mut took = Duration::ZERO;
-            self.commit(group, &mut took).await;
-            self.cost.divide(took, queued.iter().map(Queued::payer));
+            self.commit(group, &queued).await;
             len_max = if began.elapsed() > GROUP_BUSY_MAX {
                 (len_max / 2).max(GROUP_LEN_MIN)
             } else {
@@ -146,10 +144,10 @@ impl<N: Default + Send + 'static> Writer<N> {
         }
     }
 
-    /// Writes a group and answers its callers. Adds the time of its statements to `took`.
-    async fn commit(&self, mut group: Group<N>, took: &mut Duration) {
+    /// Writes a group and answers its callers. They have paid by then.
+    async fn commit(&self, mut group: Group<N>, queued: &[Queued]) {
         let len: usize = group.iter().map(|kind| kind.len()).sum();
-        match self.attempt(&mut group, took).await {
+        match self.attempt(&mut group, queued).await {
             Err(error) if len > 1 && !error.is_unavailable() => {
                 tracing::debug!(
                     error = &error as &dyn std::error::Error,
@@ -159,7 +157,7 @@ impl<N: Default + Send + 'static> Writer<N> {
                 let singles: Group<N> = group.into_iter().flat_map(|kind| kind.into_singles()).collect();
                 for single in singles {
                     let mut single = vec![single];
-                    let outcome = self.attempt(&mut single, took).await;
+                    let outcome = self.attempt(&mut single, queued).await;
                     self.answer(single, outcome);
                 }
             }
@@ -167,7 +165,7 @@ impl<N: Default + Send + 'static> Writer<N> {
         }
     }
 
-    async fn attempt(&self, group: &mut Group<N>, took: &mut Duration) -> Result<N, StoreError> {
+    async fn attempt(&self, group: &mut Group<N>, queued: &[Queued]) -> Result<N, StoreError> {
         let mut collisions = 0;
         loop {
             let work = transact(&self.database, async |transaction| {
@@ -175,7 +173,7 @@ impl<N: Default + Send + 'static> Writer<N> {
                 for kind in group.iter_mut() {
                     kind.apply(transaction, &mut news).await?;
                 }
-                *took += began.elapsed();
+                self.cost.divide(began.elapsed(), queued.iter().map(Queued::payer));
                 Ok(news)
             });
             match timed(self.observe.as_ref(), "batch", deadline(&self.database), work).await {

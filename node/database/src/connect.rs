@@ -17,6 +17,7 @@ use sqlx::{ConnectOptions, Connection};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+pub(crate) use self::postgres::target::Target;
 use super::error::{Outage, StoreError};
 use super::sql::Database;
 use super::turns::SqliteTurns;

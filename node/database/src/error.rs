@@ -1,5 +1,7 @@
 //! The errors of the store, divided by what a caller would do about them.
 
+mod wire;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -83,6 +85,12 @@ impl StoreError {
         Self::Unavailable {
             cause: Outage::Late { operation, deadline },
         }
+    }
+
+    /// An outage that this side has found. `why` completes "the store …".
+    #[doc(hidden)]
+    pub fn away(why: &str) -> Self {
+        sqlx::Error::Io(std::io::Error::other(format!("it {why}"))).into()
     }
 
     /// Whether the error is caused by the database, not by the statement.
@@ -177,7 +185,7 @@ impl From<sqlx::Error> for StoreError {
 /// number out of range), 23 (constraint violation) and 54 (such as a key too long for an index), SQLite's TOOBIG, CONSTRAINT and MISMATCH.
 fn is_about_data(error: &dyn sqlx::error::DatabaseError) -> bool {
     let code = error.code().unwrap_or_default();
-    if error.try_downcast_ref::<sqlx::postgres::PgDatabaseError>().is_some() {
+    if error.try_downcast_ref::<sqlx::sqlite::SqliteError>().is_none() {
         return ["22", "23", "54"].iter().any(|class| code.starts_with(class));
     }
     matches!(code.parse::<u32>().unwrap_or(0) & 0xff, 18..=20)
@@ -190,13 +198,14 @@ enum Class {
 }
 
 fn classify(code: &str, error: &dyn sqlx::error::DatabaseError) -> Class {
-    if error.try_downcast_ref::<sqlx::postgres::PgDatabaseError>().is_some() {
+    if error.try_downcast_ref::<sqlx::sqlite::SqliteError>().is_none() {
         return match code {
             // Serialisation failure and deadlock.
             "40001" | "40P01" => Class::Collision,
             // Connection failure, lack of resources, cancelled or shut down by the operator (a statement timeout looks
             // the same), lock timeout, idle transaction ended, server became a read-only replica.
             "55P03" | "25P03" | "25006" => Class::Outage,
+            crate::gate::MARK_BEHIND => Class::Outage,
             code if ["08", "53", "57"].iter().any(|class| code.starts_with(class)) => Class::Outage,
             _ => Class::Fault,
         };

@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::clock::DatabaseClock;
 use super::sql::{Database, Sql, args, urgently};
+use super::timing::CONNECTING_TRIPS;
 use super::{Observe, StoreError, timed};
 
 /// The database is pinged after this long without an answer: the age of the last one while the store counts as up.
@@ -67,7 +68,8 @@ impl Health {
 pub async fn ping(database: &Database, clock: &DatabaseClock, observe: Option<&Observe>) -> Result<(), StoreError> {
     const PING: Sql = Sql::both("select min_build, now_ms from meta, clock");
     let asked_ms = boot_ms();
-    let rows = urgently(timed(observe, "ping", PING_DEADLINE, database.rows(&PING, args![]))).await;
+    let deadline = PING_DEADLINE + database.distance() * CONNECTING_TRIPS;
+    let rows = urgently(timed(observe, "ping", deadline, database.rows(&PING, args![]))).await;
     if let Some(row) = rows.inspect_err(|_| clock.interrupt())?.first() {
         clock.read(asked_ms, row)?;
     }

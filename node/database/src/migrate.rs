@@ -26,10 +26,10 @@ pub use self::status::Status;
 pub(crate) use self::turn::is_unfinished;
 pub use self::work::Shortcuts;
 use super::StoreError;
-use super::sql::{Database, Sql, Transaction, args, transact};
+use super::sql::{Database, Row, Sql, Transaction, args, transact};
 
 /// The number of this build, which is compared with `min_build` in the database. It rises with every release that adds a migration.
-pub const BUILD: u64 = 9;
+pub const BUILD: u64 = 10;
 
 /// One migration. Its number is its position in the list, counted from 1.
 pub struct Migration {
@@ -149,6 +149,10 @@ pub const MIGRATIONS: &[Migration] = &[
         sql: migration!("0025_renames"),
         min_build: 1,
     },
+    Migration {
+        sql: migration!("0026_lost_writes"),
+        min_build: 1,
+    },
 ];
 
 /// On PostgreSQL, nodes that start at the same time wait here for each other, for longer than a statement may usually
@@ -183,7 +187,7 @@ const HAS_TABLE: Sql = Sql {
     postgres: "select 1 from pg_tables where schemaname = current_schema() and tablename = $1",
 };
 
-const VERSION: Sql = Sql::both("select schema_version from meta");
+const VERSION: Sql = Sql::both("select schema_version, min_build from meta");
 
 /// The row of `meta`.
 #[derive(Default)]
@@ -196,8 +200,11 @@ struct Meta {
 pub(crate) async fn create(database: &Database) -> Result<(), StoreError> {
     let is_older = |version| (1..MIGRATIONS.len()).contains(&version);
     // Without the lock, which another process may hold for long while it migrates.
-    if is_older(version(database).await?) {
-        return Ok(());
+    match version(database).await? {
+        0 => {}
+        version if is_older(version) => return Ok(()),
+        // This needs neither a lock nor the right to create tables.
+        _ => return meta_of(database.rows(&VERSION, args![]).await?.pop(), BUILD).map(drop),
     }
     transact(database, async |transaction| {
         let meta = lock_meta(transaction, BUILD).await?;
@@ -242,7 +249,11 @@ async fn lock_meta(transaction: &mut Transaction, build: u64) -> Result<Meta, St
 
 /// Reads and locks the row of `meta`, and refuses a database that needs a newer build.
 async fn read_meta(transaction: &mut Transaction, build: u64) -> Result<Meta, StoreError> {
-    let Some(row) = transaction.row(&READ_META, args![]).await? else {
+    meta_of(transaction.row(&READ_META, args![]).await?, build)
+}
+
+fn meta_of(row: Option<Row>, build: u64) -> Result<Meta, StoreError> {
+    let Some(row) = row else {
         return Ok(Meta::default());
     };
     let (version, min_build) = (row.unsigned("schema_version")? as usize, row.unsigned("min_build")?);

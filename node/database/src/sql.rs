@@ -2,25 +2,23 @@
 //! transaction that is safe to drop at any point.
 //!
 //! The statements themselves are in the files of their subjects. Both databases accept `$1`, so one text often serves
-//! both. A transaction that is dropped half way never returns to the pool: PostgreSQL's connection is closed (so the
-//! server rolls back), SQLite's is rolled back before the next writer gets it.
+//! both. A transaction that is dropped half way is rolled back before anybody else gets its connection.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use rookery_base::share::{Lane, Place, in_lane};
 use rookery_boxed::boxed;
 use serde::{Serialize, Serializer};
-use sqlx::pool::PoolConnection;
 use sqlx::postgres::{PgArguments, PgRow};
-use sqlx::query::Query;
 use sqlx::sqlite::{SqliteArguments, SqliteRow};
-use sqlx::{
-    Arguments, Connection as _, Decode, PgPool, Postgres, Row as _, Sqlite, SqliteConnection, SqlitePool, Type,
-};
+use sqlx::{Arguments, Connection as _, Decode, Postgres, Row as _, Sqlite, SqliteConnection, SqlitePool, Type};
 use tokio::sync::{Mutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
 
 use super::StoreError;
+use super::gate::Gate;
 use super::job_bell::{JobBell, JobHub};
+use super::pool::{Checkout, Pool, Sessions, timeouts};
 use super::turns::{SqliteTurns, Turns};
 
 /// An open database.
@@ -38,8 +36,7 @@ pub enum Database {
 
 /// A PostgreSQL server, or a pooler in front of one.
 pub struct Server {
-    pub pool: PgPool,
-    pub sessions: Sessions,
+    pub(crate) pool: Arc<Pool>,
     /// Limits how many connections may transfer a whole component at a time.
     pub large: Semaphore,
     pub turns: Turns,
@@ -50,37 +47,6 @@ pub struct Server {
 pub async fn urgently<T>(work: impl Future<Output = T>) -> T {
     in_lane(Lane::Lease, work).await
 }
-
-/// Whether a connection keeps its session on the server.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Sessions {
-    /// A connection keeps its session, with its settings and prepared statements.
-    Dedicated,
-    /// A pooler assigns any session to a connection for one transaction at a time. Other clients see what is left behind in a session.
-    /// So everything runs in transactions, which set their own timeouts and prepare statements without names.
-    Pooled,
-}
-
-/// The server's timeouts, for a session (`set`) or a transaction (`set local`).
-macro_rules! timeouts {
-    ($set:literal, $statement:literal, $idle:literal) => {
-        concat!(
-            $set,
-            " statement_timeout = '",
-            $statement,
-            "'; ",
-            $set,
-            " lock_timeout = '1500ms'; ",
-            $set,
-            " idle_in_transaction_session_timeout = '",
-            $idle,
-            "'; "
-        )
-    };
-}
-pub(crate) use timeouts;
-
-const BEGIN_POOLED: &str = concat!("begin; ", timeouts!("set local", "2s", "3s"));
 
 /// For statements that transfer a whole component: the server counts the time to send an answer as part of the
 /// statement, and the time to receive a statement as idle.
@@ -231,53 +197,6 @@ fn postgres_arguments(args: Vec<Arg>) -> Result<PgArguments, StoreError> {
     Ok(bound)
 }
 
-/// A PostgreSQL connection that returns to the pool only if its last exchange was completed.
-struct Checkout {
-    connection: Option<PoolConnection<Postgres>>,
-    sessions: Sessions,
-    _place: Place,
-}
-
-impl Checkout {
-    async fn of(server: &Server) -> Result<Self, StoreError> {
-        let mut place = server.turns.take().await?;
-        let connection = server.pool.acquire().await?;
-        place.start_charging();
-        Ok(Self {
-            connection: Some(connection),
-            sessions: server.sessions,
-            _place: place,
-        })
-    }
-
-    fn connection(&mut self) -> &mut sqlx::PgConnection {
-        self.connection.as_mut().expect("held until given back")
-    }
-
-    fn query(&self, sql: &'static str, args: PgArguments) -> Query<'static, Postgres, PgArguments> {
-        // A statement that is not persistent is prepared without a name.
-        sqlx::query_with(sql, args).persistent(self.sessions == Sessions::Dedicated)
-    }
-
-    async fn rows(&mut self, sql: &'static str, args: PgArguments) -> Result<Vec<PgRow>, sqlx::Error> {
-        self.query(sql, args).fetch_all(self.connection()).await
-    }
-
-    fn complete(mut self) {
-        self.connection = None;
-    }
-}
-
-impl Drop for Checkout {
-    fn drop(&mut self) {
-        // An answer may still be on its way. Waiting for it could take as long as the failure that made us give up, and
-        // would block a place in the pool. So the socket is closed, and the server rolls back.
-        if let Some(connection) = self.connection.take() {
-            drop(connection.detach());
-        }
-    }
-}
-
 /// SQLite's writing connection. It is rolled back if it is dropped within a transaction.
 struct Writer {
     guard: Option<OwnedMutexGuard<SqliteConnection>>,
@@ -346,7 +265,7 @@ impl Transaction {
                 Ok(rows.into_iter().map(Row::Sqlite).collect())
             }
             Exchange::Postgres(checkout) => {
-                let rows = checkout.rows(sql.postgres, postgres_arguments(args)?).await?;
+                let (rows, _) = checkout.statement(sql.postgres, postgres_arguments(args)?).await?;
                 Ok(rows.into_iter().map(Row::Postgres).collect())
             }
         }
@@ -359,10 +278,7 @@ impl Transaction {
                 let query = sqlx::query_with(sql.sqlite, sqlite_arguments(args)?);
                 query.execute(writer.connection()).await?.rows_affected()
             }
-            Exchange::Postgres(checkout) => {
-                let query = checkout.query(sql.postgres, postgres_arguments(args)?);
-                query.execute(checkout.connection()).await?.rows_affected()
-            }
+            Exchange::Postgres(checkout) => checkout.statement(sql.postgres, postgres_arguments(args)?).await?.1,
         })
     }
 
@@ -378,10 +294,7 @@ impl Transaction {
                 .execute(writer.connection())
                 .await
                 .map(|_| ())?,
-            Exchange::Postgres(checkout) => sqlx::raw_sql(sql.postgres)
-                .execute(checkout.connection())
-                .await
-                .map(|_| ())?,
+            Exchange::Postgres(checkout) => _ = checkout.script(sql.postgres).await?,
         }
         Ok(())
     }
@@ -396,37 +309,24 @@ impl Transaction {
     }
 
     /// Commits the transaction. If this fails, it is unknown whether the writes happened.
-    pub async fn commit(mut self) -> Result<(), StoreError> {
-        match &mut self.0 {
-            Exchange::Sqlite(writer) => {
+    pub async fn commit(self) -> Result<(), StoreError> {
+        match self.0 {
+            Exchange::Sqlite(mut writer) => {
                 sqlx::raw_sql("commit").execute(writer.connection()).await?;
                 writer.open = false;
+                Ok(())
             }
-            Exchange::Postgres(checkout) => {
-                sqlx::raw_sql("commit").execute(checkout.connection()).await?;
-            }
+            Exchange::Postgres(checkout) => checkout.commit().await,
         }
-        if let Exchange::Postgres(checkout) = self.0 {
-            checkout.complete();
-        }
-        Ok(())
     }
 
-    /// Rolls the transaction back and keeps the connection.
-    pub async fn rollback(mut self) {
-        let undone = match &mut self.0 {
-            Exchange::Sqlite(writer) => {
-                let undone = sqlx::raw_sql("rollback").execute(writer.connection()).await.map(|_| ());
-                writer.open = undone.is_err();
-                undone
+    /// Rolls the transaction back, and waits until its locks are released.
+    pub async fn rollback(self) {
+        match self.0 {
+            Exchange::Sqlite(mut writer) => {
+                writer.open = sqlx::raw_sql("rollback").execute(writer.connection()).await.is_err();
             }
-            Exchange::Postgres(checkout) => sqlx::raw_sql("rollback")
-                .execute(checkout.connection())
-                .await
-                .map(|_| ()),
-        };
-        if let (Ok(()), Exchange::Postgres(checkout)) = (undone, self.0) {
-            checkout.complete();
+            Exchange::Postgres(checkout) => checkout.rollback().await,
         }
     }
 }
@@ -436,6 +336,22 @@ impl Database {
     pub fn jobs(&self) -> &Arc<JobHub> {
         match self {
             Self::Sqlite { jobs, .. } | Self::Postgres(Server { jobs, .. }) => jobs,
+        }
+    }
+
+    /// The time of a round trip to the database.
+    pub fn distance(&self) -> Duration {
+        match self {
+            Self::Sqlite { .. } => Duration::ZERO,
+            Self::Postgres(server) => server.pool.distance(),
+        }
+    }
+
+    /// None for SQLite, which has no failover.
+    pub fn gate(&self) -> Option<&Gate> {
+        match self {
+            Self::Sqlite { .. } => None,
+            Self::Postgres(server) => Some(&server.pool.gate),
         }
     }
 
@@ -458,12 +374,7 @@ impl Database {
                 Ok(Transaction(Exchange::Sqlite(writer), JobBell::new(self.jobs())))
             }
             Self::Postgres(server) => {
-                let mut checkout = Checkout::of(server).await?;
-                let begin = match server.sessions {
-                    Sessions::Dedicated => "begin",
-                    Sessions::Pooled => BEGIN_POOLED,
-                };
-                sqlx::raw_sql(begin).execute(checkout.connection()).await?;
+                let checkout = Checkout::begin(&server.pool, &server.turns).await?;
                 Ok(Transaction(Exchange::Postgres(checkout), JobBell::new(self.jobs())))
             }
         }
@@ -479,24 +390,29 @@ impl Database {
                 let rows = query.fetch_all(read).await?;
                 Ok(rows.into_iter().map(Row::Sqlite).collect())
             }
-            Self::Postgres(server) if server.sessions == Sessions::Pooled => {
-                transact(self, async |transaction| transaction.rows(sql, args).await).await
+            Self::Postgres(server) if server.pool.sessions == Sessions::Pooled => {
+                let mut transaction = self.begin().await?;
+                let rows = transaction.rows(sql, args).await;
+                transaction.rollback().await;
+                rows
             }
-            Self::Postgres(server) => {
-                let mut checkout = Checkout::of(server).await?;
-                match checkout.rows(sql.postgres, postgres_arguments(args)?).await {
-                    Ok(rows) => {
-                        checkout.complete();
-                        Ok(rows.into_iter().map(Row::Postgres).collect())
-                    }
-                    Err(error) => {
-                        // After a refused statement the exchange is complete, as after an answered one.
-                        if matches!(error, sqlx::Error::Database(_)) {
-                            checkout.complete();
-                        }
-                        Err(error.into())
-                    }
-                }
+            Self::Postgres(Server { pool, turns, .. }) => {
+                let rows = Checkout::read(pool, turns, sql.postgres, postgres_arguments(args)?).await?;
+                Ok(rows.into_iter().map(Row::Postgres).collect())
+            }
+        }
+    }
+
+    /// Runs one writing statement, if possible without `begin` and `commit`. Then it holds no lock while an answer travels, and raises no
+    /// counter of the [`Gate`].
+    pub async fn write_alone(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+        match self {
+            Self::Postgres(Server { pool, turns, .. }) if pool.sessions == Sessions::Dedicated => {
+                let rows = Checkout::write(pool, turns, sql.postgres, postgres_arguments(args)?).await?;
+                Ok(rows.into_iter().map(Row::Postgres).collect())
+            }
+            Self::Postgres(_) | Self::Sqlite { .. } => {
+                transact(self, async |transaction| transaction.rows(sql, args).await).await
             }
         }
     }
@@ -547,13 +463,7 @@ where
             Ok(value)
         }
         Err(error) => {
-            // If the connection is lost no rollback can be sent; dropping the transaction has the same effect. One that has only waited
-            // too long for a row is kept: a new one would prepare its statements while it holds that row, and make others wait longer.
-            if error.is_unavailable() && !error.is_about_request() {
-                drop(transaction);
-            } else {
-                transaction.rollback().await;
-            }
+            transaction.rollback().await;
             Err(error)
         }
     }

@@ -1,16 +1,31 @@
 //! The timeout of an operation, and the report of its duration.
+//!
+//! A timeout counts from the last answer of PostgreSQL, so an operation that moves on is never given up, however many statements it has.
 
+use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use rookery_base::traces::TARGET;
+use tokio::time::{Instant, timeout_at};
 use tracing::Instrument;
 
 use super::StoreError;
 use super::sql::Database;
 
-/// The timeout of an operation on PostgreSQL: the server's own `statement_timeout` of 2 s, plus the round trip.
-pub(crate) const POSTGRES_DEADLINE: Duration = Duration::from_secs(3);
+/// How long a PostgreSQL nearby may take to answer: its own `statement_timeout` of 2 s, and a margin.
+const POSTGRES_DEADLINE: Duration = Duration::from_secs(3);
+
+/// The round trips of the longest step, a new connection with TLS and a password.
+pub(crate) const CONNECTING_TRIPS: u32 = 8;
+
+/// The round trips of two groups of writes on new connections: a queued write waits for the one under way, and then for its own.
+const QUEUED_TRIPS: u32 = 120;
+
+tokio::task_local! {
+    static LAST_ANSWER: Arc<Mutex<Instant>>;
+}
 
 /// On SQLite a writer may wait for another process for the whole busy timeout of 5 s.
 const SQLITE_DEADLINE: Duration = Duration::from_secs(6);
@@ -22,7 +37,34 @@ pub type Observe = Arc<dyn Fn(&'static str, Duration) + Send + Sync>;
 pub fn deadline(database: &Database) -> Duration {
     match database {
         Database::Sqlite { .. } => SQLITE_DEADLINE,
-        Database::Postgres(_) => POSTGRES_DEADLINE,
+        Database::Postgres(_) => patience(database.distance()),
+    }
+}
+
+/// The timeout of a write that another task makes, whose progress the caller does not see.
+pub fn queue_deadline(database: &Database) -> Duration {
+    deadline(database) + database.distance() * QUEUED_TRIPS
+}
+
+pub(crate) fn patience(distance: Duration) -> Duration {
+    POSTGRES_DEADLINE + distance * CONNECTING_TRIPS
+}
+
+/// The database has answered this task.
+pub(crate) fn progress() {
+    let _ = LAST_ANSWER.try_with(|last| *last.lock() = Instant::now());
+}
+
+/// Runs work until it has made no [`progress`] for this long.
+pub(crate) async fn while_progressing<F: Future>(patience: Duration, work: F) -> Option<F::Output> {
+    let mut since = Instant::now();
+    let last = LAST_ANSWER.try_get().unwrap_or_else(|_| Arc::new(Mutex::new(since)));
+    let mut work = pin!(LAST_ANSWER.scope(Arc::clone(&last), work));
+    loop {
+        if let Ok(done) = timeout_at(since + patience, &mut work).await {
+            return Some(done);
+        }
+        since = Some(*last.lock()).filter(|last| *last > since)?;
     }
 }
 
@@ -40,10 +82,8 @@ pub async fn timed<T>(
         _ => tracing::info_span!(target: TARGET, "store", operation),
     };
     let work = work.instrument(span);
-    let result = match tokio::time::timeout(deadline, work).await {
-        Ok(result) => result,
-        Err(_) => Err(StoreError::late(operation, deadline)),
-    };
+    let result = while_progressing(deadline, work).await;
+    let result = result.unwrap_or_else(|| Err(StoreError::late(operation, deadline)));
     if let Some(observe) = observe {
         observe(operation, asked.elapsed());
     }

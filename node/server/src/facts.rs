@@ -1,10 +1,13 @@
-//! States this node's load and its compiled modules in gossip.
+//! States this node's load, its distance from the database and its compiled modules in gossip.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_cluster::context::NodeContext;
-use rookery_cluster::facts::{LOAD, MODULES, OUTDATED, modules_fact, outdated_fact};
+use rookery_cluster::facts::{
+    LOAD, MODULES, OUTDATED, STORE_DISTANCE, modules_fact, outdated_fact, store_distance_fact, store_distance_of,
+};
+use rookery_cluster::member::node_id;
 use rookery_hosting::matches::Matches;
 
 /// How often they are updated.
@@ -22,7 +25,11 @@ pub(super) fn state(context: &NodeContext, matches: &Matches) {
     let load = quantised(matches.executor().owned()).to_string();
     let outdated = matches.modules().outdated();
     context.metrics().modules_outdated.set(outdated.len() as i64);
+    let members = context.cluster().members().borrow().clone();
+    let own = node_id(&context.local().name).and_then(|node| members.get(&node));
+    let distance = store_distance_fact(own.and_then(store_distance_of), context.store().distance());
     for (fact, value) in [
+        (STORE_DISTANCE, distance),
         (OUTDATED, outdated_fact(&outdated)),
         (LOAD, load),
         (MODULES, modules_fact(matches.modules().compiled_digests())),

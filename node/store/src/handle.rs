@@ -11,7 +11,7 @@ use rookery_database::batch::Queue;
 use rookery_database::clock::DatabaseClock;
 use rookery_database::health::{Health, ping, watch_database};
 use rookery_database::sql::{self, Database, Sql, Transaction, transact};
-use rookery_database::{Observe, StoreError, StoreOptions, connect, deadline, migrate, text, timed};
+use rookery_database::{Observe, StoreError, StoreOptions, connect, deadline, migrate, queue_deadline, text, timed};
 use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -45,6 +45,7 @@ pub(crate) struct Inner {
     pub(crate) health: Arc<Health>,
     pub(crate) up: watch::Receiver<bool>,
     pub(crate) waiters: Waiters,
+    pub(crate) losses: watch::Sender<u64>,
     closing: CancellationToken,
     tasks: TaskTracker,
 }
@@ -111,6 +112,7 @@ impl Store {
                 health,
                 up,
                 waiters: Waiters::default(),
+                losses: watch::Sender::default(),
                 closing,
                 tasks,
             }),
@@ -125,6 +127,17 @@ impl Store {
     /// Whether the database answered and took writes, at most a few seconds ago.
     pub fn up(&self) -> watch::Receiver<bool> {
         self.inner.up.clone()
+    }
+
+    /// The time of a round trip to the database.
+    pub fn distance(&self) -> Duration {
+        self.inner.database.distance()
+    }
+
+    /// How often the database has lost writes under this node. It rises when the rows of the matches are written again, just before other
+    /// statements go on. Whatever was read before may be ahead of the database then.
+    pub fn losses(&self) -> watch::Receiver<u64> {
+        self.inner.losses.subscribe()
     }
 
     /// The news of this node's commits from now on.
@@ -199,7 +212,8 @@ impl Store {
             }
             answer
         };
-        self.timed(kind.operation, self.deadline(), answer).await
+        self.timed(kind.operation, queue_deadline(&self.inner.database), answer)
+            .await
     }
 
     /// Runs one reading statement.
@@ -224,11 +238,7 @@ impl Store {
         sql: &Sql,
         args: Vec<sql::Arg>,
     ) -> Result<Vec<sql::Row>, StoreError> {
-        if matches!(*self.inner.database, Database::Sqlite { .. }) {
-            let work = async |transaction: &mut Transaction| transaction.rows(sql, args).await;
-            return self.write(operation, work).await;
-        }
-        let rows = Box::pin(self.inner.database.rows(sql, args));
+        let rows = Box::pin(self.inner.database.write_alone(sql, args));
         self.timed(operation, self.deadline(), rows).await
     }
 

@@ -177,7 +177,11 @@ impl Store {
             sleep(within.min(PULSE_EVERY)).await;
             return None;
         }
-        timeout(PULSE_EVERY + LATE_AFTER, answered).await.ok()?.ok()
+        // Behind a pooler it takes four round trips, and the one before may still be under way.
+        timeout(PULSE_EVERY + LATE_AFTER + self.distance() * 8, answered)
+            .await
+            .ok()?
+            .ok()
     }
 
     /// Looks at a sign this often. Returns when a pulse shows news, or is missing.

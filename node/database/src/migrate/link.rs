@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use sqlx::{AssertSqlSafe, Connection, PgConnection, SqliteConnection};
 
-use crate::sql::{Database, Row, Sessions};
+use crate::pool::Sessions;
+use crate::sql::{Database, Row};
 use crate::{Outage, StoreError, timed};
 
 /// How long PostgreSQL's answer may take before it counts as lost. Its own time-outs for these statements are shorter.
@@ -30,10 +31,10 @@ impl Link {
                 Ok(Self::Sqlite(SqliteConnection::connect_with(&options).await?))
             }
             Database::Postgres(server) => {
-                let options = server.pool.connect_options();
-                let connecting = async { Ok(PgConnection::connect_with(&options).await?) };
+                let options = server.pool.hosts.options();
+                let connecting = async { Ok(PgConnection::connect_with(options).await?) };
                 let mut link = Self::Postgres(timed(None, "connecting", ANSWER_WITHIN, connecting).await?);
-                if server.sessions == Sessions::Dedicated {
+                if server.pool.sessions == Sessions::Dedicated {
                     // For indexes, which are built outside of transactions. The role may have limits of its own.
                     link.rows("set statement_timeout = 0; set lock_timeout = 0").await?;
                     // Parallel workers would take three processors from the nodes' statements, and end little sooner.

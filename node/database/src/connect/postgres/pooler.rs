@@ -1,13 +1,15 @@
 //! Detects a pooler that lends sessions for single transactions, by comparing the server processes that answer two connections.
 //! Without such a pooler each connection keeps a process of its own.
 
+use std::time::{Duration, Instant};
+
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{Connection, PgConnection, Row};
 
 use crate::connect::advice::SECOND_CONNECTION;
 use crate::error::StoreError;
-use crate::sql::Sessions;
-use crate::timing::POSTGRES_DEADLINE;
+use crate::pool::Sessions;
+use crate::timing::{patience, progress, while_progressing};
 
 /// One round trip.
 #[derive(Debug, Clone, Copy)]
@@ -29,20 +31,24 @@ const ROUND: [Step; 7] = {
 /// On a busy pooler one round may miss, because other clients take and return sessions, too.
 const ROUNDS: usize = 4;
 
-pub(super) async fn detect(mut first: PgConnection, options: &PgConnectOptions) -> Result<Sessions, StoreError> {
+/// Also returns the time of a round trip.
+pub(super) async fn detect(
+    mut first: PgConnection,
+    options: &PgConnectOptions,
+) -> Result<(Sessions, Duration), StoreError> {
+    let asked = Instant::now();
+    let own = process(&mut first, "select pg_backend_pid()").await?;
+    let distance = asked.elapsed();
     let probing = async {
         let mut second = PgConnection::connect_with(options).await?;
-        let (mut own, mut is_held, mut is_pooled) = (None, false, false);
-        for step in ROUND.repeat(ROUNDS) {
+        let (mut is_held, mut is_pooled) = (false, false);
+        for step in &ROUND.repeat(ROUNDS)[1..] {
             match step {
                 // The second connection may hold the only session, and the first one would wait for ever.
                 Step::Ask | Step::Hold if is_pooled => {}
-                Step::Ask => {
-                    let process = process(&mut first, "select pg_backend_pid()").await?;
-                    is_pooled = *own.get_or_insert(process) != process;
-                }
+                Step::Ask => is_pooled = own != process(&mut first, "select pg_backend_pid()").await?,
                 Step::Hold => {
-                    is_pooled = own == Some(process(&mut second, "begin; select pg_backend_pid()").await?);
+                    is_pooled = own == process(&mut second, "begin; select pg_backend_pid()").await?;
                     is_held = true;
                 }
                 Step::Release => {
@@ -60,15 +66,17 @@ pub(super) async fn detect(mut first: PgConnection, options: &PgConnectOptions) 
             Sessions::Dedicated
         })
     };
-    let probed = tokio::time::timeout(POSTGRES_DEADLINE, probing).await;
+    let probed = while_progressing(patience(distance), probing).await;
     let _ = first.close().await;
     // If a pooler has no second session, connecting waits for one until the timeout.
-    probed.map_err(|_| StoreError::late(SECOND_CONNECTION, POSTGRES_DEADLINE))?
+    let sessions = probed.ok_or_else(|| StoreError::late(SECOND_CONNECTION, patience(distance)))??;
+    Ok((sessions, distance))
 }
 
 /// The id of the server process that answers. Statements without arguments are sent as text, so nothing is prepared.
 async fn process(connection: &mut PgConnection, sql: &'static str) -> Result<i32, StoreError> {
     let row = sqlx::raw_sql(sql).fetch_one(connection).await?;
+    progress();
     Ok(row.try_get(0)?)
 }
 

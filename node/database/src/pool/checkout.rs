@@ -1,0 +1,231 @@
+//! One use of a connection: a lone statement, or a transaction. It may be dropped at any point; `recovery.rs` takes over then.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use futures_util::TryStreamExt;
+use rookery_base::share::Place;
+use sqlx::postgres::{PgArguments, PgRow};
+use sqlx::{AssertSqlSafe, Either, Execute, Executor, PgConnection, Postgres, Row};
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::{Pool, Sessions, Slot, recovery, timeouts};
+use crate::gate::MARK_BEHIND;
+use crate::timing::progress;
+use crate::turns::Turns;
+use crate::{StoreError, instance};
+
+/// A pooler can change its server under an open connection, so each transaction asks which one it has.
+const BEGIN_POOLED: &str = concat!(
+    "begin isolation level read committed; ",
+    timeouts!("set local", "2s", "3s"),
+    "select ",
+    instance!()
+);
+
+/// The rows of an answer, and how many its statements have changed.
+type Answer = (Vec<PgRow>, u64);
+
+pub(crate) struct Checkout {
+    /// None only while it is dropped.
+    slot: Option<Slot>,
+    /// An answer is due, or a transaction is open.
+    is_unfinished: bool,
+    committing: Option<OwnedSemaphorePermit>,
+    place: Option<Place>,
+}
+
+impl Checkout {
+    pub(crate) async fn begin(pool: &Arc<Pool>, turns: &Turns) -> Result<Self, StoreError> {
+        let begin = match pool.sessions {
+            Sessions::Dedicated => "begin",
+            Sessions::Pooled => BEGIN_POOLED,
+        };
+        loop {
+            let (mut checkout, rows) = Self::first(pool, turns, || sqlx::raw_sql(begin)).await?;
+            if let (Some(row), Some(open)) = (rows.first(), &mut checkout.slot().open) {
+                open.round = pool.gate.reach(row.try_get(0)?);
+            }
+            if pool.gate.admits() {
+                return Ok(checkout);
+            }
+        }
+    }
+
+    /// Runs a reading statement by itself, on a dedicated session.
+    pub(crate) async fn read(
+        pool: &Arc<Pool>,
+        turns: &Turns,
+        sql: &'static str,
+        args: PgArguments,
+    ) -> Result<Vec<PgRow>, StoreError> {
+        let (checkout, rows) = Self::first(pool, turns, || sqlx::query_with(sql, args.clone())).await?;
+        checkout.finish();
+        Ok(rows)
+    }
+
+    /// Runs a writing statement by itself, on a dedicated session.
+    pub(crate) async fn write(
+        pool: &Arc<Pool>,
+        turns: &Turns,
+        sql: &'static str,
+        args: PgArguments,
+    ) -> Result<Vec<PgRow>, StoreError> {
+        let (mut checkout, _) = Self::take(pool, turns).await?;
+        checkout.prepare_to_commit().await?;
+        let (rows, _) = checkout.statement(sql, args).await?;
+        checkout.finish();
+        Ok(rows)
+    }
+
+    pub(crate) async fn statement(&mut self, sql: &'static str, args: PgArguments) -> Result<Answer, StoreError> {
+        // A statement that is not persistent is prepared without a name.
+        let is_persistent = self.slot().pool.sessions == Sessions::Dedicated;
+        self.send(sqlx::query_with(sql, args).persistent(is_persistent)).await
+    }
+
+    pub(crate) async fn script(&mut self, sql: &'static str) -> Result<Vec<PgRow>, StoreError> {
+        Ok(self.send(sqlx::raw_sql(sql)).await?.0)
+    }
+
+    pub(crate) async fn commit(mut self) -> Result<(), StoreError> {
+        self.prepare_to_commit().await?;
+        let Slot { pool, number, .. } = self.slot();
+        let sql = pool.gate.counted_commit(*number).unwrap_or_else(|| "commit".into());
+        let (rows, _) = self.send(sqlx::raw_sql(AssertSqlSafe(sql))).await?;
+        if rows.first().map_or(Ok(false), |row| row.try_get(0))? {
+            let Slot { pool, number, .. } = self.slot();
+            pool.gate.count(*number);
+        }
+        self.finish();
+        Ok(())
+    }
+
+    pub(crate) async fn rollback(mut self) {
+        if self.script("rollback").await.is_ok() {
+            self.finish();
+        }
+    }
+
+    pub(crate) fn connection(&mut self) -> &mut PgConnection {
+        let open = self.slot().open.as_mut();
+        &mut open.expect("a transaction ends with its first failure").connection
+    }
+
+    pub(super) fn of(slot: Slot) -> Self {
+        Self {
+            slot: Some(slot),
+            is_unfinished: false,
+            committing: None,
+            place: None,
+        }
+    }
+
+    pub(super) fn finish(mut self) {
+        self.is_unfinished = false;
+    }
+
+    /// Also returns whether the connection was used before.
+    async fn take(pool: &Arc<Pool>, turns: &Turns) -> Result<(Self, bool), StoreError> {
+        loop {
+            // Nobody waits at the gate with a connection, which the inspection may need.
+            pool.gate.pass().await?;
+            let mut place = turns.take().await?;
+            let mut slot = pool.take().await?;
+            let was_open = slot.open.is_some();
+            slot.connect().await?;
+            if pool.gate.admits() {
+                place.start_charging();
+                let mut checkout = Self::of(slot);
+                checkout.place = Some(place);
+                return Ok((checkout, was_open));
+            }
+        }
+    }
+
+    /// Takes a connection and sends what changes nothing. If the server has closed that one meanwhile, it takes another. This saves the
+    /// round trip of a ping.
+    async fn first<Q>(pool: &Arc<Pool>, turns: &Turns, query: impl Fn() -> Q) -> Result<(Self, Vec<PgRow>), StoreError>
+    where
+        Q: Execute<'static, Postgres> + 'static,
+    {
+        let mut spare = pool.size;
+        loop {
+            let (mut checkout, was_open) = Self::take(pool, turns).await?;
+            match checkout.send(query()).await {
+                Err(_) if was_open && spare > 0 && checkout.slot().open.is_none() => spare -= 1,
+                answer => return Ok((checkout, answer?.0)),
+            }
+        }
+    }
+
+    async fn prepare_to_commit(&mut self) -> Result<(), StoreError> {
+        let Slot { pool, open, .. } = self.slot();
+        let permit = recovery::right_to_commit(pool).await?;
+        if !pool.gate.admits() || open.as_ref().is_some_and(|open| open.round != pool.gate.round()) {
+            return Err(StoreError::away("has changed during a transaction"));
+        }
+        self.committing = Some(permit);
+        Ok(())
+    }
+
+    async fn send(&mut self, query: impl Execute<'static, Postgres> + 'static) -> Result<Answer, StoreError> {
+        self.is_unfinished = true;
+        let Slot { pool, open, .. } = self.slot();
+        let open = open
+            .as_mut()
+            .ok_or_else(|| StoreError::away("has closed the connection"))?;
+        open.used = Instant::now();
+        let (mut parts, mut answer) = (open.connection.fetch_many(query), Answer::default());
+        let error = loop {
+            match parts.try_next().await {
+                Ok(Some(Either::Left(done))) => answer.1 += done.rows_affected(),
+                Ok(Some(Either::Right(row))) => answer.0.push(row),
+                Ok(None) => {
+                    pool.note_answer(open.used.elapsed());
+                    progress();
+                    return Ok(answer);
+                }
+                Err(error) => break error,
+            }
+        };
+        drop(parts);
+        Err(self.failed(error))
+    }
+
+    fn failed(&mut self, error: sqlx::Error) -> StoreError {
+        let code = error.as_database_error().and_then(|error| error.code());
+        let (code, error) = (code.map(String::from), StoreError::from(error));
+        let Slot { pool, open, .. } = self.slot();
+        match code.as_deref() {
+            Some(MARK_BEHIND) => pool.gate.doubt(),
+            // A table is missing, as while a dump is restored.
+            Some("42P01") => pool.gate.ring(),
+            // The server lacks space or memory, and a new connection would only cost more.
+            Some("53100" | "53200") => {}
+            // It is broken, or its server takes no writes any more. A new one may reach a better server.
+            _ if error.is_unavailable() && !error.is_about_request() => {
+                *open = None;
+                pool.gate.ring();
+            }
+            _ => {}
+        }
+        // A pooler's errors, of class 08, do not say that the server has ended the commit.
+        if code.is_some_and(|code| !code.starts_with("08")) {
+            self.committing = None;
+        }
+        error
+    }
+
+    fn slot(&mut self) -> &mut Slot {
+        self.slot.as_mut().expect("held until dropped")
+    }
+}
+
+impl Drop for Checkout {
+    fn drop(&mut self) {
+        if let Some(slot) = self.slot.take().filter(|_| self.is_unfinished) {
+            recovery::begin(slot, self.committing.take());
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! Finds the server that takes writes among the hosts of `store.url`, and opens a connection to it.
+//!
+//! The host that served last is asked first, and at the start the first of the URL. The others are asked together as soon as it fails
+//! or is slow, so a host that has vanished costs no timeout.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use sqlx::postgres::PgConnectOptions;
+use sqlx::{PgConnection, Row};
+
+use super::{Sessions, timeouts};
+use crate::connect::Target;
+use crate::gate::{Gate, is_inspecting};
+use crate::timing::{CONNECTING_TRIPS, progress};
+use crate::{StoreError, instance};
+
+/// How long a host may take beyond its round trips, before the others count.
+const HEAD_START: Duration = Duration::from_millis(750);
+
+macro_rules! introduction {
+    () => {
+        concat!(
+            "select ",
+            instance!(),
+            ", current_setting('transaction_read_only') = 'off'"
+        )
+    };
+}
+
+/// Makes PostgreSQL end what a paused process leaves behind: its statements, its waits for locks and its open transactions. Also closes
+/// its connection when the network has been silent. Our statements rely on seeing what was committed while they waited for a lock.
+const SETTINGS: &str = concat!(
+    timeouts!("set", "2s", "3s"),
+    "set tcp_user_timeout = '5s';
+     set tcp_keepalives_idle = '5s';
+     set tcp_keepalives_interval = '2s';
+     set tcp_keepalives_count = 3;
+     set default_transaction_isolation = 'read committed';",
+    introduction!()
+);
+
+pub(crate) struct Hosts {
+    targets: Vec<Target>,
+    /// `target_session_attrs` rules out a server that takes no writes, also if there is no other.
+    needs_writes: bool,
+    current: AtomicUsize,
+}
+
+pub(crate) struct Reached {
+    pub(crate) connection: PgConnection,
+    pub(super) instance: i64,
+    is_writable: bool,
+    host: usize,
+}
+
+impl Hosts {
+    pub(crate) fn new(targets: Vec<Target>, needs_writes: bool) -> Self {
+        Self {
+            targets,
+            needs_writes,
+            current: AtomicUsize::new(0),
+        }
+    }
+
+    /// The options with which the last connection was opened.
+    pub(crate) fn options(&self) -> &PgConnectOptions {
+        self.targets[self.current.load(Ordering::Relaxed)].options()
+    }
+
+    pub(crate) async fn reach(
+        &self,
+        sessions: Sessions,
+        gate: &Gate,
+        distance: Duration,
+    ) -> Result<Reached, StoreError> {
+        let first = self.current.load(Ordering::Relaxed);
+        let mut others = (0..self.targets.len()).filter(|host| *host != first);
+        let mut asking = FuturesUnordered::from_iter([self.ask(first, sessions)]);
+        let (mut second_best, mut failure) = (None::<Reached>, None::<StoreError>);
+        let reached = loop {
+            match tokio::time::timeout(HEAD_START + distance * CONNECTING_TRIPS, asking.next()).await {
+                Ok(Some(Ok(reached))) if reached.is_writable && !gate.shuns(reached.instance) => break Some(reached),
+                Ok(Some(Ok(reached))) if self.may_settle_for(&reached, gate) => {
+                    second_best = second_best.filter(|best| best.is_writable).or(Some(reached));
+                }
+                Ok(Some(Ok(_))) => _ = failure.get_or_insert(StoreError::away("has no host that takes writes")),
+                // A wrong password says more than another host that is down.
+                Ok(Some(Err(error))) => failure = failure.filter(|_| error.is_unavailable()).or(Some(error)),
+                // A standby that answers sooner must not hide a primary that is far away.
+                Err(_) if second_best.as_ref().is_none_or(|best| !best.is_writable) => {}
+                Ok(None) | Err(_) => break second_best,
+            }
+            asking.extend(others.by_ref().map(|host| self.ask(host, sessions)));
+        };
+        let reached = reached.ok_or_else(|| failure.expect("each host has failed"))?;
+        if self.current.swap(reached.host, Ordering::Relaxed) != reached.host {
+            let place = self.targets[reached.host].place();
+            tracing::info!(%place, "another host of store.url serves now");
+        }
+        progress();
+        Ok(reached)
+    }
+
+    /// Whether a server that takes no writes, or that was left, is better than none.
+    fn may_settle_for(&self, reached: &Reached, gate: &Gate) -> bool {
+        match reached.is_writable {
+            // An operator may have chosen it since.
+            true => is_inspecting(),
+            // Another server may be behind.
+            false => !self.needs_writes && (reached.instance == gate.instance() || !gate.is_enrolled()),
+        }
+    }
+
+    async fn ask(&self, host: usize, sessions: Sessions) -> Result<Reached, StoreError> {
+        let mut connection = self.targets[host].connect().await?;
+        let sql = match sessions {
+            Sessions::Dedicated => SETTINGS,
+            Sessions::Pooled => introduction!(),
+        };
+        let row = sqlx::raw_sql(sql).fetch_one(&mut connection).await?;
+        Ok(Reached {
+            connection,
+            instance: row.try_get(0)?,
+            is_writable: row.try_get(1)?,
+            host,
+        })
+    }
+}
