@@ -12,7 +12,7 @@ pub const FIRST_EPOCH: u64 = 1;
 
 /// The owner and the backup of a match, and their epoch. `N` is one life of a node, so that a restarted node is another
 /// one.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub struct Configuration<N> {
     pub epoch: u64,
     pub owner: N,

@@ -13,6 +13,7 @@ pub mod backfill;
 mod chat;
 pub mod insight;
 pub mod last_view;
+pub mod lineage;
 mod mail;
 pub mod players;
 pub mod replication;
@@ -51,6 +52,11 @@ const DEPTH_MAX: usize = 128;
 
 /// Reads a peer message.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, PeerDecodeError> {
+    decode_borrowed(bytes)
+}
+
+/// As [`decode`], for a message that borrows its texts.
+pub fn decode_borrowed<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, PeerDecodeError> {
     let mut deserializer = rmp_serde::Deserializer::from_read_ref(bytes);
     deserializer.set_max_depth(DEPTH_MAX);
     Ok(T::deserialize(&mut deserializer)?)
@@ -471,6 +477,14 @@ pub enum PeerRequest {
     Compiled,
     /// The sender cannot renew its lease, and asks a witness to vouch for it. `renewal` is the number of its last one.
     Vouch { life: NodeLife, renewal: u64 },
+    /// How far the writes of this life of the receiver have got, and if wanted, which primary it reaches now.
+    Position {
+        of: NodeLife,
+        asker: Box<lineage::Position>,
+        with_primary: bool,
+    },
+    /// A large operation on the database from a far node of the same version. The answer is a [`PeerAnswer::Piece`].
+    Relayed(Bytes),
     /// What the receiver has of matches, backups and sessions.
     Holdings,
     /// Give some of them to other nodes. Answered when that is done, as far as it was possible.
@@ -615,6 +629,7 @@ pub enum PeerAnswer {
     Standing(Standing),
     LastView(Box<last_view::LastView>),
     Compiled(Vec<Digest>),
+    Position(Box<lineage::Position>),
     /// The recording is ready under this number.
     Recorded {
         ticket: u64,

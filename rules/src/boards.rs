@@ -48,7 +48,7 @@ pub struct Definition {
 }
 
 /// A board at one moment.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Board {
     pub namespace: String,
     pub name: String,
@@ -67,6 +67,13 @@ pub struct Ranking<'a> {
     pub bucket: &'a str,
 }
 
+impl<'a> Ranking<'a> {
+    /// Takes the period and the bucket of a ranking that this board has given.
+    pub fn new(board: &'a Board, (period, bucket): (i64, &'a str)) -> Self {
+        Self { board, period, bucket }
+    }
+}
+
 /// A period that a board does not have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NoPeriod {
@@ -77,7 +84,7 @@ pub enum NoPeriod {
 }
 
 /// A score as a function has read it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeenScore {
     pub board: String,
     pub owner: String,

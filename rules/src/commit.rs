@@ -33,7 +33,7 @@ const ANSWER_BYTES_MAX: usize = 256 << 10;
 const REASON_CHARS_MAX: usize = 1_000;
 
 /// Operations that take effect together or not at all.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Commit {
     pub namespace: String,
     /// The module that has made it.
@@ -58,7 +58,7 @@ pub struct Commit {
 }
 
 /// How much the receipts of one player's calls may take.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReceiptLimit {
     pub bytes: u64,
     /// How long the key of a player's call is kept.
@@ -71,14 +71,14 @@ impl ReceiptLimit {
 }
 
 /// A key under which a commit counts once, in its namespace.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommitKey {
     pub key: String,
     pub keep_ms: u64,
 }
 
 /// Something that a function has read.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Seen {
     /// The version is none if the value was absent.
     Value {
@@ -114,7 +114,7 @@ pub enum Committed {
 }
 
 /// One operation of a commit.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Op {
     Value(ValueChange),
     Add(Add),

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::commit::{Commit, Op, Seen};
@@ -13,10 +13,10 @@ use crate::op::{self, NAME_BYTES_MAX, Rejection, WHOLE_MAX};
 const REASON_BYTES_MAX: usize = 256;
 
 /// The operation `add`.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Add {
-    #[serde(rename = "op")]
+    #[serde(rename = "op", default, skip_serializing)]
     _op: IgnoredAny,
     pub(crate) owner: Option<String>,
     name: String,
@@ -27,7 +27,7 @@ pub struct Add {
 }
 
 /// A counter as a function has read it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeenCounter {
     /// Empty for the namespace's own.
     pub owner: String,

@@ -1,8 +1,8 @@
 //! Jobs, webhooks and signals in commits, and when a job that has failed is tried again. They are checked for their form alone: a missing
 //! function, endpoint or match fails the job, and never the commit.
 
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 
 use crate::op::{self, Json, Rejection};
 
@@ -19,7 +19,7 @@ const WAIT_MAX_MS: u64 = 3_600_000;
 pub const DOUBTED_ATTEMPTS: u32 = 4;
 
 /// The work of a job.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobTarget {
     /// One of the module's `jobs`, in its current version.
     Function { name: String },
@@ -66,7 +66,7 @@ pub fn webhook_lane(endpoint: &str) -> String {
 }
 
 /// The operation `job`, `webhook` or `signal`.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Enqueue {
     pub target: JobTarget,

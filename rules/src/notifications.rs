@@ -2,8 +2,8 @@
 
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::JsonText;
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 
 use crate::op::{self, ReadPlayer, Rejection, check_text};
 
@@ -12,7 +12,7 @@ const KIND_BYTES_MAX: usize = 64;
 const DATA_BYTES_MAX: usize = 4 << 10;
 
 /// A notification that is to be sent, and is within the limits.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Notify {
     pub player: PlayerId,

@@ -2,29 +2,30 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::Deserialize;
+use rookery_protocol::client::JsonText;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::boards::{self, Board, SeenScore};
 use crate::commit::{Commit, Op, Seen};
 use crate::draft::Draft;
-use crate::op::{self, Json, Rejection};
+use crate::op::{self, Rejection};
 
 /// A page of 100 entries then fits into a session's outbox several times.
 const DATA_BYTES_MAX: usize = 1 << 10;
 
 /// The operation `submit`.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Submit {
-    #[serde(rename = "op")]
+    #[serde(rename = "op", default, skip_serializing)]
     _op: IgnoredAny,
     board: String,
     pub(crate) owner: String,
     score: i64,
     bucket: Option<String>,
-    data: Option<Json>,
+    data: Option<JsonText>,
 }
 
 /// A namespace, a board, an owner, a period and a bucket.
@@ -54,7 +55,7 @@ impl Submit {
         boards::check_owner(&submit.owner)?;
         boards::check_bucket(submit.bucket())?;
         op::check_whole("a score", submit.score)?;
-        if (submit.data.as_ref()).is_some_and(|data| data.get().len() > DATA_BYTES_MAX) {
+        if (submit.data.as_ref()).is_some_and(|data| data.as_str().len() > DATA_BYTES_MAX) {
             let message = format!("the data of a score is at most {DATA_BYTES_MAX} bytes of JSON");
             return Err(Rejection::invalid(message));
         }
@@ -148,7 +149,7 @@ impl Scores {
         let kept = Score {
             score,
             at_ms,
-            data: submit.data.as_ref().map(|data| data.get().to_owned()),
+            data: submit.data.as_ref().map(|data| data.as_str().to_owned()),
             place: ranking.place(score, at_ms, &submit.owner),
         };
         self.draft.set(key, Some(kept));

@@ -15,7 +15,7 @@ use crate::op::{self, ReadPlayer, Rejection};
 const NAME_BYTES_MAX: usize = 512;
 
 /// The key of a value.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ValueKey {
     /// None for a player's own values.
     pub module: Option<String>,
@@ -26,7 +26,7 @@ pub struct ValueKey {
 }
 
 /// A stored value.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ValueRow {
     pub key: String,
     pub value: Bytes,
@@ -34,7 +34,7 @@ pub struct ValueRow {
 }
 
 /// The condition of a write.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Expect {
     Anything,
     Absent,
@@ -42,7 +42,7 @@ pub enum Expect {
 }
 
 /// A match's write of one value.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ValueChange {
     pub key: ValueKey,
     /// None deletes the value.

@@ -18,6 +18,8 @@ mod cluster {
     mod drain;
     mod effects;
     mod ending;
+    mod failover;
+    mod far;
     mod hostile;
     mod insight;
     mod intruders;

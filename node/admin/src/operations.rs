@@ -311,6 +311,11 @@ impl Operations for Operator {
             nodes,
             local,
             silent,
+            lost_writes: self
+                .parts
+                .context
+                .store()
+                .losses_within(Duration::from_secs(3 * 86_400)),
             differing: settings::differences(&self.parts.context)
                 .into_iter()
                 .map(|Difference { key, nodes }| DifferingView { key, nodes })

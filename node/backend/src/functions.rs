@@ -10,6 +10,7 @@
 mod answer;
 mod call;
 pub(crate) mod calls;
+mod handing_over;
 mod loaded;
 mod locking;
 pub(crate) mod opening;
@@ -36,7 +37,6 @@ use tokio::time::{Instant, timeout_at};
 use self::answer::{CallKey, Outcome};
 pub use self::call::{Call, CallError, Caller, Log, Player};
 use self::calls::{CALLS_MAX, GATE_CALLS_MAX};
-use self::loaded::Loaded;
 use self::locking::Conflicts;
 use self::run::{Runs, Verdict};
 use self::turns::Turn;
@@ -143,7 +143,10 @@ impl Backend {
         let module = loaded.as_ref().map_or(&call.module, |loaded| &loaded.name);
         let key = CallKey::new(self, call, module, session)?;
         let outcome = match &loaded {
-            Ok(loaded) => self.run_until_committed(call, loaded, &key, deadline, log).await,
+            Ok(loaded) => match Runs::new(self, call, loaded, &key) {
+                Ok(mut runs) => self.run_until_committed(call, &mut runs, &key, deadline, log).await,
+                Err(error) => Err(error),
+            },
             Err(error) => Err(error.clone()),
         };
         key.answer(outcome).await
@@ -152,19 +155,18 @@ impl Backend {
     async fn run_until_committed(
         &self,
         call: &Call,
-        loaded: &Loaded,
+        runs: &mut Runs<'_>,
         key: &CallKey<'_>,
         deadline: Instant,
         log: &mut Log,
     ) -> Result<Outcome, CallError> {
-        let mut runs = Runs::new(self, call, loaded, key)?;
         let (mut contended, mut turn, mut conflicts) = (BTreeSet::new(), None::<Turn>, Conflicts::new(self));
         loop {
             let running = async {
                 if let Some(turn) = &mut turn {
                     turn.wait().await;
                 }
-                conflicts.run(&mut runs, log).await
+                conflicts.run(runs, log).await
             };
             let mut commit = match timeout_at(deadline, running).await.map_err(|_| late())?? {
                 Verdict::Repeat(first) => return Ok(Outcome::Kept(first)),
@@ -190,6 +192,9 @@ impl Backend {
                 Committed::Stale(stale) => {
                     contended.extend(stale.iter().map(|index| name_of(&commit, &commit.seen[*index])));
                 }
+            }
+            if let Some(outcome) = self.hand_over(call, runs, key, log).await? {
+                return Ok(outcome);
             }
             conflicts.note(commit);
             if turn.as_ref().is_none_or(|turn| turn.len() < contended.len()) {

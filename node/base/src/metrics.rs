@@ -706,6 +706,12 @@ metrics! {
         "operation",
     );
     pub store_up: IntGauge = gauge("rookery_store_up", "1 while the database answers.");
+    pub store_writes_lost: IntCounter = counter(
+        "rookery_store_writes_lost_total",
+        "Times that the node has found the database behind what it had acknowledged.",
+    );
+    pub store_split: IntGauge = gauge("rookery_store_split", "1 while the node refuses to write, because PostgreSQL has two primaries.");
+    pub store_relayed: IntCounter = counter("rookery_store_relayed_total", "Operations that a node nearer to the database has run for this one.");
     pub clock_difference_s: IntGauge = gauge(
         "rookery_clock_difference_seconds",
         "How far the wall clock of another node is from this one's, in whole seconds, of the one that is farthest off.",

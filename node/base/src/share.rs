@@ -19,7 +19,7 @@ mod tests;
 mod usage;
 
 pub use self::fair_queue::Sizes;
-pub use self::payer::{Lane, Payer, Queued, begin, explain, identify, in_lane, pace, proceed, refusal};
+pub use self::payer::{Lane, Payer, Queued, begin, explain, identify, in_lane, lane, pace, proceed, refusal};
 pub use self::places::{Place, Places, SharedCost};
 pub use self::players::{PlayerShare, SessionPlace, Shares};
 pub use self::usage::{Backlog, RequestClass};

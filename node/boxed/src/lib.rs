@@ -3,6 +3,8 @@
 //! The body of an `async fn` is compiled like generic code: again in every crate that awaits it, with all that it awaits in turn.
 //! `Box::pin` at the call does not help, since it keeps the concrete type. A plain function that returns a `dyn Future` does.
 
+mod near;
+
 use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, format_ident, quote};
 use syn::visit_mut::{self, VisitMut};
@@ -14,12 +16,17 @@ use syn::{
 /// Compiles the body of an `async fn` in its own crate only. On an `impl` block it does so for each `pub async fn` that is not generic.
 ///
 /// The function keeps its signature and its behaviour. Each call costs an allocation, so this is not for the path of a message. The
-/// future must be `Send`.
+/// future must be `Send`. It also expands the marker `#[near]` (`near.rs`).
 #[proc_macro_attribute]
 pub fn boxed(_: proc_macro::TokenStream, item: proc_macro::TokenStream) -> proc_macro::TokenStream {
     match parse_macro_input!(item as Item) {
         Item::Fn(it) if is_boxable(&it.sig) => split(quote!(), &it.attrs, &it.vis, &it.sig, &it.block).into(),
         Item::Impl(mut block) => {
+            let twins = Vec::from_iter(block.items.iter_mut().filter_map(|item| match item {
+                ImplItem::Fn(it) => near::expand(it).map(ImplItem::Verbatim),
+                _ => None,
+            }));
+            block.items.extend(twins);
             for item in &mut block.items {
                 if let ImplItem::Fn(it) = item
                     && matches!(it.vis, Visibility::Public(_))

@@ -13,6 +13,7 @@ use rookery_tools::console::say;
 use rookery_tools::operator::{OpsError, OpsOptions, pretty};
 use serde_json::{Value, json};
 
+use super::records::time;
 use super::table::{or_dash, table};
 
 /// Show the cluster's nodes, their states, versions and load, its leader, and the depths of its queues; and below, what is wrong.
@@ -66,6 +67,7 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
     problems.extend(cluster.nodes.iter().flat_map(room_lines));
     problems.extend(cluster.nodes.iter().filter_map(outdated_line));
     problems.extend(silent_lines(&cluster.silent));
+    problems.extend(cluster.lost_writes.iter().map(loss_line));
     problems.extend(cluster.differing.iter().map(differing_line));
     if !problems.is_empty() {
         parts.push(problems.join("\n"));
@@ -149,6 +151,11 @@ fn room_lines(node: &NodeView) -> impl Iterator<Item = String> {
         format!("{name}: the cluster would not survive its death, the other nodes lack {what} for its matches")
     });
     waiting.into_iter().chain(lacking)
+}
+
+fn loss_line(loss: &rookery_store::Loss) -> String {
+    let (from, to) = (time(loss.from_ms), time(loss.to_ms.next_multiple_of(1_000)));
+    format!("the database has lost writes: what it acknowledged between {from} and {to} may be gone")
 }
 
 fn silent_lines(silent: &[SilentView]) -> Vec<String> {

@@ -1,5 +1,6 @@
 //! `rookery store`, and its command `copy`: copies the database to another one. It opens both itself, and asks no node.
 
+mod choose;
 mod migrate;
 
 use std::process::ExitCode;
@@ -30,6 +31,7 @@ pub(super) struct Store {
 
 #[derive(Debug, Subcommand)]
 enum StoreCommand {
+    Choose(choose::ChooseStore),
     Copy(CopyStore),
     Migrate(migrate::MigrateStore),
 }
@@ -67,6 +69,7 @@ pub(super) struct BadUrl {
 impl Store {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         match self.command {
+            StoreCommand::Choose(command) => command.run(),
             StoreCommand::Copy(command) => command.run(),
             StoreCommand::Migrate(command) => command.run(),
         }

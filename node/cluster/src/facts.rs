@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use rookery_gossip::Member;
 use rookery_protocol::Digest;
+use rookery_protocol::peer::lineage::Position;
 
 /// How many matches the node owns, in steps of about a tenth.
 pub const LOAD: &str = "load";
@@ -21,6 +22,12 @@ pub const ZONE: &str = "zone";
 pub const REGION: &str = "region";
 /// Its round trip to the database in milliseconds, by [`store_distance_fact`].
 pub const STORE_DISTANCE: &str = "dbms";
+
+/// Its [`Position`] in PostgreSQL, as JSON.
+pub const POSITION: &str = "dbpos";
+
+/// The [build](crate::relay::build) of the far nodes whose operations on the database it can run.
+pub const RELAYS: &str = "dbrelay";
 
 /// The modules that it has compiled, by [`modules_fact`].
 pub const MODULES: &str = "mods";
@@ -127,6 +134,10 @@ pub fn store_distance_fact(stated: Option<Duration>, measured: Duration) -> Stri
 pub fn store_distance_of(member: &Member) -> Option<Duration> {
     let millis: u32 = member.facts.get(STORE_DISTANCE)?.parse().ok()?;
     Some(Duration::from_millis(millis.into()))
+}
+
+pub(crate) fn position_of(member: &Member) -> Option<Position> {
+    serde_json::from_str(member.facts.get(POSITION)?).ok()
 }
 
 pub fn modules_fact(mut digests: Vec<Digest>) -> String {

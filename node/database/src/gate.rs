@@ -36,7 +36,7 @@ pub fn inspecting<F: Future>(work: F) -> impl Future<Output = F::Output> {
     INSPECTING.scope((), work)
 }
 
-pub(crate) fn is_inspecting() -> bool {
+pub fn is_inspecting() -> bool {
     INSPECTING.try_with(|()| ()).is_ok()
 }
 

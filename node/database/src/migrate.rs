@@ -263,6 +263,16 @@ fn meta_of(row: Option<Row>, build: u64) -> Result<Meta, StoreError> {
     }
 }
 
+/// Whether a node has ever used this database.
+#[boxed]
+pub async fn has_schema(url: &str, options: &crate::StoreOptions) -> Result<bool, StoreError> {
+    has_table(
+        &crate::connect::open(url, options, crate::connect::Schema::Leave).await?,
+        "meta",
+    )
+    .await
+}
+
 /// Returns the number of migrations that the database has, without waiting for a lock.
 async fn version(database: &Database) -> Result<usize, StoreError> {
     if !has_table(database, "meta").await? {

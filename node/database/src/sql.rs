@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rookery_base::share::{Lane, Place, in_lane};
 use rookery_boxed::boxed;
-use serde::{Serialize, Serializer};
+use serde::{Deserialize, Serialize, Serializer};
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::sqlite::{SqliteArguments, SqliteRow};
 use sqlx::{Arguments, Connection as _, Decode, Postgres, Row as _, Sqlite, SqliteConnection, SqlitePool, Type};
@@ -78,7 +78,7 @@ impl Sql {
 }
 
 /// A bound argument. Null values keep their type, because PostgreSQL needs it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Arg {
     Int(Option<i64>),
     Text(Option<String>),

@@ -14,7 +14,7 @@ use crate::matches::Matches;
 const COMPARE_EVERY: Duration = Duration::from_secs(5);
 
 impl Matches {
-    /// Runs until the node stops, or finds that the database has lost writes. Then it calls `went_back`.
+    /// Runs until the node stops, or finds that a SQLite file has lost writes. Then it calls `went_back`.
     pub async fn audit(self: Arc<Self>, went_back: impl FnOnce()) {
         let mut audit = Audit::default();
         loop {
@@ -33,8 +33,8 @@ impl Matches {
             }
             for (match_id, finding) in self.compare(&mut audit).await.unwrap_or_default() {
                 let settled = match finding {
-                    Finding::WentBack => return went_back(),
-                    Finding::Foreign => self.drop_if_lost(match_id).await,
+                    Finding::WentBack if self.context.store().gate().is_none() => return went_back(),
+                    Finding::WentBack | Finding::Foreign => self.drop_if_lost(match_id).await,
                     Finding::Missing { epoch } => self.settle_missing(match_id, epoch).await,
                 };
                 // The next comparison finds the rest again.
@@ -45,6 +45,13 @@ impl Matches {
         }
     }
 
+    /// Whether this node runs a match, writes its end, or has its copy.
+    pub fn has(&self, match_id: MatchId) -> bool {
+        self.replicator.has_copy(match_id)
+            || self.under_way.contains(match_id)
+            || self.executor.held_epoch_of(match_id).is_some()
+    }
+
     async fn compare(&self, audit: &mut Audit<MatchId>) -> Result<Vec<(MatchId, Finding)>, StoreError> {
         let mut running = self.executor.epochs(|_| true);
         running.extend(self.executor.ending());
@@ -53,6 +60,7 @@ impl Matches {
         // In the order in which a match passes through these forms, so that it is not missed between two of them.
         for &match_id in rows.keys().filter(|match_id| !running.contains_key(match_id)) {
             let is_here = self.replicator.has_copy(match_id)
+                || self.context.store().is_ending_again(match_id)
                 || self.under_way.contains(match_id)
                 || self.executor.holds(match_id).await != Some(false);
             if !is_here {

@@ -146,6 +146,9 @@ impl Matches {
         };
         // Read after the epoch. The row may have a later one because the match has got another backup.
         let row = self.context.store().read_match(match_id).await?;
+        if self.context.store().mends(match_id, row.as_ref()) {
+            return Ok(());
+        }
         if row.as_ref().is_some_and(|row| row.status == MatchStatus::Lost) {
             self.executor.keep_recording(match_id);
         }

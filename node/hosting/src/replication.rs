@@ -394,6 +394,10 @@ impl Replicator {
                 && let Ok(named) = context.store().backed_up_by(context.local()).await
             {
                 self.with_copies(|copies| copies.compare(&named));
+                // If the owner dies with the database's primary, only this node can write the row again.
+                for match_id in context.store().held_before(&named) {
+                    self.rows.ask(match_id, Asker::Backup, None);
+                }
             }
         }
     }

@@ -301,6 +301,7 @@ impl Matches {
 
     /// Puts a match on its thread. Nothing is sent before the match is released.
     pub async fn put_on_thread(&self, row: &MatchRow, module: Module, origin: Origin) -> Result<(), Refusal> {
+        self.context.store().hold(row);
         let config = self.room_config(row, &module);
         let metrics = self.context.metrics().module(&row.module);
         self.executor()

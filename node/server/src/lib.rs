@@ -69,10 +69,10 @@ const REFUSED_POLL: Duration = Duration::from_millis(500);
 /// The most time for leaving the cluster, and again for ending the tasks. What is not done by then is dropped.
 const STOP_WITHIN: Duration = Duration::from_secs(3);
 
-/// The database has lost writes that this node had seen. Nothing that the node holds in memory can be relied on any more, so it stops
+/// The database was replaced by an earlier state on purpose. Nothing that the node holds in memory can be relied on any more, so it stops
 /// without writing anything, and should be started again.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
-#[error("the database has lost writes: it was restored from a dump, or a replica that was behind has taken over")]
+#[error("the database has lost writes: it was restored from a backup")]
 pub struct DatabaseWentBack;
 
 /// The addresses at which a node listens.
@@ -215,6 +215,8 @@ impl Node {
             asked_ms,
             life_file,
         } = database::patiently(&config, &orders.end, register).await?;
+        let enroll = || async { Ok(store.enroll(&local, &registration, config.matches.records_for).await?) };
+        database::patiently(&config, &orders.end, enroll).await?;
         let engine = Engine::new(EngineConfig {
             cache_dir: Some(config.node.data_dir.join("modules")),
             shared_cache_dir: Some(config.engines_dir()),
@@ -256,6 +258,16 @@ impl Node {
             |cluster: &Cluster, key: &str, value: &str| cluster.set_fact(key, value).context("cannot state a fact");
         publish(&cluster, "ep", &registration.client)?;
         publish(&cluster, "ver", env!("CARGO_PKG_VERSION"))?;
+        publish(
+            &cluster,
+            rookery_cluster::facts::RELAYS,
+            &rookery_cluster::relay::build(),
+        )?;
+        let (lineage, restored) = (Arc::clone(&parts.lineage), fault.clone());
+        context.spawn(async move {
+            lineage.keep().await;
+            let _ = restored.try_send(DatabaseWentBack.into());
+        });
         rookery_cluster::settings::state(&context);
         context.spawn(rookery_cluster::settings::watch(Arc::clone(&context)));
         if let Some(zone) = zone_fact(config.node.zone.as_deref()) {

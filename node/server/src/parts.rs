@@ -13,8 +13,10 @@ use rookery_cluster::clocks::Clocks;
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::ClusterDirectory;
 use rookery_cluster::leader::Leader;
+use rookery_cluster::lineage::Lineage;
 use rookery_cluster::member::LocalMember;
 use rookery_cluster::peers::{AnswerPeers, Peers};
+use rookery_cluster::relay::Relay;
 use rookery_config::Config;
 use rookery_executor::capacity::Capacity;
 use rookery_executor::executor::Callbacks;
@@ -56,6 +58,7 @@ pub(super) struct Parts {
     pub peers: Peers,
     pub directory: Arc<ClusterDirectory>,
     pub leader: Arc<Leader>,
+    pub lineage: Arc<Lineage>,
     pub clocks: Arc<Clocks>,
     pub matches: Arc<Matches>,
     pub records: Arc<Records>,
@@ -133,6 +136,8 @@ pub(super) fn build(
         executor.clone(),
         matches.capacity().clone(),
     ));
+    let held = Arc::clone(&matches);
+    let lineage = Lineage::new(Arc::clone(context), peers.clone(), Box::new(move |id| held.has(id)));
     let mail = MailRouter::new(&matches);
     let records = Records::start(context);
     let logs = Logs::start(context);
@@ -164,6 +169,14 @@ pub(super) fn build(
         }),
     });
 
+    let near = Arc::clone(&backend);
+    let relay = Relay::start(
+        context,
+        Box::new(move |operation, arguments| {
+            let near = Arc::clone(&near);
+            Box::pin(async move { near.serve_relayed(&operation, &arguments).await })
+        }),
+    );
     rookery_backend::jobs::start(&backend, &member, &peers);
     rookery_backend::schedules::start(context);
 
@@ -252,6 +265,8 @@ pub(super) fn build(
         member: Arc::clone(&member),
         directory: Arc::clone(&directory),
         matches: Arc::clone(&matches),
+        lineage: Arc::clone(&lineage),
+        relay,
         mail,
         recordings,
         recorder: Arc::clone(&recorder),
@@ -266,6 +281,7 @@ pub(super) fn build(
         peers,
         directory,
         leader,
+        lineage,
         clocks,
         matches,
         records,

@@ -11,11 +11,13 @@ use rookery_admin::balance::task::Balancer;
 use rookery_auth::Accounts;
 use rookery_base::metrics::Metrics;
 use rookery_base::wire::Wire;
-use rookery_cluster::channels::{CHAT, DIRECTORY, DOWN, MAIL, MODULES_GROUP, REPLICATION, SNAPSHOTS, UP};
+use rookery_cluster::channels::{CHAT, DIRECTORY, DOWN, MAIL, MODULES_GROUP, RELAY, REPLICATION, SNAPSHOTS, UP};
 use rookery_cluster::context::NodeContext;
 use rookery_cluster::directory::ClusterDirectory;
+use rookery_cluster::lineage::Lineage;
 use rookery_cluster::member::{LocalMember, life_of};
 use rookery_cluster::peers::AnswerPeers;
+use rookery_cluster::relay::Relay;
 use rookery_executor::executor::Listing;
 use rookery_gossip::{BoxFuture, Channel, Inbound, LinkEvent, Peer};
 use rookery_hosting::logs::Logs;
@@ -44,6 +46,8 @@ pub(super) struct Receivers {
     pub member: Arc<LocalMember>,
     pub directory: Arc<ClusterDirectory>,
     pub matches: Arc<Matches>,
+    pub lineage: Arc<Lineage>,
+    pub relay: Arc<Relay>,
     pub mail: Arc<MailRouter>,
     pub recordings: Arc<Recordings>,
     pub recorder: Arc<Recorder>,
@@ -130,6 +134,7 @@ impl Inbound for PeerHandler {
             SNAPSHOTS => node.matches.replicator().piece(life, &bytes),
             DIRECTORY => node.directory.message(&life, &bytes),
             MAIL => node.mail.message(&life, &bytes),
+            RELAY => node.relay.message(&from.node, &bytes),
             CHAT => {
                 // Chat counts undecodable messages itself.
                 node.services.chat.message(&life, &bytes);
@@ -173,6 +178,7 @@ impl Inbound for PeerHandler {
                 match channel {
                     UP => node.hub.uplink_lost(name),
                     DOWN => node.matches.executor().link_lost(name),
+                    RELAY => node.relay.link_lost(&peer.node),
                     REPLICATION | SNAPSHOTS => node.matches.replicator().link_lost(life.clone()),
                     DIRECTORY => node.directory.resend(name),
                     MAIL => node.mail.again(),
@@ -189,7 +195,10 @@ impl Inbound for PeerHandler {
                     _ => {}
                 }
             }
-            LinkEvent::Gone => node.hub.node_gone(life),
+            LinkEvent::Gone => {
+                node.relay.link_lost(&peer.node);
+                node.hub.node_gone(life);
+            }
         }
     }
 
@@ -357,6 +366,11 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             PeerAnswer::Vacancies(node.services.matchmaker.vacancies_here(&module, after).await)
         }
         PeerRequest::Reserve(reservation) => node.services.matchmaker.reserve_here(reservation).await,
+        PeerRequest::Position { of, .. } if of != *node.context.local() => PeerAnswer::NotHere,
+        PeerRequest::Position {
+            asker, with_primary, ..
+        } => node.lineage.answer(&asker, with_primary).await,
+        PeerRequest::Relayed(question) => node.relay.request(&question).await,
         PeerRequest::Holdings => PeerAnswer::Holdings(node.balancer.holdings()),
         PeerRequest::Shed { orders } => node.balancer.shed(orders).await,
         PeerRequest::Compiled => PeerAnswer::Compiled(node.matches.modules().compiled_digests()),

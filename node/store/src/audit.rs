@@ -109,6 +109,11 @@ impl Store {
             } = row;
             (id, at, operator, node, method, route, player, path, detail, status)
         }));
+        self.write_audit(rows).await
+    }
+
+    #[near]
+    async fn write_audit(&self, rows: Arg) -> Result<(), StoreError> {
         self.write("append_audit", async |transaction| {
             transaction.change(&APPEND, vec![rows]).await.map(|_| ())
         })
@@ -142,6 +147,7 @@ impl Store {
     }
 
     /// Deletes some of the entries that are older than `keep_ms`. Returns whether more may be left.
+    #[near]
     pub async fn sweep_audit(&self, now_ms: u64, keep_ms: u64) -> Result<bool, StoreError> {
         let keep_ms = keep_ms.min(now_ms);
         let before = Ulid::from_parts(now_ms - keep_ms, 0).to_string().to_ascii_lowercase();

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use rookery_boxed::boxed;
 use rookery_protocol::client::ChatLine;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::by_clock::DELETION_PAUSE;
@@ -19,7 +20,7 @@ use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
 /// A line to be written.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewLine {
     pub channel: String,
     pub sender: String,
@@ -29,7 +30,7 @@ pub struct NewLine {
 }
 
 /// What a line says, and where.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Line {
     pub channel: String,
     pub sender: String,
@@ -37,7 +38,7 @@ pub struct Line {
 }
 
 /// The result of writing a line.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WrittenLine {
     pub number: u64,
     pub at_ms: u64,
@@ -46,7 +47,7 @@ pub struct WrittenLine {
 }
 
 /// A part of a channel.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChannelView {
     /// The number of the last line, or 0 if there is none.
     pub last: u64,
@@ -57,7 +58,7 @@ pub struct ChannelView {
 }
 
 /// The progress of a sweep.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChatSweep {
     /// Lines and channels.
     pub deleted: u64,
@@ -158,6 +159,7 @@ const SWEPT_AT_ONCE: u32 = 500;
 #[boxed]
 impl Store {
     /// A channel's last number, and at most `limit` of the newest lines above `since`.
+    #[near]
     pub async fn view_channel(&self, channel: &str, since: u64, limit: u32) -> Result<ChannelView, StoreError> {
         let rows = self.read("read_lines", &VIEW, args![channel, since, limit]).await?;
         let last = rows.first().map_or(Ok(0), |row| row.unsigned("last"))?;
@@ -183,6 +185,7 @@ impl Store {
     }
 
     /// The last `limit` lines below `before`, ordered by number.
+    #[near]
     pub async fn lines_before(&self, channel: &str, before: u64, limit: u32) -> Result<Vec<ChatLine>, StoreError> {
         let mut rows = self.read("read_lines", &BEFORE, args![channel, before, limit]).await?;
         rows.reverse();
@@ -201,6 +204,7 @@ impl Store {
 
     /// Deletes lines that are older than `keep_ms` or further back than `keep_lines`, in the next `count` channels after this one.
     /// The channel of a match that has ended goes with its last line.
+    #[near]
     pub async fn sweep_lines(
         &self,
         after: &str,

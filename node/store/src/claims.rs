@@ -2,6 +2,7 @@
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::players::{INSERT_CREDENTIALS, NewCredential, RENAME_PLAYERS};
@@ -9,7 +10,7 @@ use super::sql::{Sql, args};
 use super::{Store, StoreError};
 
 /// The outcome of [`Store::claim_account`]. Only after the first one anything was written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccountClaim {
     Done,
     /// Another player has the name.
@@ -27,6 +28,7 @@ pub(super) const PASSWORDS_OF: Sql = Sql::both("select key from credentials wher
 #[boxed]
 impl Store {
     /// Gives a player their first password credential, and its name. May be repeated.
+    #[near]
     pub async fn claim_account(
         &self,
         player: PlayerId,

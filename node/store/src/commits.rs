@@ -31,6 +31,7 @@ use rookery_rules::commit::ReceiptLimit;
 pub use rookery_rules::commit::{Commit, CommitKey, Committed, Op, Receipt, Seen};
 pub use rookery_rules::op::{Json, Rejection};
 use rookery_rules::subjects::Subjects;
+use serde::{Deserialize, Serialize};
 
 use self::jobs::Jobs;
 use self::keys::Keys;
@@ -46,7 +47,7 @@ use super::values::new_version;
 use super::{Store, StoreError};
 
 /// Commits that are queued together, with the end of their match if they are its last.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct CommitWrite {
     pub(super) end: Option<Box<Finish>>,
     pub(super) commits: Vec<Commit>,
@@ -104,16 +105,28 @@ impl Store {
         commits: Vec<Commit>,
         unread: Option<String>,
     ) -> Result<(Cas, Vec<Committed>), StoreError> {
-        if commits.is_empty() && unread.is_none() {
-            return Ok((self.finish_match(finish).await?, Vec::new()));
+        let (id, end) = (finish.id, Some(Box::new(finish)));
+        let write = CommitWrite { end, commits, unread };
+        let kept = self
+            .inner
+            .enrolled
+            .get()
+            .map(|_| rookery_protocol::peer::encode(&write));
+        let (ended, committed) = self.submit_commits(write).await?;
+        if let (Some(Cas::Done), Some(kept)) = (&ended, kept) {
+            self.with_held(|held| held.end(rookery_base::clock::boot_ms(), id, kept));
         }
-        let end = Some(Box::new(finish));
-        let (ended, committed) = self.submit_commits(CommitWrite { end, commits, unread }).await?;
         Ok((ended.ok_or(StoreError::Damaged { column: "status" })?, committed))
     }
 
-    async fn submit_commits(&self, write: CommitWrite) -> Result<CommitAnswer, StoreError> {
-        self.submit(&GROUPED, Box::new(write)).await
+    #[near]
+    pub(super) async fn submit_commits(&self, write: CommitWrite) -> Result<CommitAnswer, StoreError> {
+        match write.end {
+            Some(end) if write.commits.is_empty() && write.unread.is_none() => {
+                Ok((Some(self.submit_finish(*end).await?), Vec::new()))
+            }
+            Some(_) | None => self.submit(&GROUPED, Box::new(write)).await,
+        }
     }
 }
 

@@ -7,6 +7,7 @@
 
 use bytes::Bytes;
 use rookery_boxed::boxed;
+use serde::{Deserialize, Serialize};
 
 use super::by_clock::DELETION_PAUSE;
 use super::sql::{Row, Sql, args};
@@ -46,7 +47,7 @@ pub struct ContentPage {
 }
 
 /// A write of one value.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ContentWrite {
     pub collection: String,
     pub key: String,
@@ -59,7 +60,7 @@ pub struct ContentWrite {
 }
 
 /// The outcome of a write.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ContentOutcome {
     Written {
         version: u64,
@@ -119,6 +120,7 @@ const SET_SWEPT: Sql = Sql::both("update content_state set swept = $1");
 impl Store {
     /// Writes or deletes a value if it has the expected version. Repeating a write that expects a version conflicts
     /// with its own first attempt.
+    #[near]
     pub async fn write_content(&self, write: &ContentWrite) -> Result<ContentOutcome, StoreError> {
         self.write("write_content", async |transaction| {
             let state = transaction.row(&LOCK_STATE, args![]).await?;
@@ -175,6 +177,7 @@ impl Store {
     }
 
     /// Deletes at most `limit` tombstones that are older than this, and returns how many it deleted.
+    #[near]
     pub async fn sweep_content(&self, older_than_ms: u64, limit: u32) -> Result<usize, StoreError> {
         self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
             let state = transaction.row(&LOCK_STATE, args![]).await?;

@@ -14,6 +14,7 @@ pub(super) mod values;
 use std::collections::BTreeMap;
 
 use rookery_boxed::boxed;
+use serde::{Deserialize, Serialize};
 
 pub use self::id::{EffectId, Fenced};
 use super::chat::{self, Line, WrittenLine};
@@ -23,7 +24,7 @@ use super::values::{ValueChange, WriteOutcome};
 use super::{Store, StoreError};
 
 /// An effect to be applied.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct EffectWrite {
     pub id: EffectId,
     /// The epoch under which the writer owns the match.
@@ -32,7 +33,7 @@ pub struct EffectWrite {
 }
 
 /// What an effect changes.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Change {
     Value(ValueChange),
     Line(Line),
@@ -40,7 +41,7 @@ pub enum Change {
 }
 
 /// The answer to a [`Change`] of the same name.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Changed {
     Value(WriteOutcome),
     Line(WrittenLine),
@@ -97,6 +98,7 @@ const FORGET: Sql = Sql {
 impl Store {
     /// Applies effects in their order, in one transaction, and returns the answer to each. An effect that is fenced, or
     /// whose condition is not met, does not affect the others. No id may occur twice. May be repeated.
+    #[near]
     pub async fn apply_effects(&self, effects: &[EffectWrite]) -> Result<Vec<Result<Changed, Fenced>>, StoreError> {
         let database = &*self.inner.database;
         let mut news = News::default();
@@ -120,6 +122,7 @@ impl Store {
 
     /// Forgets the effects that each of these matches made before the given one, because nobody can repeat them any more.
     /// Deletes at most `limit` rows, and returns how many.
+    #[near]
     pub async fn forget_effects(&self, before: &[EffectId], limit: u32) -> Result<u64, StoreError> {
         let rows = Arg::list(
             before

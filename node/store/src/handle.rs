@@ -1,8 +1,8 @@
 //! The handle of the store, and the three ways in which its subjects reach the database: a read, a transaction and a grouped write.
 //! It knows no subject.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use rookery_base::share::{self, Lane, in_lane};
@@ -19,7 +19,9 @@ use tokio_util::task::TaskTracker;
 use crate::News;
 use crate::grouped::{Key, Kind, Rank};
 use crate::lanes::lane_of;
+use crate::losses::Enrolled;
 use crate::pulse::sign::Waiters;
+use crate::relay::Carrier;
 
 /// The timeout of the few operations that transfer a whole component.
 pub(crate) const LARGE_DEADLINE: Duration = Duration::from_secs(30);
@@ -39,13 +41,15 @@ pub(crate) struct Inner {
     /// Commits may wait for rows that other nodes hold, and must not hold other writes up meanwhile.
     commits: Queue<Key, News>,
     pub(crate) news: broadcast::Sender<Arc<News>>,
-    observe: Option<Observe>,
+    pub(crate) observe: Option<Observe>,
     refused_total: AtomicU64,
     pub(crate) clock: Arc<DatabaseClock>,
     pub(crate) health: Arc<Health>,
     pub(crate) up: watch::Receiver<bool>,
     pub(crate) waiters: Waiters,
     pub(crate) losses: watch::Sender<u64>,
+    pub(crate) enrolled: OnceLock<Enrolled>,
+    pub(crate) carrier: OnceLock<Weak<dyn Carrier>>,
     closing: CancellationToken,
     tasks: TaskTracker,
 }
@@ -112,6 +116,8 @@ impl Store {
                 health,
                 up,
                 waiters: Waiters::default(),
+                enrolled: OnceLock::new(),
+                carrier: OnceLock::new(),
                 losses: watch::Sender::default(),
                 closing,
                 tasks,

@@ -6,6 +6,9 @@ use super::{Store, StoreError};
 impl Store {
     /// The database's fault while it is not [up](Store::up), such as `does not answer`.
     pub fn fault(&self) -> Option<&'static str> {
+        if let Some(crate::Passage::Refused(why)) = self.gate().map(crate::Gate::passage) {
+            return Some(why);
+        }
         self.inner.health.fault().filter(|_| !*self.inner.up.borrow())
     }
 

@@ -8,12 +8,13 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
+use serde::{Deserialize, Serialize};
 
 use super::sql::{Sql, args};
 use super::{Pin, Store, StoreError, transact};
 
 /// An image to be stored.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImageSave {
     pub id: MatchId,
     /// The epoch under which the writer owns the match.
@@ -87,6 +88,7 @@ const PIN_STARTING: Sql = Sql::both(
 impl Store {
     /// Stores these images in one transaction and returns the matches that were refused, because they belong to another epoch or have a
     /// newer image. Pass them in the order of their ids, in which rows are locked.
+    #[near]
     pub async fn save_images(&self, images: &[ImageSave]) -> Result<BTreeSet<MatchId>, StoreError> {
         let work = transact(&self.inner.database, async |transaction| {
             let mut refused = BTreeSet::new();
@@ -130,6 +132,7 @@ impl Store {
     }
 
     /// Deletes up to `limit` images from which no match will resume. Returns how many.
+    #[near]
     pub async fn sweep_images(&self, limit: u32) -> Result<usize, StoreError> {
         let work = transact(&self.inner.database, async |transaction| {
             transaction.large_rows(&SWEEP, args![limit]).await
@@ -138,6 +141,7 @@ impl Store {
     }
 
     /// Sets the version of a match that is about to resume from an image of that version. Returns whether the row still had this epoch.
+    #[near]
     pub async fn pin_to_image(&self, pin: &Pin) -> Result<bool, StoreError> {
         self.write("pin_match", async |transaction| {
             let args = args![pin.id.to_string(), pin.epoch, pin.from.to_string(), pin.to.to_string()];

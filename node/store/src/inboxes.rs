@@ -10,6 +10,7 @@ use rookery_protocol::PlayerId;
 use rookery_protocol::client::{JsonText, Notification, NotificationPage};
 use rookery_rules::notifications::NewNotification;
 pub use rookery_rules::notifications::Notify;
+use serde::{Deserialize, Serialize};
 
 use super::by_clock::DELETION_PAUSE;
 use super::sql::{Arg, Row, Sql, Transaction, args};
@@ -20,7 +21,7 @@ use super::{SocialLimits, Store, StoreError};
 const PAGE_LEN_MAX: u32 = 100;
 
 /// The numbers of a player's inbox.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Inbox {
     /// The number of the last notification.
     pub last: u64,
@@ -33,7 +34,7 @@ pub struct Inbox {
 }
 
 /// The inboxes of some players. Those who never had anything are left out.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Inboxes {
     pub by_player: BTreeMap<PlayerId, Inbox>,
     /// The time of the database's clock, or 0 if there is no inbox.
@@ -161,6 +162,7 @@ const NUMBER_MAX: u64 = u64::MAX >> 1;
 #[boxed]
 impl Store {
     /// Writes an operator's notification, and returns its number: 0 for a player who is erased.
+    #[near]
     pub async fn notify(&self, notify: Notify, limits: SocialLimits) -> Result<u64, StoreError> {
         let (player, module, keep) = (notify.player, None, limits.notifications);
         self.write("notify", async |transaction| {
@@ -190,6 +192,7 @@ impl Store {
     }
 
     /// A player's first `limit` notifications above `after`, or else above the last one that is read.
+    #[near]
     pub async fn notifications_of(
         &self,
         player: PlayerId,
@@ -209,6 +212,7 @@ impl Store {
     }
 
     /// Marks a player's notifications up to a number as read. Returns the mark, which never falls and never passes the last one.
+    #[near]
     pub async fn mark_read(&self, player: PlayerId, number: u64) -> Result<u64, StoreError> {
         let args = args![player.to_string(), number.min(NUMBER_MAX)];
         let mark = async |transaction: &mut Transaction| transaction.row(&MARK, args).await;
@@ -217,6 +221,7 @@ impl Store {
             .map_or(Ok(0), |row| row.unsigned("read"))
     }
 
+    #[near]
     pub async fn read_inboxes(&self, players: &[PlayerId]) -> Result<Inboxes, StoreError> {
         let (by_player, now_ms) = inboxes(&self.read("read_inboxes", &READ, vec![Arg::list(players)]).await?)?;
         Ok(Inboxes { by_player, now_ms })
@@ -252,6 +257,7 @@ impl Store {
     }
 
     /// Deletes some notifications that are older than `keep_ms`, and old changes of relations. Returns whether more may be left.
+    #[near]
     pub async fn sweep_inboxes(&self, keep_ms: u64) -> Result<bool, StoreError> {
         self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
             let notifications = transaction

@@ -19,7 +19,7 @@ use super::{Store, StoreError};
 const ERROR_CHARS_MAX: usize = 1_000;
 
 /// A job to be enqueued. Its texts must be storable.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewJob {
     pub module: String,
     pub target: JobTarget,
@@ -29,7 +29,7 @@ pub struct NewJob {
 }
 
 /// A job's row.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobRow {
     pub id: String,
     pub module: String,
@@ -60,7 +60,7 @@ pub struct JobLane {
 }
 
 /// The state of an attempt, as its node reports it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobVerdict {
     /// The attempt goes on, and its lease is renewed.
     Running,
@@ -74,7 +74,7 @@ pub enum JobVerdict {
     },
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobReport {
     pub id: String,
     /// The [`JobTurn::claim`] under which the attempt began.
@@ -83,7 +83,7 @@ pub struct JobReport {
 }
 
 /// One transaction of a node's runner: it reports on attempts and claims further jobs.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobTurn {
     pub reports: Vec<JobReport>,
     /// Lanes, and the most jobs to claim of each.
@@ -103,6 +103,7 @@ macro_rules! columns {
 }
 use columns;
 use rookery_boxed::boxed;
+use serde::{Deserialize, Serialize};
 
 /// Each row `[id, lane, kind, module, target, event, path, data, delay, due time or null, player]`.
 const INSERT: Sql = Sql {
@@ -135,29 +136,25 @@ const COUNT_LANE: Sql = Sql::both(
     "select count(*) as jobs from (select 1 from jobs where failed_at is null and lane = $1 order by run_at limit $2) as counted",
 );
 
-/// The table is usually empty and sometimes huge. A plan that PostgreSQL has kept from the first state reads all rows in the second.
-const PLAN_ANEW: Sql = Sql {
-    sqlite: "select 1",
-    postgres: "set local plan_cache_mode = force_custom_plan",
-};
-
 macro_rules! claim {
-    ($lock:literal) => {
+    ($lock:literal, $is_due:literal) => {
         concat!(
             "with due as materialized (
                  select id from jobs where failed_at is null and lane = $1 and run_at <= (select now_ms from clock)
                  order by run_at limit $2 ",
             $lock,
             ") update jobs set run_at = (select now_ms from clock) + $4, attempts = attempts + 1, claim = $3
-             where id in (select id from due) returning ",
+             where id ",
+            $is_due,
+            " returning ",
             columns!("data")
         )
     };
 }
 
 const CLAIM: Sql = Sql {
-    sqlite: claim!(""),
-    postgres: claim!("for update skip locked"),
+    sqlite: claim!("", "in (select id from due)"),
+    postgres: claim!("for update skip locked", "= any (array(select id from due))"),
 };
 
 /// A job that is done is deleted whoever has claimed it since: it needs no further attempt.
@@ -177,7 +174,8 @@ const REPORT: Sql = Sql {
                    claim = case when r.v ->> 3 is null then jobs.claim end,
                    failed_at = case when (r.v ->> 4)::boolean then (select now_ms from clock) end
                from jsonb_array_elements($1::jsonb) as r (v)
-               where jobs.id = r.v ->> 0 and jobs.claim = (r.v ->> 1)::bigint",
+               where jobs.id = r.v ->> 0 and jobs.claim = (r.v ->> 1)::bigint
+                   and jobs.id = any (array(select v ->> 0 from jsonb_array_elements($1::jsonb) as a (v)))",
 };
 
 #[boxed]
@@ -207,6 +205,7 @@ impl Store {
 
     /// Writes a turn's reports, and returns the jobs that it has claimed, the earliest first. Reports may be repeated. Jobs that
     /// were claimed by a turn without an answer are due again after their lease.
+    #[near]
     pub async fn turn_jobs(&self, turn: &JobTurn) -> Result<Vec<JobRow>, StoreError> {
         let (mut done, mut others) = (Vec::new(), Vec::new());
         for JobReport { id, claim, verdict } in &turn.reports {
@@ -220,7 +219,6 @@ impl Store {
             }
         }
         self.write("claim_jobs", async |transaction| {
-            transaction.script(&PLAN_ANEW).await?;
             if !done.is_empty() {
                 transaction.change(&DELETE_DONE, vec![Arg::list(&done)]).await?;
             }

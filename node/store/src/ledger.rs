@@ -53,12 +53,14 @@ pub struct LedgerLine {
 #[boxed]
 impl Store {
     /// The values of counters by namespace, owner and name; 0 for one that was never changed. The owner of a namespace's own is empty.
+    #[near]
     pub async fn counter_values(&self, names: &[[String; 3]]) -> Result<Vec<i64>, StoreError> {
         let rows = self.read("read_counters", &VALUES, vec![Arg::list(names)]).await?;
         rows.iter().map(|row| row.get("value")).collect()
     }
 
     /// At most `limit` counters of an owner, and the name after which more follow, if any do. The order is the database's.
+    #[near]
     pub async fn read_counters(
         &self,
         (namespace, owner): (&str, &str),
@@ -104,6 +106,7 @@ impl Store {
     }
 
     /// Deletes at most `limit` lines that are older than this, and returns how many.
+    #[near]
     pub async fn sweep_ledger(&self, older_ms: u64, limit: u32) -> Result<u64, StoreError> {
         self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
             transaction.change(&SWEEP, args![older_ms, limit]).await

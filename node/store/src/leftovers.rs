@@ -36,9 +36,16 @@ const SWEEP_NODES: Sql = Sql::both(
          and not exists (select 1 from matches m where m.backup = nodes.name and m.backup is not null and m.ended_at is null)",
 );
 
+/// The counters of lives that are over, and have not written for a week.
+const SWEEP_MARKS: Sql = Sql::both(
+    "delete from write_marks where (node, generation) not in (select name, generation from nodes) and (node, generation) in (
+         select node, generation from write_marks group by node, generation having max(abs(at)) < (select now_ms from clock) - 604800000)",
+);
+
 #[boxed]
 impl Store {
     /// Forgets at most `limit` effects of matches that ended at least this long ago, and returns how many.
+    #[near]
     pub async fn sweep_effects(&self, over_for_ms: u64, limit: u32) -> Result<u64, StoreError> {
         self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
             transaction.change(&SWEEP_EFFECTS, args![over_for_ms, limit]).await
@@ -48,8 +55,10 @@ impl Store {
 
     /// Deletes the rows of nodes that have neither started nor renewed their row for this long, and that no live match
     /// names. Returns how many.
+    #[near]
     pub async fn sweep_nodes(&self, silent_for_ms: u64) -> Result<u64, StoreError> {
         self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+            transaction.change(&SWEEP_MARKS, args![]).await?;
             transaction.change(&SWEEP_NODES, args![silent_for_ms]).await
         })
         .await

@@ -32,6 +32,7 @@ mod ledger;
 mod leftovers;
 mod links;
 mod logs;
+mod losses;
 mod matches;
 mod modules;
 mod names;
@@ -50,6 +51,7 @@ mod recorded;
 mod recordings;
 mod records;
 mod relations;
+pub mod relay;
 mod renames;
 mod roll;
 mod roster;
@@ -64,6 +66,7 @@ mod tombstones;
 mod values;
 mod zones;
 
+pub use rookery_database::gate::{Gate, Passage};
 pub use rookery_database::job_bell::EndListener;
 pub use rookery_database::migrate::BUILD;
 pub use rookery_database::text::is_storable;
@@ -89,6 +92,7 @@ pub use self::jobs::{
 pub use self::leases::row::LeaseRow;
 pub use self::ledger::LedgerLine;
 pub use self::links::{HeldCredential, Linking, Unlink, Unlinking, provider_key, split_provider_key};
+pub use self::losses::{Loss, Sight};
 pub use self::matches::{
     Cas, Configuration, CreateMatchError, Created, Durability, FinalStatus, Finish, MatchKind, MatchRow, MatchStatus,
     NewMatch, Pin,
@@ -99,7 +103,7 @@ pub use self::modules::{
 pub use self::names::ClaimError;
 pub use self::namesakes::Namesakes;
 pub use self::nodes::{NodeLife, NodeRow, Registration};
-pub use self::openings::GatedOpening;
+pub use self::openings::{GatedOpening, lets_pass};
 pub use self::operations::OPERATIONS;
 pub use self::operators::{OPERATORS_MAX, OperatorAdded, OperatorRow};
 pub use self::parties::{LeftParty, PartyMember, PartyOutcome, PartyRow};

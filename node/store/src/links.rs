@@ -5,6 +5,7 @@
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::claims::LOCK_PLAYER;
@@ -31,7 +32,7 @@ impl HeldCredential {
 }
 
 /// The outcome of [`Store::link_credential`]. Only after `Done` anything was written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Linking {
     /// The player has the credential, now or from before.
     Done,
@@ -44,14 +45,14 @@ pub enum Linking {
 }
 
 /// The credentials that [`Store::unlink_credentials`] removes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unlink<'a> {
     Provider(&'a str),
     Devices,
 }
 
 /// The outcome of [`Store::unlink_credentials`]. Only after `Done` anything was written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unlinking {
     /// The player has no such credential, now or from before.
     Done,
@@ -102,6 +103,7 @@ impl Store {
     }
 
     /// Gives a password's credential a second key, unless another has that.
+    #[near]
     pub async fn spell_password_key(&self, key: &str, spelling: &str) -> Result<(), StoreError> {
         self.write("link_credential", async |transaction| {
             transaction.change(&SPELL, args![key, spelling]).await.map(drop)
@@ -110,6 +112,7 @@ impl Store {
     }
 
     /// Changes the key of a provider's credential, unless the new key is in use. May be repeated.
+    #[near]
     pub async fn move_provider_key(&self, from: &str, to: &str) -> Result<(), StoreError> {
         self.write("link_credential", async |transaction| {
             transaction.change(&MOVE, args![from, to]).await.map(drop)
@@ -118,6 +121,7 @@ impl Store {
     }
 
     /// Gives a player a device or a provider's subject. May be repeated.
+    #[near]
     pub async fn link_credential(
         &self,
         player: PlayerId,
@@ -139,6 +143,7 @@ impl Store {
     }
 
     /// Removes credentials of a player, and makes the provider's tokens due for revocation. May be repeated.
+    #[near]
     pub async fn unlink_credentials(&self, player: PlayerId, which: Unlink<'_>) -> Result<Unlinking, StoreError> {
         self.write("link_credential", async |transaction| {
             let Some(held) = lock_credentials(transaction, player).await? else {

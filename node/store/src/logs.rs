@@ -62,6 +62,7 @@ const READ: Sql = Sql::both("select lines from match_logs where match_id = $1 an
 #[boxed]
 impl Store {
     /// Adds lines to the logs of these matches. Older ones go as soon as `bytes_max` of newer ones are there.
+    #[near]
     pub async fn append_logs(&self, logs: &[(MatchId, Vec<LogLine>)], bytes_max: u64) -> Result<(), StoreError> {
         let row = |(id, lines): &(MatchId, Vec<LogLine>)| {
             let failure = lines.iter().rev().find_map(|line| line.failure.as_deref());

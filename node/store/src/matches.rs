@@ -94,7 +94,7 @@ impl MatchStatus {
 }
 
 /// How a match ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FinalStatus {
     Ended,
     Failed,
@@ -112,7 +112,7 @@ impl From<FinalStatus> for MatchStatus {
 }
 
 /// Everything that is needed to start a match, and its owner.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewMatch {
     pub id: MatchId,
     pub kind: MatchKind,
@@ -148,7 +148,7 @@ impl NewMatch {
 }
 
 /// The new row. It has epoch 1 and incarnation 0.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Created {
     pub id: MatchId,
     pub epoch: u64,
@@ -157,7 +157,7 @@ pub struct Created {
 
 /// Why no row was created. Nothing was written, unless the store did not answer: then repeating the request with the
 /// same id finds the row or creates it.
-#[derive(Debug, Clone, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error, Serialize, Deserialize)]
 pub enum CreateMatchError {
     #[error("the name belongs to match {existing}")]
     NameTaken { existing: MatchId },
@@ -173,7 +173,7 @@ pub enum CreateMatchError {
 pub type Configuration = rookery_ownership::row::Configuration<NodeLife>;
 
 /// The end of a match, as its owner reports it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Finish {
     pub id: MatchId,
     pub epoch: u64,
@@ -183,7 +183,7 @@ pub struct Finish {
 }
 
 /// The result of a compare-and-swap.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Cas {
     /// The row has the requested state, by this call or by an earlier one whose answer was lost.
     Done,
@@ -192,7 +192,7 @@ pub enum Cas {
 }
 
 /// Moves a running match to another version of its module.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pin {
     pub id: MatchId,
     pub epoch: u64,
@@ -201,7 +201,7 @@ pub struct Pin {
 }
 
 /// A match's row.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct MatchRow {
     pub id: MatchId,
     pub kind: MatchKind,
@@ -337,7 +337,8 @@ const SET_RUNNING: Sql = Sql {
     postgres: "update matches set status = 'running', started_at = (select now_ms from clock)
                from jsonb_array_elements($1::jsonb) as r (v)
                where matches.id = r.v ->> 0 and matches.epoch = (r.v ->> 1)::bigint and matches.owner = r.v ->> 2
-                   and matches.owner_generation = (r.v ->> 3)::bigint and matches.status = 'starting'",
+                   and matches.owner_generation = (r.v ->> 3)::bigint and matches.status = 'starting'
+                   and matches.id = any (array(select v ->> 0 from jsonb_array_elements($1::jsonb) as a (v)))",
 };
 
 /// Each row `[id, epoch, status, outcome in hex, reason]`. Returns the matches that it has ended.
@@ -350,7 +351,8 @@ const FINISH: Sql = Sql {
     postgres: "update matches set status = r.v ->> 2, outcome = decode(r.v ->> 3, 'hex'), reason = r.v ->> 4,
                    ended_at = (select now_ms from clock)
                from jsonb_array_elements($1::jsonb) as r (v)
-               where matches.id = r.v ->> 0 and matches.epoch = (r.v ->> 1)::bigint and matches.ended_at is null
+               where matches.id = r.v ->> 0 and matches.epoch = (r.v ->> 1)::bigint and matches.status in ('starting', 'running')
+                   and matches.id = any (array(select v ->> 0 from jsonb_array_elements($1::jsonb) as a (v)))
                returning id",
 };
 
@@ -369,7 +371,7 @@ pub(super) const READ_MANY: Sql = Sql {
     postgres: concat!(
         "select ",
         columns!(),
-        " from jsonb_array_elements_text($1::jsonb) as r (id) join matches m on m.id = r.id"
+        " from jsonb_array_elements_text($1::jsonb) as r (id), lateral (select * from matches where id = r.id offset 0) as m"
     ),
 };
 
@@ -430,11 +432,13 @@ const GROUPED_FINISH: Kind<Box<Finish>, Cas> = Kind {
 #[boxed]
 impl Store {
     /// Creates the row of a new match. Repeating this with the same id returns the existing row.
+    #[near]
     pub async fn create_match(&self, new: NewMatch) -> Result<Created, CreateMatchError> {
         self.submit(&GROUPED_CREATE, Box::new(new)).await?
     }
 
     /// Marks a match as running. Only its current owner under the current epoch may do so, and must release no output before.
+    #[near]
     pub async fn set_running(&self, id: MatchId, epoch: u64, owner: &NodeLife) -> Result<Cas, StoreError> {
         let running = SetRunning {
             id,
@@ -446,6 +450,15 @@ impl Store {
 
     /// Moves a running match to another version of its module, under its epoch. May be repeated.
     pub async fn pin_match(&self, pin: &Pin) -> Result<Cas, StoreError> {
+        let pinned = self.write_pin(pin).await?;
+        if pinned == Cas::Done {
+            self.with_held(|held| held.live.get_mut(&pin.id).map(|held| held.pin(pin.to)));
+        }
+        Ok(pinned)
+    }
+
+    #[near]
+    async fn write_pin(&self, pin: &Pin) -> Result<Cas, StoreError> {
         self.write("pin_match", async |transaction| {
             let args = args![pin.id.to_string(), pin.epoch, pin.from.to_string(), pin.to.to_string()];
             if transaction.row(&PIN, args).await?.is_some() {
@@ -460,16 +473,22 @@ impl Store {
 
     /// Ends a match under its epoch, and releases its names and quick key.
     pub async fn finish_match(&self, finish: Finish) -> Result<Cas, StoreError> {
+        Ok(self.finish_match_marking(finish, Vec::new(), None).await?.0)
+    }
+
+    pub(super) async fn submit_finish(&self, finish: Finish) -> Result<Cas, StoreError> {
         self.submit(&GROUPED_FINISH, Box::new(finish)).await
     }
 
     /// A match by its id, live or ended.
+    #[near]
     pub async fn read_match(&self, id: MatchId) -> Result<Option<MatchRow>, StoreError> {
         let rows = self.read("read_match", &READ, args![id.to_string()]).await?;
         rows.first().map(match_row).transpose()
     }
 
     /// A match by its id or, if it is live, by its own name or one that it claimed.
+    #[near]
     pub async fn get_match(&self, id_or_name: &str) -> Result<Option<MatchRow>, StoreError> {
         // A name may look like an id, so both are tried.
         if let Ok(id) = id_or_name.parse()
@@ -509,6 +528,7 @@ impl Store {
     }
 
     /// Removes a match's quick key because it is full or closed, so that the next `match.quick` can create another one.
+    #[near]
     pub async fn clear_quick_key(&self, id: MatchId) -> Result<(), StoreError> {
         self.write("clear_quick_key", async |transaction| {
             transaction
@@ -520,6 +540,7 @@ impl Store {
     }
 
     /// Deletes at most `limit` matches that ended longer ago than this, and returns how many it deleted.
+    #[near]
     pub async fn sweep_matches(&self, over_for_ms: u64, limit: u32) -> Result<usize, StoreError> {
         self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
             let over = ids(&transaction.rows(&LONG_OVER, args![over_for_ms, limit]).await?)?;

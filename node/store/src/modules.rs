@@ -10,13 +10,14 @@ use bytes::Bytes;
 use rookery_base::share::{Lane, in_lane};
 use rookery_boxed::boxed;
 use rookery_protocol::Digest;
+use serde::{Deserialize, Serialize};
 
 use super::boards::{self, BoardRefusal, Definitions};
 use super::sql::{Row, Sql, args};
 use super::{LARGE_DEADLINE, Store, StoreError, transact};
 
 /// A checked component to be stored.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewModule {
     pub digest: Digest,
     pub name: String,
@@ -28,7 +29,7 @@ pub struct NewModule {
 }
 
 /// A signature to be stored.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewSignature {
     /// In base64.
     pub text: String,
@@ -37,7 +38,7 @@ pub struct NewSignature {
 }
 
 /// How many modules may be stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ModuleLimits {
     pub names_max: u32,
     /// For each name.
@@ -45,7 +46,7 @@ pub struct ModuleLimits {
 }
 
 /// The outcome of storing a module.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ModulePut {
     New,
     /// The component was stored already. It is the newest of its name now.
@@ -57,7 +58,7 @@ pub enum ModulePut {
 }
 
 /// The outcome of removing a module.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ModuleRemoval {
     Removed,
     NotFound,
@@ -218,6 +219,7 @@ impl Store {
     }
 
     /// Stores a component as [`Store::put_module`] does, and defines its leaderboards in the same transaction.
+    #[near]
     pub async fn put_module_with(
         &self,
         module: &NewModule,
@@ -281,6 +283,7 @@ impl Store {
     }
 
     /// Removes a version of a module that no live match uses. The newest version can only be removed if it is the last one of its name.
+    #[near]
     pub async fn remove_module(&self, name: &str, digest: &Digest) -> Result<ModuleRemoval, StoreError> {
         let digest = digest.to_string();
         self.write("remove_module", async |transaction| {
@@ -351,6 +354,7 @@ impl Store {
     }
 
     /// Moves the head as [`Store::move_module_head`] does, and defines the version's leaderboards in the same transaction.
+    #[near]
     pub async fn move_module_head_with(
         &self,
         name: &str,

@@ -4,6 +4,7 @@
 
 use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::sql::{Arg, Sql, Transaction, args};
@@ -19,7 +20,7 @@ pub(super) const LOCK_NAMES: Sql = Sql {
 };
 
 /// Why a name could not be claimed. Nothing was written.
-#[derive(Debug, Clone, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error, Serialize, Deserialize)]
 pub enum ClaimError {
     #[error("the name belongs to match {existing}")]
     Taken { existing: MatchId },
@@ -57,6 +58,13 @@ const FREE: Sql = Sql {
 impl Store {
     /// Claims a name for a live match under its epoch. Claiming a name that the match already has succeeds.
     pub async fn claim_name(&self, name: &str, id: MatchId, epoch: u64) -> Result<(), ClaimError> {
+        self.write_claim(name, id, epoch).await?;
+        self.with_held(|held| held.live.get_mut(&id).map(|held| held.names.insert(name.into())));
+        Ok(())
+    }
+
+    #[near]
+    async fn write_claim(&self, name: &str, id: MatchId, epoch: u64) -> Result<(), ClaimError> {
         self.write("claim_name", async |transaction| {
             transaction.rows(&LOCK_NAMES, args![json!([name]).to_string()]).await?;
             if transaction
@@ -83,6 +91,12 @@ impl Store {
 
     /// Releases a claimed name under the match's epoch. A name of another match is left alone.
     pub async fn release_name(&self, name: &str, id: MatchId, epoch: u64) -> Result<Result<(), Fenced>, StoreError> {
+        self.with_held(|held| held.live.get_mut(&id).map(|held| held.names.remove(name)));
+        self.write_release(name, id, epoch).await
+    }
+
+    #[near]
+    async fn write_release(&self, name: &str, id: MatchId, epoch: u64) -> Result<Result<(), Fenced>, StoreError> {
         self.write("release_name", async |transaction| {
             if transaction
                 .row(&CLAIMANT, args![id.to_string(), epoch])

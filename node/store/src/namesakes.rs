@@ -6,6 +6,7 @@ use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::FoundPlayer;
 use rookery_rules::names::fold;
+use serde::{Deserialize, Serialize};
 
 use super::roster::search_key;
 use super::sanctions::in_force;
@@ -19,7 +20,7 @@ const SHOWN_MAX: usize = 20;
 const READ_MAX: u32 = 100;
 
 /// The players who have a name.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Namesakes {
     /// The one who has registered the name, and then the newest.
     pub players: Vec<FoundPlayer>,
@@ -78,6 +79,7 @@ const REGISTERED: Sql = Sql {
 impl Store {
     /// The players whose names count as the same as this one, and whom `asker` may see. `known_as` has the keys under which a password
     /// account of the name may be stored.
+    #[near]
     pub async fn namesakes(&self, name: &str, known_as: &[String], asker: PlayerId) -> Result<Namesakes, StoreError> {
         // A name beyond ASCII is in the index only with its key. So it is found at once, whichever version has written it.
         self.key_names().await?;

@@ -116,6 +116,7 @@ impl Store {
 
     /// Declares a node dead, so that nobody waits for its leases to expire. Returns the generation that was declared dead; none if no
     /// such node ever registered. If it is alive after all, its next renewal reports that it is superseded.
+    #[near]
     pub async fn forget_node(&self, name: &NodeName) -> Result<Option<u64>, StoreError> {
         let args = args![name.as_str()];
         self.write("forget_node", async |transaction| {

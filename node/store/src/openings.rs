@@ -3,12 +3,14 @@
 //! Invariant: both are written, or neither. The credential is locked first, so of two openings with one credential the second finds it taken.
 
 use rookery_boxed::boxed;
+use rookery_rules::commit::Receipt;
+use serde::{Deserialize, Serialize};
 
 use super::players::{self, Account, AccountOutcome, NewAccount, OnExisting};
 use super::{Commit, Committed, News, Store, StoreError, commits};
 
 /// The outcome of opening an account with commits. Only [`GatedOpening::Done`] has written anything.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub enum GatedOpening {
     /// With the outcome of each commit.
     Done(Account, Vec<Committed>),
@@ -20,6 +22,16 @@ pub enum GatedOpening {
 
 #[boxed]
 impl Store {
+    /// Creates an account with the commits of its gates, if each is applied or repeats an answer that lets the player pass.
+    #[near]
+    pub async fn open_gated_account(
+        &self,
+        account: &NewAccount,
+        commits: &[Commit],
+    ) -> Result<GatedOpening, StoreError> {
+        self.open_account_with(account, commits, passes).await
+    }
+
     /// Creates an account and applies commits in their order, if the outcome of each `passes`. May be repeated if each commit has a key.
     pub async fn open_account_with(
         &self,
@@ -47,5 +59,22 @@ impl Store {
             Ok(GatedOpening::Done(account, outcomes))
         });
         self.timed("open_account", self.deadline(), work).await
+    }
+}
+
+fn passes(outcome: &Committed) -> bool {
+    match outcome {
+        Committed::Applied(_) => true,
+        Committed::Repeat(first) => lets_pass(first),
+        Committed::Stale(_) | Committed::Refused(_) => false,
+    }
+}
+
+/// Whether a gate with this answer lets the player pass.
+pub fn lets_pass(receipt: &Receipt) -> bool {
+    match receipt {
+        Receipt::Data(json) => matches!(json.as_bytes(), b"null" | b"true" | [b'{', ..]),
+        Receipt::Results(_) => true,
+        Receipt::Refused(_) => false,
     }
 }

@@ -1,6 +1,7 @@
 //! Operators' named tokens. Only their hashes are stored.
 
 use rookery_boxed::boxed;
+use serde::{Deserialize, Serialize};
 
 use super::sql::{Sql, args};
 use super::{Store, StoreError};
@@ -21,7 +22,7 @@ const LIST: Sql = Sql::both("select name, hash, classes, created_at, expires_at 
 const REMOVE: Sql = Sql::both("delete from operator_tokens where name = $1");
 
 /// A named token. Times are Unix milliseconds.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperatorRow {
     pub name: String,
     pub hash: String,
@@ -39,7 +40,7 @@ impl OperatorRow {
 }
 
 /// The outcome of [`Store::add_operator`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OperatorAdded {
     Added,
     /// A token has this name, even if it has expired.
@@ -51,6 +52,7 @@ pub enum OperatorAdded {
 #[boxed]
 impl Store {
     /// Stores a token under a name that is free.
+    #[near]
     pub async fn add_operator(&self, row: &OperatorRow) -> Result<OperatorAdded, StoreError> {
         let (name, hash, classes) = (&*row.name, &*row.hash, &*row.classes);
         let values = args![name, hash, classes, row.created_at, row.expires_at, OPERATORS_MAX];
@@ -83,6 +85,7 @@ impl Store {
     }
 
     /// Deletes a token. Returns whether it existed.
+    #[near]
     pub async fn remove_operator(&self, name: &str) -> Result<bool, StoreError> {
         self.write("write_operator", async |transaction| {
             Ok(transaction.change(&REMOVE, args![name]).await? > 0)

@@ -26,12 +26,12 @@ const SWAP: Sql = Sql {
                  and owner_generation = r.value ->> 3 and +backup is r.value ->> 4 and backup_generation is r.value ->> 5
                  and status = 'running'",
     postgres: "with r as materialized (
-                   select m.id, a.v from jsonb_array_elements($1::jsonb) as a (v) join matches m on m.id = a.v ->> 0
-                   order by m.id for no key update of m)
+                   select m.id, a.v from (select v from jsonb_array_elements($1::jsonb) as a (v) order by v ->> 0) as a,
+                       lateral (select id from matches where id = a.v ->> 0 for no key update) as m)
                update matches set epoch = (r.v ->> 6)::bigint, owner = r.v ->> 7, owner_generation = (r.v ->> 8)::bigint,
                    backup = r.v ->> 9, backup_generation = (r.v ->> 10)::bigint
                from r
-               where matches.id = r.id and epoch = (r.v ->> 1)::bigint and owner = r.v ->> 2
+               where matches.id = r.id and matches.id = any (array(select id from r)) and epoch = (r.v ->> 1)::bigint and owner = r.v ->> 2
                    and owner_generation = (r.v ->> 3)::bigint and backup is not distinct from r.v ->> 4
                    and backup_generation is not distinct from (r.v ->> 5)::bigint and status = 'running'",
 };
@@ -111,6 +111,11 @@ impl Store {
             row
         };
         let rows = json!(swaps.iter().map(row).collect::<Vec<_>>()).to_string();
+        self.write_swaps(rows).await
+    }
+
+    #[near]
+    async fn write_swaps(&self, rows: String) -> Result<(), StoreError> {
         self.write("swap_owner", async |transaction| {
             transaction.rows(&SWAP, args![rows]).await.map(drop)
         })
@@ -118,6 +123,7 @@ impl Store {
     }
 
     /// The rows of these matches, live or ended.
+    #[near]
     pub async fn read_matches(&self, ids: &[MatchId]) -> Result<BTreeMap<MatchId, MatchRow>, StoreError> {
         let rows = self
             .read("read_match", &READ_MANY, args![json!(ids).to_string()])
@@ -136,6 +142,7 @@ impl Store {
 
     /// Takes the backup out of the rows of which both nodes have been superseded or have let this lease expire. Saved matches are then taken
     /// over like any other without a backup. The others are lost, and are returned to the node that marked them.
+    #[near]
     pub async fn dissolve_dead_pairs(&self, lease_ms: u64) -> Result<Vec<MatchId>, StoreError> {
         let args = args![self.effective_lease_ms(lease_ms)];
         if self.read("count_unleased", &ANY_DEAD_PAIR, args).await?.is_empty() {

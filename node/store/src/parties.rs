@@ -6,6 +6,7 @@
 
 use rookery_boxed::boxed;
 use rookery_protocol::{PartyId, PlayerId};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::by_clock::EXPIRY_PAUSE;
@@ -16,7 +17,7 @@ use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
 /// A party's row and members.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartyRow {
     pub id: PartyId,
     pub code: String,
@@ -27,7 +28,7 @@ pub struct PartyRow {
 }
 
 /// A member of a party.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartyMember {
     pub player: PlayerId,
     pub name: String,
@@ -40,7 +41,7 @@ impl PartyRow {
 }
 
 /// The outcome of joining a party.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PartyOutcome {
     /// The player is in the party, since now or before, and may have left another one.
     Joined {
@@ -53,7 +54,7 @@ pub enum PartyOutcome {
 }
 
 /// A party that a player left.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeftParty {
     /// Its state now. Without members it is deleted.
     pub party: PartyRow,
@@ -173,6 +174,7 @@ const STILL_UNSEEN: Sql =
 impl Store {
     /// Creates a party with one member, or returns the player's current one. None if another party has this `code`:
     /// retry with another one.
+    #[near]
     pub async fn create_party(
         &self,
         id: PartyId,
@@ -208,6 +210,7 @@ impl Store {
     }
 
     /// Adds a player to the party with this code, and removes them from their current one.
+    #[near]
     pub async fn join_party(
         &self,
         code: &str,
@@ -262,12 +265,14 @@ impl Store {
     }
 
     /// Removes a player from their party. None if they are in no party.
+    #[near]
     pub async fn leave_party(&self, player: PlayerId) -> Result<Option<LeftParty>, StoreError> {
         self.write("leave_party", async |transaction| leave_own(transaction, player).await)
             .await
     }
 
     /// Removes a player from this party. None if they are not a member.
+    #[near]
     pub async fn kick_from_party(&self, party: PartyId, player: PlayerId) -> Result<Option<LeftParty>, StoreError> {
         self.write("leave_party", async |transaction| {
             transaction.rows(&LOCK_OF_PLAYER, args![player.to_string(), ""]).await?;
@@ -277,11 +282,13 @@ impl Store {
     }
 
     /// A party by its id or code.
+    #[near]
     pub async fn find_party(&self, id_or_code: &str) -> Result<Option<PartyRow>, StoreError> {
         party(&self.read("read_parties", &FIND, args![id_or_code]).await?)
     }
 
     /// The parties of these players, each once.
+    #[near]
     pub async fn parties_of(&self, players: &[PlayerId]) -> Result<Vec<PartyRow>, StoreError> {
         let rows = self
             .read("read_parties", &OF_PLAYERS, args![json!(players).to_string()])
@@ -290,6 +297,7 @@ impl Store {
     }
 
     /// Records that these players are connected now.
+    #[near]
     pub async fn see_party_members(&self, players: &[PlayerId]) -> Result<(), StoreError> {
         let args = args![json!(players).to_string()];
         self.write("see_parties", async |transaction| {
@@ -299,6 +307,7 @@ impl Store {
     }
 
     /// Removes players from their parties who were not connected for this long.
+    #[near]
     pub async fn sweep_parties(&self, unseen_for_ms: u64) -> Result<Vec<LeftParty>, StoreError> {
         let unseen = self.read("read_parties", &UNSEEN, args![unseen_for_ms]).await?;
         let mut left = Vec::new();

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::by_clock::DELETION_PAUSE;
@@ -18,14 +19,14 @@ use super::text::is_storable;
 use super::{Store, StoreError};
 
 /// A player account.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Player {
     pub id: PlayerId,
     pub name: String,
 }
 
 /// The kind of a credential, which determines what its key is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum CredentialKind {
     /// The hash of a device id.
     Device,
@@ -57,7 +58,7 @@ impl FromStr for CredentialKind {
 }
 
 /// A credential to be stored. `(kind, key)` is unique.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewCredential {
     pub kind: CredentialKind,
     pub key: String,
@@ -65,7 +66,7 @@ pub struct NewCredential {
 }
 
 /// A family of tokens to be stored.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewFamily {
     pub family: String,
     /// The hash of its first refresh token.
@@ -74,7 +75,7 @@ pub struct NewFamily {
 }
 
 /// What to do if the credential belongs to a player already.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OnExisting {
     /// Return that player: whoever has the credential owns the account.
     Adopt,
@@ -82,7 +83,7 @@ pub enum OnExisting {
 }
 
 /// A request for an account with a credential and a family of tokens. The player may exist already.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewAccount {
     /// The id if the player is new.
     pub player: PlayerId,
@@ -96,14 +97,14 @@ pub struct NewAccount {
 }
 
 /// A new or existing account.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Account {
     pub player: Player,
     pub is_new: bool,
 }
 
 /// The outcome of a [`NewAccount`].
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccountOutcome {
     Opened(Account),
     /// The credential belongs to another player. Nothing was written.
@@ -111,14 +112,14 @@ pub enum AccountOutcome {
 }
 
 /// A stored credential.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CredentialRow {
     pub player: Player,
     pub secret: Option<String>,
 }
 
 /// The outcome of using a refresh token.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rotation {
     /// The token was replaced by its successor.
     Done(Player),
@@ -271,11 +272,13 @@ const GROUPED_OPEN: Kind<Box<NewAccount>, AccountOutcome> = Kind {
 #[boxed]
 impl Store {
     /// Creates an account, or finds the one that the credential belongs to. May be repeated with the same credential.
+    #[near]
     pub async fn open_account(&self, new: NewAccount) -> Result<AccountOutcome, StoreError> {
         self.submit(&GROUPED_OPEN, Box::new(new)).await
     }
 
     /// The player with this credential.
+    #[near]
     pub async fn find_credential(&self, kind: CredentialKind, key: &str) -> Result<Option<CredentialRow>, StoreError> {
         let rows = self
             .read("read_player", &FIND_CREDENTIAL, args![kind.as_str(), key])
@@ -290,12 +293,14 @@ impl Store {
     }
 
     /// A player by id.
+    #[near]
     pub async fn read_player(&self, id: PlayerId) -> Result<Option<Player>, StoreError> {
         let rows = self.read("read_player", &READ_PLAYER, args![id.to_string()]).await?;
         rows.first().map(player_row).transpose()
     }
 
     /// Starts a family of tokens for a player who signed in.
+    #[near]
     pub async fn start_family(&self, player: PlayerId, family: &NewFamily) -> Result<(), StoreError> {
         let rows = json!([[family.family, player, family.hash, family.expires_in_ms]]).to_string();
         self.write("start_family", async |transaction| {
@@ -306,6 +311,7 @@ impl Store {
 
     /// Replaces a refresh token by its successor. Repeating the same rotation within `repeat_within_ms` succeeds again,
     /// for clients that lost the answer.
+    #[near]
     pub async fn rotate(&self, shown: &ShownToken<'_>, successor: &NewFamily) -> Result<Rotation, StoreError> {
         if !is_storable(shown.family) {
             return Ok(Rotation::Unknown);
@@ -351,6 +357,7 @@ impl Store {
     }
 
     /// Revokes a family. Its refresh token is invalid at once, its access tokens as soon as the nodes have read the revocation.
+    #[near]
     pub async fn revoke_family(&self, family: &str) -> Result<(), StoreError> {
         if !is_storable(family) {
             return Ok(());
@@ -371,6 +378,7 @@ impl Store {
     }
 
     /// Deletes expired families, and revocations whose access tokens have expired. A backlog may take several calls.
+    #[near]
     pub async fn sweep_tokens(&self, access_lifetime_ms: u64) -> Result<(), StoreError> {
         for _ in 0..SWEEP_STEPS_MAX {
             let step = self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
@@ -389,7 +397,7 @@ impl Store {
 }
 
 /// A refresh token that a client presents.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct ShownToken<'a> {
     pub family: &'a str,
     pub hash: &'a str,

@@ -4,13 +4,14 @@
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
+use serde::{Deserialize, Serialize};
 
 use super::links::lock_credentials;
 use super::sql::{Arg, Sql, args};
 use super::{Store, StoreError};
 
 /// A refresh token of a provider.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProviderToken {
     /// Equal for all tokens of one subject and client. The newest replaces the others.
     pub id: String,
@@ -56,6 +57,7 @@ const DELETE: Sql = Sql::both("delete from provider_tokens where id = $1 and tok
 #[boxed]
 impl Store {
     /// Keeps a token for the player who has the credential `key`. If they have lost it meanwhile, the token is due at once.
+    #[near]
     pub async fn keep_provider_token(
         &self,
         player: PlayerId,
@@ -99,6 +101,7 @@ impl Store {
     }
 
     /// Deletes a token that was revoked, unless a new one has taken its row.
+    #[near]
     pub async fn delete_provider_token(&self, token: &ProviderToken) -> Result<(), StoreError> {
         self.write("provider_tokens", async |transaction| {
             transaction

@@ -23,6 +23,7 @@ const KEPT_MAX: u64 = 10_000;
 #[boxed]
 impl Store {
     /// Keeps the recording of a match. False if the match has no row, or if all recordings together would have more than `total_bytes_max`.
+    #[near]
     pub async fn keep_recording(
         &self,
         id: MatchId,

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, PlayerId};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::matches::{MatchRow, columns, match_row};
@@ -19,7 +20,7 @@ use super::{Store, StoreError};
 pub const RECORD_PLAYERS_MAX: u32 = 256;
 
 /// An ended match and its players.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RecordRow {
     pub row: MatchRow,
     /// At most [`RECORD_PLAYERS_MAX`], ordered by id.
@@ -27,7 +28,7 @@ pub struct RecordRow {
 }
 
 /// Which records to list, the newest first.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordQuery {
     pub player: Option<PlayerId>,
     pub module: Option<String>,
@@ -42,7 +43,8 @@ const NOTE_PLAYERS: Sql = Sql {
              select m.id, r.value ->> 1 from jsonb_each($1) as r join matches m on m.id = r.value ->> 0 where true
              on conflict do nothing",
     postgres: "insert into match_players (match_id, player)
-               select m.id, r.v ->> 1 from jsonb_array_elements($1::jsonb) as r (v) join matches m on m.id = r.v ->> 0
+               select m.id, r.v ->> 1 from jsonb_array_elements($1::jsonb) as r (v),
+                   lateral (select id from matches where id = r.v ->> 0 offset 0) as m
                order by m.id, r.v ->> 1
                on conflict do nothing",
 };
@@ -104,6 +106,14 @@ impl Store {
 
     /// Records which players were seated in which match. May be repeated.
     pub async fn note_players(&self, seated: &[(MatchId, PlayerId)]) -> Result<(), StoreError> {
+        for (id, player) in seated {
+            self.with_held(|held| held.live.get_mut(id).map(|held| held.seat(*player)));
+        }
+        self.write_players(seated).await
+    }
+
+    #[near]
+    async fn write_players(&self, seated: &[(MatchId, PlayerId)]) -> Result<(), StoreError> {
         let players = seated.iter().map(|(_, player)| player.to_string()).collect();
         self.write("note_players", async |transaction| {
             let erased = Excluded::erased(transaction, players).await?;
@@ -124,6 +134,7 @@ impl Store {
     }
 
     /// Ended matches, the newest first.
+    #[near]
     pub async fn list_records(&self, query: &RecordQuery) -> Result<Vec<RecordRow>, StoreError> {
         let (ended_at, id) = match &query.before {
             Some((ended_at, id)) => (*ended_at, id.to_string()),

@@ -18,6 +18,7 @@ use rookery_protocol::{PlayerId, SessionId};
 use rookery_rules::relations::rules;
 pub use rookery_rules::relations::{BadGroup, GroupRow, Limit, Relate, RelateRefusal, SocialLimits, Target};
 pub use rookery_rules::requests::{Paging, Shown};
+use serde::{Deserialize, Serialize};
 
 use self::draft::SocialDraft;
 pub use self::lists::RelationChange;
@@ -26,7 +27,7 @@ use super::sql::{Sql, Transaction, args};
 use super::{Store, StoreError};
 
 /// A change of relations that is committed.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Related {
     /// The relation that the change named, as it is now. None for a change of a whole group.
     pub relation: Option<Relation>,
@@ -63,6 +64,7 @@ const FORGOTTEN_AT_ONCE: u32 = 2_000;
 #[boxed]
 impl Store {
     /// Changes relations. A refused change changes nothing. The session `answered` is not sent the relation that is returned.
+    #[near]
     pub async fn relate(
         &self,
         change: &Relate,
@@ -108,6 +110,7 @@ impl Store {
     }
 
     /// Ends some invitations that have had no answer for too long.
+    #[near]
     pub async fn expire_invitations(&self) -> Result<SocialNews, StoreError> {
         let args = args![rules::INVITATION_MS, EXPIRED_AT_ONCE];
         let mut changes = Vec::new();
@@ -131,6 +134,7 @@ impl Store {
     }
 
     /// Deletes some rows of invitations that have ended and count no longer. Returns whether more may be left.
+    #[near]
     pub async fn sweep_relations(&self) -> Result<bool, StoreError> {
         let args = args![rules::TRIES_COUNT_MS, FORGOTTEN_AT_ONCE];
         let sweep = async |transaction: &mut Transaction| transaction.change(&FORGET_ENDED, args).await;

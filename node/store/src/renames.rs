@@ -4,6 +4,7 @@
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::claims::{LOCK_PLAYER, PASSWORDS_OF};
@@ -13,7 +14,7 @@ use super::sql::{Row, Sql, Transaction, args};
 use super::{Store, StoreError};
 
 /// A player's wish for another name.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Rename {
     pub player: PlayerId,
     pub name: String,
@@ -27,14 +28,14 @@ pub struct Rename {
 }
 
 /// A player may change their name `count` times in a row, and gets one change back after each `every_ms`.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct RenameLimit {
     pub count: u32,
     pub every_ms: u64,
 }
 
 /// A player's name, as of one change.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Renamed {
     pub player: PlayerId,
     pub name: String,
@@ -43,7 +44,7 @@ pub struct Renamed {
 }
 
 /// The outcome of a [`Rename`].
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RenameOutcome {
     /// The player has the name, since now or before.
     Done(Renamed),
@@ -94,6 +95,7 @@ impl RenameLimit {
 #[boxed]
 impl Store {
     /// Gives a player another name. May be repeated.
+    #[near]
     pub async fn rename_player(&self, rename: &Rename) -> Result<RenameOutcome, StoreError> {
         self.write("rename_player", async |transaction| {
             let id = rename.player.to_string();
@@ -114,6 +116,7 @@ impl Store {
     }
 
     /// Returns the outcome of [`Store::rename_player`] if that would change nothing. Writes nothing.
+    #[near]
     pub async fn rename_without_change(&self, rename: &Rename) -> Result<Option<RenameOutcome>, StoreError> {
         self.write("rename_player", async |transaction| {
             Ok(plan(transaction, rename).await?.err())

@@ -155,15 +155,21 @@ impl Store {
             hears,
             witnesses: renewal.witnesses,
         };
+        let report = json!(report).to_string();
         let args = args![
             life.name.as_str(),
             life.generation,
             confirmed,
             renewal.number,
-            json!(report).to_string()
+            report.as_str()
         ];
         let error = match self.write_renewal(&RENEW, args).await {
-            Ok(true) => return Ok(Renewed::Done),
+            Ok(true) => {
+                if let Some(enrolled) = self.inner.enrolled.get() {
+                    *enrolled.renewal.lock() = (renewal.number, Some(report), rookery_base::clock::boot_ms());
+                }
+                return Ok(Renewed::Done);
+            }
             Ok(false) => None,
             // A dump of an earlier version lacks the columns.
             Err(error @ StoreError::Statement { .. }) => Some(error),
@@ -178,6 +184,13 @@ impl Store {
             None if is_later => Ok(Renewed::Superseded),
             Some(_) | None => Ok(Renewed::WentBack),
         }
+    }
+
+    /// Whether the database is a whole one of an earlier version.
+    pub(crate) async fn has_older_schema(&self) -> Result<bool, StoreError> {
+        let state = self.read("list_nodes", &STATE, args![""]).await?;
+        let state = state.first().ok_or(StoreError::Busy)?;
+        Ok(state.get("is_whole")? && state.unsigned("schema_version")? < MIGRATIONS.len() as u64)
     }
 
     /// All lives that have neither ended in order nor been declared dead.

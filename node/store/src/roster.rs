@@ -188,6 +188,7 @@ impl Store {
     }
 
     /// Gives keys to some names that have none, or have changed. Returns whether more may be left.
+    #[near]
     pub async fn key_names(&self) -> Result<bool, StoreError> {
         let mut keys = Vec::new();
         for row in self.read("list_players", &UNKEYED, args![KEYED_AT_ONCE]).await? {
@@ -205,6 +206,7 @@ impl Store {
     }
 
     /// The names of those ids that are players'.
+    #[near]
     pub async fn player_names(&self, ids: &[&str]) -> Result<BTreeMap<String, String>, StoreError> {
         let rows = self.read("read_player", &NAMES, vec![Arg::list(ids)]).await?;
         rows.iter().map(|row| Ok((row.get("id")?, row.get("name")?))).collect()

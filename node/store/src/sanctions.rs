@@ -6,6 +6,7 @@
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::peer::players::{Access, PlayerAccess};
+use serde::{Deserialize, Serialize};
 
 use super::claims::LOCK_PLAYER;
 use super::players::CredentialKind;
@@ -16,7 +17,7 @@ use super::{Store, StoreError};
 const NEVER_MS: u64 = 253_370_764_800_000;
 
 /// The two kinds of sanctions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SanctionKind {
     Ban,
     Mute,
@@ -32,7 +33,7 @@ impl SanctionKind {
 }
 
 /// A ban or a mute.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sanction {
     pub reason: String,
     /// The operator.
@@ -41,7 +42,7 @@ pub struct Sanction {
 }
 
 /// The ways in which somebody who signs in names a player.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub enum Claimant<'a> {
     Player(PlayerId),
     Credential(CredentialKind, &'a str),
@@ -131,6 +132,7 @@ const BARRED: Sql = Sql {
 impl Store {
     /// Bans or mutes a player. Refresh tokens stay valid for `refresh_ms` after a ban. Returns the database's time of the change; none if
     /// there is no such player.
+    #[near]
     pub async fn impose(
         &self,
         (player, kind): (PlayerId, SanctionKind),
@@ -155,6 +157,7 @@ impl Store {
     }
 
     /// Ends a ban or a mute. Returns the database's time of the change; none if none was in force.
+    #[near]
     pub async fn lift(
         &self,
         (player, kind): (PlayerId, SanctionKind),
@@ -174,6 +177,7 @@ impl Store {
     }
 
     /// The ban in force against the player whom somebody claims to be.
+    #[near]
     pub async fn ban_of(&self, claimant: Claimant<'_>) -> Result<Option<PlayerAccess>, StoreError> {
         let (sql, args) = match claimant {
             Claimant::Player(player) => (&BAN_OF_PLAYER, args![player.to_string()]),
@@ -191,6 +195,7 @@ impl Store {
     }
 
     /// The players among these who are banned or erased.
+    #[near]
     pub async fn barred_among(&self, players: &[PlayerId]) -> Result<Vec<PlayerAccess>, StoreError> {
         let rows = self.read("read_sanctions", &BARRED, vec![Arg::list(players)]).await?;
         rows.iter().map(access).collect()

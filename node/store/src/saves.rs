@@ -7,14 +7,13 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 
-use super::sql::{Sql, args};
-use super::text::hex;
+use super::sql::{Arg, Sql, args};
 use super::{Store, StoreError};
 
 /// A state to be saved.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Save {
     pub id: MatchId,
     /// The epoch under which the writer owns the match.
@@ -42,11 +41,12 @@ pub struct Saved {
     pub saved_at_ms: u64,
 }
 
-/// Each row `[id, epoch, incarnation, event, saved by, state in hex, part in hex]`. The match's row is locked meanwhile.
+/// Each row `[id, epoch, incarnation, event, saved by, where its state begins in $2, its length, that of the part after it]`.
+/// The match's row is locked meanwhile.
 const WRITE: Sql = Sql {
     sqlite: "insert into saves (match_id, epoch, incarnation, event, saved_by, state, part, saved_at)
-             select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, unhex(r.value ->> 5),
-                 unhex(r.value ->> 6), (select now_ms from clock)
+             select m.id, r.value ->> 1, r.value ->> 2, r.value ->> 3, r.value ->> 4, substr($2, r.value ->> 5, r.value ->> 6),
+                 substr($2, (r.value ->> 5) + (r.value ->> 6), r.value ->> 7), (select now_ms from clock)
              from json_each($1) as r join matches m on m.id = r.value ->> 0
              where m.epoch = r.value ->> 1
              on conflict (match_id) do update set
@@ -56,11 +56,11 @@ const WRITE: Sql = Sql {
              returning match_id",
     postgres: "insert into saves (match_id, epoch, incarnation, event, saved_by, state, part, saved_at)
                select m.id, (r.v ->> 1)::bigint, (r.v ->> 2)::bigint, (r.v ->> 3)::bigint, r.v ->> 4,
-                   decode(r.v ->> 5, 'hex'), decode(r.v ->> 6, 'hex'), (select now_ms from clock)
-               from jsonb_array_elements($1::jsonb) as r (v) join matches m on m.id = r.v ->> 0
+                   substr($2, (r.v ->> 5)::int, (r.v ->> 6)::int), substr($2, (r.v ->> 5)::int + (r.v ->> 6)::int, (r.v ->> 7)::int),
+                   (select now_ms from clock)
+               from (select v from jsonb_array_elements($1::jsonb) as a (v) order by v ->> 0) as r,
+                   lateral (select id, epoch from matches where id = r.v ->> 0 for share) as m
                where m.epoch = (r.v ->> 1)::bigint
-               order by m.id
-               for share of m
                on conflict (match_id) do update set
                    epoch = excluded.epoch, incarnation = excluded.incarnation, event = excluded.event,
                    saved_by = excluded.saved_by, state = excluded.state, part = excluded.part, saved_at = excluded.saved_at
@@ -75,25 +75,28 @@ const READ: Sql =
 impl Store {
     /// Saves these states in one transaction and returns the matches that were refused, because they belong to another
     /// epoch or have a newer saved state.
+    #[near]
     pub async fn save_matches(&self, saves: &[Save]) -> Result<BTreeSet<MatchId>, StoreError> {
-        let rows: Vec<_> = saves
-            .iter()
-            .map(|save| {
-                json!([
-                    save.id,
-                    save.epoch,
-                    save.incarnation,
-                    save.event,
-                    save.saved_by,
-                    hex(&save.state),
-                    hex(&save.part)
-                ])
-            })
-            .collect();
-        let rows = json!(rows).to_string();
+        // To SQLite a part of an empty blob is null.
+        let mut bytes = vec![0];
+        let rows = Arg::list(saves.iter().map(|save| {
+            let (begin, state, part) = (bytes.len() + 1, &save.state, &save.part);
+            bytes.extend_from_slice(state);
+            bytes.extend_from_slice(part);
+            (
+                save.id,
+                save.epoch,
+                save.incarnation,
+                save.event,
+                &save.saved_by,
+                begin,
+                state.len(),
+                part.len(),
+            )
+        }));
         let written = self
             .write("save_matches", async |transaction| {
-                let rows = transaction.rows(&WRITE, args![rows]).await?;
+                let rows = transaction.rows(&WRITE, args![rows, bytes]).await?;
                 rows.iter()
                     .map(|row| row.parse("match_id"))
                     .collect::<Result<BTreeSet<MatchId>, _>>()

@@ -5,6 +5,7 @@
 
 use rookery_boxed::boxed;
 use rookery_protocol::Digest;
+use serde::{Deserialize, Serialize};
 
 use super::jobs::{self, Entry, NewJob};
 use super::sql::{Arg, Row, Sql, Transaction, args};
@@ -23,7 +24,7 @@ pub struct ScheduleRow {
 }
 
 /// One step of a schedule.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleStep {
     pub name: String,
     /// The module's version that declares it.
@@ -85,6 +86,7 @@ impl Store {
 
     /// Makes a module's rows those of these names and rules. A new or changed schedule counts from the publication. False, and nothing
     /// is changed, if `digest` is not the module's current version.
+    #[near]
     pub async fn declare_schedules(
         &self,
         module: &str,
@@ -105,6 +107,7 @@ impl Store {
 
     /// Advances a schedule and enqueues its jobs. False, and nothing is changed, if somebody else was first or the module has
     /// another version now.
+    #[near]
     pub async fn step_schedule(&self, step: &ScheduleStep) -> Result<bool, StoreError> {
         let (module, name) = (step.job.module.as_str(), step.name.as_str());
         let entries = step.due_ms.iter().map(|due_ms| Entry {

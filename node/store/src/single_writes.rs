@@ -31,6 +31,7 @@ impl Store {
     /// of a player who is muted, banned or erased is fenced.
     ///
     /// If this fails with an outage, the line may have been written all the same. Only an effect may be repeated.
+    #[near]
     pub async fn append_line(&self, line: NewLine) -> Result<Result<WrittenLine, Fenced>, StoreError> {
         let NewLine {
             channel,
@@ -54,6 +55,7 @@ impl Store {
     ///
     /// Repeating a write with an effect id gives the first answer. Without one, repeating a write that expects a
     /// version conflicts with its own first attempt.
+    #[near]
     pub async fn write_value(&self, write: ValueWrite) -> Result<Result<WriteOutcome, Fenced>, StoreError> {
         let Some(effect) = write.effect else {
             let written = self.submit(&GROUPED_VALUE, Box::new(write));

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, NodeName};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::by_clock::EXPIRY_PAUSE;
@@ -16,7 +17,7 @@ use super::sql::{Sql, Transaction, args};
 use super::{Store, StoreError};
 
 /// What became of the matches of a node that has stopped.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct WrittenOff {
     pub lost: Vec<MatchId>,
     /// Matches that it had not started, and that have another owner now.
@@ -24,7 +25,7 @@ pub struct WrittenOff {
 }
 
 /// A change of ownership.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Swap {
     pub id: MatchId,
     pub from: Configuration,
@@ -258,6 +259,7 @@ const REASSIGN: Sql = Sql {
 #[boxed]
 impl Store {
     /// Changes the owner of a live match if its row still equals `from` in every part.
+    #[near]
     pub async fn swap_owner(&self, swap: &Swap) -> Result<Cas, StoreError> {
         let Swap {
             id,
@@ -302,6 +304,7 @@ impl Store {
 
     /// Marks the running matches of a dead node (up to this generation of it) as lost that have neither a backup nor a lease: unnamed,
     /// no zone, nothing saved. For a life that is known to be over, such as the caller's own; for any other see [`Store::write_off`].
+    #[near]
     pub async fn lose_matches_of(&self, node: &NodeName, up_to_generation: u64) -> Result<Vec<MatchId>, StoreError> {
         self.write("lose_matches", async |transaction| {
             let rows = transaction.rows(&LOSE, args![node.as_str(), up_to_generation]).await?;
@@ -314,6 +317,7 @@ impl Store {
 
     /// Does what [`Store::lose_matches_of`] and [`Store::reassign_starting`] do, for a life that the caller takes for dead. None if the store
     /// does not bear that out: the life has renewed its row within `silent_ms`, or the database was not up for so long.
+    #[near]
     pub async fn write_off(
         &self,
         life: &NodeLife,
@@ -344,6 +348,7 @@ impl Store {
     }
 
     /// Marks a running match as lost that its owner does not have. Returns whether the row still had this epoch.
+    #[near]
     pub async fn lose_missing(&self, id: MatchId, epoch: u64) -> Result<bool, StoreError> {
         self.write("lose_matches", async |transaction| {
             let lost = ids(&transaction.rows(&LOSE_MISSING, args![id.to_string(), epoch]).await?)?;
@@ -376,6 +381,7 @@ impl Store {
 
     /// Marks named matches as lost whose owner's lease has expired and that have no saved state. Any node may request
     /// this; each match is returned to the one that marked it.
+    #[near]
     pub async fn lose_unleased(&self, lease_ms: u64) -> Result<Vec<MatchId>, StoreError> {
         self.write_by_lease("lose_matches", lease_ms, async |transaction, lease_ms| {
             let rows = transaction.rows(&LOSE_UNLEASED, args![lease_ms]).await?;
@@ -388,6 +394,7 @@ impl Store {
 
     /// Marks matches without a lease as lost if neither their node nor one that saw it die will do it: the node is not in `present` and
     /// has not renewed its row for `silent_ms`, or another life of it is registered. Each match is returned to the node that marked it.
+    #[near]
     pub async fn lose_abandoned(&self, present: &[&str], silent_ms: u64) -> Result<Vec<MatchId>, StoreError> {
         let args = args![silent_ms, json!(present).to_string()];
         self.write_by_clock("lose_matches", EXPIRY_PAUSE, async |transaction| {
@@ -402,6 +409,7 @@ impl Store {
     /// Makes `to` the owner of matches whose owner's lease has expired by the database's clock, or whose owner is
     /// superseded by a later life of its node. Their status is `starting`, under the next epoch, and under the next
     /// incarnation if they were running. Any node may request this; each match is returned to one of them.
+    #[near]
     pub async fn take_over_unleased(
         &self,
         to: &NodeLife,
@@ -416,6 +424,7 @@ impl Store {
 
     /// Restarts a match from its saved state, under the next epoch and incarnation, because its owner should run it and
     /// does not. None if the row no longer names this owner and epoch.
+    #[near]
     pub async fn retake_match(
         &self,
         id: MatchId,
@@ -441,6 +450,7 @@ impl Store {
 
     /// Assigns matches that a dead node (up to this generation) never started to another owner, under the next epoch
     /// and without a backup. Any node may request this; each match is returned to one of them.
+    #[near]
     pub async fn reassign_starting(
         &self,
         from: &NodeName,

@@ -28,7 +28,7 @@ pub use self::claims::{Claim, Claimed, PoolRow};
 pub use self::sweep::SweepOutcome;
 
 /// Players who want to join a queue together: all of them or none.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewTickets {
     pub queue: String,
     pub party: Option<PartyId>,
@@ -44,7 +44,7 @@ pub struct NewTickets {
 }
 
 /// One player's ticket.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewTicket {
     pub id: TicketId,
     pub player: PlayerId,
@@ -52,7 +52,7 @@ pub struct NewTicket {
 }
 
 /// The outcome of [`NewTickets`].
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QueueOutcome {
     Joined,
     /// This player already has a ticket in the queue. Nothing was written.
@@ -65,7 +65,7 @@ pub enum QueueOutcome {
 }
 
 /// The state of a ticket.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TicketStatus {
     Waiting,
     Matched {
@@ -87,7 +87,7 @@ pub struct FormedPlayer {
 }
 
 /// A ticket's row.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TicketRow {
     pub id: TicketId,
     pub queue: String,
@@ -294,12 +294,14 @@ const GROUPED_JOIN: Kind<Box<NewTickets>, QueueOutcome> = Kind {
 #[boxed]
 impl Store {
     /// Adds players to a queue.
+    #[near]
     pub async fn join_queue(&self, new: NewTickets) -> Result<QueueOutcome, StoreError> {
         self.submit(&GROUPED_JOIN, Box::new(new)).await
     }
 
     /// Withdraws a player's ticket. If it was waiting, those of its party expire, too. Returns the players concerned,
     /// this one first, and the match that was formed with the ticket. None if the player has no such ticket.
+    #[near]
     pub async fn leave_queue(
         &self,
         ticket: TicketId,
@@ -332,6 +334,7 @@ impl Store {
     }
 
     /// The tickets of these players, including expired ones of which they were not notified yet, ordered by player.
+    #[near]
     pub async fn tickets_of(&self, players: &[PlayerId]) -> Result<Vec<TicketRow>, StoreError> {
         let rows = self
             .read("read_tickets", &OF_PLAYERS, args![json!(players).to_string()])
@@ -347,6 +350,7 @@ impl Store {
     }
 
     /// Records that these players are connected now, so that their tickets may be matched.
+    #[near]
     pub async fn see_tickets(&self, players: &[PlayerId]) -> Result<(), StoreError> {
         let args = args![json!(players).to_string(), UNSEEN_MS];
         self.write("see_tickets", async |transaction| {
@@ -357,6 +361,7 @@ impl Store {
 
     /// Records that these players have closed their sessions: until they are seen again, their tickets are not matched,
     /// and they are absent from their parties.
+    #[near]
     pub async fn miss_players(&self, players: &[PlayerId], seen_within_ms: u64) -> Result<(), StoreError> {
         let players = json!(players).to_string();
         self.write("see_tickets", async |transaction| {
@@ -375,6 +380,7 @@ impl Store {
     }
 
     /// Deletes the tickets of players who have joined the matches that were formed for them.
+    #[near]
     pub async fn use_tickets(&self, joined: &[(PlayerId, MatchId)]) -> Result<(), StoreError> {
         let args = args![json!(joined).to_string()];
         self.write("use_tickets", async |transaction| {
@@ -384,6 +390,7 @@ impl Store {
     }
 
     /// Deletes expired tickets whose players were notified.
+    #[near]
     pub async fn forget_tickets(&self, notified: &[TicketId]) -> Result<(), StoreError> {
         let args = args![json!(notified).to_string()];
         self.write("use_tickets", async |transaction| {

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 pub use rookery_rules::values::{Expect, ValueChange, ValueKey, ValueRow, WriteOutcome};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::effects::EffectId;
@@ -19,7 +20,7 @@ use super::tombstones::Excluded;
 use super::{Store, StoreError};
 
 /// A write of one value.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ValueWrite {
     pub key: ValueKey,
     /// None deletes the value.
@@ -149,7 +150,12 @@ impl Store {
             let [module, owner, collection, key] = key.columns();
             (module, owner, collection, key, no)
         }));
-        let mut values = vec![None; keys.len()];
+        self.read_numbered(asked, keys.len()).await
+    }
+
+    #[near]
+    async fn read_numbered(&self, asked: Arg, len: usize) -> Result<Vec<Option<ValueRow>>, StoreError> {
+        let mut values = vec![None; len];
         for row in self.read("read_values", &READ_MANY, vec![asked]).await? {
             let value = values.get_mut(row.unsigned("no")? as usize);
             *value.ok_or(StoreError::Damaged { column: "no" })? = Some(value_row(&row)?);
@@ -158,6 +164,7 @@ impl Store {
     }
 
     /// Reads one value.
+    #[near]
     pub async fn read_value(&self, key: &ValueKey) -> Result<Option<ValueRow>, StoreError> {
         let [module, owner, collection, key] = key.columns();
         let rows = self
@@ -167,6 +174,7 @@ impl Store {
     }
 
     /// The values of a collection whose keys begin with `prefix` and come after `after`, ordered by key.
+    #[near]
     pub async fn scan_values(&self, scan: &Scan<'_>) -> Result<Vec<ValueRow>, StoreError> {
         let after = scan.after.unwrap_or_default();
         let args = args![
@@ -184,7 +192,7 @@ impl Store {
 }
 
 /// Which values to scan. Keys are never empty, so without `after` the scan starts at the first one.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Scan<'a> {
     pub module: Option<&'a str>,
     pub owner: Option<PlayerId>,

@@ -4,9 +4,10 @@ use std::fmt;
 
 use rookery_protocol::client::{Group, GroupRole, RelationKind};
 use rookery_protocol::{GroupId, PlayerId};
+use serde::{Deserialize, Serialize};
 
 /// The other end of a player's relation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Target {
     Friend(PlayerId),
     Block(PlayerId),
@@ -14,7 +15,7 @@ pub enum Target {
 }
 
 /// A group without its members.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupRow {
     pub id: GroupId,
     pub name: String,
@@ -25,7 +26,7 @@ pub struct GroupRow {
 }
 
 /// One change of relations. Repeating it changes nothing, but for [`Relate::Found`], which is refused.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Relate {
     /// `player` invites `other` to be a friend, or accepts that invitation.
     Invite {
@@ -96,7 +97,7 @@ pub enum Relate {
 }
 
 /// The most relations and notifications of one player. Invitations that the player has sent, and requests to join, count as relations.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SocialLimits {
     pub friends: u32,
     pub blocks: u32,
@@ -118,7 +119,7 @@ impl Default for SocialLimits {
 }
 
 /// A limit that is reached.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum Limit {
     #[error("a player has at most {0} friends and invitations that they have sent")]
     Friends(u32),
@@ -133,7 +134,7 @@ pub enum Limit {
 }
 
 /// Why a change was refused. Nothing has changed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum RelateRefusal {
     #[error(transparent)]
     Full(#[from] Limit),

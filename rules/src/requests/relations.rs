@@ -2,8 +2,8 @@
 
 use rookery_protocol::PlayerId;
 use rookery_protocol::client::RelationKind;
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 
 use super::Read;
 use crate::op::{self, ReadPlayer, Rejection};
@@ -14,7 +14,7 @@ const PAGE_LEN: u32 = 100;
 const PAGE_LEN_MAX: u32 = 1_000;
 
 /// The page of a list that is asked for.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Paging {
     pub limit: Option<u32>,
     /// The cursor of the page before.
@@ -32,7 +32,7 @@ impl Paging {
 }
 
 /// The players of a group whom a list shows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Shown {
     Members,
     /// Also those who are invited or have asked.

@@ -44,7 +44,7 @@ pub mod bindings {
 }
 
 /// The severity of a log line, as the guest states it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum LogLevel {
     Debug,
     Info,

@@ -262,6 +262,39 @@ impl TestCluster {
         Outage::Sqlite(connection)
     }
 
+    /// A copy of the PostgreSQL database, like a standby that gets nothing more. The nodes lose their connections for a moment.
+    pub async fn snapshot(&self) -> Database {
+        let database = self.closed_database().await;
+        let copy = database.copy().await;
+        database.open().await;
+        for node in &self.nodes {
+            super::eventually("its store is back", async || {
+                node.ops().metric("rookery_store_up").await == Some(1.0)
+            })
+            .await;
+        }
+        copy
+    }
+
+    /// Puts a [snapshot](Self::snapshot) in the database's place. All writes since are lost.
+    pub async fn fail_over_to(&self, snapshot: Database) {
+        self.closed_database().await.replace_by(snapshot).await;
+    }
+
+    /// Puts a copy in the database's place that lacks nothing.
+    pub async fn switch_over(&self) {
+        self.fail_over_to(self.closed_database().await.copy().await).await;
+    }
+
+    async fn closed_database(&self) -> &Database {
+        let database = self.database.as_ref().expect("the cluster is on PostgreSQL");
+        database.close().await;
+        // A connection that was just being opened has escaped the first time.
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        database.close().await;
+        database
+    }
+
     pub fn node(&self, index: usize) -> &NodeProcess {
         &self.nodes[index]
     }

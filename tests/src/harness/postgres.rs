@@ -65,6 +65,16 @@ impl Database {
         run(&self.server, format!("{end} = '{}'", self.name)).await;
     }
 
+    /// Puts another database in the place of this one, which is closed.
+    pub(super) async fn replace_by(&self, other: Self) {
+        run(&self.server, format!("drop database {} with (force)", self.name)).await;
+        run(
+            &self.server,
+            format!("alter database {} rename to {}", other.name, self.name),
+        )
+        .await;
+    }
+
     pub(super) async fn open(&self) {
         run(
             &self.server,

@@ -27,7 +27,7 @@ fn read(ops: &[Value]) -> Result<Vec<Op>, Rejection> {
     Op::read_all("game", &ops.iter().map(Box::as_ref).collect::<Vec<_>>())
 }
 
-fn commit(keys: &[&str], ops: &[Value]) -> Commit {
+pub(super) fn commit(keys: &[&str], ops: &[Value]) -> Commit {
     Commit {
         keys: keys.iter().map(|key| CommitKey::once(key, DAY_MS).unwrap()).collect(),
         ops: read(ops).unwrap(),
@@ -35,7 +35,7 @@ fn commit(keys: &[&str], ops: &[Value]) -> Commit {
     }
 }
 
-fn add(owner: &str, amount: i64) -> Value {
+pub(super) fn add(owner: &str, amount: i64) -> Value {
     json!({"op": "add", "owner": owner, "name": "gold", "amount": amount, "ceiling": 50})
 }
 

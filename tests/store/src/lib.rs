@@ -70,7 +70,30 @@ impl Place {
             })),
             ..StoreOptions::default()
         };
-        Store::open(&self.url, options).await.unwrap()
+        let store = Store::open(&self.url, options).await.unwrap();
+        if store.gate().is_some() {
+            let carrier: Arc<dyn relay::Carrier> = Arc::new(Loopback(store.clone()));
+            store.relay_by(Arc::downgrade(&carrier));
+            tokio::spawn(async move { (std::future::pending::<()>().await, carrier) });
+        }
+        store
+    }
+}
+
+/// Hands the operations of a store on PostgreSQL to itself, so that the suite also checks their encoding between nodes.
+struct Loopback(Store);
+
+impl relay::Carrier for Loopback {
+    fn has_route(&self) -> bool {
+        true
+    }
+
+    fn carry(self: Arc<Self>, operation: &'static str, arguments: Bytes) -> relay::Asking {
+        Box::pin(async move {
+            Ok(Some(
+                self.0.serve_relayed(operation, &arguments).await.expect(operation),
+            ))
+        })
     }
 }
 
@@ -105,10 +128,12 @@ mod commits;
 mod content;
 mod copy;
 mod cost;
+mod distance;
 mod effects;
 mod inboxes;
 mod jobs;
 mod links;
+mod losses;
 mod matches;
 mod migrations;
 mod modules;
@@ -203,14 +228,17 @@ async fn all<T: Send + 'static>(work: impl IntoIterator<Item = impl Future<Outpu
     results
 }
 
-async fn register(store: &Store, node: &str) -> u64 {
-    let registration = Registration {
+fn registration(node: &str) -> Registration {
+    Registration {
         name: name(node),
         client: "http://127.0.0.1:7700".into(),
         peer: "127.0.0.1:7701".into(),
         version: "0.1.0".into(),
-    };
-    store.register_node(&registration).await.unwrap()
+    }
+}
+
+async fn register(store: &Store, node: &str) -> u64 {
+    store.register_node(&registration(node)).await.unwrap()
 }
 
 async fn generations_rise_at_every_start(place: &Place) {

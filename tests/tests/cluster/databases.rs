@@ -11,7 +11,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
-use rookery_tests::harness::{Encoding, NodeSpec, Ops, TestCluster, eventually, free_ports};
+use rookery_tests::harness::{Encoding, NodeSpec, Ops, SqlConnection, TestCluster, eventually, free_ports};
 use serde_json::json;
 use sqlx::{Connection as _, PgConnection, Row as _};
 
@@ -319,4 +319,41 @@ async fn a_node_that_is_told_to_waits_for_its_database() {
     node.ready().await;
     assert_eq!(operators.get_text("/readyz").await.unwrap().0, 200);
     relay.abort();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn commits_that_wait_for_a_standby_keep_their_places_among_the_connections() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Encrypted::start(dir.path(), "localhost");
+    let builder = TestCluster::builder(1)
+        .set("store.url", &server.url)
+        .set("store.connections", 3);
+    let cluster = builder.set("limits.accounts", "1000/s").start().await;
+    let (mut sql, client) = (
+        SqlConnection::open(&server.url).await,
+        Ops::new(cluster.node(0).client_address()),
+    );
+    let signs_in = async || client.post("/v1/auth/guest", json!({})).await.0 == 200;
+    sql.run("alter system set synchronous_standby_names = 'absent'").await;
+    sql.run("select pg_reload_conf()").await;
+    eventually("commits hang", async || !signs_in().await).await;
+    let began = Instant::now();
+    while began.elapsed() < Duration::from_secs(rookery_features::scaled(7, 30)) {
+        assert!(!signs_in().await);
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    assert_eq!(
+        sql.number("select count(*) from pg_stat_activity where wait_event = 'SyncRep'")
+            .await,
+        2
+    );
+    assert!(!cluster.node(0).log_lines("synchronous standby").is_empty());
+    sql.run("alter system reset synchronous_standby_names").await;
+    sql.run("select pg_reload_conf()").await;
+    eventually("commits are confirmed", signs_in).await;
+    assert_eq!(
+        cluster.ops(0).metric("rookery_store_writes_lost_total").await,
+        Some(0.0)
+    );
 }

@@ -54,13 +54,12 @@ async fn a_database_that_takes_no_writes_is_not_up_and_costs_no_node_its_matches
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
-async fn nodes_recognise_a_dump_that_is_restored_under_them_and_go_on_from_it() {
+async fn nodes_recognise_a_dump_that_is_restored_under_them_and_play_on() {
     let cluster = TestCluster::builder(2).postgres().start().await;
     cluster.ops(0).publish(ledger()).await;
     let id = create_on(&cluster, "ledger", 0).await;
     let ana = seated(&cluster, 0, &id).await;
     ana.send(&id, 1, json!({"add": 5})).await;
-    tokio::time::sleep(Duration::from_secs(2)).await;
     let dump = cluster.dir().join("dump");
     let tool = |program, options: &[&str]| {
         let status = Command::new(program)
@@ -74,21 +73,15 @@ async fn nodes_recognise_a_dump_that_is_restored_under_them_and_go_on_from_it() 
     move_to(&cluster, &id, 1).await;
     ana.send(&id, 2, json!({"add": 100})).await;
     output(&ana, &id, |data| data["sum"] == 105).await;
-    tokio::time::sleep(Duration::from_secs(3)).await;
     tool("pg_restore", &["--clean"]);
 
     for node in cluster.nodes() {
-        eventually("the node has started again", async || {
-            node.said().matches("rookery ready").count() == 2
-        })
-        .await;
-        assert!(!node.log_lines("the database has lost writes").is_empty());
+        let has_noticed = async || !node.log_lines("the database has lost writes").is_empty();
+        eventually("the node has noticed", has_noticed).await;
     }
-    let runs = async || cluster.ops(0).match_view(&id).await["state_hash"].is_string();
-    eventually("the owner that the row names runs the match", runs).await;
-    let ben = seated(&cluster, 1, &id).await;
-    ben.send(&id, 1, json!({"add": 1})).await;
-    assert_eq!(output(&ben, &id, |data| data["sum"].is_number()).await["sum"], 6);
+    move_to(&cluster, &id, 0).await;
+    ana.send(&id, 3, json!({"add": 1})).await;
+    output(&ana, &id, |data| data["sum"] == 106).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -127,6 +127,7 @@ impl Operations for Node {
         };
         Ok(ClusterView {
             silent: Vec::new(),
+            lost_writes: Vec::new(),
             differing: Vec::new(),
             cluster: "rookery".into(),
             leader: None,

@@ -37,6 +37,9 @@ pub struct ClusterView {
     /// Nodes that live matches name, and that are neither heard nor renew their rows. They need not be among `nodes`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub silent: Vec<SilentView>,
+    /// The spans whose writes the database has lost within the last three days, the newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost_writes: Vec<rookery_store::Loss>,
     /// The configuration keys that must be the same on all nodes, and are not.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub differing: Vec<DifferingView>,

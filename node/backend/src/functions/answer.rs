@@ -28,6 +28,7 @@ const REOPENED_MAX: usize = 3;
 const RECEIPT_RETRY_MS: u64 = 4_000;
 
 /// The answer of a function.
+#[derive(serde::Serialize, serde::Deserialize)]
 pub(super) enum Outcome {
     /// It is under the call's key.
     Kept(Receipt),
@@ -78,6 +79,15 @@ impl<'a> CallKey<'a> {
             is_chosen: chosen.is_some(),
             key: chosen.unwrap_or_else(|| backend.draw_key()),
         })
+    }
+
+    /// Takes the key that another node has made for this call.
+    pub(super) fn with_key(self, key: CommitKey) -> Self {
+        Self { key, ..self }
+    }
+
+    pub(super) fn session(&self) -> Option<SessionId> {
+        self.asker.session()
     }
 
     pub(super) fn of_commit(&self) -> &CommitKey {

@@ -13,7 +13,7 @@ use rookery_runtime::matches::event::TrapKind;
 use rookery_runtime::matches::machine::LogLevel;
 use rookery_runtime::wasm::Failure;
 use rookery_store::{CommitKey, Rejection, StoreError};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// How long the key of a player's call is kept. Players choose how many there are.
 pub(super) const PLAYERS_KEYS_FOR_MS: u64 = 7 * 86_400_000;
@@ -22,7 +22,7 @@ pub(super) const PLAYERS_KEYS_FOR_MS: u64 = 7 * 86_400_000;
 pub type Log = Vec<(LogLevel, String)>;
 
 /// A call of a function.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Call {
     /// The module's name. For a gate it may be `name@digest`.
     pub module: String,
@@ -36,7 +36,7 @@ pub struct Call {
 }
 
 /// Who calls. This decides which of a module's functions can be called.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Caller {
     Player(Player),
     /// The operator may act for a player.
@@ -59,7 +59,7 @@ pub enum Caller {
 }
 
 /// A player, as a function gets it.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Player {
     pub id: PlayerId,
     pub name: String,

@@ -110,7 +110,11 @@ impl<'a> Conflicts<'a> {
 
     async fn lock(&mut self) {
         let backend = self.backend;
-        let Some(last) = self.last.as_ref().filter(|_| self.count >= CONFLICTS_MAX) else {
+        let Some(last) = self
+            .last
+            .as_ref()
+            .filter(|_| self.count >= CONFLICTS_MAX && !backend.context.store().is_relayed())
+        else {
             return;
         };
         let queued = self.queued.get_or_insert_with(|| backend.calls.locker.0.lock().boxed());

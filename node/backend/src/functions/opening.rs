@@ -9,7 +9,7 @@ use bytes::Bytes;
 use rookery_base::share::{Lane, in_lane};
 use rookery_cluster::retry;
 use rookery_hosting::commits::count;
-use rookery_store::{AccountOutcome, Commit, Committed, GatedOpening, NewAccount, Receipt};
+use rookery_store::{AccountOutcome, Commit, Committed, GatedOpening, NewAccount, lets_pass};
 use tokio::time::{Instant, timeout_at};
 
 use super::answer::{CallKey, answer_of};
@@ -134,7 +134,7 @@ impl Backend {
     /// Opens the account, and repeats that for some seconds while its outcome is unknown.
     async fn open_with(&self, account: &NewAccount, commits: &[Commit]) -> Result<GatedOpening, CallError> {
         let (store, until) = (self.context.store(), Instant::now() + COMMIT_WITHIN);
-        let ask = || store.open_account_with(account, commits, passes);
+        let ask = || store.open_gated_account(account, commits);
         let opening = retry::while_needed(|| Instant::now() < until, ask, |_| {}).await?;
         opening.ok_or_else(|| busy("the store does not answer, and may have opened the account"))
     }
@@ -143,21 +143,4 @@ impl Backend {
 fn failed(gate: usize, error: CallError) -> Stopped {
     let answer = Err(error);
     Stopped { gate, answer }
-}
-
-fn passes(outcome: &Committed) -> bool {
-    match outcome {
-        Committed::Applied(_) => true,
-        Committed::Repeat(first) => lets_pass(first),
-        Committed::Stale(_) | Committed::Refused(_) => false,
-    }
-}
-
-/// Whether a gate with this answer lets the player pass.
-fn lets_pass(receipt: &Receipt) -> bool {
-    match receipt {
-        Receipt::Data(json) => matches!(json.as_bytes(), b"null" | b"true" | [b'{', ..]),
-        Receipt::Results(_) => true,
-        Receipt::Refused(_) => false,
-    }
 }

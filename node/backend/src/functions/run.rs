@@ -57,9 +57,9 @@ pub(super) struct Runs<'a> {
     /// The store was not asked for the key yet.
     may_be_repeat: bool,
     json: Arc<str>,
-    seed: u64,
+    pub(super) seed: u64,
     /// The answers from outside, by the id of their request.
-    outside: BTreeMap<String, String>,
+    pub(super) outside: BTreeMap<String, String>,
     /// Wakes those who wait when a run makes a request to the outside.
     pub(super) goes_outside: Arc<Notify>,
 }

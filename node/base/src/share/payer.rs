@@ -60,6 +60,7 @@ struct Progress {
     /// It has its player's turn, until its first work is paid for.
     has_turn: bool,
     refusal: Option<Refusal>,
+    charged: Duration,
 }
 
 /// An entry in a [`Backlog`]. It counts for its player until this is dropped.
@@ -83,6 +84,17 @@ impl PlayerShare {
     pub fn request(self: &Arc<Self>) -> Result<Payer, Refusal> {
         self.add_request()?;
         Ok(Payer::new(Arc::clone(self).into(), None))
+    }
+
+    /// Returns the payer for a part of a request that has begun on another node. That node pauses and refuses the player.
+    pub fn relayed(self: &Arc<Self>) -> Payer {
+        self.add_relayed_request();
+        let payer = Payer::new(Arc::clone(self).into(), None);
+        payer
+            .0
+            .iter()
+            .for_each(|request| request.progress.lock().has_begun = true);
+        payer
     }
 }
 
@@ -113,8 +125,19 @@ impl Payer {
     pub fn charge(&self, used: Duration) {
         if let Some((request, share)) = self.player() {
             share.charge(used.min(CHARGE_MAX));
+            request.progress.lock().charged += used;
             request.pass_turn(share);
         }
+    }
+
+    /// The time that was counted so far.
+    pub fn charged(&self) -> Duration {
+        self.player()
+            .map_or(Duration::ZERO, |(request, _)| request.progress.lock().charged)
+    }
+
+    pub fn player_id(&self) -> Option<PlayerId> {
+        self.player().map(|(_, share)| share.player)
     }
 
     pub(super) fn contender(&self) -> Contender {
@@ -160,7 +183,7 @@ impl Request {
         *self.progress.lock() = Progress {
             has_begun: true,
             has_turn: true,
-            refusal: None,
+            ..Progress::default()
         };
         Ok(())
     }
@@ -219,7 +242,8 @@ impl Drop for Queued {
     }
 }
 
-pub(super) fn lane() -> Lane {
+/// The lane in which this task waits.
+pub fn lane() -> Lane {
     LANE.try_get().unwrap_or(Lane::Ordinary)
 }
 

@@ -161,6 +161,10 @@ impl PlayerShare {
         })
     }
 
+    pub(super) fn add_relayed_request(&self) {
+        self.usage.lock().requests += 1;
+    }
+
     pub(super) fn remove_request(&self) {
         self.usage.lock().requests -= 1;
     }

@@ -32,13 +32,19 @@ macro_rules! introduction {
 
 /// Makes PostgreSQL end what a paused process leaves behind: its statements, its waits for locks and its open transactions. Also closes
 /// its connection when the network has been silent. Our statements rely on seeing what was committed while they waited for a lock.
+///
+/// Planning takes longer than most statements run, so each is planned once. A plan from when a table was empty must still serve when it
+/// is large, so it uses an index where there is one. A scan that remains gets a huge cost then, which must not start the compiler.
 const SETTINGS: &str = concat!(
     timeouts!("set", "2s", "3s"),
     "set tcp_user_timeout = '5s';
      set tcp_keepalives_idle = '5s';
      set tcp_keepalives_interval = '2s';
      set tcp_keepalives_count = 3;
-     set default_transaction_isolation = 'read committed';",
+     set default_transaction_isolation = 'read committed';
+     set plan_cache_mode = force_generic_plan;
+     set enable_seqscan = off;
+     set jit = off;",
     introduction!()
 );
 

@@ -120,6 +120,7 @@ async fn answer(store: &Store, requests: &[Request]) -> Result<Answers, StoreErr
     }
     let ids: Vec<MatchId> = requests.iter().map(|(id, ..)| *id).collect();
     let rows = store.read_matches(&ids).await?;
+    rows.values().for_each(|row| store.hold_later(row));
     Ok(requests
         .iter()
         .map(|(id, asker, _)| (*id, *asker, rows.get(id).cloned()))

@@ -26,7 +26,7 @@ type SharedSupport = Arc<Mutex<Support<NodeName>>>;
 pub enum Lapse {
     /// Another life of the node is registered.
     Superseded,
-    /// The database has lost writes.
+    /// A SQLite file has lost writes.
     WentBack,
 }
 
@@ -45,10 +45,12 @@ pub async fn keep_lease(matches: Arc<Matches>, asked_ms: u64, lapsed: impl Fn(La
     context.spawn(ask_witnesses(Arc::clone(&matches), Arc::clone(&support)));
     let mut input = Input::Wake;
     let mut effects = Vec::new();
-    let mut clock_steps = context.store().clock_steps_total();
+    // While this node wrote to another primary, its lease may have run out on the present one.
+    let doubts = || context.store().clock_steps_total() + *context.store().losses().borrow();
+    let mut doubted = doubts();
     while !matches.fence.is_sealed() {
-        let seen = context.store().clock_steps_total();
-        if std::mem::replace(&mut clock_steps, seen) != seen {
+        let seen = doubts();
+        if std::mem::replace(&mut doubted, seen) != seen {
             lease.step(boot_ms(), Input::Doubted, &mut effects);
         }
         lease.step(boot_ms(), input, &mut effects);
@@ -94,6 +96,7 @@ async fn renew(matches: &Matches, support: &SharedSupport, asked_ms: u64, lapsed
     let lapse = match renewed.await {
         Ok(Renewed::Done) => return Input::Renewed { asked_ms },
         Ok(Renewed::Superseded) => Lapse::Superseded,
+        Ok(Renewed::WentBack) if matches.context.store().suspect_loss() => return Input::Failed,
         Ok(Renewed::WentBack) => Lapse::WentBack,
         Err(error) => {
             tracing::debug!(
@@ -152,7 +155,7 @@ async fn ask_witnesses(matches: Arc<Matches>, support: SharedSupport) {
 /// the others.
 async fn check(matches: &Matches, asked_ms: u64) -> Input {
     if matches.fence.is_open() {
-        tracing::info!("the database's clock and this node's have parted: its matches are compared with the store");
+        tracing::info!("the database or its clock has jumped: this node's matches are compared with the store");
     } else {
         tracing::warn!("this node's lease had lapsed: its matches are compared with the store");
     }

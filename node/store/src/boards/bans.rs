@@ -110,12 +110,14 @@ impl Store {
     }
 
     /// Takes a player's scores out of the rankings, or puts them back, as their ban now stands.
+    #[near]
     pub async fn settle_ban(&self, player: PlayerId) -> Result<(), StoreError> {
         let bans = self.read("read_sanctions", &OF_PLAYER, args![player.to_string()]);
         self.settle(&bans.await?).await
     }
 
     /// Does what [`Store::settle_ban`] does for some players whose bans have changed or run out. Returns whether there were any.
+    #[near]
     pub async fn settle_due_bans(&self) -> Result<bool, StoreError> {
         // A ban that has run out is not looked at again, so it must not have done so by a wrong clock.
         let is_trusted = !self.clock_stepped_within(DELETION_PAUSE);
@@ -152,6 +154,7 @@ impl Store {
     }
 
     /// Gives these scores the places that their owners' bans ask for.
+    #[near]
     pub(super) async fn settle_scores(&self, keys: Vec<Key>) -> Result<(), StoreError> {
         let mut news = News::default();
         let settled = self.write("sanction", async |transaction| {

@@ -14,6 +14,7 @@
 use std::collections::BTreeMap;
 
 use rookery_boxed::boxed;
+use serde::{Deserialize, Serialize};
 
 use super::Board;
 use super::bans::ranked;
@@ -132,7 +133,7 @@ const DELETE_MARKS: Sql = Sql {
 };
 
 /// The outcome of folding some moves.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Folded {
     pub moves: u64,
     /// Where to go on; none if the end was reached, or another node is folding.
@@ -147,6 +148,7 @@ impl Store {
     }
 
     /// Folds a bounded number of moves into the marks, from this place on. An empty place is the start.
+    #[near]
     pub async fn fold_moves(&self, from: &[u8]) -> Result<Folded, StoreError> {
         self.write("fold_scores", async |transaction| fold(transaction, from).await)
             .await

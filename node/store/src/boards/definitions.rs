@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use rookery_boxed::boxed;
 use rookery_rules::boards::place;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use super::{Board, Definition, Period};
 use crate::sql::{Arg, Row, Sql, Transaction, args};
@@ -18,14 +19,14 @@ use crate::{Store, StoreError};
 pub const BOARDS_MAX: usize = 1_000;
 
 /// The boards that a module declares, in its namespace.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Definitions {
     pub namespace: String,
     pub boards: BTreeMap<String, Definition>,
 }
 
 /// Why a module's boards were not defined. Nothing was written.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BoardRefusal {
     /// The board has scores that were kept under another definition.
     Contradicts { board: String, stored: Definition },
@@ -72,6 +73,7 @@ const DELETE: Sql = Sql::both("delete from boards where namespace = $1 and board
 #[boxed]
 impl Store {
     /// Returns a board, with the database's time.
+    #[near]
     pub async fn find_board(&self, namespace: &str, name: &str) -> Result<Option<Board>, StoreError> {
         let rows = self.read("read_board", &READ, args![namespace, name]).await?;
         rows.first().map(board_of).transpose()
@@ -86,6 +88,7 @@ impl Store {
     }
 
     /// Defines those of the boards that have no definition, and changes no other.
+    #[near]
     pub async fn add_boards(&self, definitions: &Definitions) -> Result<(), StoreError> {
         self.write("write_board", async |transaction| {
             for (name, definition) in &definitions.boards {
@@ -98,6 +101,7 @@ impl Store {
     }
 
     /// Removes the definition of a board that has no score. Returns whether the board is gone.
+    #[near]
     pub async fn forget_board(&self, namespace: &str, name: &str) -> Result<bool, StoreError> {
         self.write("write_board", async |transaction| {
             let is_empty = lock_if_empty(transaction, namespace, name).await?;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rookery_boxed::boxed;
 use rookery_protocol::client::{JsonText, LeaderboardEntry, LeaderboardPage};
 use rookery_rules::boards::around;
+use serde::{Deserialize, Serialize};
 
 use super::bans::bans;
 use super::counts::{RANK_EXACT_MAX, ahead, counting};
@@ -17,7 +18,7 @@ use crate::{Store, StoreError, is_storable};
 const READS_MAX: u32 = 100;
 
 /// The scores of some owners.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BoardScores {
     pub initial: Option<i64>,
     /// For each owner the score, or else `initial`.
@@ -117,6 +118,19 @@ impl Store {
         from: Vec<u8>,
         limit: u32,
     ) -> Result<LeaderboardPage, StoreError> {
+        self.page_from(ranking.board, (ranking.period, ranking.bucket), from, limit)
+            .await
+    }
+
+    #[near]
+    async fn page_from(
+        &self,
+        board: &Board,
+        of: (i64, &str),
+        from: Vec<u8>,
+        limit: u32,
+    ) -> Result<LeaderboardPage, StoreError> {
+        let ranking = &Ranking::new(board, of);
         let places = ranking.places();
         let args = args![places.start, places.end, from, limit + 1];
         let rows = self.entries(ranking, &TOP, args).await?;
@@ -131,6 +145,19 @@ impl Store {
         owner: &str,
         limit: u32,
     ) -> Result<LeaderboardPage, StoreError> {
+        self.page_around(ranking.board, (ranking.period, ranking.bucket), owner, limit)
+            .await
+    }
+
+    #[near]
+    async fn page_around(
+        &self,
+        board: &Board,
+        of: (i64, &str),
+        owner: &str,
+        limit: u32,
+    ) -> Result<LeaderboardPage, StoreError> {
+        let ranking = &Ranking::new(board, of);
         let (places, limit) = (ranking.places(), limit.max(1));
         let mut args = args![places.start, places.end];
         args.extend(key(ranking, owner.into()));
@@ -193,6 +220,7 @@ impl Store {
     }
 
     /// Finds a board and returns the scores of some owners; none if there is no such board, or no such period.
+    #[near]
     pub async fn board_scores(
         &self,
         namespace: &str,

@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use rookery_boxed::boxed;
 use rookery_rules::boards::place;
+use serde::{Deserialize, Serialize};
 
 use super::bans::placed;
 use super::definitions::ANY_SCORE;
@@ -19,7 +20,7 @@ use crate::{News, Store, StoreError};
 const REMOVED_AT_ONCE: u32 = 1_000;
 
 /// The outcome of one step of a removal.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Removal {
     pub removed: u64,
     /// Whether scores are left for another step.
@@ -68,6 +69,11 @@ impl Store {
     ) -> Result<Removal, StoreError> {
         let period = period.map(|ranking| ranking.period);
         let which = args![board.namespace.as_str(), board.name.as_str(), owner, period, bucket];
+        self.remove_of_owner(which).await
+    }
+
+    #[near]
+    async fn remove_of_owner(&self, which: Vec<Arg>) -> Result<Removal, StoreError> {
         let removal = self.write("remove_scores", async |transaction| {
             remove(transaction, &REMOVE_OWNER, &ANY_OF_OWNER, which).await
         });
@@ -75,6 +81,7 @@ impl Store {
     }
 
     /// Removes scores of a board, whatever their period and bucket.
+    #[near]
     pub async fn clear_board(&self, board: &Board) -> Result<Removal, StoreError> {
         let which = bounds(place::of_board(&board.namespace, &board.name));
         let removal = self.write("remove_scores", async |transaction| {
@@ -84,6 +91,7 @@ impl Store {
     }
 
     /// Removes scores of the periods that a board no longer keeps.
+    #[near]
     pub async fn sweep_board(&self, board: &Board) -> Result<Removal, StoreError> {
         let Some(expired) = board.expired() else {
             return Ok(Removal::default());

@@ -130,6 +130,7 @@ impl Keys {
 #[boxed]
 impl Store {
     /// The first answer under a key, if a commit has used it.
+    #[near]
     pub async fn read_receipt(&self, namespace: &str, key: &str) -> Result<Option<Receipt>, StoreError> {
         let rows = self
             .read("read_receipt", &READ, vec![Arg::list([(namespace, key)])])
@@ -144,9 +145,20 @@ impl Store {
         old: &Receipt,
         new: Option<&Receipt>,
     ) -> Result<bool, StoreError> {
-        let mut args = args![namespace, key, encode(old)];
-        args.extend(new.map(|new| encode(new).into()));
+        self.replace_answer((namespace, key), encode(old), new.map(encode))
+            .await
+    }
+
+    #[near]
+    async fn replace_answer(
+        &self,
+        (namespace, key): (&str, &str),
+        old: String,
+        new: Option<String>,
+    ) -> Result<bool, StoreError> {
         let sql = if new.is_some() { &REPLACE } else { &REOPEN };
+        let mut args = args![namespace, key, old];
+        args.extend(new.map(Arg::from));
         self.write("commit", async |transaction| {
             Ok(transaction.change(sql, args).await? > 0)
         })
@@ -154,6 +166,7 @@ impl Store {
     }
 
     /// Deletes at most `limit` keys whose time is over, and returns how many.
+    #[near]
     pub async fn sweep_commit_keys(&self, limit: u32) -> Result<u64, StoreError> {
         self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
             transaction.change(&SWEEP, args![limit]).await

@@ -52,7 +52,7 @@ impl CommitLocks {
         store.timed("commit", store.deadline(), applying).await
     }
 
-    /// Releases the rows. Dropping does so too, but costs the connection.
+    /// Releases the rows. Dropping does so too, a moment later.
     pub async fn release(self) {
         let _ = tokio::time::timeout(self.store.deadline(), self.transaction.rollback()).await;
     }

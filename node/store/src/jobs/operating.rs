@@ -1,6 +1,7 @@
 //! Operators' requests about jobs, and the upkeep of failed ones.
 
 use rookery_boxed::boxed;
+use serde::{Deserialize, Serialize};
 
 use super::{JobRow, columns, job_row};
 use crate::by_clock::DELETION_PAUSE;
@@ -9,7 +10,7 @@ use crate::text::is_storable;
 use crate::{Store, StoreError};
 
 /// Selects jobs, in the order of their ids.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobQuery {
     /// Only failed jobs, or only the others.
     pub failed: Option<bool>,
@@ -98,21 +99,25 @@ impl Store {
     }
 
     /// Makes a failed or waiting job due now. False if there is no such job, or if it is running.
+    #[near]
     pub async fn retry_job(&self, id: &str) -> Result<bool, StoreError> {
         self.change_job(&RETRY_ONE, id).await
     }
 
     /// False if there is no such job. A running attempt is not stopped.
+    #[near]
     pub async fn delete_job(&self, id: &str) -> Result<bool, StoreError> {
         self.change_job(&DELETE_ONE, id).await
     }
 
     /// Makes a page of jobs due now, and returns their ids in the order of pages.
+    #[near]
     pub async fn retry_jobs(&self, query: &JobQuery) -> Result<Vec<String>, StoreError> {
         self.change_jobs(&RETRY, query).await
     }
 
     /// Deletes a page of jobs, and returns their ids in the order of pages.
+    #[near]
     pub async fn delete_jobs(&self, query: &JobQuery) -> Result<Vec<String>, StoreError> {
         self.change_jobs(&DELETE, query).await
     }
@@ -123,6 +128,7 @@ impl Store {
     }
 
     /// Deletes at most `limit` jobs that failed longer ago than this, and returns how many it deleted.
+    #[near]
     pub async fn sweep_jobs(&self, failed_for_ms: u64, limit: u32) -> Result<u64, StoreError> {
         self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
             transaction.change(&SWEEP, args![failed_for_ms, limit]).await

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, PlayerId};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::marks::{in_list, mark};
@@ -28,7 +29,7 @@ pub const PLAYER_ERASED: &str = "player.erased";
 const STEP_PAUSE: Duration = Duration::from_millis(5);
 
 /// Who has asked for an erasure.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ErasureCause {
     Operator,
     Player,
@@ -46,7 +47,7 @@ impl ErasureCause {
 }
 
 /// The outcome of some work on an erasure.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErasureProgress {
     /// The rows that were deleted or emptied.
     pub removed: u64,
@@ -92,6 +93,7 @@ const IS_RECORD_ERASED: Sql = Sql::both(
 impl Store {
     /// Deletes a player's account and stops all writes for them. [`Store::continue_erasure`] removes the rest. Returns whether this call
     /// has begun the erasure.
+    #[near]
     pub async fn begin_erasure(&self, player: PlayerId, cause: ErasureCause) -> Result<bool, StoreError> {
         self.write("erase_player", async |transaction| {
             bury(transaction, player, cause).await
@@ -119,7 +121,18 @@ impl Store {
         endpoints: &[String],
         until: Instant,
     ) -> Result<ErasureProgress, StoreError> {
-        let mut progress = ErasureProgress::default();
+        self.erase_for(player, endpoints, until.saturating_duration_since(Instant::now()))
+            .await
+    }
+
+    #[near]
+    async fn erase_for(
+        &self,
+        player: PlayerId,
+        endpoints: &[String],
+        time: Duration,
+    ) -> Result<ErasureProgress, StoreError> {
+        let (mut progress, until) = (ErasureProgress::default(), Instant::now() + time);
         if self.erased_at(player).await?.is_none() {
             return Ok(progress);
         }
@@ -149,6 +162,7 @@ impl Store {
     }
 
     /// Empties the records of some ended matches of erased players. Returns whether there were any.
+    #[near]
     pub async fn empty_records(&self) -> Result<bool, StoreError> {
         let matches = ids(&self.read("erase_player", &RECORDS_DUE, args![]).await?)?;
         if matches.is_empty() {

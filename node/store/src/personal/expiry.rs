@@ -46,6 +46,7 @@ const STILL: Sql = Sql::both(concat!(
 #[boxed]
 impl Store {
     /// Notes that these players have a session.
+    #[near]
     pub async fn see_players(&self, players: &[PlayerId]) -> Result<(), StoreError> {
         self.write("see_players", async |transaction| {
             transaction.change(&SEE, vec![Arg::list(players)]).await.map(|_| ())
@@ -72,6 +73,7 @@ impl Store {
     }
 
     /// Begins the erasure of a guest, if they still have been away for so long. Returns whether it has.
+    #[near]
     pub async fn expire_guest(&self, player: PlayerId, away_ms: u64) -> Result<bool, StoreError> {
         self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
             transaction.rows(&LOCK_PLAYER, args![player.to_string()]).await?;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use rookery_boxed::boxed;
 use rookery_protocol::{Digest, MatchId};
+use serde::{Deserialize, Serialize};
 
 use super::removal::{add_to_total, evict};
 use super::{RecordedMatch, RecordingBound, recorded_match};
@@ -21,7 +22,7 @@ const ROW_BYTES: u64 = 128;
 /// A larger piece gets a statement of its own, in which it is not spelled out in hex.
 const LISTED_BYTES_MAX: usize = 32 << 10;
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct NewPiece {
     pub match_id: MatchId,
     pub epoch: u64,
@@ -30,14 +31,14 @@ pub struct NewPiece {
     pub piece: Bytes,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct RecordingLimits {
     pub match_bytes: u64,
     pub total_bytes: u64,
 }
 
 /// What came of adding pieces.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Appended {
     pub bytes: u64,
     /// The matches of which no further piece is taken: their recordings have stopped, a player is erased, or they are gone.
@@ -85,6 +86,7 @@ const INSERT: Sql = Sql::both(
 #[boxed]
 impl Store {
     /// Adds pieces in this order. Recordings of ended matches make room if that is needed, the oldest first.
+    #[near]
     pub async fn append_recordings(
         &self,
         pieces: &[NewPiece],

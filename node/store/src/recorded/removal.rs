@@ -50,6 +50,7 @@ const DELETE: Sql = Sql::both("delete from recorded_matches where match_id = $1"
 #[boxed]
 impl Store {
     /// Makes some recordings void that have ended or stopped longer ago than this. Returns whether there were any.
+    #[near]
     pub async fn expire_recordings(&self, kept_for_ms: u64) -> Result<bool, StoreError> {
         self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
             let rows = transaction.rows(&EXPIRED, args![kept_for_ms, MATCHES_AT_ONCE]).await?;
@@ -60,6 +61,7 @@ impl Store {
     }
 
     /// Deletes some pieces of void recordings, and the recordings that have no more. Returns whether there were any.
+    #[near]
     pub async fn delete_void_recordings(&self) -> Result<bool, StoreError> {
         if self.read("sweep", &VOIDED, args![1_u32]).await?.is_empty() {
             return Ok(false);

@@ -81,6 +81,7 @@ const FIRST_CHANGES: Sql = Sql {
 #[boxed]
 impl Store {
     /// A page of a player's relations of one kind, in the order of the others' ids.
+    #[near]
     pub async fn relations_of(
         &self,
         player: PlayerId,
@@ -93,6 +94,7 @@ impl Store {
     }
 
     /// A page of a group's players, in the order of their ids. None if there is no such group.
+    #[near]
     pub async fn members_of(
         &self,
         group: GroupId,
@@ -112,12 +114,14 @@ impl Store {
         Ok(exists.then_some(page))
     }
 
+    #[near]
     pub async fn read_group(&self, id: GroupId) -> Result<Option<Group>, StoreError> {
         let rows = self.read("read_relations", &GROUP, args![id.to_string()]).await?;
         Ok(self.sized_groups(&rows).await?.pop())
     }
 
     /// A page of the groups whose names begin with `query`, in the order of their names. Case does not count.
+    #[near]
     pub async fn list_groups(&self, query: &str, paging: Paging) -> Result<GroupPage, StoreError> {
         let ((after, limit), mut rows) = (paging.bounds(), Vec::new());
         // The spellings are in order, and none begins with another.

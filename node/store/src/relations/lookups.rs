@@ -50,6 +50,7 @@ const MEMBERSHIPS: Sql = Sql {
 #[boxed]
 impl Store {
     /// The friends of a player, without invitations, in the order of their ids.
+    #[near]
     pub async fn friends_of(&self, player: PlayerId) -> Result<Vec<PlayerId>, StoreError> {
         let rows = self.read("read_relations", &FRIENDS, args![player.to_string()]).await?;
         rows.iter().map(|row| row.parse("target")).collect()
@@ -87,6 +88,7 @@ impl Store {
     }
 
     /// Whether either of two players has blocked the other.
+    #[near]
     pub async fn are_apart(&self, player: PlayerId, other: PlayerId) -> Result<bool, StoreError> {
         let args = args![player.to_string(), other.to_string()];
         Ok(!self.read("read_relations", &BLOCK_BETWEEN, args).await?.is_empty())

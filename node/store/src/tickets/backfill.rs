@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, TicketId};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::FormedPlayer;
@@ -15,7 +16,7 @@ use crate::sql::{Sql, Transaction, args};
 use crate::{Store, StoreError};
 
 /// The ticket of one player, or those of a whole party, and the running match that they are sent to.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct BackfillClaim {
     pub match_id: MatchId,
     pub tickets: Vec<(TicketId, FormedPlayer)>,
@@ -52,6 +53,7 @@ const SEND: Sql = Sql {
 impl Store {
     /// Marks tickets as matched, for each claim all or none. Returns how long they had waited, or none for a claim of which a ticket
     /// no longer waits. A claim that is repeated succeeds, without waiting times.
+    #[near]
     pub async fn claim_backfill(
         &self,
         queue: &str,

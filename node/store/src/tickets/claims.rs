@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_boxed::boxed;
 use rookery_protocol::{MatchId, PartyId, PlayerId, TicketId};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::FormedPlayer;
@@ -29,7 +30,7 @@ pub struct PoolRow {
 }
 
 /// Tickets to claim, and the match to create for them.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Claim {
     pub game_match: NewMatch,
     /// Each ticket with its team.
@@ -38,7 +39,7 @@ pub struct Claim {
 }
 
 /// A match that was created with status `starting`, and how long its tickets had waited.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claimed {
     pub created_at_ms: u64,
     pub waited_ms: Vec<u64>,
@@ -117,6 +118,7 @@ impl Store {
 
     /// Claims tickets and creates their matches in one transaction. If a ticket of a match no longer waits, that match
     /// is not created; the others are.
+    #[near]
     pub async fn claim_tickets(&self, queue: &str, claims: &[Claim]) -> Result<Vec<Option<Claimed>>, StoreError> {
         self.write("claim_tickets", async |transaction| {
             claim(transaction, queue, claims).await

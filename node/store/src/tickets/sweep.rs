@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use rookery_boxed::boxed;
 use rookery_protocol::{PartyId, PlayerId, TicketId};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{DELETE, EXPIRE};
@@ -13,7 +14,7 @@ use crate::sql::{Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
 
 /// The outcome of sweeping a ticket.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SweepOutcome {
     /// No match was found in time, or the player did not join the match in time.
     Expired,
@@ -84,6 +85,7 @@ impl Store {
     /// Expires tickets that waited for too long or whose players did not join their match within `reserve_ms`, and requeues tickets
     /// whose match failed or was lost, in each case `late_ms` after it is due. Tickets whose players joined are deleted. `queue` limits
     /// this to one queue. Returns the players whose tickets expired or were requeued.
+    #[near]
     pub async fn sweep_tickets(
         &self,
         queue: Option<&str>,
@@ -105,6 +107,7 @@ impl Store {
     }
 
     /// Deletes expired tickets of which nobody was notified, and the players of formed matches without tickets.
+    #[near]
     pub async fn sweep_old_tickets(&self) -> Result<(), StoreError> {
         self.write_by_clock("sweep_tickets", DELETION_PAUSE, async |transaction| {
             transaction.rows(&SWEEP_UNNOTIFIED, args![NOTIFY_WITHIN_MS]).await?;

@@ -32,7 +32,7 @@ const SQLITE: &str = "
 /// a million. So the functions that open a list are shadowed by ones that are expected to return one item.
 const POSTGRES: &str = "
     begin; set search_path = public, pg_catalog; set plan_cache_mode = force_generic_plan; set jit = off;
-    set max_parallel_workers_per_gather = 0;
+    set enable_seqscan = off; set max_parallel_workers_per_gather = 0;
     create or replace view clock as select current_setting('cost.now_ms')::bigint + (random() * 0)::bigint as now_ms;
     create function jsonb_array_elements(list jsonb, out value jsonb) returns setof jsonb immutable rows 1 language plpgsql
         as 'begin return query select pg_catalog.jsonb_array_elements(list); end';

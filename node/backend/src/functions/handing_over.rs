@@ -1,0 +1,110 @@
+//! Lets a node near the database finish a call that has met a conflict on a far one. From afar its reads would keep getting stale, and
+//! its locks would be held across the whole distance.
+//!
+//! The call keeps its key, its random numbers and its answers from outside, so this is just another run of it.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use rookery_boxed::boxed;
+use rookery_protocol::error::Refusal;
+use rookery_protocol::{SessionId, peer};
+use rookery_store::{CommitKey, relay};
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use super::answer::{CallKey, Outcome};
+use super::run::Runs;
+use super::{CALL_WITHIN, Call, CallError, Log};
+use crate::Backend;
+
+const OPERATION: &str = "function";
+
+#[derive(Serialize, Deserialize)]
+struct Unfinished {
+    call: Call,
+    session: Option<SessionId>,
+    key: CommitKey,
+    seed: u64,
+    outside: BTreeMap<String, String>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Finished {
+    Answered(Outcome, Log),
+    Refused(String, Log),
+    Unavailable(Refusal),
+    /// It has failed. The far node runs it again with these answers from outside, and so has the failure with its stack.
+    Failed(BTreeMap<String, String>),
+}
+
+#[boxed]
+impl Backend {
+    /// Runs an operation for a far node: a call, or one of the store. None if it cannot be read.
+    pub async fn serve_relayed(&self, operation: &str, arguments: &[u8]) -> Option<Bytes> {
+        if operation != OPERATION {
+            return self.context.store().serve_relayed(operation, arguments).await;
+        }
+        let Unfinished {
+            call,
+            session,
+            key,
+            seed,
+            outside,
+        } = peer::decode(arguments).ok()?;
+        let _waiting = self.admit(&call).ok()?;
+        let loaded = self.calls.modules.current(self.matches.modules(), &call).await.ok()?;
+        let key = CallKey::new(self, &call, &loaded.name, session).ok()?.with_key(key);
+        let (mut runs, mut log) = (Runs::new(self, &call, &loaded, &key).ok()?, Log::new());
+        (runs.seed, runs.outside) = (seed, outside);
+        let deadline = Instant::now() + CALL_WITHIN;
+        Some(peer::encode(&match self
+            .run_until_committed(&call, &mut runs, &key, deadline, &mut log)
+            .await
+        {
+            Ok(outcome) => Finished::Answered(outcome, log),
+            Err(CallError::Refused(reason)) => Finished::Refused(reason, log),
+            Err(CallError::Unavailable(refusal)) => Finished::Unavailable(refusal),
+            Err(CallError::Failed(_) | CallError::NotFound(_) | CallError::Invalid(_)) => {
+                Finished::Failed(runs.outside)
+            }
+        }))
+    }
+
+    /// None if this node must go on by itself.
+    pub(super) async fn hand_over(
+        &self,
+        call: &Call,
+        runs: &mut Runs<'_>,
+        key: &CallKey<'_>,
+        log: &mut Log,
+    ) -> Result<Option<Outcome>, CallError> {
+        let unfinished = || Unfinished {
+            call: call.clone(),
+            session: key.session(),
+            key: key.of_commit().clone(),
+            seed: runs.seed,
+            outside: runs.outside.clone(),
+        };
+        let store = self.context.store();
+        let Some(asking) = store
+            .is_relayed()
+            .then(unfinished)
+            .and_then(|it| store.hand_over(OPERATION, &it))
+        else {
+            return Ok(None);
+        };
+        let Some(answer) = asking.await? else { return Ok(None) };
+        let outcome;
+        (outcome, *log) = match relay::decode(&answer)? {
+            Finished::Answered(outcome, log) => (Ok(Some(outcome)), log),
+            Finished::Refused(reason, log) => (Err(CallError::Refused(reason)), log),
+            Finished::Unavailable(refusal) => return Err(CallError::Unavailable(refusal)),
+            Finished::Failed(outside) => {
+                runs.outside = outside;
+                return Ok(None);
+            }
+        };
+        outcome
+    }
+}

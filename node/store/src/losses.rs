@@ -1,0 +1,339 @@
+//! Finds out whether PostgreSQL lacks writes that it has acknowledged, and records the span that is gone. The counters are those of
+//! [`rookery_database::gate`]; `rookery_cluster::lineage` decides what follows from them.
+//!
+//! All of this runs while other statements are held back, also on far nodes. So each write is one statement, and may be repeated.
+
+pub(crate) mod held;
+mod rewriting;
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rookery_base::clock::boot_ms;
+use rookery_boxed::boxed;
+use rookery_database::gate::{Gate, inspecting};
+use rookery_database::instance;
+use rookery_protocol::NodeLife;
+use rookery_protocol::peer::lineage::{Position, Primary};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use ulid::Ulid;
+
+use self::held::Held;
+use crate::sql::{Arg, Row, Sql, args, urgently};
+use crate::{Registration, Store, StoreError};
+
+/// The counters of a node that has not written for this long are not compared: they may be swept.
+const COMPARED_FOR_MS: u64 = 86_400_000;
+
+/// Writes that were acknowledged within this span may be gone. The times are Unix milliseconds of the database's clock.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Loss {
+    pub from_ms: u64,
+    pub to_ms: u64,
+    /// When a node noticed it.
+    pub found_ms: u64,
+}
+
+/// What a server that takes writes has shown.
+#[derive(Debug, Clone)]
+pub struct Sight {
+    pub primary: Primary,
+    /// It has another origin or an older schema, so nothing in this node's memory applies to it.
+    pub is_foreign: bool,
+    /// The span of the acknowledged writes that it lacks.
+    pub lacks: Option<(u64, u64)>,
+    /// When its last recorded loss was found; 0 without one.
+    pub loss_found_ms: u64,
+    losses: u64,
+    counters: Arg,
+}
+
+/// What a node on PostgreSQL keeps in order to notice and mend a loss.
+pub(crate) struct Enrolled {
+    life: NodeLife,
+    registration: Registration,
+    origin: i64,
+    /// The last confirmed renewal: its number, its report, and its time by [`boot_ms`].
+    pub(crate) renewal: Mutex<(u64, Option<String>, u64)>,
+    pub(crate) held: Mutex<Held>,
+    last_seen: Mutex<(Primary, Vec<Loss>)>,
+}
+
+const ORIGIN: Sql = Sql::both(
+    "insert into lineage (one, origin, chosen_at) values (1, $1, 0) on conflict (one) do update set origin = lineage.origin
+     returning origin",
+);
+
+const CHOOSE: Sql = Sql::both(
+    "insert into lineage (one, origin, chosen_at) select 1, $1, now_ms from clock where true
+     on conflict (one) do update set chosen_at = excluded.chosen_at, origin = case $2 when 1 then $1 else lineage.origin end",
+);
+
+/// $1 has counters, each `[node, generation, slot, commits, time of the node's last write]`; the others are this node's renewal. A node
+/// that misses a write has made none since, so the loss begins after its last one that is left. `pg_restore` adds foreign keys last.
+const INSPECT: Sql = Sql {
+    sqlite: "select 1",
+    postgres: concat!(
+        "with behind (node, generation, to_at) as (
+             select v ->> 0, (v ->> 1)::bigint, (v ->> 4)::bigint from jsonb_array_elements($1::jsonb) as r (v)
+             where (v ->> 3)::bigint > coalesce((select commits from write_marks
+                 where node = v ->> 0 and generation = (v ->> 1)::bigint and slot = (v ->> 2)::bigint), 0)
+             union
+             select $2, $3, $5::bigint where not exists (
+                 select 1 from nodes where name = $2 and (generation > $3 or generation = $3 and renewal >= $4)))
+         select ",
+        instance!(),
+        " as instance, current_setting('transaction_read_only') = 'off'
+                 and exists (select 1 from pg_constraint where conrelid = 'saves'::regclass and contype = 'f') as is_usable,
+             (select origin from lineage) as origin, (select chosen_at from lineage) as chosen_at,
+             (select max(number) from write_losses) as losses, (select schema_version from meta) as schema_version,
+             (select json_agg(json_build_array(from_at, to_at, found_at))::text
+              from (select * from write_losses order by number desc limit 10) as l) as spans,
+             max(to_at) as to_at, coalesce(max(greatest(
+                 (select max(at) from write_marks m where m.node = b.node and m.generation = b.generation and at > 0),
+                 (select max(renewed_at) from nodes n
+                  where renewed_at > 0 and (n.name = b.node and n.generation = b.generation or renewed_at < b.generation))
+             )), min(generation)) as from_at
+         from behind b"
+    ),
+};
+
+/// The timeline of the checkpoint would lag behind a promotion. Some managed servers refuse these functions.
+const TIMELINE: Sql = Sql {
+    sqlite: "select 1",
+    postgres: "select system_identifier, left(pg_walfile_name(pg_current_wal_lsn()), 8) as timeline from pg_control_system()",
+};
+
+/// Nodes that find the same loss name the same number. Each knows a write that is left, and one that is gone.
+const RECORD: Sql = Sql {
+    sqlite: "select 1",
+    postgres: "insert into write_losses as l (number, found_at, from_at, to_at) values ($1, (select now_ms from clock), $2, $3)
+               on conflict (number) do update
+               set from_at = greatest(l.from_at, excluded.from_at), to_at = greatest(l.to_at, excluded.to_at)
+               returning found_at",
+};
+
+const AUDIT: Sql = Sql {
+    sqlite: "select 1",
+    postgres: "insert into audit (id, at, operator, node, method, route, path, detail, status)
+               select $1, found_at, 'rookery', $2, 'EVENT', 'store.writes_lost', 'store.writes_lost',
+                   json_build_object('from_ms', from_at, 'to_ms', to_at)::text, 200
+               from write_losses where number = $3
+               on conflict (id) do update set detail = excluded.detail",
+};
+
+/// Takes the counters of [`INSPECT`], and this node's row as `[name, generation, client, peer, version, renewal, report]`.
+/// A new counter gets a negative time, because it stands for no write that is left.
+const CATCH_UP: Sql = Sql {
+    sqlite: "select 1",
+    postgres: "with raised as (
+                   insert into write_marks as m (node, generation, slot, commits, at)
+                   select v ->> 0, (v ->> 1)::bigint, (v ->> 2)::bigint, max((v ->> 3)::bigint), -max((v ->> 4)::bigint)
+                   from jsonb_array_elements($1::jsonb) as r (v) group by 1, 2, 3 order by 1, 2, 3
+                   on conflict (node, generation, slot) do update set commits = excluded.commits where m.commits < excluded.commits)
+               insert into nodes as n (name, generation, client, peer, version, registered_at, renewed_at, renewal, report)
+               select v ->> 0, (v ->> 1)::bigint, v ->> 2, v ->> 3, v ->> 4, (v ->> 1)::bigint, now_ms, (v ->> 5)::bigint, v ->> 6
+               from jsonb_array_elements($2::jsonb) as r (v), clock
+               on conflict (name) do update set generation = excluded.generation, client = excluded.client, peer = excluded.peer,
+                   version = excluded.version, renewed_at = excluded.renewed_at, renewal = excluded.renewal,
+                   report = excluded.report, votes = '[]', given_up_at = null
+               where (n.generation, n.renewal) < (excluded.generation, excluded.renewal)",
+};
+
+#[boxed]
+impl Store {
+    /// Learns the database's origin, and begins to keep the rows of this node's matches. `records_for` is how long the row of a match outlives
+    /// it. On SQLite this does nothing.
+    pub async fn enroll(
+        &self,
+        life: &NodeLife,
+        registration: &Registration,
+        records_for: Duration,
+    ) -> Result<(), StoreError> {
+        if self.gate().is_none() {
+            return Ok(());
+        }
+        let row = first(self.mend_with(&ORIGIN, args![rand::random::<i64>()]).await?)?;
+        let origin = row.get("origin")?;
+        self.inner.enrolled.get_or_init(|| Enrolled {
+            life: life.clone(),
+            registration: registration.clone(),
+            origin,
+            renewal: Mutex::new((0, None, boot_ms())),
+            held: Mutex::new(Held::new(records_for)),
+            last_seen: Mutex::default(),
+        });
+        self.inspect(&[]).await.map(drop)
+    }
+
+    /// None for SQLite.
+    pub fn gate(&self) -> Option<&Gate> {
+        self.inner.database.gate()
+    }
+
+    /// Makes this database outrank all others that take writes. If it `is_restored`, nodes start again from it.
+    pub async fn choose(&self, is_restored: bool) -> Result<(), StoreError> {
+        let args = args![rand::random::<i64>(), i64::from(is_restored)];
+        self.mend_with(&CHOOSE, args).await.map(drop)
+    }
+
+    /// The store's part of this node's position. None unless it is enrolled.
+    pub fn position(&self) -> Option<Position> {
+        let (enrolled, gate) = (self.inner.enrolled.get()?, self.gate()?);
+        let acknowledged = gate.acknowledged();
+        let ago_ms = boot_ms().saturating_sub(acknowledged.last_ms.max(enrolled.renewal.lock().2));
+        Some(Position {
+            origin: enrolled.origin,
+            instance: gate.instance(),
+            commits: acknowledged.counts,
+            written_at_ms: self.latest_ms().saturating_sub(ago_ms),
+            ..Position::default()
+        })
+    }
+
+    /// The losses that were found within this time, the newest first, as of the last inspection.
+    pub fn losses_within(&self, within: Duration) -> Vec<Loss> {
+        let all = self.inner.enrolled.get().map(|it| it.last_seen.lock().1.clone());
+        let is_recent = |loss: &Loss| loss.found_ms + within.as_millis() as u64 > self.latest_ms();
+        all.into_iter().flatten().filter(is_recent).collect()
+    }
+
+    /// Compares the database with what it has acknowledged to this node and to these others. None while it takes no writes, or a dump
+    /// is half restored.
+    pub async fn inspect(&self, others: &[(NodeLife, Position)]) -> Result<Option<Sight>, StoreError> {
+        let enrolled = self.enrolled()?;
+        let (life, renewal) = (&enrolled.life, enrolled.renewal.lock().0);
+        let own = (life.clone(), self.position().unwrap_or_default());
+        let since_ms = self.latest_ms().saturating_sub(COMPARED_FOR_MS);
+        let recent = others.iter().filter(|(_, other)| other.written_at_ms > since_ms);
+        let counters = Arg::list(recent.chain([&own]).flat_map(|(life, position)| {
+            let slots = position.commits.iter().enumerate();
+            slots.map(|(slot, commits)| {
+                (
+                    &life.name,
+                    life.generation,
+                    slot,
+                    *commits as i64,
+                    position.written_at_ms as i64,
+                )
+            })
+        }));
+        let args = args![
+            counters.clone(),
+            life.name.as_str(),
+            life.generation,
+            renewal,
+            own.1.written_at_ms
+        ];
+        let mut sight = Sight {
+            primary: Primary::default(),
+            is_foreign: true,
+            lacks: None,
+            loss_found_ms: 0,
+            losses: 0,
+            counters,
+        };
+        let row = match inspecting(urgently(self.read("inspect", &INSPECT, args))).await {
+            Err(StoreError::Statement { .. }) if inspecting(self.has_older_schema()).await? => return Ok(Some(sight)),
+            rows => first(rows?)?,
+        };
+        if !row.get::<bool>("is_usable")? {
+            return Ok(None);
+        }
+        let (instance, before) = (row.get("instance")?, enrolled.last_seen.lock().0);
+        let timeline = if before.instance == instance {
+            before.timeline
+        } else {
+            self.timeline(instance).await?
+        };
+        let chosen_at_ms = row.unsigned_opt("chosen_at")?.unwrap_or(0);
+        let spans = row.get::<Option<String>>("spans")?;
+        let spans = serde_json::from_str::<Vec<Loss>>(spans.as_deref().unwrap_or("[]"));
+        let spans = spans.map_err(|_| StoreError::Damaged { column: "spans" })?;
+        sight.primary = Primary {
+            instance,
+            timeline,
+            chosen_at_ms,
+        };
+        sight.is_foreign = row
+            .get::<Option<i64>>("origin")?
+            .is_some_and(|it| it != enrolled.origin);
+        sight.is_foreign |= row.unsigned("schema_version")? < crate::migrate::MIGRATIONS.len() as u64;
+        sight.lacks = row.unsigned_opt("from_at")?.zip(row.unsigned_opt("to_at")?);
+        sight.loss_found_ms = spans.first().map_or(0, |loss| loss.found_ms);
+        sight.losses = row.unsigned_opt("losses")?.unwrap_or(0);
+        *enrolled.last_seen.lock() = (sight.primary, spans);
+        Ok(Some(sight))
+    }
+
+    /// Records that this span is gone, as a new loss or as a part of the last one, and returns when that was found. Then it raises the
+    /// counters and this node's row, which were the evidence.
+    pub async fn record_loss(
+        &self,
+        sight: &Sight,
+        (from_ms, to_ms): (u64, u64),
+        is_new: bool,
+    ) -> Result<u64, StoreError> {
+        let Enrolled {
+            life,
+            registration,
+            origin,
+            renewal,
+            ..
+        } = self.enrolled()?;
+        let number = sight.losses + u64::from(is_new);
+        let recorded = self.mend_with(&RECORD, args![number, from_ms, to_ms.max(from_ms)]);
+        let found_ms = first(recorded.await?)?.unsigned("found_at")?;
+        let id = Ulid::from_parts(found_ms, number.into())
+            .to_string()
+            .to_ascii_lowercase();
+        tokio::try_join!(
+            self.mend_with(&AUDIT, args![id, life.name.as_str(), number]),
+            self.mend_with(&ORIGIN, args![*origin])
+        )?;
+        let (
+            Registration {
+                client, peer, version, ..
+            },
+            (renewal, report, _),
+        ) = (registration, renewal.lock().clone());
+        let row = json!([life.name, life.generation, client, peer, version, renewal, report]);
+        self.mend_with(&CATCH_UP, vec![sight.counters.clone(), Arg::list([row])])
+            .await?;
+        Ok(found_ms)
+    }
+
+    /// Tells the parts of this node of a loss. For the length of a lease none counts as expired: its renewals may be gone.
+    pub fn announce_loss(&self) {
+        self.inner.clock.interrupt();
+        self.inner.losses.send_modify(|losses| *losses += 1);
+    }
+
+    async fn timeline(&self, instance: i64) -> Result<Option<(i64, u32)>, StoreError> {
+        let row = match inspecting(urgently(self.read("inspect", &TIMELINE, args![]))).await {
+            _ if self.gate().is_some_and(|gate| gate.instance() != instance) => return Err(StoreError::Busy),
+            Err(StoreError::Statement { .. }) => return Ok(None),
+            rows => first(rows?)?,
+        };
+        let timeline = u32::from_str_radix(&row.get::<String>("timeline")?, 16);
+        Ok(Some(row.get("system_identifier")?).zip(timeline.ok()))
+    }
+
+    async fn mend_with(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+        inspecting(urgently(self.write_alone("mend", sql, args))).await
+    }
+
+    fn enrolled(&self) -> Result<&Enrolled, StoreError> {
+        self.inner.enrolled.get().ok_or(StoreError::Busy)
+    }
+
+    fn latest_ms(&self) -> u64 {
+        self.clock_between_ms().map_or(0, |(_, latest_ms)| latest_ms as u64)
+    }
+}
+
+fn first(rows: Vec<Row>) -> Result<Row, StoreError> {
+    rows.into_iter().next().ok_or(StoreError::Damaged { column: "lineage" })
+}

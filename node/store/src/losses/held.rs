@@ -1,0 +1,140 @@
+//! What a node remembers of its matches' rows, so that it can write them again: those of the matches and copies that it has, and the ends
+//! of the last minutes with their commits.
+
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use rookery_protocol::{Digest, MatchId, PlayerId};
+
+use crate::{MatchRow, MatchStatus};
+
+/// A standby that is further behind is seldom promoted.
+const ENDS_FOR: Duration = Duration::from_secs(5 * 60);
+
+/// About 10,000 ends with a prize each.
+const ENDS_BYTES_MAX: usize = 16 << 20;
+
+/// What a row takes besides its parameters and invited players.
+const ROW_BYTES: usize = 1 << 10;
+
+/// As many as the webhook of its end names.
+const PLAYERS_MAX: usize = 1_000;
+
+/// A match may be between two forms when it is looked for, or about to begin.
+const MISSES_MAX: u8 = 3;
+
+#[derive(Debug, Clone)]
+pub(crate) struct HeldMatch {
+    pub(crate) row: MatchRow,
+    pub(crate) names: BTreeSet<String>,
+    pub(super) players: Vec<PlayerId>,
+    /// The versions from which this node has upgraded it.
+    pub(super) earlier_digests: Vec<Digest>,
+    misses: u8,
+}
+
+#[derive(Debug)]
+pub(super) struct HeldEnd {
+    pub(super) of: HeldMatch,
+    /// An encoded [`CommitWrite`](crate::commits::CommitWrite).
+    pub(super) write: Bytes,
+    until_ms: u64,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Held {
+    pub(crate) live: BTreeMap<MatchId, Box<HeldMatch>>,
+    pub(super) ends: VecDeque<Arc<HeldEnd>>,
+    /// Ends that were lost, and are not written again yet.
+    pub(super) lost_ends: BTreeMap<MatchId, Arc<HeldEnd>>,
+    ends_bytes: usize,
+    ends_for_ms: u64,
+}
+
+impl HeldMatch {
+    /// Whether the database has lost something that this row shows. An end in the database is final.
+    pub(super) fn is_ahead_of(&self, stored: Option<&MatchRow>) -> bool {
+        let Some(stored) = stored else { return true };
+        let (held, found) = (&self.row.configuration, &stored.configuration);
+        let is_earlier = found.epoch < held.epoch || (found == held && stored.status == MatchStatus::Starting);
+        is_earlier && stored.status.is_live() && stored.incarnation <= self.row.incarnation
+    }
+
+    pub(crate) fn pin(&mut self, digest: Digest) {
+        self.earlier_digests
+            .push(std::mem::replace(&mut self.row.digest, digest));
+        self.earlier_digests.retain(|earlier| *earlier != digest);
+    }
+
+    pub(crate) fn seat(&mut self, player: PlayerId) {
+        if self.players.len() < PLAYERS_MAX && !self.players.contains(&player) {
+            self.players.push(player);
+        }
+    }
+}
+
+impl HeldEnd {
+    fn bytes(&self) -> usize {
+        let HeldMatch { row, players, .. } = &self.of;
+        ROW_BYTES + row.params.len() + row.invited.len() + size_of_val(&players[..]) + self.write.len()
+    }
+}
+
+impl Held {
+    /// An end is forgotten well before its row is swept. Otherwise it would look lost, and pay again.
+    pub(super) fn new(records_for: Duration) -> Self {
+        let ends_for_ms = ENDS_FOR.min(records_for / 2).as_millis() as u64;
+        Self {
+            ends_for_ms,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn hold(&mut self, row: MatchRow) {
+        let before = self.live.remove(&row.id).map(|held| (held.names, held.players));
+        let (names, players) = before.unwrap_or_default();
+        self.live.insert(
+            row.id,
+            Box::new(HeldMatch {
+                row,
+                names,
+                players,
+                earlier_digests: Vec::new(),
+                misses: 0,
+            }),
+        );
+    }
+
+    pub(super) fn epoch_of(&self, id: MatchId) -> Option<u64> {
+        Some(self.live.get(&id)?.row.configuration.epoch)
+    }
+
+    pub(crate) fn end(&mut self, now_ms: u64, id: MatchId, write: Bytes) {
+        if let Some(of) = self.live.remove(&id) {
+            let (of, until_ms) = (*of, now_ms + self.ends_for_ms);
+            let end = HeldEnd { of, write, until_ms };
+            self.ends_bytes += end.bytes();
+            self.ends.push_back(Arc::new(end));
+        }
+        self.forget_ends(now_ms);
+    }
+
+    /// Takes the matches of which the node has nothing now.
+    pub(super) fn miss(&mut self, absent: &BTreeSet<MatchId>) {
+        self.live.retain(|id, held| {
+            held.misses = if absent.contains(id) { held.misses + 1 } else { 0 };
+            held.misses <= MISSES_MAX
+        });
+    }
+
+    pub(super) fn forget_ends(&mut self, now_ms: u64) {
+        while let Some(end) = (self.ends).pop_front_if(|end| end.until_ms <= now_ms || self.ends_bytes > ENDS_BYTES_MAX)
+        {
+            self.ends_bytes -= end.bytes();
+        }
+    }
+}

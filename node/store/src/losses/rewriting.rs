@@ -1,0 +1,234 @@
+//! Writes the rows of matches again that the database has lost. First come the owners and epochs, while all nodes hold their other
+//! statements back. Players, names and ends follow as ordinary writes.
+//!
+//! Invariant: a row only moves forward. Every node that has a match or its copy offers the last row that it has seen, and the highest
+//! epoch stays. So whatever an epoch had fenced off before the loss is fenced off after it.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use rookery_base::clock::boot_ms;
+use rookery_boxed::boxed;
+use rookery_database::gate::inspecting;
+use rookery_protocol::MatchId;
+use serde_json::json;
+
+use super::held::{Held, HeldEnd, HeldMatch};
+use crate::sql::{Arg, Sql};
+use crate::text::hex;
+use crate::{ClaimError, MatchRow, MatchStatus, Store, StoreError, relay};
+
+const ROWS_AT_ONCE: usize = 1_000;
+const ENDS_AT_ONCE: usize = 128;
+
+/// Whether the node has a match, in any form.
+pub(crate) type Has<'a> = &'a (dyn Fn(MatchId) -> bool + Sync);
+
+/// Each row `[name, id, time of creation]`. An older match with that name has ended, although the database may not know it.
+const FREE_NAMES: Sql = Sql {
+    sqlite: "select 1",
+    postgres: "update matches set name = null where id = any (array(
+                   select m.id from jsonb_array_elements($1::jsonb) as r (v), lateral (
+                       select id, created_at from matches where name = v ->> 0 and ended_at is null limit 1) as m
+                   where m.id <> v ->> 1 and m.created_at <= (v ->> 2)::bigint))",
+};
+
+/// Each row has the values of the first 19 columns. The condition is that of [`HeldMatch::is_ahead_of`], or a lost upgrade.
+const REWRITE: Sql = Sql {
+    sqlite: "select 1",
+    postgres: "insert into matches as m (id, kind, name, module, digest, durability, params, seed, limits, invited, creator, private,
+                   owner, owner_generation, backup, backup_generation, epoch, incarnation, created_at, started_at, status)
+               select v ->> 0, v ->> 1,
+                   case when (select 1 from matches where name = v ->> 2 and ended_at is null) is null then v ->> 2 end,
+                   v ->> 3, v ->> 4, v ->> 5, decode(v ->> 6, 'hex'), (v ->> 7)::bigint, v ->> 8, v ->> 9, v ->> 10,
+                   (v ->> 11)::boolean, v ->> 12, (v ->> 13)::bigint, v ->> 14, (v ->> 15)::bigint, (v ->> 16)::bigint,
+                   (v ->> 17)::bigint, (v ->> 18)::bigint, (v ->> 18)::bigint, 'running'
+               from jsonb_array_elements($1::jsonb) as r (v) order by 1
+               on conflict (id) do update set digest = excluded.digest, owner = excluded.owner,
+                   owner_generation = excluded.owner_generation, backup = excluded.backup,
+                   backup_generation = excluded.backup_generation, epoch = excluded.epoch, incarnation = excluded.incarnation,
+                   status = 'running', started_at = coalesce(m.started_at, excluded.started_at)
+               where m.ended_at is null and m.incarnation <= excluded.incarnation and (m.epoch < excluded.epoch
+                   or (m.epoch, m.owner, m.backup) is not distinct from (excluded.epoch, excluded.owner, excluded.backup)
+                       and (m.status = 'starting' or m.owner = $2))",
+};
+
+#[boxed]
+impl Store {
+    /// Remembers the row under which a match begins to run on this node.
+    pub fn hold(&self, row: &MatchRow) {
+        self.with_held(|held| held.hold(row.clone()));
+    }
+
+    /// Remembers a row that was read for a match or a copy of this node, unless a later one is known.
+    pub fn hold_later(&self, row: &MatchRow) {
+        self.with_held(|held| {
+            if row.status == MatchStatus::Running && held.epoch_of(row.id) < Some(row.configuration.epoch) {
+                held.hold(row.clone());
+            }
+        });
+    }
+
+    /// Those of these matches whose remembered row is not of this epoch yet.
+    pub fn held_before(&self, epochs: &BTreeMap<MatchId, u64>) -> Vec<MatchId> {
+        let earlier = |held: &mut Held| {
+            epochs
+                .keys()
+                .copied()
+                .filter(|id| held.epoch_of(*id) < Some(epochs[id]))
+                .collect()
+        };
+        self.with_held(earlier).unwrap_or_default()
+    }
+
+    /// Whether this row of a match that runs here will be written again. Then it has asked for that.
+    pub fn mends(&self, id: MatchId, stored: Option<&MatchRow>) -> bool {
+        let is_ahead = self.with_held(|held| held.live.get(&id).is_some_and(|held| held.is_ahead_of(stored)));
+        is_ahead == Some(true) && self.suspect_loss()
+    }
+
+    /// Holds statements back until the database is inspected and the rows of the matches are compared. False if nobody would do that.
+    pub fn suspect_loss(&self) -> bool {
+        let gate = self.gate().filter(|gate| gate.is_enrolled());
+        gate.inspect(|gate| gate.doubt()).is_some()
+    }
+
+    /// Whether the end of this match was lost, and waits to be written again.
+    pub fn is_ending_again(&self, id: MatchId) -> bool {
+        self.with_held(|held| held.lost_ends.contains_key(&id)) == Some(true)
+    }
+
+    /// Forgets old ends, and the matches that were absent in several calls.
+    pub fn forget_held(&self, has: Has<'_>) {
+        let ids = self.with_held(|held| Vec::from_iter(held.live.keys().copied()));
+        let absent = ids.into_iter().flatten().filter(|id| !has(*id)).collect();
+        self.with_held(|held| {
+            held.miss(&absent);
+            held.forget_ends(boot_ms());
+        });
+    }
+
+    /// Returns the remembered rows that the database lacks, and notes the ends that it lacks.
+    pub async fn lost_rows(&self, has: Has<'_>) -> Result<Vec<MatchRow>, StoreError> {
+        let local = &self.enrolled()?.life;
+        let ends = self.with_held(|held| {
+            held.forget_ends(boot_ms());
+            held.ends.clone()
+        });
+        let (live, ends) = (self.held_matches(has), ends.unwrap_or_default());
+        let ended = ends.iter().map(|end| (&end.of, Some(end)));
+        let all = Vec::from_iter(live.iter().map(|held| (held, None)).chain(ended));
+        let mut lost = BTreeMap::new();
+        for some in all.chunks(ROWS_AT_ONCE) {
+            let ids = Vec::from_iter(some.iter().map(|(held, _)| held.row.id));
+            let rows = inspecting(self.read_matches(&ids)).await?;
+            for (held, end) in some {
+                let (row, stored) = (&held.row, rows.get(&held.row.id));
+                let same = stored.filter(|it| it.status.is_live() && it.configuration == row.configuration);
+                if held.is_ahead_of(stored) || (end.is_some() && same.is_some() && !self.is_ending_again(row.id)) {
+                    lost.insert(row.id, row.clone());
+                    self.with_held(|held| held.lost_ends.extend(end.map(|end| (row.id, Arc::clone(end)))));
+                } else if row.configuration.owner == *local
+                    && same.is_some_and(|it| held.earlier_digests.contains(&it.digest))
+                {
+                    lost.insert(row.id, row.clone());
+                }
+            }
+        }
+        Ok(lost.into_values().collect())
+    }
+
+    /// Writes these rows as those of running matches.
+    pub async fn rewrite_rows(&self, mut rows: Vec<MatchRow>) -> Result<(), StoreError> {
+        let (local, mut names) = (self.enrolled()?.life.name.as_str(), BTreeSet::new());
+        rows.sort_by_key(|row| Reverse(row.created_at_ms));
+        for row in &mut rows {
+            row.name.take_if(|name| !names.insert(name.clone()));
+        }
+        for some in rows.chunks(ROWS_AT_ONCE) {
+            let named = Vec::from_iter(
+                some.iter()
+                    .filter_map(|row| Some((row.name.as_ref()?, row.id, row.created_at_ms))),
+            );
+            if !named.is_empty() {
+                self.mend_with(&FREE_NAMES, vec![Arg::list(named)]).await?;
+            }
+            self.mend_with(&REWRITE, vec![Arg::list(some.iter().map(values)), local.into()])
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Writes the players and claimed names of this node's matches again, and the ends that were lost. May be repeated.
+    pub async fn rewrite_rest(&self, has: Has<'_>) -> Result<(), StoreError> {
+        let ends = self.with_held(|held| Vec::from_iter(held.lost_ends.values().cloned()));
+        let (live, ends) = (self.held_matches(has), ends.unwrap_or_default());
+        let all = live.iter().chain(ends.iter().map(|end| &end.of));
+        let seated = Vec::from_iter(all.flat_map(|held| held.players.iter().map(|player| (held.row.id, *player))));
+        for some in seated.chunks(ROWS_AT_ONCE) {
+            self.note_players(some).await?;
+        }
+        for some in ends.chunks(ENDS_AT_ONCE) {
+            let writing = Vec::from_iter(some.iter().map(|end| self.end_again(end)));
+            futures_util::future::try_join_all(writing).await?;
+        }
+        for HeldMatch { row, names, .. } in &live {
+            for name in names {
+                match self.claim_name(name, row.id, row.configuration.epoch).await {
+                    Ok(()) | Err(ClaimError::Fenced) => {}
+                    Err(ClaimError::Store(error)) => return Err(error),
+                    Err(error) => {
+                        tracing::warn!(target = %row.id, name, %error, "a match has lost a name that it had claimed")
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn with_held<T>(&self, work: impl FnOnce(&mut Held) -> T) -> Option<T> {
+        Some(work(&mut self.inner.enrolled.get()?.held.lock()))
+    }
+
+    async fn end_again(&self, end: &HeldEnd) -> Result<(), StoreError> {
+        let target = end.of.row.id;
+        match self.submit_commits(relay::decode(&end.write)?).await {
+            Err(error) if !error.is_lasting() => return Err(error),
+            Ok((Some(crate::Cas::Done), _)) => tracing::info!(%target, "the end of a match is written again"),
+            Ok(_) | Err(_) => tracing::error!(%target, "the end of a match was lost, and cannot be written again"),
+        }
+        self.with_held(|held| held.lost_ends.remove(&target));
+        Ok(())
+    }
+
+    fn held_matches(&self, has: Has<'_>) -> Vec<HeldMatch> {
+        let all = self.with_held(|held| Vec::from_iter(held.live.values().map(|held| (**held).clone())));
+        all.into_iter().flatten().filter(|held| has(held.row.id)).collect()
+    }
+}
+
+fn values(row: &MatchRow) -> serde_json::Value {
+    let (owner, backup) = (&row.configuration.owner, row.configuration.backup.as_ref());
+    json!([
+        row.id,
+        row.kind,
+        row.name,
+        row.module,
+        row.digest,
+        row.durability,
+        hex(&row.params),
+        row.seed as i64,
+        row.limits,
+        row.invited,
+        row.creator,
+        row.private,
+        owner.name,
+        owner.generation,
+        backup.map(|backup| &backup.name),
+        backup.map(|backup| backup.generation),
+        row.configuration.epoch,
+        row.incarnation,
+        row.created_at_ms
+    ])
+}

@@ -1,0 +1,126 @@
+//! Lets a node that is near the database run whole operations for one that is far from it. `rookery_cluster::relay` carries them.
+//!
+//! A method takes part by the marker `#[near]` and its name in the list below. Every transaction has the marker, so that no lock is held
+//! across a long way, and so do the reads that players wait for, which would otherwise queue for a far node's few connections. Leases
+//! and witnesses do not: they must show that this very node reaches the database.
+
+use std::sync::{Arc, Weak};
+use std::time::Instant;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use rookery_base::share::{Lane, lane};
+use rookery_database::gate::is_inspecting;
+use rookery_protocol::peer;
+use serde::{Deserialize, Serialize};
+
+use crate::{Store, StoreError};
+
+/// The encoded result of an operation. None if this node must run it.
+pub type Asking = BoxFuture<'static, Result<Option<Bytes>, StoreError>>;
+
+/// The encoded result of an operation. None if it cannot be read.
+pub type Serving<'a> = BoxFuture<'a, Option<Bytes>>;
+
+/// The way to a nearer node.
+pub trait Carrier: Send + Sync {
+    fn has_route(&self) -> bool;
+    fn carry(self: Arc<Self>, operation: &'static str, arguments: Bytes) -> Asking;
+}
+
+tokio::task_local! {
+    static HERE: ();
+}
+
+/// Runs work whose operations are not handed on.
+pub fn here<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    HERE.scope((), work)
+}
+
+/// Decodes arguments or a result.
+pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, StoreError> {
+    peer::decode_borrowed(bytes)
+        .map_err(|error| StoreError::away(&format!("has answered through a node in an unknown way: {error}")))
+}
+
+impl Store {
+    /// Only the first call counts.
+    pub fn relay_by(&self, carrier: Weak<dyn Carrier>) {
+        self.inner.carrier.get_or_init(|| carrier);
+    }
+
+    /// Whether this task's operations go to a nearer node.
+    pub fn is_relayed(&self) -> bool {
+        self.carrier().is_some()
+    }
+
+    /// Hands an operation to a nearer node, if there is one.
+    pub fn hand_over(&self, operation: &'static str, arguments: &impl Serialize) -> Option<Asking> {
+        Some(self.observed(self.carrier()?.carry(operation, peer::encode(arguments))))
+    }
+
+    /// Runs an operation that a far node has handed over.
+    pub fn serve_relayed<'a>(&'a self, operation: &str, arguments: &'a [u8]) -> Serving<'a> {
+        match SERVED
+            .iter()
+            .find(|(name, _)| name.strip_suffix("_served") == Some(operation))
+        {
+            Some((_, serve)) => Box::pin(here(serve(self, arguments))),
+            None => Box::pin(std::future::ready(None)),
+        }
+    }
+
+    fn carrier(&self) -> Option<Arc<dyn Carrier>> {
+        let stays = || HERE.try_with(|()| ()).is_ok() || lane() == Lane::Lease || is_inspecting();
+        self.inner
+            .carrier
+            .get()?
+            .upgrade()
+            .filter(|carrier| carrier.has_route() && !stays())
+    }
+
+    fn observed(&self, asking: Asking) -> Asking {
+        let (observe, asked) = (self.inner.observe.clone(), Instant::now());
+        Box::pin(async move {
+            let answer = asking.await;
+            observe.inspect(|observe| observe("relayed", asked.elapsed()));
+            answer
+        })
+    }
+}
+
+type Served = for<'a> fn(&'a Store, &'a [u8]) -> Serving<'a>;
+
+/// The compiler reports a method that is missing here as unused.
+macro_rules! served {
+    ($($method:ident)*) => {
+        const SERVED: &[(&str, Served)] = &[$((stringify!($method), Store::$method)),*];
+    };
+}
+
+served! {
+    add_boards_served add_operator_served append_line_served append_logs_served append_recordings_served apply_effects_served
+    are_apart_served ban_of_served barred_among_served begin_erasure_served board_scores_served claim_account_served
+    claim_backfill_served claim_tickets_served clear_board_served clear_quick_key_served counter_values_served create_match_served
+    create_party_served declare_schedules_served delete_job_served delete_jobs_served delete_provider_token_served
+    delete_void_recordings_served dissolve_dead_pairs_served empty_records_served erase_for_served expire_guest_served
+    expire_invitations_served expire_recordings_served find_board_served find_credential_served find_party_served fold_moves_served
+    forget_board_served forget_effects_served forget_node_served forget_tickets_served friends_of_served get_match_served impose_served
+    join_party_served join_queue_served keep_provider_token_served keep_recording_served key_names_served kick_from_party_served
+    leave_party_served leave_queue_served lift_served lines_before_served link_credential_served list_groups_served list_records_served
+    lose_abandoned_served lose_matches_of_served lose_missing_served lose_unleased_served mark_read_served members_of_served
+    miss_players_served move_module_head_with_served move_provider_key_served namesakes_served notifications_of_served notify_served
+    open_account_served open_gated_account_served parties_of_served pin_to_image_served player_names_served put_module_with_served
+    read_counters_served read_group_served read_inboxes_served read_match_served read_matches_served read_player_served
+    read_receipt_served read_value_served reassign_starting_served relate_served relations_of_served remove_module_served
+    remove_of_owner_served remove_operator_served rename_player_served rename_without_change_served replace_answer_served
+    retake_match_served retry_job_served retry_jobs_served revoke_family_served rotate_served save_images_served save_matches_served
+    scan_values_served see_party_members_served see_players_served see_tickets_served set_running_served settle_ban_served
+    settle_due_bans_served spell_password_key_served start_family_served step_schedule_served submit_commits_served swap_owner_served
+    sweep_audit_served sweep_board_served sweep_commit_keys_served sweep_content_served sweep_effects_served sweep_images_served
+    sweep_inboxes_served sweep_jobs_served sweep_ledger_served sweep_lines_served sweep_matches_served sweep_nodes_served
+    sweep_old_tickets_served sweep_parties_served sweep_relations_served sweep_tickets_served sweep_tokens_served
+    take_over_unleased_served tickets_of_served turn_jobs_served unlink_credentials_served use_tickets_served view_channel_served
+    write_audit_served write_claim_served write_content_served write_off_served write_pin_served write_players_served
+    write_release_served write_swaps_served write_value_served read_numbered_served page_from_served page_around_served settle_scores_served
+}

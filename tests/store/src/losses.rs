@@ -1,0 +1,94 @@
+//! Lost writes on PostgreSQL: the counters that show them, and the rows that are written again.
+
+use super::*;
+
+async fn enrolled(place: &Place, node: &str) -> (Store, NodeLife) {
+    let options = StoreOptions {
+        connections: 1,
+        ..StoreOptions::default()
+    };
+    let store = Store::open(&place.url, options).await.unwrap();
+    let life = super::node(node, register(&store, node).await);
+    store
+        .enroll(&life, &registration(node), Duration::from_secs(3_600))
+        .await
+        .unwrap();
+    store.gate().unwrap().enroll(node, life.generation);
+    (store, life)
+}
+
+async fn run(place: &Place, sql: &'static str) {
+    let pool = sqlx::PgPool::connect(&place.url).await.unwrap();
+    sqlx::raw_sql(sql).execute(&pool).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
+async fn one_lost_commit_stops_the_next_and_shows_to_every_node_that_knew_of_it() {
+    let place = Place::postgres().await;
+    let ((a, life), (b, _)) = (enrolled(&place, "a").await, enrolled(&place, "b").await);
+    a.create_match(new_match()).await.unwrap();
+    // As after a commit whose answer was lost.
+    run(&place, "update write_marks set commits = commits + 1").await;
+    a.create_match(new_match()).await.unwrap();
+    let known = [(life, a.position().unwrap())];
+    assert_eq!(b.inspect(&known).await.unwrap().unwrap().lacks, None);
+
+    run(&place, "update write_marks set commits = commits - 1").await;
+    let refused = new_match();
+    a.create_match(refused.clone()).await.unwrap_err();
+    assert_eq!(
+        (a.gate().unwrap().passage(), b.read_match(refused.id).await.unwrap()),
+        (Passage::Held, None)
+    );
+    let sights = [a.inspect(&[]).await, b.inspect(&known).await].map(|sight| sight.unwrap().unwrap());
+    for (store, sight) in [&a, &b].into_iter().zip(&sights) {
+        store.record_loss(sight, sight.lacks.unwrap(), true).await.unwrap();
+    }
+    assert_eq!(a.inspect(&[]).await.unwrap().unwrap().lacks, None);
+    assert_eq!(a.losses_within(Duration::from_secs(600)).len(), 1);
+    a.gate().unwrap().open(a.gate().unwrap().doubts());
+    a.create_match(refused).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
+async fn in_any_order_the_highest_epoch_stays_a_name_goes_to_the_newest_match_and_an_end_is_final() {
+    let place = Place::postgres().await;
+    let (store, _) = enrolled(&place, "a").await;
+    let old = row(&store, store.create_match(named("hall")).await.unwrap().id).await;
+    let new = MatchRow {
+        id: match_id(),
+        created_at_ms: old.created_at_ms + 1,
+        ..old.clone()
+    };
+    let moved = MatchRow {
+        configuration: new.configuration.next(node("b", 1), Some(node("a", 1))),
+        ..new.clone()
+    };
+    for order in [[&old, &new, &moved], [&moved, &new, &old], [&new, &old, &moved]] {
+        run(&place, "delete from matches").await;
+        for held in order {
+            store.rewrite_rows(vec![held.clone()]).await.unwrap();
+        }
+        let (status, started_at_ms) = (MatchStatus::Running, Some(moved.created_at_ms));
+        assert_eq!(
+            store.get_match("hall").await.unwrap(),
+            Some(MatchRow {
+                status,
+                started_at_ms,
+                ..moved.clone()
+            })
+        );
+    }
+    store.finish_match(end_of(old.id, 1)).await.unwrap();
+    let late = MatchRow {
+        id: old.id,
+        name: None,
+        ..moved
+    };
+    store.hold(&late);
+    assert_eq!(store.lost_rows(&|_| true).await.unwrap(), []);
+    store.rewrite_rows(vec![late]).await.unwrap();
+    assert_eq!(row(&store, old.id).await.status, MatchStatus::Ended);
+}
