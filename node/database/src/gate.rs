@@ -19,13 +19,13 @@ use crate::StoreError;
 pub(crate) const MARK_BEHIND: &str = "RK001";
 
 /// An expression that tells one database of one running server from all others. Any role may evaluate it.
-#[macro_export]
 macro_rules! instance {
     () => {
         "(select (extract(epoch from pg_postmaster_start_time()) * 1000000)::bigint + oid::bigint
           from pg_database where datname = current_database())"
     };
 }
+pub(crate) use instance;
 
 tokio::task_local! {
     static INSPECTING: ();
@@ -99,7 +99,7 @@ impl Gate {
         self.state.borrow().passage
     }
 
-    /// The [`instance!`] that was reached last.
+    /// Names the database and the run of the server that was reached last.
     pub fn instance(&self) -> i64 {
         self.state.borrow().instance
     }

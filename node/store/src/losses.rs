@@ -12,7 +12,6 @@ use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
 use rookery_database::gate::{Gate, inspecting};
-use rookery_database::instance;
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::lineage::{Position, Primary};
 use schemars::JsonSchema;
@@ -75,17 +74,14 @@ const CHOOSE: Sql = Sql::both(
 /// that misses a write has made none since, so the loss begins after its last one that is left. `pg_restore` adds foreign keys last.
 const INSPECT: Sql = Sql {
     sqlite: "select 1",
-    postgres: concat!(
-        "with behind (node, generation, to_at) as (
+    postgres: "with behind (node, generation, to_at) as (
              select v ->> 0, (v ->> 1)::bigint, (v ->> 4)::bigint from jsonb_array_elements($1::jsonb) as r (v)
              where (v ->> 3)::bigint > coalesce((select commits from write_marks
                  where node = v ->> 0 and generation = (v ->> 1)::bigint and slot = (v ->> 2)::bigint), 0)
              union
              select $2, $3, $5::bigint where not exists (
                  select 1 from nodes where name = $2 and (generation > $3 or generation = $3 and renewal >= $4)))
-         select ",
-        instance!(),
-        " as instance, current_setting('transaction_read_only') = 'off'
+         select current_setting('transaction_read_only') = 'off'
                  and exists (select 1 from pg_constraint where conrelid = 'saves'::regclass and contype = 'f') as is_usable,
              (select origin from lineage) as origin, (select chosen_at from lineage) as chosen_at,
              (select max(number) from write_losses) as losses, (select schema_version from meta) as schema_version,
@@ -96,8 +92,7 @@ const INSPECT: Sql = Sql {
                  (select max(renewed_at) from nodes n
                   where renewed_at > 0 and (n.name = b.node and n.generation = b.generation or renewed_at < b.generation))
              )), min(generation)) as from_at
-         from behind b"
-    ),
+         from behind b",
 };
 
 /// The timeline of the checkpoint would lag behind a promotion. Some managed servers refuse these functions.
@@ -235,14 +230,14 @@ impl Store {
             losses: 0,
             counters,
         };
-        let row = match inspecting(urgently(self.read("inspect", &INSPECT, args))).await {
+        let (instance, row) = match self.ask_server(&INSPECT, args).await {
             Err(StoreError::Statement { .. }) if inspecting(self.has_older_schema()).await? => return Ok(Some(sight)),
-            rows => first(rows?)?,
+            answer => answer?,
         };
         if !row.get::<bool>("is_usable")? {
             return Ok(None);
         }
-        let (instance, before) = (row.get("instance")?, enrolled.last_seen.lock().0);
+        let before = enrolled.last_seen.lock().0;
         let timeline = if before.instance == instance {
             before.timeline
         } else {
@@ -312,13 +307,25 @@ impl Store {
     }
 
     async fn timeline(&self, instance: i64) -> Result<Option<(i64, u32)>, StoreError> {
-        let row = match inspecting(urgently(self.read("inspect", &TIMELINE, args![]))).await {
-            _ if self.gate().is_some_and(|gate| gate.instance() != instance) => return Err(StoreError::Busy),
+        let row = match self.ask_server(&TIMELINE, args![]).await {
+            Ok((answering, _)) if answering != instance => return Err(StoreError::away("has changed again")),
             Err(StoreError::Statement { .. }) => return Ok(None),
-            rows => first(rows?)?,
+            answer => answer?.1,
         };
         let timeline = u32::from_str_radix(&row.get::<String>("timeline")?, 16);
         Ok(Some(row.get("system_identifier")?).zip(timeline.ok()))
+    }
+
+    /// Returns one row, and the instance that it is from.
+    async fn ask_server(&self, sql: &Sql, args: Vec<Arg>) -> Result<(i64, Row), StoreError> {
+        let reached = || self.gate().map_or(0, Gate::instance);
+        loop {
+            let instance = reached();
+            let rows = inspecting(urgently(self.read("inspect", sql, args.clone()))).await?;
+            if reached() == instance {
+                return Ok((instance, first(rows)?));
+            }
+        }
     }
 
     async fn mend_with(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {

@@ -10,10 +10,10 @@ use sqlx::{AssertSqlSafe, Either, Execute, Executor, PgConnection, Postgres, Row
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::{Pool, Sessions, Slot, recovery, timeouts};
-use crate::gate::MARK_BEHIND;
+use crate::StoreError;
+use crate::gate::{MARK_BEHIND, instance};
 use crate::timing::progress;
 use crate::turns::Turns;
-use crate::{StoreError, instance};
 
 /// A pooler can change its server under an open connection, so each transaction asks which one it has.
 const BEGIN_POOLED: &str = concat!(

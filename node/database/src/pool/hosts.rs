@@ -12,10 +12,10 @@ use sqlx::postgres::PgConnectOptions;
 use sqlx::{PgConnection, Row};
 
 use super::{Sessions, timeouts};
+use crate::StoreError;
 use crate::connect::Target;
-use crate::gate::{Gate, is_inspecting};
+use crate::gate::{Gate, instance, is_inspecting};
 use crate::timing::{CONNECTING_TRIPS, progress};
-use crate::{StoreError, instance};
 
 /// How long a host may take beyond its round trips, before the others count.
 const HEAD_START: Duration = Duration::from_millis(750);
