@@ -156,6 +156,19 @@ tests:
             exp_annotations:
               summary: "3 matches of a have no backup"
               action: "`rookery match list` shows which. Look for nodes that are full, older, or cannot compile the module."
+  - name: ends that wait
+    interval: 10s
+    input_series:
+      - {series: 'rookery_match_ends_overdue{job="rookery",instance="a"}', values: "2x9"}
+      - {series: 'rookery_match_ends_overdue{job="rookery",instance="b"}', values: "0x4 1x4"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: RookeryMatchEndsOverdue
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery, instance: a}
+            exp_annotations:
+              summary: "2 matches of a are over and not paid"
+              action: "Their ends wait for the database. Keep the node running until it reaches it: `rookery status` and the node's log say more."
   - name: matches that are not being saved
     interval: 10s
     input_series:
@@ -280,8 +293,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: rookery, instance: a}
             exp_annotations:
-              summary: "a hears no other node"
-              action: "It reaches the database, and takes no players. Is its peer port open for UDP, and are its seeds right?"
+              summary: "a is cut off"
+              action: "It takes no players, and its /readyz says why. Is its peer port open for UDP, and are its seeds right?"
       - eval_time: 6m
         alertname: RookeryMatchesStranded
         exp_alerts:

@@ -97,6 +97,14 @@ groups:
         annotations:
           summary: "{{ $value }} matches of {{ $labels.instance }} have no backup"
           action: "`rookery match list` shows which. Look for nodes that are full, older, or cannot compile the module."
+      - alert: RookeryMatchEndsOverdue
+        expr: rookery_match_ends_overdue > 0
+        for: 30s
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $value }} matches of {{ $labels.instance }} are over and not paid"
+          action: "Their ends wait for the database. Keep the node running until it reaches it: `rookery status` and the node's log say more."
       - alert: RookeryMatchesUnsaved
         expr: rookery_matches_unsaved > 0
         for: 2m
@@ -111,8 +119,8 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "{{ $labels.instance }} hears no other node"
-          action: "It reaches the database, and takes no players. Is its peer port open for UDP, and are its seeds right?"
+          summary: "{{ $labels.instance }} is cut off"
+          action: "It takes no players, and its /readyz says why. Is its peer port open for UDP, and are its seeds right?"
       - alert: RookeryMatchesStranded
         expr: max by (job) (rookery_matches_stranded) > 0
         for: 1m

@@ -34,7 +34,9 @@ pub use encode::{encode_match_ack, encode_match_applied, encode_match_data};
 pub use function::{CounterMessage, CounterRequest, FunctionMessage, FunctionRequest};
 pub use json_text::JsonText;
 pub use leaderboard::{LeaderboardEntry, LeaderboardPage, LeaderboardQuery, LeaderboardRequest};
-pub use matches::{Departure, JoinRole, LastCommits, LeaveReason, ListedMatch, MatchJoined, PlayerInfo, Role};
+pub use matches::{
+    Departure, JoinRole, LastCommits, LeaveReason, ListedMatch, MatchJoined, PlayerInfo, Role, Settlement,
+};
 pub use message::ServerMessage;
 pub use notification::{Notification, NotificationMessage, NotificationPage, NotificationRequest};
 pub use payload::{Encoding, Payload, PayloadCodec, PayloadOut};

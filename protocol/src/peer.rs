@@ -445,6 +445,8 @@ pub enum PeerRequest {
     Disconnect { player: PlayerId, reason: String },
     /// A player was banned, unbanned or erased. A node that misses this reads it from the store within seconds.
     Access(players::PlayerAccess),
+    /// These sign-ins were revoked. A node that misses this reads it from the store within seconds. Nodes of 0.3.0 do not know it.
+    SignedOut { families: Vec<String> },
     /// Drain: move everything away and leave the cluster within this time.
     Drain { deadline_ms: u64 },
     /// Lines of a `dm:` channel whose players may be connected to the receiver. Answered when the lines are queued for them. May be repeated.
@@ -692,6 +694,12 @@ pub struct NodeSummary {
     /// Its matches that should have a backup and have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_backup: Option<u64>,
+    /// Its matches whose backup is in another region.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backups_overseas: Option<u64>,
+    /// Its matches that have been over for seconds, and whose ends are not written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ends_overdue: Option<u64>,
     /// Its zones and `stored` matches that are not being saved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsaved: Vec<AffectedMatches>,

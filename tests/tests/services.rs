@@ -10,6 +10,7 @@ mod services {
     mod issuer;
     mod jobs;
     mod leaderboards;
+    mod lost_writes;
     mod matchmaking;
     mod operator_tokens;
     mod players;

@@ -26,4 +26,5 @@ mod upgrade {
     mod scripts;
     mod secrets;
     mod senders;
+    mod sign_ins;
 }

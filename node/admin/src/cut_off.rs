@@ -1,4 +1,6 @@
 //! Sends the players of a node that is cut off to the other nodes. `cluster::roll` decides when it is.
+//!
+//! A node that lacks the store too keeps its players for as long as the others wait for a silent region. After that no win would be paid.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,9 +15,12 @@ const CHECK_EVERY: Duration = Duration::from_millis(250);
 /// Runs until the node stops.
 #[boxed]
 pub async fn send_players_on(hub: Arc<Hub>) {
+    let timing = hub.context().config().timing();
+    let awaited_ms = timing.pair_lease_ms - timing.unsupported_ms();
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
-        if hub.member().standing() != Standing::CutOff {
+        let is_given_up = hub.member().unsupported_for_ms() >= Some(awaited_ms);
+        if hub.member().standing() != Standing::CutOff && !is_given_up {
             continue;
         }
         let mut nodes = hub.member().unheard_urls();

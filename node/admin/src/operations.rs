@@ -272,6 +272,9 @@ impl Operations for Operator {
                     awaiting_room: summary
                         .and_then(|summary| summary.awaiting_room)
                         .filter(|count| *count > 0),
+                    backups_overseas: summary.and_then(|summary| summary.backups_overseas),
+                    ends_overdue: summary.and_then(|summary| summary.ends_overdue),
+                    store_rtt_ms: rookery_cluster::facts::store_distance_of(member).map(in_ms),
                     others_lack: summary.and_then(|summary| summary.others_lack.clone()),
                     outdated: rookery_cluster::facts::outdated_on(member).map(str::to_owned).collect(),
                     zone: member.facts.get(rookery_cluster::facts::ZONE).cloned(),

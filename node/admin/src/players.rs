@@ -3,6 +3,7 @@
 //! A change is stored first. Then all nodes are told, which only saves them the seconds until they read it. `http` has the calls by which
 //! players export and erase themselves, and `upkeep` what goes on by itself.
 
+mod access;
 mod export;
 pub mod http;
 pub mod upkeep;

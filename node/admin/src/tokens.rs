@@ -2,14 +2,15 @@
 //!
 //! One task reads the whole list when it has changed, and requests only look at the copy. An unknown token makes the task read too, but never
 //! more than four times a second, so guessing does not load the database. While the database is away the copy stays, and is marked as stale.
+//! A token that has left the list never counts again, even if a database that has lost writes brings it back.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use ring::digest;
 use rookery_boxed::boxed;
-use rookery_store::{OperatorRow, Sign, Store};
+use rookery_store::{OPERATORS_MAX, OperatorRow, Sign, Store, StoreError};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -76,9 +77,10 @@ impl Tokens {
 
     /// Reads the tokens until it is cancelled.
     pub async fn run(self: Arc<Self>) {
+        let mut revoked = VecDeque::new();
         loop {
             let began = Some(Instant::now());
-            let read = self.store.list_operators().await;
+            let read = self.read(&mut revoked).await;
             let mark = read.as_ref().ok().map(|rows| rows.iter().map(OperatorRow::mark).sum());
             self.known.send_modify(|known| {
                 known.tried_at = began;
@@ -93,6 +95,25 @@ impl Tokens {
                 () = async { sleep(READ_GAP).await; self.wanted.notified().await } => {}
             }
         }
+    }
+
+    /// Reads the list, and revokes again what has come back. `revoked` has the hashes of the last tokens that have left it.
+    async fn read(&self, revoked: &mut VecDeque<String>) -> Result<Vec<OperatorRow>, StoreError> {
+        let rows = self.store.list_operators().await?;
+        let mut gone: Vec<String> = self.known.borrow().by_hash.keys().cloned().collect();
+        gone.retain(|hash| rows.iter().all(|row| row.hash != *hash));
+        // The table is empty for a moment while a dump is restored.
+        if gone.len() == 1 || !rows.is_empty() {
+            revoked.extend(gone);
+            revoked.drain(..revoked.len().saturating_sub(OPERATORS_MAX as usize));
+        }
+        let (back, valid): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| revoked.contains(&row.hash));
+        for OperatorRow { name, .. } in back {
+            if self.store.remove_operator(&name).await? {
+                tracing::warn!(name, "a revoked operator's token had come back, and is revoked again");
+            }
+        }
+        Ok(valid)
     }
 
     /// Returns when the database may have other tokens than those with this mark.

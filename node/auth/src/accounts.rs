@@ -8,13 +8,17 @@ mod claim;
 mod device;
 mod gates;
 mod linking;
+mod refresh;
+mod rewriting;
 mod sanctions;
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use futures_util::future::try_join_all;
 use governor::clock::{Clock, DefaultClock};
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
 use parking_lot::{Mutex, RwLock};
@@ -23,10 +27,10 @@ use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::peer::players::Access;
 use rookery_store::{
-    Account, AccountOutcome, Claimant, CredentialKind, NewAccount, NewCredential, NewFamily, OnExisting, Player,
-    Rotation, ShownToken, Sign, Store, StoreError,
+    Account, AccountOutcome, Claimant, CredentialKind, CredentialRow, NewAccount, NewCredential, NewFamily, OnExisting,
+    Player, Sign, Store, StoreError,
 };
-use tokio::sync::watch;
+use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
 pub use self::admission::Admission;
@@ -42,6 +46,8 @@ use super::name;
 use super::password::Passwords;
 use super::providers::Providers;
 use super::rates::rate_limit_key;
+use super::recent::Recent;
+use super::repeat_window::RepeatWindow;
 use super::revoked::Revoked;
 use super::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, REVOKED_FOR, RefreshToken, ResumeToken, Tokens};
 
@@ -56,8 +62,8 @@ const REVOCATIONS_OVERLAP_MS: u64 = 10_000;
 
 const SWEEP_EVERY: Duration = Duration::from_secs(600);
 
-/// A client that lost the answer to a refresh may repeat it within this time. Later the old token is taken for stolen.
-const REFRESH_REPEAT_WITHIN: Duration = Duration::from_secs(30);
+/// Sign-outs that wait to be announced. The other nodes read those beyond it from the store.
+const SIGN_OUTS_MAX: usize = 1_024;
 
 /// The most players of an external issuer that are kept in memory. Beyond it all are dropped and read from the store
 /// again.
@@ -103,6 +109,11 @@ pub struct IssuedTokens {
 pub struct Accounts {
     store: Store,
     tokens: Tokens,
+    sign_outs: broadcast::Sender<String>,
+    recent: Mutex<Recent>,
+    repeats: Mutex<RepeatWindow>,
+    /// A node of 0.3.0 is in the cluster.
+    has_older_nodes: AtomicBool,
     revoked: Revoked,
     barred: RwLock<Barred>,
     /// The players whose sessions are not noted in the store yet.
@@ -151,6 +162,10 @@ impl Accounts {
         let accounts = Self {
             store,
             tokens: Tokens::new(&options.keys),
+            sign_outs: broadcast::Sender::new(SIGN_OUTS_MAX),
+            recent: Mutex::default(),
+            repeats: Mutex::default(),
+            has_older_nodes: AtomicBool::new(false),
             revoked: Revoked::new(REVOKED_FOR),
             barred: RwLock::default(),
             seen: Mutex::default(),
@@ -182,10 +197,16 @@ impl Accounts {
     async fn keep_revocations(&self, shutdown: CancellationToken) {
         let mut since_ms = 0;
         let mut swept_at = Instant::now();
+        let mut losses = self.store.losses();
         loop {
             let pulse = tokio::select! {
                 () = shutdown.cancelled() => return,
                 pulse = self.store.pulse(Sign::Access, READ_REVOCATIONS_EVERY) => pulse,
+                // It is another server, whose clock may be behind.
+                Ok(()) = losses.changed() => {
+                    since_ms = 0;
+                    None
+                }
             };
             let read = match pulse.filter(|pulse| pulse.mark < since_ms) {
                 Some(unchanged) => Ok(unchanged.now_ms),
@@ -200,6 +221,7 @@ impl Accounts {
                 swept_at = Instant::now();
                 self.revoked.forget_old(swept_at);
                 self.forget_barred(swept_at);
+                self.recent.lock().forget_old();
                 self.limiter.retain_recent();
                 let keep_ms = u64::try_from(REVOKED_FOR.as_millis()).expect("a day is short");
                 if let Err(error) = self.store.sweep_tokens(keep_ms).await {
@@ -336,15 +358,11 @@ impl Accounts {
             OpenPolicy::Closed => return Err(CLOSED),
             OpenPolicy::External { .. } => return Err(EXTERNAL),
         }
-        let keys = name::keys(name);
-        let name = checked_name(name)?;
+        let (given, name) = (name, checked_name(name)?);
         check_password(password)?;
         // Checked first, because hashing is expensive.
-        for key in &keys {
-            let holder = self.store.find_credential(CredentialKind::Password, key).await?;
-            if holder.is_some() {
-                return Err(AuthError::NameTaken);
-            }
+        if !self.accounts_named(given).await?.is_empty() {
+            return Err(AuthError::NameTaken);
         }
         let secret = self.passwords.hash(password.to_owned()).await?;
         let credential = NewCredential {
@@ -387,10 +405,7 @@ impl Accounts {
             checked_name(name)?;
         }
         check_password(password)?;
-        let mut accounts = Vec::new();
-        for key in name::keys(name) {
-            accounts.extend(self.store.find_credential(CredentialKind::Password, &key).await?);
-        }
+        let mut accounts = self.accounts_named(name).await?;
         accounts.dedup_by_key(|account| account.player.id);
         if accounts.is_empty() {
             // Takes as long as for an existing account, so that the time does not reveal which names exist.
@@ -405,6 +420,15 @@ impl Accounts {
         Err(AuthError::WrongCredentials)
     }
 
+    /// The accounts with a password under any spelling of this name.
+    async fn accounts_named(&self, name: &str) -> Result<Vec<CredentialRow>, StoreError> {
+        let (keys, mut finding) = (name::keys(name), Vec::new());
+        for key in &keys {
+            finding.push(self.store.find_credential(CredentialKind::Password, key));
+        }
+        Ok(try_join_all(finding).await?.into_iter().flatten().collect())
+    }
+
     async fn verify_password(&self, password: &str, secret: Option<String>) -> Result<bool, AuthError> {
         for form in name::passwords(password) {
             if self.passwords.verify(form, secret.clone()).await? {
@@ -412,37 +436,6 @@ impl Accounts {
             }
         }
         Ok(false)
-    }
-
-    /// Replaces a refresh token by its successor. If it was replaced before, somebody else has a copy, and the whole
-    /// sign-in is revoked.
-    pub async fn refresh(&self, refresh_token: &str) -> Result<IssuedTokens, AuthError> {
-        let presented = RefreshToken::parse(refresh_token)?;
-        let hash = presented.hash();
-        let family = &presented.family;
-        self.unless_banned(Claimant::RefreshToken { family, hash: &hash })
-            .await?;
-        let successor = self.tokens.successor(&presented);
-        let other = self.tokens.other_successor(&presented);
-        let other_hash = other.as_ref().map(RefreshToken::hash);
-        let asked = ShownToken {
-            family: &presented.family,
-            hash: &hash,
-            other_successor: other_hash.as_deref(),
-            repeat_within_ms: u64::try_from(REFRESH_REPEAT_WITHIN.as_millis()).expect("half a minute is short"),
-        };
-        match self.store.rotate(&asked, &new_family(&successor)).await? {
-            Rotation::Done(player) => Ok(self.issue_tokens(player, &successor)),
-            Rotation::DoneByOther(player) => {
-                Ok(self.issue_tokens(player, &other.expect("it is what the store was asked about")))
-            }
-            Rotation::Unknown => Err(TokenError::Expired.into()),
-            Rotation::Reused => {
-                tracing::info!("a refresh token was shown twice, its sign-in is revoked");
-                self.revoked.add([presented.family], Instant::now());
-                Err(TokenError::Revoked.into())
-            }
-        }
     }
 
     /// Revokes a sign-in: its refresh token at once, its access tokens on all nodes within seconds.
@@ -461,8 +454,24 @@ impl Accounts {
 
     async fn end_family(&self, family: &str) -> Result<(), AuthError> {
         self.store.revoke_family(family).await?;
-        self.revoked.add([family.to_owned()], Instant::now());
+        self.signed_out(family);
         Ok(())
+    }
+
+    fn signed_out(&self, family: &str) {
+        self.learn_sign_outs(vec![family.to_owned()]);
+        // It fails only if nobody listens.
+        let _ = self.sign_outs.send(family.to_owned());
+    }
+
+    /// The sign-ins that are revoked through this node from now on.
+    pub fn sign_outs(&self) -> broadcast::Receiver<String> {
+        self.sign_outs.subscribe()
+    }
+
+    /// Takes sign-ins that were revoked.
+    pub fn learn_sign_outs(&self, families: Vec<String>) {
+        self.revoked.add(families, Instant::now());
     }
 
     async fn open_account(&self, opening: Opening) -> Result<IssuedTokens, AuthError> {
@@ -471,13 +480,16 @@ impl Accounts {
 
     /// Opens an account under the first of the `offered` names that the game allows, or else under that of `opening`.
     async fn open_account_named(&self, opening: Opening, offered: Vec<String>) -> Result<IssuedTokens, AuthError> {
-        if opening.on_existing == OnExisting::Adopt {
-            self.unless_holder_banned(opening.credential.as_ref()).await?;
-        }
+        let credential = opening.credential.clone();
         let token = RefreshToken::first().map_err(|_| AuthError::Hashing)?;
         let account = opening.into_account(Some(new_family(&token)));
         match self.open_gated(account, offered).await? {
-            AccountOutcome::Opened(account) => Ok(self.issue_tokens(account.player, &token)),
+            AccountOutcome::Opened(Account { player, is_new }) => {
+                self.recent
+                    .lock()
+                    .signed_in(&player, credential.filter(|_| is_new), Some(&token));
+                Ok(self.issue_tokens(player, &token))
+            }
             AccountOutcome::Taken => Err(AuthError::NameTaken),
         }
     }
@@ -486,6 +498,7 @@ impl Accounts {
         self.unless_banned(Claimant::Player(player.id)).await?;
         let token = RefreshToken::first().map_err(|_| AuthError::Hashing)?;
         self.store.start_family(player.id, &new_family(&token)).await?;
+        self.recent.lock().signed_in(&player, None, Some(&token));
         Ok(self.issue_tokens(player, &token))
     }
 
@@ -528,8 +541,12 @@ impl Accounts {
             }),
             on_existing: OnExisting::Adopt,
         };
+        let credential = opening.credential.clone();
         match self.store.open_account(opening.into_account(None)).await? {
-            AccountOutcome::Opened(Account { player, .. }) => {
+            AccountOutcome::Opened(Account { player, is_new }) => {
+                self.recent
+                    .lock()
+                    .signed_in(&player, credential.filter(|_| is_new), None);
                 let mut known = known.lock();
                 if known.len() >= KNOWN_SUBJECTS_MAX {
                     known.clear();

@@ -50,6 +50,16 @@ impl Barred {
         }
     }
 
+    /// The latest change of each player.
+    pub(super) fn all(&self) -> Vec<PlayerAccess> {
+        let change = |(player, entry): (&PlayerId, &Entry)| PlayerAccess {
+            player: *player,
+            changed_ms: entry.changed_ms,
+            access: entry.access.clone(),
+        };
+        self.players.iter().map(change).collect()
+    }
+
     /// Drops the entries that were learned longer ago than this, and returns their players.
     pub(super) fn forget_old(&mut self, now: Instant, keep_for: Duration) -> Vec<PlayerId> {
         let is_old = |_: &PlayerId, entry: &mut Entry| now.duration_since(entry.learned_at) >= keep_for;

@@ -100,7 +100,7 @@ fn any_token(text: &str) {
     drop(keys.external.check(text));
     if let Ok(refresh) = RefreshToken::parse(text) {
         assert_eq!(refresh.to_text(), text);
-        let next = keys.tokens.successor(&refresh);
+        let next = keys.tokens.refresh.successor(&refresh);
         assert_eq!(RefreshToken::parse(&next.to_text()).ok(), Some(next));
         assert_ne!(refresh.hash(), text);
     }

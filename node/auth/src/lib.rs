@@ -19,6 +19,8 @@ pub mod name;
 mod password;
 mod providers;
 mod rates;
+mod recent;
+mod repeat_window;
 mod revoked;
 mod token;
 

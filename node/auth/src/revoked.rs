@@ -27,6 +27,13 @@ impl Revoked {
         self.families.read().expect("no holder panics").contains_key(family)
     }
 
+    /// All families, the latest first.
+    pub(super) fn all(&self) -> Vec<String> {
+        let mut all = Vec::from_iter(self.families.read().expect("no holder panics").clone());
+        all.sort_unstable_by_key(|(_, added_at)| std::cmp::Reverse(*added_at));
+        all.into_iter().map(|(family, _)| family).collect()
+    }
+
     pub(super) fn add(&self, families: impl IntoIterator<Item = String>, now: Instant) {
         let mut known = self.families.write().expect("no holder panics");
         let before = known.len();

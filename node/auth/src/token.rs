@@ -2,18 +2,21 @@
 //!
 //! Access and resume tokens are JWTs (HS256). Each kind has its own keys, so that one is not accepted as the other, and
 //! every node that has the cluster secret can check them. Refresh tokens are opaque: a family and a secret, of which
-//! the store has only the hash.
+//! the store has only the hash. `chain` has how one follows from another.
+
+mod chain;
 
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
-use ring::{digest, hmac};
+use ring::digest;
 use rookery_protocol::{NodeName, PlayerId, SessionId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use self::chain::Chain;
 use super::error::{KeyError, TokenError};
 use super::key::{TokenKeys, derive, random};
 
@@ -85,8 +88,7 @@ struct ResumeClaims {
 pub struct Tokens {
     access: PurposeKeys,
     resume: PurposeKeys,
-    refresh: hmac::Key,
-    refresh_next: Option<hmac::Key>,
+    pub(super) refresh: Chain,
     validation: Validation,
 }
 
@@ -138,12 +140,11 @@ impl Tokens {
         validation.validate_exp = false;
         validation.validate_aud = false;
         validation.required_spec_claims.clear();
-        let refresh = |key: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, &derive(key, b"refresh"));
+
         Self {
             access: PurposeKeys::new(keys, b"access"),
             resume: PurposeKeys::new(keys, b"resume"),
-            refresh: refresh(&keys.current),
-            refresh_next: keys.next.as_ref().map(|next| refresh(next)),
+            refresh: Chain::new(keys),
             validation,
         }
     }
@@ -191,26 +192,6 @@ impl Tokens {
             node: claims.node,
         };
         Ok((token, authenticated_s))
-    }
-
-    /// The next refresh token. It is computed and not random, so that a client that lost the answer can ask again and
-    /// gets the same one.
-    pub(super) fn successor(&self, presented: &RefreshToken) -> RefreshToken {
-        successor(&self.refresh, presented)
-    }
-
-    /// The same as computed by a node that signs with the other secret, while the secret is being replaced. A client
-    /// that lost the answer because that node restarted may ask here.
-    pub(super) fn other_successor(&self, presented: &RefreshToken) -> Option<RefreshToken> {
-        let key = self.refresh_next.as_ref()?;
-        Some(successor(key, presented))
-    }
-}
-
-fn successor(key: &hmac::Key, presented: &RefreshToken) -> RefreshToken {
-    RefreshToken {
-        family: presented.family.clone(),
-        secret: BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(key, presented.to_text().as_bytes())),
     }
 }
 

@@ -435,7 +435,7 @@ metrics! {
         "rookery_matches_awaiting_room",
         "Matches that this node took over and keeps as copies, because no node has room to run them.",
     );
-    pub cut_off: IntGauge = gauge("rookery_cut_off", "1 while this node hears none of the nodes that the database shows alive, and takes no players.");
+    pub cut_off: IntGauge = gauge("rookery_cut_off", "1 while this node takes no players, because it hears none of the nodes that the database shows alive, or reaches neither the database nor a majority.");
     cpu_seconds: Counter = seconds("rookery_cpu_seconds_total", "Processor time that this node's process has used, in all threads.");
     pub processors: IntGauge = gauge("rookery_processors", "Processors that this node may use. A quota of its cgroup counts in whole ones.");
     pub memory_limit: IntGauge = gauge("rookery_memory_limit_bytes", "The memory that this node plans with (limits.memory); 0 if none is known.");
@@ -610,6 +610,14 @@ metrics! {
     pub matches_ending: IntGauge = gauge(
         "rookery_matches_ending",
         "Matches that are over, and whose record waits for their last writes, their last mail or the store.",
+    );
+    pub ends_overdue: IntGauge = gauge("rookery_match_ends_overdue", "Matches that have been over for 5 s or more, and whose result and prizes are not written.");
+    pub results_unconfirmed: IntGauge = gauge("rookery_results_unconfirmed", "Results that sessions on this node have heard as unconfirmed, and that are not settled.");
+    pub results_lost: IntCounter = counter("rookery_results_lost_total", "Times that a session was told that an unconfirmed result does not count.");
+    pub backups_overseas: IntGauge = gauge("rookery_backups_overseas", "Matches of this node whose backup is in another region.");
+    pub access_rewritten: IntCounter = counter(
+        "rookery_access_rewritten_total",
+        "Accounts, sign-ins, sign-outs, bans and erasures that the database had lost, and that this node has written again.",
     );
 
     job_attempts: IntCounterVec = counters_from(

@@ -63,6 +63,8 @@ fn print(cluster: &ClusterView, queues: &Result<Vec<QueueView>, Refusal>, verbos
     let mut problems: Vec<String> = cluster.nodes.iter().filter_map(problem).collect();
     problems.extend(cluster.nodes.iter().filter_map(clock_line));
     problems.extend(cluster.nodes.iter().filter_map(backup_line));
+    problems.extend(cluster.nodes.iter().filter_map(overseas_line));
+    problems.extend(cluster.nodes.iter().filter_map(ends_line));
     problems.extend(cluster.nodes.iter().flat_map(save_lines));
     problems.extend(cluster.nodes.iter().flat_map(room_lines));
     problems.extend(cluster.nodes.iter().filter_map(outdated_line));
@@ -122,6 +124,20 @@ fn backup_line(node: &NodeView) -> Option<String> {
     Some(format!(
         "{}: no backup for {count} of its zones, replicated and stored matches",
         node.name
+    ))
+}
+
+fn overseas_line(node: &NodeView) -> Option<String> {
+    let (name, count) = (&node.name, node.backups_overseas?);
+    Some(format!(
+        "{name}: {count} of its matches have their backup overseas, which delays every output; add a node to its region"
+    ))
+}
+
+fn ends_line(node: &NodeView) -> Option<String> {
+    let (name, count) = (&node.name, node.ends_overdue?);
+    Some(format!(
+        "{name}: the ends of {count} matches wait to be written, their prizes are not paid yet"
     ))
 }
 
@@ -188,6 +204,8 @@ fn nodes_table(nodes: &[NodeView], verbose: bool) -> String {
     let mut header = vec!["NODE", "STATE", "FOR", "VERSION", "SESSIONS", "MATCHES", "RTT MS"];
     let has_regions = nodes.iter().any(|node| node.region.is_some());
     header.extend(has_regions.then_some("REGION"));
+    let has_distances = nodes.iter().any(|node| node.store_rtt_ms.is_some());
+    header.extend(has_distances.then_some("STORE MS"));
     if verbose {
         header.extend([
             "HEARD",
@@ -213,6 +231,7 @@ fn nodes_table(nodes: &[NodeView], verbose: bool) -> String {
             or_dash(node.rtt_ms.map(|rtt_ms| format!("{rtt_ms:.2}"))),
         ];
         row.extend(has_regions.then(|| or_dash(node.region.as_deref())));
+        row.extend(has_distances.then(|| or_dash(node.store_rtt_ms)));
         if verbose {
             row.extend([
                 or_dash(node.heard_ms.map(short)),

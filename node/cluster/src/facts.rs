@@ -158,6 +158,14 @@ pub fn has_module(member: &Member, digest: &Digest) -> bool {
         .is_some_and(|modules| modules.contains(&short(digest)))
 }
 
+/// Whether a member runs 0.3.0 or an earlier release.
+pub fn is_before_0_4(member: &Member) -> bool {
+    let version = member.facts.get("ver").map_or("", String::as_str);
+    ["0.1.", "0.2.", "0.3."]
+        .iter()
+        .any(|release| version.starts_with(release))
+}
+
 pub fn outdated_fact(names: &[String]) -> String {
     names[..names.len().min(OUTDATED_MAX)].join(",")
 }

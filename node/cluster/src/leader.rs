@@ -53,7 +53,7 @@ pub struct LeaseState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
     Wake,
-    /// Whether this node may lead, which it may while it is ready.
+    /// Whether this node may lead, which it may while it is ready and leaves the lease to no nearer node.
     Eligible(bool),
     /// The node drains or stops, and never leads again.
     Resign,

@@ -4,7 +4,9 @@
 pub mod channels;
 pub mod clocks;
 pub mod context;
+pub mod deference;
 pub mod directory;
+pub mod distance;
 pub mod draining;
 pub mod facts;
 pub mod leader;

@@ -26,6 +26,8 @@ const TRUSTED_POLL: Duration = Duration::from_millis(50);
 pub struct LocalMember {
     pub(super) context: Arc<NodeContext>,
     joined: AtomicBool,
+    /// Since when this node has reached neither the store nor a majority.
+    pub(super) unsupported_since_ms: Mutex<Option<u64>>,
     region: Option<String>,
     draining: Draining,
     pub(super) roll: Roll,
@@ -36,10 +38,15 @@ pub struct LocalMember {
 #[boxed]
 impl LocalMember {
     pub fn new(context: Arc<NodeContext>) -> Self {
+        let region = zone_fact(context.config().node.region.as_deref());
+        if let Some(region) = &region {
+            context.store().report_region(region);
+        }
         Self {
+            unsupported_since_ms: Mutex::default(),
             roll: Roll::new(&context.config().timing()),
             preparing: Mutex::default(),
-            region: zone_fact(context.config().node.region.as_deref()),
+            region,
             context,
             joined: AtomicBool::new(false),
             draining: Draining::default(),

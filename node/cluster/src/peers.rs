@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rookery_base::traces::TARGET;
 use rookery_boxed::boxed;
-use rookery_gossip::{BoxFuture, MemberState};
+use rookery_gossip::{BoxFuture, Member, MemberState};
 use rookery_protocol::NodeName;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{self, PeerAnswer, PeerRequest};
@@ -16,6 +16,9 @@ use crate::context::NodeContext;
 
 /// The usual timeout of a request to another node.
 pub const ASK_WITHIN: Duration = Duration::from_secs(3);
+
+/// The most that a timeout grows for the distance to a node. A longer round trip is a stall, and no distance.
+const TRIP_MAX: Duration = Duration::from_millis(400);
 
 /// Answers requests of other nodes. What answers them is in the layers above and is built later; until then every
 /// request is refused with `not_ready`.
@@ -53,7 +56,7 @@ impl Peers {
         self.here.answer(request).await
     }
 
-    /// Sends a request to another node.
+    /// Sends a request to another node. The round trip to it does not count against `within`.
     ///
     /// # Errors
     /// `unavailable` if no answer comes in time.
@@ -66,6 +69,14 @@ impl Peers {
         let none = |problem: &str| Refusal::new(ErrorCode::Unavailable, format!("node {node} {problem}"));
         let id = node_id(node).ok_or_else(|| none("is not a member"))?;
         let span = tracing::info_span!(target: TARGET, "ask", node = node.as_str());
+        let trip = self
+            .context
+            .cluster()
+            .members()
+            .borrow()
+            .get(&id)
+            .and_then(|member| member.rtt);
+        let within = within + trip.unwrap_or_default().min(TRIP_MAX);
         let asking = self.context.cluster().request(&id, peer::encode(request), within);
         let answer = asking.instrument(span).await;
         let answer = answer.map_err(|_| none("does not answer"))?;
@@ -81,6 +92,16 @@ impl Peers {
     /// Like [`Peers::ask_all`], with a timeout of its own. Nodes that have not answered by then are missing from the
     /// result.
     pub async fn ask_all_within(&self, request: &PeerRequest, within: Duration) -> Vec<(NodeName, PeerAnswer)> {
+        self.ask_those(&|_| true, request, within).await
+    }
+
+    /// Like [`Peers::ask_all_within`], for the nodes that `is_asked` accepts.
+    pub async fn ask_those(
+        &self,
+        is_asked: &(dyn Fn(&Member) -> bool + Sync),
+        request: &PeerRequest,
+        within: Duration,
+    ) -> Vec<(NodeName, PeerAnswer)> {
         let members = self.context.cluster().members().borrow().clone();
         let mut asking = tokio::task::JoinSet::new();
         for member in members.iter() {
@@ -91,7 +112,7 @@ impl Peers {
             let Ok(name) = member.peer.node.as_str().parse::<NodeName>() else {
                 continue;
             };
-            if reachable && name != self.context.local().name {
+            if reachable && is_asked(member) && name != self.context.local().name {
                 let (peers, request) = (self.clone(), request.clone());
                 asking.spawn(async move { (name.clone(), peers.ask_other(&name, &request, within).await) });
             }

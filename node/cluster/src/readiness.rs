@@ -1,6 +1,7 @@
 //! Whether players may be sent to this node, and if not, why. Load balancers (`/readyz`), clients that open a session
 //! and `rookery status` all get the same answer.
 
+use rookery_base::clock::boot_ms;
 use rookery_gossip::SourceStatus;
 
 use super::member::LocalMember;
@@ -29,9 +30,23 @@ impl LocalMember {
                 "cut off: the store shows other nodes alive, and none of them answers (is listen.peer open for UDP?)"
                     .into(),
             )
+        } else if self.unsupported_for_ms().is_some() {
+            Some("cut off: it reaches neither the store nor a majority of the nodes".into())
         } else {
             None
         }
+    }
+
+    /// Notes whether this node's lease has ended for lack of both the store and a majority.
+    pub fn set_unsupported(&self, is_unsupported: bool) {
+        *self.unsupported_since_ms.lock() = is_unsupported.then(boot_ms);
+    }
+
+    /// For how long this node has had neither the store nor a majority, beyond the term that its lease allows for that.
+    pub fn unsupported_for_ms(&self) -> Option<u64> {
+        self.unsupported_since_ms
+            .lock()
+            .map(|since_ms| boot_ms().saturating_sub(since_ms))
     }
 
     /// What is wrong with a node that still accepts players: the store does not answer, or takes no writes. Matches continue without it.

@@ -2,9 +2,10 @@
 //! once a second while anything is amiss. Otherwise they take turns, so that the rows that a node reads do not grow with the cluster.
 //!
 //! This is the driver. `concern` decides whether anything is amiss, `solitude` whether this node is cut off, `rookery_ownership::quorum`
-//! when it gives another one up, and `silent` which matches wait for nodes that are gone.
+//! when it gives another one up, `regions` which silent nodes may only be cut off, and `silent` which matches wait for nodes that are gone.
 
 mod concern;
+mod regions;
 mod silent;
 mod solitude;
 
@@ -22,6 +23,7 @@ use rookery_protocol::{NodeLife, NodeName};
 use rookery_store::RollRow;
 
 use self::concern::{Concern, Heard, Registered};
+use self::regions::{Regions, Resident};
 pub use self::silent::{Silent, SilentNode};
 pub use self::solitude::Standing;
 use self::solitude::{Sighting, Solitude};
@@ -54,6 +56,7 @@ struct State {
     /// The silent lives that no live match named at the last count.
     vacant: BTreeSet<NodeLife>,
     departures: u64,
+    regions: Regions,
     solitude: Solitude,
     witness: Witness<NodeLife>,
 }
@@ -67,6 +70,7 @@ impl Roll {
             is_read: false,
             vacant: BTreeSet::new(),
             departures: 0,
+            regions: Regions::default(),
             solitude: Solitude::default(),
             witness,
         }))
@@ -164,6 +168,16 @@ impl LocalMember {
         row.is_none_or(|row| row.silent_ms + boot_ms().saturating_sub(state.read_ms) >= stopped_ms)
     }
 
+    /// The lives whose matches must not be marked as lost now, because their region may be cut off.
+    pub fn spared(&self) -> Vec<NodeLife> {
+        let steady_ms = self.context.store().steady_for_ms();
+        self.roll
+            .0
+            .lock()
+            .regions
+            .spared(steady_ms, &self.context.config().timing())
+    }
+
     /// The witnesses that this node names with its next renewal: itself, and living nodes from all over the roll.
     pub fn choose_witnesses(&self) -> Vec<NodeName> {
         let (rows, me) = (Arc::clone(&self.roll.0.lock().rows), self.context.local());
@@ -249,6 +263,16 @@ impl LocalMember {
         let has_departed = state.rows.iter().any(|row| !lives.contains(&row.life));
         state.departures += u64::from(has_departed);
         (state.rows, state.read_ms) = (Arc::clone(rows), now_ms);
+        let residents = rows.iter().filter_map(|row| {
+            Some(Resident {
+                life: row.life.clone(),
+                region: row.report.as_ref()?.region.clone(),
+                silent_ms: row.silent_ms,
+            })
+        });
+        state
+            .regions
+            .read(now_ms, &self.context.config().timing(), residents.collect());
         let others = rows.iter().filter(|row| row.life != *me);
         state.witness.read(
             now_ms,

@@ -94,6 +94,11 @@ impl Fence {
         }
     }
 
+    /// Whether the store or a majority of the witnesses has answered within their term.
+    pub fn is_supported(&self) -> bool {
+        boot_ms() < self.supported_until_ms.load(Ordering::Acquire)
+    }
+
     /// Whether all matches under the lease may send.
     pub fn is_open(&self) -> bool {
         boot_ms() < self.until_ms.load(Ordering::Acquire)

@@ -8,12 +8,14 @@
 //! shorter way (`at_once`).
 
 mod at_once;
+mod quick_key;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_boxed::boxed;
+use rookery_cluster::distance::is_far;
 use rookery_cluster::facts::{self, FULL, Headroom, LOAD};
 use rookery_cluster::placement::{self, Candidate};
 use rookery_config::Create;
@@ -142,7 +144,10 @@ impl Matches {
             invited: "[]".into(),
             creator,
             private: false,
-            owner: self.owner_for(published, self.place()),
+            owner: self.owner_for(
+                published,
+                creator.and_then(|_| self.place_here()).unwrap_or_else(|| self.place()),
+            ),
             backup: None,
             quick_key: None,
             creator_alive_max: Some(self.context.config().limits.created_per_player),
@@ -307,6 +312,15 @@ impl Matches {
             true => self.context.local().clone(),
             false => chosen,
         }
+    }
+
+    /// This node, if it is far from the database and less than half loaded. On another one the creator would wait three round trips longer.
+    fn place_here(&self) -> Option<NodeLife> {
+        let local = Some(self.context.local()).filter(|_| is_far(self.context.store().distance()))?;
+        let own = self
+            .candidates_where(|member| member.peer.node.as_str() == local.name.as_str())
+            .pop()?;
+        (own.has_room && own.pressure == 0).then_some(own.node)
     }
 
     /// The less loaded of two random ready nodes, of this node's region if one there has room.

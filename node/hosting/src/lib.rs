@@ -17,6 +17,7 @@ pub mod mail;
 pub mod matches;
 pub mod modules;
 pub mod moving;
+pub mod overdue_ends;
 mod promotion;
 pub mod recordings;
 pub mod records;

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use rookery_base::share::{Lane, in_lane};
 use rookery_boxed::boxed;
 use rookery_cluster::peers::ASK_WITHIN;
+use rookery_gossip::Member;
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{ListQuery, PeerAnswer, PeerRequest};
@@ -90,9 +91,19 @@ impl Matches {
 
     /// Asks every node for its part of a list. A node that does not answer in time is left out.
     pub async fn gather(&self, query: &ListQuery, within: Duration) -> Vec<ListedMatch> {
+        self.gather_from(&|_| true, query, within).await
+    }
+
+    /// Like [`Matches::gather`], from this node and those that `is_asked` accepts.
+    pub async fn gather_from(
+        &self,
+        is_asked: &(dyn Fn(&Member) -> bool + Sync),
+        query: &ListQuery,
+        within: Duration,
+    ) -> Vec<ListedMatch> {
         let mut found = self.list_here(query);
         let request = PeerRequest::List(query.clone());
-        for (_, answer) in self.peers.ask_all_within(&request, within).await {
+        for (_, answer) in self.peers.ask_those(is_asked, &request, within).await {
             if let PeerAnswer::Listed(listed) = answer {
                 found.extend(listed);
             }

@@ -59,7 +59,8 @@ impl Matches {
         let mut again = backoff::STORE;
         let began = Instant::now();
         while began.elapsed() < SHOWN_WITHIN || !self.member.is_member(life) {
-            if self.member.is_member(life) || !self.member.trusts_view() || !self.member.may_have_stopped(life) {
+            let may_live = self.member.is_member(life) || self.member.spared().contains(life);
+            if may_live || !self.member.trusts_view() || !self.member.may_have_stopped(life) {
                 tokio::time::sleep(STOPPED_POLL).await;
                 continue;
             }

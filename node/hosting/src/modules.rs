@@ -10,6 +10,7 @@
 
 mod boards;
 mod current;
+mod heads;
 pub mod precompile;
 mod serving;
 pub mod task;

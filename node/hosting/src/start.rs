@@ -143,13 +143,7 @@ impl Matches {
         {
             Ok(cas) => {
                 self.settle_start(&row, saved_at_ms, cas)?;
-                if row.is_replicated() {
-                    self.await_first_backup(match_id).await?;
-                } else {
-                    // The creator joins next, and would have to look for the match in the store.
-                    self.executor().listed(match_id).await;
-                }
-                Ok(())
+                self.await_beginning(&row).await
             }
             // The row may say `running` already, or will soon: the match stays until that is known.
             Err(error) => {
@@ -159,6 +153,18 @@ impl Matches {
                 Err(unavailable(&error))
             }
         }
+    }
+
+    /// Returns when the creator may hear of a match that was just released.
+    pub(super) async fn await_beginning(self: &Arc<Self>, row: &MatchRow) -> Result<(), Refusal> {
+        if row.is_replicated() {
+            self.await_first_backup(row.id).await?;
+        } else {
+            // The creator joins next, and would have to look for the match in the store.
+            self.executor().listed(row.id).await;
+        }
+        self.free_quick_key_in_time(row);
+        Ok(())
     }
 
     /// Returns when a new replicated match has its first backup, or begins without one. Only then does its creator hear of it.

@@ -20,6 +20,8 @@
 //!   continue from. A player who joined after the last save gets `match.kicked` (`restored`). Named matches that are
 //!   never saved are lost when the lease is over.
 //!
+//! No match is marked as lost while the whole region of its nodes is silent (`LocalMember::spared`), since it may be playing on.
+//!
 //! The statement that takes matches over locks the rows of the nodes whose leases are over. So on PostgreSQL a renewal
 //! comes before it or after it, and a returning owner reads final rows. After a doubt about the database's clock, an
 //! outage, or the start of a node, every lease may look expired: then nothing is taken over for the
@@ -100,7 +102,8 @@ pub async fn adopt(matches: Arc<Matches>) {
 /// Frees the matches of which neither the owner nor the backup can be alive.
 async fn dissolve_dead_pairs(matches: &Matches) -> Result<(), StoreError> {
     let lease_ms = matches.context.config().timing().pair_lease_ms;
-    let lost = matches.context.store().dissolve_dead_pairs(lease_ms).await?;
+    let (store, spared) = (matches.context.store(), matches.member.spared());
+    let lost = store.dissolve_dead_pairs_except(lease_ms, &spared).await?;
     if !lost.is_empty() {
         matches.context.metrics().matches_lost.inc_by(lost.len() as u64);
         tracing::warn!(
@@ -119,7 +122,8 @@ async fn take_over(matches: &Arc<Matches>) -> Result<Option<Vec<MatchRow>>, Stor
     if unleased == 0 {
         return Ok(None);
     }
-    let lost = matches.context.store().lose_unleased(lease_ms).await?;
+    let spared = matches.member.spared();
+    let lost = matches.context.store().lose_unleased_except(lease_ms, &spared).await?;
     if !lost.is_empty() {
         matches.context.metrics().matches_lost.inc_by(lost.len() as u64);
         tracing::warn!(matches = lost.len(), "named matches were lost with their node");
@@ -141,6 +145,7 @@ async fn take_over(matches: &Arc<Matches>) -> Result<Option<Vec<MatchRow>>, Stor
 /// Marks matches without a lease as lost if their nodes never returned, and no node was left that saw them die.
 async fn lose_abandoned(matches: &Arc<Matches>) {
     let members = matches.context.cluster().members().borrow().clone();
+    let spared = matches.member.spared();
     let present: Vec<&str> = members
         .iter()
         .filter(|member| match member.state {
@@ -148,6 +153,7 @@ async fn lose_abandoned(matches: &Arc<Matches>) {
             MemberState::Leaving | MemberState::Dead => false,
         })
         .map(|member| member.peer.node.as_str())
+        .chain(spared.iter().map(|life| life.name.as_str()))
         .collect();
     match matches
         .context

@@ -43,9 +43,11 @@ pub(super) fn collect(parts: &Parts, metrics: &Metrics) {
             .matches_awaiting_room
             .set(matches.replicator().awaiting_room() as i64);
         metrics.irreplaceable.set(i64::from(matches.others_lack().is_some()));
+        let is_cut_off = hub.member().standing() == Standing::CutOff || hub.member().unsupported_for_ms().is_some();
+        metrics.cut_off.set(i64::from(is_cut_off));
         metrics
-            .cut_off
-            .set(i64::from(hub.member().standing() == Standing::CutOff));
+            .backups_overseas
+            .set(matches.replicator().backups_overseas() as i64);
         metrics.matches_ending.set(matches.executor().ending().len() as i64);
         metrics.held_requests.set(hub.held_requests() as i64);
         metrics.chat_channels.set(services.chat.open_count() as i64);

@@ -389,6 +389,8 @@ impl Node {
         context.spawn(takeover::adopt(Arc::clone(matches)));
         context.spawn(rookery_admin::history::keep(Arc::clone(context), Arc::clone(matches)));
         context.spawn(rookery_hosting::modules::task::run(matches.modules().clone()));
+        context.spawn(matches.modules().clone().confirm_heads());
+        context.spawn(rookery_hosting::overdue_ends::report(Arc::clone(matches)));
         context.spawn(Arc::clone(matches).start_what_waits());
         context.spawn(facts::keep_stating(Arc::clone(context), Arc::clone(matches)));
         let cluster = context.cluster().clone();

@@ -233,6 +233,8 @@ fn summary(node: &Receivers) -> NodeSummary {
         others_lack: node.matches.others_lack().map(str::to_owned),
         awaiting_room: Some(node.matches.replicator().awaiting_room() as u64),
         without_backup: Some(0),
+        backups_overseas: Some(node.matches.replicator().backups_overseas() as u64).filter(|count| *count > 0),
+        ends_overdue: Some(node.context.metrics().ends_overdue.get() as u64).filter(|count| *count > 0),
         unsaved: Vec::new(),
         saved_as_images: Vec::new(),
     };
@@ -324,6 +326,11 @@ async fn answer(node: Arc<Receivers>, accounts: Option<Arc<Accounts>>, request: 
             PeerAnswer::Sessions(ended)
         }
         PeerRequest::Access(change) => found(accounts.inspect(|accounts| accounts.learn([change])).is_some()),
+        PeerRequest::SignedOut { families } => found(
+            accounts
+                .inspect(|accounts| accounts.learn_sign_outs(families))
+                .is_some(),
+        ),
         PeerRequest::Drain { deadline_ms } => {
             node.member.draining().order(Duration::from_millis(deadline_ms));
             PeerAnswer::Done

@@ -243,6 +243,11 @@ impl Replica {
         (!self.is_reading).then_some(self.due_ms)
     }
 
+    /// The store has lost writes, so a version may mean another value now. No read may be under way; the next [`Input::Wake`] begins one.
+    fn start_over(&mut self) {
+        (self.replacement, self.due_ms) = (Some(Snapshot::default()), 0);
+    }
+
     /// The snapshot that pages are applied to.
     fn destination(&mut self) -> &mut Snapshot {
         self.replacement.as_mut().unwrap_or(&mut self.snapshot)

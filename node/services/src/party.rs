@@ -255,10 +255,12 @@ impl Parties {
     async fn watch(self: Arc<Self>) {
         let mut report_at = Instant::now() + REPORT_EVERY;
         let mut sweep_at = Instant::now() + SWEEP_EVERY;
+        let mut losses = self.context.store().losses();
         loop {
             tokio::select! {
                 () = self.changes.changed() => tokio::time::sleep(GATHER_FOR).await,
                 () = tokio::time::sleep_until(report_at) => {}
+                Ok(()) = losses.changed() => self.forget_versions(),
             }
             let players = self.changes.take(PLAYERS_MAX);
             let mut store_failed = |error: &StoreError| {
@@ -291,6 +293,19 @@ impl Parties {
                 self.sweep().await;
             }
         }
+    }
+
+    /// The store has lost writes: each session is sent its party again, whatever the version.
+    fn forget_versions(&self) {
+        let mut players = self.players();
+        for (_, version) in players
+            .values_mut()
+            .flat_map(|known| known.sessions.values_mut())
+            .flatten()
+        {
+            *version = 0;
+        }
+        self.changes.add(players.keys().copied());
     }
 
     /// Reports the members with a session here as present, and has their parties read.

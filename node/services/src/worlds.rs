@@ -10,6 +10,7 @@
 
 pub mod overview;
 pub mod placement;
+mod region;
 mod task;
 pub mod view;
 

@@ -39,6 +39,9 @@ const FOUND_WITHIN: Duration = Duration::from_secs(1);
 /// How long the last state of a match that is over may take.
 const LAST_STATE_WITHIN: Duration = Duration::from_secs(2);
 
+/// Both times grow by so many round trips, in a cluster that spans a distance: to the directory, the owner, its backup and the store.
+const TRIPS: u32 = 4;
+
 /// For which matches that have ended meanwhile a client wants the last state. Of the others it is told under `gone`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LastState {
@@ -134,7 +137,8 @@ impl Host {
         named: Vec<(String, u64)>,
         last: LastState,
     ) -> (Vec<ResumedMatch>, Vec<GoneMatch>) {
-        let by = Instant::now() + FOUND_WITHIN;
+        let travel = TRIPS * self.hub.member().longest_trip();
+        let by = Instant::now() + FOUND_WITHIN + travel;
         let mut finding = FuturesOrdered::new();
         for (index, (name, seq)) in named.into_iter().enumerate() {
             finding.push_back(async move {
@@ -157,7 +161,7 @@ impl Host {
                 if let (Some(match_id), PlayerLocation::NoMatch) = (known.filter(|_| last != LastState::Never), &found)
                 {
                     let last = tokio::time::timeout(
-                        LAST_STATE_WITHIN,
+                        LAST_STATE_WITHIN + travel,
                         self.hub.resume_to_the_end(session, match_id, seq, is_wanted),
                     );
                     let (last, gone) = tokio::join!(last, self.gone(session.player(), name, known, found, by));
@@ -298,6 +302,7 @@ impl SessionHost for Host {
         if let Some(resumed) = resumed {
             self.resumed(resumed);
         }
+        hub.resume_settlements(&session, &resume.unconfirmed);
         let opened = ServerMessage::SessionOpened {
             session: session.id(),
             player: session.player(),

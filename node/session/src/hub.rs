@@ -3,7 +3,7 @@
 //! By file: `links` passes frames between owners and links and wakes the links, `lookup` finds a match whose owner has
 //! changed, `join` joins a match by id or name, `resume` takes back the seats that a session had before, `quick` serves `match.quick`, `room_code` has the codes of
 //! private rooms, `shortcuts` offers clients the owner of their matches, `player` finds the match in which a player is, and `names` follows
-//! the changes of players' names.
+//! the changes of players' names. `settlements` tells sessions what became of unconfirmed results.
 //! The rules of a match are in `session::link` on this side and in `hosting::owner::room` on the owner's.
 //! The database is not on the path of a message: it is asked when a match is joined for the first time, or when its
 //! owner has changed.
@@ -18,6 +18,7 @@ mod player;
 pub(super) mod quick;
 mod resume;
 mod room_code;
+mod settlements;
 mod shortcuts;
 
 use std::collections::HashMap;
@@ -36,6 +37,7 @@ use tokio::sync::mpsc;
 
 use super::registry::Sessions;
 use super::services::SessionServices;
+use super::settlement::Unsettled;
 use super::{Session, SharedLink};
 
 /// The most matches that wait for a lookup. A node has far fewer links.
@@ -62,6 +64,7 @@ pub struct Hub {
     /// Calls of `match.quick` that wait for a match.
     quick_queues: quick::QuickQueues,
     renames: names::RecentRenames,
+    unsettled: Mutex<Unsettled>,
 }
 
 impl Hub {
@@ -79,11 +82,13 @@ impl Hub {
             lookups,
             quick_queues: quick::QuickQueues::default(),
             renames: names::RecentRenames::default(),
+            unsettled: Mutex::default(),
         });
         hub.context().spawn(Arc::clone(&hub).look_up(criteria));
         hub.context().spawn(Arc::clone(&hub).locate_lost(lost));
         hub.context().spawn(Arc::clone(&hub).wake_links());
         hub.context().spawn(Arc::clone(&hub).follow_names());
+        hub.context().spawn(Arc::clone(&hub).settle_results());
         if hub.context().config().cluster.direct {
             hub.context().spawn(Arc::clone(&hub).offer_shortcuts());
         }

@@ -13,6 +13,7 @@ pub mod listener;
 pub mod registry;
 mod requests;
 pub mod services;
+mod settlement;
 mod shortcut;
 #[cfg(test)]
 mod simulation;
@@ -37,6 +38,7 @@ use rookery_state::wire::{Frame, Kind};
 use self::hub::Hub;
 use self::link::{MatchLink, SeatRequest};
 use self::listener::{GateQuestion, Listener, Moved};
+use self::settlement::Claim;
 use self::shortcut::Shortcut;
 
 /// The most matches from which the player was transferred that a session remembers, for inputs that the client had sent
@@ -456,6 +458,10 @@ impl Listener for Session {
     fn forget_match(&self, match_id: MatchId) {
         self.matches().remove(&match_id);
         self.hub.services().match_left(self, match_id);
+    }
+
+    fn await_settlement(&self, match_id: MatchId, receipt: u64) {
+        self.hub.await_settlement(self, match_id, Claim::Heard(receipt));
     }
 
     fn replaced(&self) {

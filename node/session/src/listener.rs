@@ -88,6 +88,9 @@ pub trait Listener: Send + Sync + 'static {
     fn lose_seat(&self, match_id: MatchId);
     /// Notes that the session is not in that match any more.
     fn forget_match(&self, match_id: MatchId);
+    /// Notes that the client was told of an unconfirmed result, and must hear what becomes of it.
+    fn await_settlement(&self, _match_id: MatchId, _receipt: u64) {}
+
     /// Notes that a join was refused. The session stays in the match if it has a seat there from an earlier join.
     fn join_refused(&self, match_id: MatchId);
 

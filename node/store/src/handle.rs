@@ -44,6 +44,8 @@ pub(crate) struct Inner {
     pub(crate) observe: Option<Observe>,
     refused_total: AtomicU64,
     pub(crate) clock: Arc<DatabaseClock>,
+    /// The region that this node reports with its renewals.
+    pub(crate) region: std::sync::OnceLock<String>,
     pub(crate) health: Arc<Health>,
     pub(crate) up: watch::Receiver<bool>,
     pub(crate) waiters: Waiters,
@@ -113,6 +115,7 @@ impl Store {
                 observe: options.observe,
                 refused_total: AtomicU64::new(0),
                 clock,
+                region: std::sync::OnceLock::new(),
                 health,
                 up,
                 waiters: Waiters::default(),

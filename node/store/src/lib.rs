@@ -53,12 +53,14 @@ mod records;
 mod relations;
 pub mod relay;
 mod renames;
+mod rewrites;
 mod roll;
 mod roster;
 mod samples;
 mod sanctions;
 mod saves;
 mod schedules;
+mod sign_ins;
 mod single_writes;
 mod succession;
 mod tickets;
@@ -120,12 +122,14 @@ pub use self::relations::{
     BadGroup, GroupRow, Limit, Paging, Relate, RelateRefusal, Related, RelationChange, Shown, SocialLimits, Target,
 };
 pub use self::renames::{Rename, RenameLimit, RenameOutcome, Renamed};
+pub use self::rewrites::KnownSignIn;
 pub use self::roll::{PairCount, Renewed, Report, RollRow};
 pub use self::roster::{PlayerRow, Roster};
 pub use self::samples::{SAMPLES_KEPT_MS, SampleRow};
 pub use self::sanctions::{Claimant, Sanction, SanctionKind};
 pub use self::saves::{Save, Saved};
 pub use self::schedules::{ScheduleRow, ScheduleStep};
+pub use self::sign_ins::{SignInRow, TokenStep};
 pub use self::succession::{Swap, WrittenOff};
 pub use self::tickets::{
     BackfillClaim, Claim, Claimed, DepthRow, FormedPlayer, NewTicket, NewTickets, PoolRow, QueueOutcome, SweepOutcome,

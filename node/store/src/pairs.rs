@@ -13,7 +13,7 @@ use super::by_clock::ENDLESS_MS;
 use super::matches::{MatchRow, MatchStatus, READ_MANY, match_row};
 use super::nodes::NodeLife;
 use super::sql::{Sql, args};
-use super::succession::{can_return, holds_lease};
+use super::succession::{can_return, holds_lease, spared_list};
 use super::{Store, StoreError};
 
 /// Each row `[id, epoch, owner, generation, backup, generation]`, and the same five as they shall be. PostgreSQL locks the rows in the
@@ -70,7 +70,7 @@ const ANY_DEAD_PAIR: Sql = Sql::both(concat!(
 ));
 
 macro_rules! dissolve {
-    ($lock:literal) => {
+    ($lock:literal, $spared:literal) => {
         concat!(
             alive!($lock),
             "update matches set epoch = epoch + 1, backup = null, backup_generation = null, status = case when ",
@@ -81,14 +81,23 @@ macro_rules! dissolve {
             can_return!(),
             " then (select now_ms from clock) end",
             both_are_over!(),
-            " returning id, status"
+            " and (",
+            can_return!(),
+            " or owner || ' ' || owner_generation not in (",
+            $spared,
+            ") and backup || ' ' || backup_generation not in (",
+            $spared,
+            ")) returning id, status"
         )
     };
 }
 
 const DISSOLVE: Sql = Sql {
-    sqlite: dissolve!(""),
-    postgres: dissolve!("for share of n skip locked"),
+    sqlite: dissolve!("", "select value from json_each($2)"),
+    postgres: dissolve!(
+        "for share of n skip locked",
+        "select v from jsonb_array_elements_text($2::jsonb) as r (v)"
+    ),
 };
 
 #[boxed]
@@ -96,6 +105,15 @@ impl Store {
     /// Changes those rows of running matches that still equal `from` in every part. Whether a swap has happened shows in the row, so this
     /// may be repeated.
     pub async fn swap_all(&self, swaps: &[(MatchId, &Swap<NodeLife>)]) -> Result<(), StoreError> {
+        self.swap_and_read(swaps, &[]).await.map(drop)
+    }
+
+    /// Does what [`Store::swap_all`] does, and returns the rows of `ids` as they are afterwards.
+    pub async fn swap_and_read(
+        &self,
+        swaps: &[(MatchId, &Swap<NodeLife>)],
+        ids: &[MatchId],
+    ) -> Result<BTreeMap<MatchId, MatchRow>, StoreError> {
         let row = |(id, swap): &(MatchId, &Swap<NodeLife>)| {
             let mut row = vec![json!(id)];
             for side in [&swap.from, &swap.to] {
@@ -111,13 +129,15 @@ impl Store {
             row
         };
         let rows = json!(swaps.iter().map(row).collect::<Vec<_>>()).to_string();
-        self.write_swaps(rows).await
+        self.write_swaps(rows, ids).await
     }
 
     #[near]
-    async fn write_swaps(&self, rows: String) -> Result<(), StoreError> {
+    async fn write_swaps(&self, rows: String, ids: &[MatchId]) -> Result<BTreeMap<MatchId, MatchRow>, StoreError> {
         self.write("swap_owner", async |transaction| {
-            transaction.rows(&SWAP, args![rows]).await.map(drop)
+            transaction.rows(&SWAP, args![rows]).await?;
+            let rows = transaction.rows(&READ_MANY, args![json!(ids).to_string()]).await?;
+            rows.iter().map(|row| match_row(row).map(|row| (row.id, row))).collect()
         })
         .await
     }
@@ -142,8 +162,17 @@ impl Store {
 
     /// Takes the backup out of the rows of which both nodes have been superseded or have let this lease expire. Saved matches are then taken
     /// over like any other without a backup. The others are lost, and are returned to the node that marked them.
-    #[near]
     pub async fn dissolve_dead_pairs(&self, lease_ms: u64) -> Result<Vec<MatchId>, StoreError> {
+        self.dissolve_dead_pairs_except(lease_ms, &[]).await
+    }
+
+    /// Does what [`Store::dissolve_dead_pairs`] does, but loses no match of which one of these lives is the owner or the backup.
+    #[near]
+    pub async fn dissolve_dead_pairs_except(
+        &self,
+        lease_ms: u64,
+        spared: &[NodeLife],
+    ) -> Result<Vec<MatchId>, StoreError> {
         let args = args![self.effective_lease_ms(lease_ms)];
         if self.read("count_unleased", &ANY_DEAD_PAIR, args).await?.is_empty() {
             return Ok(Vec::new());
@@ -157,7 +186,10 @@ impl Store {
                 lease_ms
             };
             let mut lost = Vec::new();
-            for row in transaction.rows(&DISSOLVE, args![lease_ms]).await? {
+            for row in transaction
+                .rows(&DISSOLVE, args![lease_ms, spared_list(spared)])
+                .await?
+            {
                 if row.parse::<MatchStatus>("status")? == MatchStatus::Lost {
                     lost.push(row.parse("id")?);
                 }

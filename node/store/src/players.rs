@@ -162,7 +162,7 @@ const READ_CREDENTIALS: Sql = Sql {
 };
 
 /// Each row `[id, name]`.
-const INSERT_PLAYERS: Sql = Sql {
+pub(super) const INSERT_PLAYERS: Sql = Sql {
     sqlite: "insert into players (id, name, created_at)
              select r.value ->> 0, r.value ->> 1, (select now_ms from clock)
              from json_each($1) as r where true on conflict do nothing",

@@ -22,6 +22,9 @@ pub struct Report {
     /// Whether the node hears any other node.
     pub hears: bool,
     pub witnesses: Vec<NodeName>,
+    /// Gossip forgets the region of a silent node, and never tells it to one that starts later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
 }
 
 /// One registered life.
@@ -154,6 +157,7 @@ impl Store {
             generation: life.generation,
             hears,
             witnesses: renewal.witnesses,
+            region: self.inner.region.get().cloned(),
         };
         let report = json!(report).to_string();
         let args = args![
@@ -191,6 +195,11 @@ impl Store {
         let state = self.read("list_nodes", &STATE, args![""]).await?;
         let state = state.first().ok_or(StoreError::Busy)?;
         Ok(state.get("is_whole")? && state.unsigned("schema_version")? < MIGRATIONS.len() as u64)
+    }
+
+    /// Sets the region that renewals report. Only the first call counts.
+    pub fn report_region(&self, region: &str) {
+        self.inner.region.get_or_init(|| region.to_owned());
     }
 
     /// All lives that have neither ended in order nor been declared dead.

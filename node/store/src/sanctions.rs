@@ -14,7 +14,7 @@ use super::sql::{Arg, Row, Sql, args};
 use super::{Store, StoreError};
 
 /// The expiry of the refresh tokens of a player who is banned for good.
-const NEVER_MS: u64 = 253_370_764_800_000;
+pub(super) const NEVER_MS: u64 = 253_370_764_800_000;
 
 /// The two kinds of sanctions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,7 +100,7 @@ const LIFT: Sql = Sql::both(concat!(
 ));
 
 /// A guest may have nothing but a refresh token. So its lifetime $3 counts from the end of the ban $2, or else from now.
-const KEEP_TOKENS: Sql = Sql::both(
+pub(super) const KEEP_TOKENS: Sql = Sql::both(
     "update refresh_tokens set expires_at = coalesce($2, (select now_ms from clock)) + $3
      where player = $1 and expires_at > (select now_ms from clock)",
 );

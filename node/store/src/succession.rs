@@ -13,7 +13,7 @@ use serde_json::json;
 use super::by_clock::EXPIRY_PAUSE;
 use super::matches::{Cas, Configuration, MatchRow, READ, ids, match_row, returning};
 use super::nodes::NodeLife;
-use super::sql::{Sql, Transaction, args};
+use super::sql::{Arg, Sql, Transaction, args};
 use super::{Store, StoreError};
 
 /// What became of the matches of a node that has stopped.
@@ -114,6 +114,11 @@ macro_rules! can_return {
 
 pub(super) use can_return;
 
+/// The lives that a statement leaves alone, in the form in which it compares them.
+pub(super) fn spared_list(spared: &[NodeLife]) -> Arg {
+    Arg::list(spared.iter().map(|life| format!("{} {}", life.name, life.generation)))
+}
+
 const LOSE: Sql = Sql::both(
     "update matches set status = 'lost', reason = 'node_died', ended_at = (select now_ms from clock)
      where owner = $1 and owner_generation <= $2 and status = 'running' and backup is null and ended_at is null
@@ -141,7 +146,7 @@ const HAS_STOPPED: Sql = Sql {
 
 /// Named matches without a saved state.
 macro_rules! lose_unleased {
-    ($lock:literal) => {
+    ($lock:literal, $spared:literal) => {
         concat!(
             lapsed!($lock),
             "update matches set status = 'lost', reason = 'node_died', ended_at = (select now_ms from clock) where ",
@@ -150,14 +155,19 @@ macro_rules! lose_unleased {
             owner_is_over!(),
             " and not ",
             can_return!(),
-            " returning id"
+            " and owner || ' ' || owner_generation not in (",
+            $spared,
+            ") returning id"
         )
     };
 }
 
 const LOSE_UNLEASED: Sql = Sql {
-    sqlite: lose_unleased!(""),
-    postgres: lose_unleased!("for share of n skip locked"),
+    sqlite: lose_unleased!("", "select value from json_each($2)"),
+    postgres: lose_unleased!(
+        "for share of n skip locked",
+        "select v from jsonb_array_elements_text($2::jsonb) as r (v)"
+    ),
 };
 
 /// Matches without a lease, of nodes that are neither in the cluster ($2) nor renew their row.
@@ -381,10 +391,17 @@ impl Store {
 
     /// Marks named matches as lost whose owner's lease has expired and that have no saved state. Any node may request
     /// this; each match is returned to the one that marked it.
-    #[near]
     pub async fn lose_unleased(&self, lease_ms: u64) -> Result<Vec<MatchId>, StoreError> {
+        self.lose_unleased_except(lease_ms, &[]).await
+    }
+
+    /// Does what [`Store::lose_unleased`] does, but not to the matches of these lives.
+    #[near]
+    pub async fn lose_unleased_except(&self, lease_ms: u64, spared: &[NodeLife]) -> Result<Vec<MatchId>, StoreError> {
         self.write_by_lease("lose_matches", lease_ms, async |transaction, lease_ms| {
-            let rows = transaction.rows(&LOSE_UNLEASED, args![lease_ms]).await?;
+            let rows = transaction
+                .rows(&LOSE_UNLEASED, args![lease_ms, spared_list(spared)])
+                .await?;
             let ids = ids(&rows)?;
             super::ends::follow_up(transaction, &ids).await?;
             Ok(ids)

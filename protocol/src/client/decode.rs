@@ -326,6 +326,7 @@ fn resume(map: Value<'_>) -> Result<Resume, Fault> {
     let mut matches = Vec::new();
     let mut channels = Vec::new();
     let mut last = 0;
+    let mut unconfirmed = Vec::new();
     map.entries("resume", |key, value| {
         if value.is_null() {
             return Ok(());
@@ -334,6 +335,7 @@ fn resume(map: Value<'_>) -> Result<Resume, Fault> {
             "token" => token = Some(value.text("resume.token")?.into_owned()),
             "matches" => matches = positions("resume.matches", value)?,
             "channels" => channels = positions("resume.channels", value)?,
+            "unconfirmed" => unconfirmed = positions("resume.unconfirmed", value)?,
             "last" => last = value.unsigned("resume.last")?,
             _ => {}
         }
@@ -345,6 +347,7 @@ fn resume(map: Value<'_>) -> Result<Resume, Fault> {
         matches,
         channels,
         last,
+        unconfirmed,
     })
 }
 

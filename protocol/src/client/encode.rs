@@ -171,12 +171,20 @@ impl ServerMessage {
                 target,
                 result,
                 commits,
+                receipt,
             } => message(encoding, 128 + 2 * result.bytes.len(), kind, id, |map| {
                 map.display("match", target);
                 map.payload("result", result);
                 if let Some(commits) = commits {
                     map.text("commits", commits.as_str());
                 }
+                if let Some(receipt) = receipt {
+                    map.unsigned("receipt", *receipt);
+                }
+            }),
+            Self::MatchSettled { target, commits } => message(encoding, 128, kind, id, |map| {
+                map.display("match", target);
+                map.text("commits", commits.as_str());
             }),
             Self::MatchFailed { target, reason } => message(encoding, 128, kind, id, |map| {
                 map.display("match", target);
@@ -207,6 +215,7 @@ impl ServerMessage {
             Self::MatchAck { .. } => "match.ack",
             Self::MatchReset { .. } => "match.reset",
             Self::MatchEnded { .. } => "match.ended",
+            Self::MatchSettled { .. } => "match.settled",
             Self::MatchLost { .. } => "match.lost",
             Self::MatchFailed { .. } => "match.failed",
             Self::MatchMoved { .. } => "match.moved",

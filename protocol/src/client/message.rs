@@ -6,7 +6,7 @@
 use super::channel::ChannelMessage;
 use super::function::{CounterMessage, FunctionMessage};
 use super::leaderboard::LeaderboardPage;
-use super::matches::{Departure, LastCommits, ListedMatch, MatchJoined, PlayerInfo};
+use super::matches::{Departure, LastCommits, ListedMatch, MatchJoined, PlayerInfo, Settlement};
 use super::notification::NotificationMessage;
 use super::payload::PayloadOut;
 use super::player::PlayerMessage;
@@ -218,6 +218,16 @@ pub enum ServerMessage {
         /// Absent if the match's [last commits](backend.md#commits) are written, or if it has none. `refused`: one of them was refused.
         /// `unconfirmed`: the database has not taken them or the end yet.
         commits: Option<LastCommits>,
+        /// Comes with `unconfirmed`, and promises a `match.settled`. A client that reconnects before that names it in `resume.unconfirmed`.
+        receipt: Option<u64>,
+    },
+    /// Says what became of a result that `match.ended` has announced as `unconfirmed`.
+    MatchSettled {
+        /// The match's id.
+        target: MatchId,
+        /// `written`: the result and its commits count. `refused`: the result counts, but one of its commits was refused. `lost`: the result
+        /// does not count, because the match was lost, or was restored and has ended otherwise.
+        commits: Settlement,
     },
     /// The match was lost with its node.
     MatchLost {

@@ -45,6 +45,8 @@ pub struct Resume {
     /// 1 asks for the last state of a match that has ended meanwhile. It is then reported under `matches`, and what was missed
     /// follows with its end. A session with `state` gets that for matches with synced state in any case. Default: 0.
     pub last: u64,
+    /// The matches whose `match.settled` the client still awaits, by id, each with the `receipt` of its `match.ended`. Default: none.
+    pub unconfirmed: Vec<(String, u64)>,
 }
 
 /// A match in which a resumed session still has its seat.

@@ -264,6 +264,7 @@ fn matches() -> Vec<Line> {
                 target,
                 result: json(r#"{"winner":2}"#),
                 commits: None,
+                receipt: None,
             },
         ),
     ]

@@ -10,6 +10,7 @@ suite! {
     failed_jobs_are_listed_retried_deleted_and_swept,
     every_end_of_a_match_enqueues_one_webhook_for_each_listener,
     a_webhook_that_is_made_again_has_the_same_id_exactly_if_it_says_the_same,
+    the_webhook_of_a_players_job_keeps_its_id_when_the_call_is_made_again,
     a_schedule_steps_once_and_only_by_the_current_version,
 }
 
@@ -310,6 +311,37 @@ async fn a_webhook_that_is_made_again_has_the_same_id_exactly_if_it_says_the_sam
         .unwrap();
     let job = store.read_job(&ids(&store, &query(None)).await[0]).await;
     assert!(job.unwrap().unwrap().data.contains(r#""commit_refused":"invalid""#));
+}
+
+async fn the_webhook_of_a_players_job_keeps_its_id_when_the_call_is_made_again(place: &Place) {
+    let store = place.open().await;
+    // Returns the id of the commit's job, and loses the commit.
+    let commit = async |scope: &str, key: &str, op: &str| {
+        let request = format!(r#"{{"op":"commit","key":"k","ops":[{op}]}}"#);
+        let commit = Commit::new("game", "shop", String::new(), 1).of_match(MatchId::from_u128(1), &request, HOUR_MS);
+        let commit = Commit {
+            player: Some(PlayerId::from_u128(1)),
+            keys: vec![CommitKey::chosen(scope, key, HOUR_MS).unwrap()],
+            ..commit.unwrap()
+        };
+        store.commit(commit).await.unwrap();
+        let id = ids(&store, &query(None)).await.remove(0);
+        let lose = Sql::both("delete from jobs; delete from commit_keys");
+        store
+            .write(async |transaction| transaction.script(&lose).await)
+            .await
+            .unwrap();
+        id
+    };
+    let buy = async |order| {
+        let job = commit("player/1/shop/buy", order, r#"{"op":"job","function":"ship"}"#).await;
+        let webhook = r#"{"op":"webhook","endpoint":"studio","type":"bought"}"#;
+        (commit("job/shop/ship", &job, webhook).await, job)
+    };
+    let (first, again, other) = (buy("a").await, buy("a").await, buy("b").await);
+    assert_eq!(first.0, again.0);
+    assert_ne!(first.0, other.0);
+    assert_ne!(first.1, again.1, "a key that is used again gets a job that runs");
 }
 
 async fn a_schedule_steps_once_and_only_by_the_current_version(place: &Place) {

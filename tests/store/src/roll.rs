@@ -107,6 +107,9 @@ async fn a_pair_is_dissolved_early_only_by_enough_votes_on_its_last_renewals(pla
     );
     assert_eq!(store.live_matches_of(&a, None, 10).await.unwrap()[0].id, id);
     assert!(vote(&b, 2, "c").await);
+    for spared in [a.clone(), b.clone()] {
+        assert_eq!(store.dissolve_dead_pairs_except(HOUR_MS, &[spared]).await.unwrap(), []);
+    }
     assert_eq!(store.dissolve_dead_pairs(HOUR_MS).await.unwrap(), [id]);
 }
 

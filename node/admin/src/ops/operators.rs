@@ -155,6 +155,10 @@ async fn add<O: Operations>(State(node): Node<O>, body: Result<Bytes, BytesRejec
 async fn remove<O: Operations>(State(node): Node<O>, name: Result<Path<String>, PathRejection>) -> Answer<Done> {
     let missing = || Refusal::new(ErrorCode::StorageNotFound, "no token has this name");
     let name = name_of(&name?.0).ok_or_else(missing)?;
+    // The node must know the token to remember that it is revoked.
+    if let Some(tokens) = node.tokens() {
+        tokens.catch_up().await;
+    }
     if !node
         .store()?
         .remove_operator(&name)

@@ -115,6 +115,12 @@ pub struct NodeView {
     /// How many of them should have a backup and have none; left out if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_backup: Option<u64>,
+    /// How many of them have their backup in another region; left out if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backups_overseas: Option<u64>,
+    /// Matches that have been over for 5 s or more, and whose result and prizes are not written; left out if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ends_overdue: Option<u64>,
     /// Its zones and `stored` matches that are not being saved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsaved: Vec<AffectedMatches>,
@@ -138,6 +144,9 @@ pub struct NodeView {
     pub region: Option<String>,
     /// None for the answering node itself, and before the first measurement.
     pub rtt_ms: Option<f64>,
+    /// Its round trip to the database; left out for a node of 0.3.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store_rtt_ms: Option<u64>,
     /// How far the node's wall clock is ahead of the answering node's; negative if it is behind. None as for `rtt_ms`,
     /// and for a node of an earlier version.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -63,7 +63,7 @@ pub async fn run(players: Arc<Players>, hub: Arc<Hub>, leader: Arc<Leader>) {
             }
         }
     };
-    tokio::join!(seeing, leading);
+    tokio::join!(seeing, leading, players.keep_access(&hub));
 }
 
 /// The store logs its outages itself, and the next round makes up for them.

@@ -62,6 +62,9 @@ impl Accounts {
                 .await?;
         }
         self.see(admission.identity.player);
+        if *self.store.losses().borrow() > 0 {
+            self.doubt_account(admission.identity.player, admission.identity.name.clone());
+        }
         Ok(())
     }
 

@@ -104,13 +104,23 @@ impl Accounts {
         };
         let is_chosen = account.rename || kind == Some(CredentialKind::Password);
         let mut offered = offered.into_iter();
+        let adopted = account
+            .credential
+            .as_ref()
+            .filter(|_| account.on_existing == OnExisting::Adopt);
+        let holder = async {
+            match (self.gates.get(), kind) {
+                (Some(_), Some(CredentialKind::Device)) => self.holder_of(&account).await,
+                _ => Ok(None),
+            }
+        };
+        let (allowed, holder) = tokio::join!(self.unless_holder_banned(adopted), holder);
+        allowed?;
         let Some(gates) = self.gates.get() else {
             let name = offered.next().unwrap_or(account.name);
             return Ok(self.store.open_account(NewAccount { name, ..account }).await?);
         };
-        if kind == Some(CredentialKind::Device)
-            && let Some(known) = self.holder_of(&account).await?
-        {
+        if let Some(known) = holder? {
             return self.adopt(known, account, returning).await;
         }
         loop {

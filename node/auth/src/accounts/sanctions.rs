@@ -102,7 +102,7 @@ impl Accounts {
     }
 }
 
-fn refuse(access: Option<Access>) -> Result<(), AuthError> {
+pub(super) fn refuse(access: Option<Access>) -> Result<(), AuthError> {
     match access {
         None => Ok(()),
         Some(Access::Banned { reason, until_ms }) => Err(AuthError::Banned(banned(&reason, until_ms))),

@@ -1,3 +1,5 @@
+mod losses;
+
 use std::num::NonZeroU32;
 
 use rookery_store::StoreOptions;

@@ -156,13 +156,13 @@ fn a_refresh_token_reads_back_and_its_successor_is_always_the_same() {
     let tokens = tokens(SECRET, None);
     let first = RefreshToken::first().unwrap();
     assert_eq!(RefreshToken::parse(&first.to_text()), Ok(first.clone()));
-    let second = tokens.successor(&first);
-    assert_eq!(second, tokens.successor(&first));
+    let second = tokens.refresh.successor(&first);
+    assert_eq!(second, tokens.refresh.successor(&first));
     assert_eq!(second.family, first.family);
     assert_ne!(second.hash(), first.hash());
     assert_eq!(RefreshToken::parse(&second.to_text()), Ok(second.clone()));
-    assert_ne!(tokens.successor(&second).hash(), first.hash());
-    assert_ne!(super::tests::tokens(OTHER, None).successor(&first), second);
+    assert_ne!(tokens.refresh.successor(&second).hash(), first.hash());
+    assert_ne!(super::tests::tokens(OTHER, None).refresh.successor(&first), second);
     for malformed in ["", ".", "a.b", &"x".repeat(66), &format!("{}ü", &first.to_text()[1..])] {
         assert_eq!(RefreshToken::parse(malformed), Err(TokenError::Malformed));
     }

@@ -68,12 +68,17 @@ pub fn start(context: &Arc<NodeContext>) {
     let node = Arc::clone(context);
     context.spawn(async move {
         let (mut published, mut mark, mut backoff) = (None, None, backoff::STORE);
+        let mut losses = node.store().losses();
         loop {
             match look(&node, &mut published).await {
                 Ok(wait) => {
                     backoff.reset();
                     let changed = node.store().until_changed(Sign::Schedules, ASK_EVERY, &mut mark);
-                    let _ = tokio::time::timeout(wait, changed).await;
+                    tokio::select! {
+                        _ = tokio::time::timeout(wait, changed) => {}
+                        // The rows of the declarations may be among the lost writes.
+                        Ok(()) = losses.changed() => published = None,
+                    }
                 }
                 Err(error) => {
                     tracing::debug!(error = &error as &dyn std::error::Error, "schedules wait for the store");

@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 
 use super::{Candidacy, Effect, Input, LeaseState, Term};
 use crate::context::NodeContext;
+use crate::deference::{Deference, Holder};
 use crate::member::LocalMember;
 
 /// The name of the lease in the store.
@@ -91,8 +92,9 @@ impl Leader {
     }
 
     async fn run(self: Arc<Self>) {
+        let mut deference = Deference::default();
         loop {
-            let eligible = self.is_eligible();
+            let eligible = self.is_eligible(&mut deference);
             let mut effects = Vec::new();
             let wake_ms = {
                 let mut candidacy = self.candidacy();
@@ -201,8 +203,15 @@ impl Leader {
         }
     }
 
-    fn is_eligible(&self) -> bool {
-        self.member.is_ready()
+    fn is_eligible(&self, deference: &mut Deference) -> bool {
+        let leader = self.name();
+        let holder = match &leader {
+            Some(name) if *name == self.context.local().name => Holder::ThisNode,
+            Some(name) => Holder::Other(name),
+            None if *self.context.store().up().borrow() => Holder::Nobody,
+            None => Holder::Unknown,
+        };
+        self.member.is_ready() && deference.may_hold(boot_ms(), &self.member.nearer_to_store(), holder)
     }
 
     /// Deletes what is not needed any more. If two nodes do it at once they only share the work.

@@ -51,16 +51,23 @@ impl LocalMember {
         }
         let names: Vec<_> = silent.iter().map(|row| &row.life.name).collect();
         let pairs = self.context.store().count_pairs_of(&names).await?;
-        Ok(summarize(&timing, &silent, &living, pairs))
+        Ok(summarize(&timing, &silent, &living, &self.spared(), pairs))
     }
 }
 
-fn summarize(timing: &Timing, silent: &[&RollRow], living: &[&RollRow], pairs: Vec<PairCount>) -> Silent {
+fn summarize(
+    timing: &Timing,
+    silent: &[&RollRow],
+    living: &[&RollRow],
+    spared: &[NodeLife],
+    pairs: Vec<PairCount>,
+) -> Silent {
     let names = |pair: &PairCount, row: &RollRow| pair.owner == row.life || pair.backup.as_ref() == Some(&row.life);
     let left_ms = |pair: &PairCount, row: &RollRow| {
         let may_vote = |name: &&_| row.votes.contains(name) || living.iter().any(|other| other.life.name == **name);
         let is_early = quorum::is_given_up(row.witnesses().len(), row.witnesses().iter().filter(may_vote).count());
         let lease_ms = match pair.backup {
+            _ if spared.contains(&row.life) => timing.pair_lease_ms,
             None => timing.node.lasts_ms,
             Some(_) if is_early => timing.unsupported_ms() + MARGIN_MS,
             Some(_) => timing.pair_lease_ms,

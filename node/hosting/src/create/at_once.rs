@@ -3,9 +3,13 @@
 //! That is for a match that begins on this node, would end with it, and that nobody can find before its creator knows its id. No node
 //! looks for such a row to start it. Invariant: if the match does not start, its row ends. This needs a store that keeps the order of
 //! writes, or the row could appear after its end was written.
+//!
+//! Far from the database the round trip is worth more, and every unnamed match that begins here takes this way. If its row does appear
+//! late, the audit finds it within seconds.
 
 use std::sync::Arc;
 
+use rookery_cluster::distance::is_far;
 use rookery_cluster::retry;
 use rookery_protocol::MatchId;
 use rookery_protocol::error::{ErrorCode, Refusal};
@@ -21,11 +25,9 @@ const EPOCH: u64 = 1;
 
 impl Matches {
     pub(super) fn may_run_at_once(&self, row: &NewMatch) -> bool {
-        row.owner == *self.context.local()
-            && (row.kind, row.durability) == (MatchKind::Match, Durability::Memory)
-            && row.name.is_none()
-            && row.quick_key.is_none()
-            && self.context.store().keeps_order()
+        let store = self.context.store();
+        let is_plain = row.durability == Durability::Memory && row.quick_key.is_none() && store.keeps_order();
+        row.owner == *self.context.local() && row.kind == MatchKind::Match && row.name.is_none() && (is_plain || is_far(store.distance()))
             // While the store is away each attempt would leave a task behind.
             && self.unconfirmed.lock().is_empty()
     }
@@ -61,8 +63,7 @@ impl Matches {
         }
         self.executor().release(match_id);
         attempt.state = State::Settled;
-        // The creator joins next, and would have to look for the match in the store.
-        self.executor().listed(match_id).await;
+        self.await_beginning(&row).await?;
         Ok(match_id)
     }
 }

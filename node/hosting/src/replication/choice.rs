@@ -1,6 +1,7 @@
-//! On which nodes this node's matches have their backups. They are in its own region if a node there takes copies, because every
-//! output waits for the backup. The further order of preference is in `cluster::placement`.
+//! On which nodes this node's matches have their backups. They are in its own region if a node there takes copies, and else in the
+//! nearest one, because every output waits for the backup. The further order of preference is in `cluster::placement`.
 
+use rookery_cluster::distance::is_clearly_nearer;
 use rookery_cluster::facts::{self, FULL, ZONE};
 use rookery_cluster::member::life_of;
 use rookery_cluster::placement::{self, Fitness};
@@ -33,12 +34,19 @@ impl Replicator {
         }
     }
 
-    /// Replaces a few backups that are in another region, if a node of this one takes copies, and a few that are in this node's zone, if
+    /// Replaces a few backups that are in another region, if a nearer node takes copies, and a few that are in this node's zone, if
     /// a node of another one does.
     pub(super) fn improve_backups(&self) {
         let mut others = self.nearest(self.candidates(MemberState::Ready, None));
         if others.iter().any(|(life, _)| self.is_in_own_region(life)) {
             self.replace_backups(|member| facts::region_of(member) != self.parts.member.region(), &others);
+        } else if let Some((nearest, _)) = others.first() {
+            let distance = |node: &str| self.parts.member.distance_to_region_of(node);
+            let least = distance(nearest.name.as_str());
+            self.replace_backups(
+                |member| is_clearly_nearer(least, distance(member.peer.node.as_str())),
+                &others,
+            );
         }
         others.retain(|(_, fitness)| fitness.is_in_other_zone);
         self.replace_backups(|member| self.is_in_own_zone(member), &others);
@@ -63,12 +71,32 @@ impl Replicator {
         }
     }
 
-    /// The candidates in this node's region, or all if there is none.
-    fn nearest(&self, mut candidates: Vec<(NodeLife, Fitness)>) -> Vec<(NodeLife, Fitness)> {
-        if candidates.iter().any(|(life, _)| self.is_in_own_region(life)) {
-            candidates.retain(|(life, _)| self.is_in_own_region(life));
+    /// How many matches of this node have their backup in another region.
+    pub fn backups_overseas(&self) -> usize {
+        let members = self.parts.context.cluster().members().borrow().clone();
+        let own = self.parts.member.region();
+        let overseas = members
+            .iter()
+            .filter(|member| own.is_some() && facts::region_of(member) != own);
+        let overseas: Vec<NodeLife> = overseas.filter_map(|member| life_of(&member.peer)).collect();
+        if overseas.is_empty() {
+            return 0;
         }
-        candidates
+        self.parts
+            .executor
+            .count(|listing| listing.backup.as_ref().is_some_and(|backup| overseas.contains(backup)))
+    }
+
+    /// The candidates in the nearest region that has any.
+    fn nearest(&self, candidates: Vec<(NodeLife, Fitness)>) -> Vec<(NodeLife, Fitness)> {
+        let distance = |(life, _): &(NodeLife, Fitness)| self.parts.member.distance_to_region_of(life.name.as_str());
+        let distances: Vec<_> = candidates.iter().map(distance).collect();
+        let least = distances.iter().min().copied();
+        let nearest = candidates
+            .into_iter()
+            .zip(distances)
+            .filter(|(_, its)| Some(*its) == least);
+        nearest.map(|(candidate, _)| candidate).collect()
     }
 
     fn is_in_own_region(&self, node: &NodeLife) -> bool {

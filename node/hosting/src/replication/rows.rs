@@ -115,11 +115,13 @@ async fn answer(store: &Store, requests: &[Request]) -> Result<Answers, StoreErr
         .iter()
         .filter_map(|(id, _, swap)| Some((*id, swap.as_ref()?)))
         .collect();
-    if !swaps.is_empty() {
-        store.swap_all(&swaps).await?;
-    }
+
     let ids: Vec<MatchId> = requests.iter().map(|(id, ..)| *id).collect();
-    let rows = store.read_matches(&ids).await?;
+
+    let rows = match swaps.is_empty() {
+        true => store.read_matches(&ids).await?,
+        false => store.swap_and_read(&swaps, &ids).await?,
+    };
     rows.values().for_each(|row| store.hold_later(row));
     Ok(requests
         .iter()

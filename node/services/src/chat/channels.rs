@@ -501,6 +501,15 @@ impl Channels {
         self.open.len()
     }
 
+    /// The highest number that this node or its clients have seen, of each channel with lines.
+    pub(super) fn last_numbers(&self) -> Vec<(String, u64)> {
+        let lasts = self.open.iter().map(|(name, channel)| {
+            let floors = channel.sessions.values().map(|member| member.floor);
+            (name.to_string(), floors.fold(channel.order.last_known(), u64::max))
+        });
+        lasts.filter(|(_, last)| *last > 0).collect()
+    }
+
     /// The names of all channels whose last line is known here, as the store has them.
     pub(super) fn names(&self) -> Vec<String> {
         let open = self

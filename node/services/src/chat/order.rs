@@ -60,6 +60,11 @@ impl Order {
         self.delivered
     }
 
+    /// The highest number known to exist.
+    pub(super) fn last_known(&self) -> u64 {
+        self.last_known
+    }
+
     /// Whether the channel is not open and no caller is opening it. The caller that gets `true` must call [`Order::open`].
     pub(super) fn begin_opening(&mut self) -> bool {
         self.delivered.is_none() && !std::mem::replace(&mut self.opening, true)

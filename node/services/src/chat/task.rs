@@ -51,6 +51,7 @@ pub(super) fn start(chat: &Arc<Chat>) {
     chat.context.spawn(Arc::clone(chat).add_nodes());
     chat.context.spawn(Arc::clone(chat).sweep());
     chat.context.spawn(Arc::clone(chat).check_groups());
+    chat.context.spawn(Arc::clone(chat).keep_numbers());
 }
 
 impl Chat {
@@ -66,7 +67,8 @@ impl Chat {
                 if ticks.is_multiple_of(CHANGES_EVERY_TICKS) {
                     channels.notify_changes(out);
                 }
-                if ticks.is_multiple_of(QUIET_EVERY_TICKS) {
+                // The store may return without their last lines, and then their numbers are needed.
+                if ticks.is_multiple_of(QUIET_EVERY_TICKS) && *self.context.store().up().borrow() {
                     channels.close_quiet(now_ms, out);
                 }
                 channels.due_gaps(now_ms)
@@ -128,6 +130,26 @@ impl Chat {
                         tokio::time::sleep(COMPARE_AGAIN).await;
                         self.compare_soon();
                     }
+                }
+            }
+        }
+    }
+
+    /// Keeps the numbers of lines that the store has lost from being used again: nodes and clients would drop those lines as repeats.
+    async fn keep_numbers(self: Arc<Self>) {
+        let (store, mut losses) = (self.context.store(), self.context.store().losses());
+        while losses.changed().await.is_ok() {
+            for lasts in self
+                .channels
+                .step(|channels, _, _| channels.last_numbers())
+                .chunks(COMPARED_AT_ONCE)
+            {
+                let raise = || store.raise_channels(lasts.iter().cloned().collect());
+                if let Err(error) = retry::until_answered(raise, |_| {}).await {
+                    tracing::error!(
+                        error = &error as &dyn std::error::Error,
+                        "channels may use numbers again"
+                    );
                 }
             }
         }

@@ -149,7 +149,7 @@ impl Content {
     /// Keeps the replica equal to the store until the node stops.
     async fn run(self: Arc<Self>) {
         let context = &self.context;
-        let mut effects = Vec::new();
+        let (mut effects, mut losses) = (Vec::new(), context.store().losses());
         loop {
             let now_ms = context.now_ms();
             let due_ms = self.replica().next_wake_ms().unwrap_or(now_ms);
@@ -158,6 +158,10 @@ impl Content {
                     version: self.announced.load(Ordering::Acquire),
                 },
                 () = self.until_due(Duration::from_millis(due_ms.saturating_sub(now_ms))) => Input::Wake,
+                Ok(()) = losses.changed() => {
+                    self.replica().start_over();
+                    Input::Wake
+                }
             };
             self.replica().step(context.now_ms(), input, &mut effects);
             while !effects.is_empty() {

@@ -2,7 +2,7 @@
 //!
 //! Without tickets the workers rest, and all leases of a node are renewed in one statement, half as often. The node that takes the first
 //! ticket announces it, which wakes them. If that is lost, the store's pulse shows the ticket within a second. The pulse also shows the
-//! other nodes when a lease ends.
+//! other nodes when a lease ends. A node leaves the leases to those that are nearer to the database.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
+use rookery_cluster::deference::{Deference, Holder};
+use rookery_protocol::NodeName;
 use rookery_store::{PULSE_EVERY, Pulse, Sign, StoreError};
 
 use super::{Matchmaker, Queue};
@@ -35,6 +37,7 @@ pub(super) struct Formers(Mutex<State>);
 struct State {
     /// By the names of the leases.
     held: BTreeMap<String, Held>,
+    deference: BTreeMap<String, Deference>,
     /// None if the last one has failed.
     pulse: Option<Pulse>,
     awake_until_ms: u64,
@@ -119,10 +122,19 @@ impl Matchmaker {
     /// `asked` has the time of the last attempt for each lease.
     async fn renew_and_acquire(&self, asked: &mut BTreeMap<String, u64>) -> Result<(), StoreError> {
         let (store, local) = (self.context.store(), self.context.local());
+        let nearer = self.member.nearer_to_store();
         for queue in self.queues.values() {
             // Within the loop, since acquiring many leases may take longer than one of them lasts.
             self.renew_leases().await?;
             let (name, asked_ms) = (queue.lease(), boot_ms());
+            if !self.may_hold(&name, &nearer) {
+                let held = self.formers.0.lock().held.remove(&name);
+                if let Some(Held { epoch, .. }) = held {
+                    tracing::info!(queue = queue.name, "the queue is left to a node nearer to the database");
+                    store.release_lease(&name, local, epoch).await?;
+                }
+                continue;
+            }
             let is_due = asked
                 .get(&name)
                 .is_none_or(|last_ms| asked_ms >= last_ms + ASK_EVERY_MS);
@@ -138,6 +150,22 @@ impl Matchmaker {
             }
         }
         Ok(())
+    }
+
+    fn may_hold(&self, name: &str, nearer: &[NodeName]) -> bool {
+        let State {
+            held, deference, pulse, ..
+        } = &mut *self.formers.0.lock();
+        let holder = match pulse.as_ref().map(|pulse| pulse.leases.get(name)?.holder.as_ref()) {
+            _ if held.contains_key(name) => Holder::ThisNode,
+            Some(Some(holder)) => Holder::Other(&holder.name),
+            Some(None) => Holder::Nobody,
+            None => Holder::Unknown,
+        };
+        deference
+            .entry(name.to_owned())
+            .or_default()
+            .may_hold(boot_ms(), nearer, holder)
     }
 
     /// Whether it is worth asking for a lease.

@@ -52,6 +52,8 @@ struct Connection {
 #[derive(Debug, Default)]
 struct Notified {
     last: Option<Last>,
+    /// The store has lost writes since, and the row was not read yet.
+    is_doubted: bool,
     /// The matches that it was notified of, each with the ticket's wait: a ticket may be sent to a running match a second time.
     matches: BTreeSet<(MatchId, u64)>,
 }
@@ -139,6 +141,24 @@ impl Notifications {
         known.map(|(player, _)| *player).collect()
     }
 
+    /// The store has lost writes. Returns the players whose rows are to be read, each with the tickets that must not wait again, because
+    /// they were left or used. A waiting ticket whose row is gone is then reported as expired.
+    pub(super) fn doubt_all(&mut self) -> Vec<(PlayerId, BTreeSet<TicketId>)> {
+        let doubt = |(player, known): (&PlayerId, &mut Player)| {
+            let mut spent = BTreeSet::new();
+            for (ticket, notified) in known
+                .sessions
+                .values_mut()
+                .flat_map(|connection| &mut connection.notified)
+            {
+                notified.is_doubted = known.tickets.contains_key(ticket);
+                spent.extend((!notified.is_doubted).then_some(*ticket));
+            }
+            (*player, spent)
+        };
+        self.players.iter_mut().map(doubt).collect()
+    }
+
     /// Takes all rows of these players as they were just read.
     pub fn update(&mut self, players: &[PlayerId], rows: &[TicketRow], out: &mut Vec<Effect>) {
         let mut of: BTreeMap<PlayerId, Vec<&TicketRow>> = BTreeMap::new();
@@ -163,16 +183,14 @@ impl Notifications {
                 if connection.joining > 0 {
                     continue;
                 }
+                let mut messages = connection.expire_lost(&rows);
                 connection.drop_deleted(&rows);
-                for row in &rows {
-                    if let Some(message) = connection.next_message(row) {
-                        out.push(Effect::Push {
-                            player: *player,
-                            session: *session,
-                            message,
-                        });
-                    }
-                }
+                messages.extend(rows.iter().filter_map(|row| connection.next_message(row)));
+                out.extend(messages.into_iter().map(|message| Effect::Push {
+                    player: *player,
+                    session: *session,
+                    message,
+                }));
             }
             let was_notified = |row: &&&TicketRow| {
                 let mut sessions = known.sessions.values();
@@ -234,6 +252,18 @@ impl Connection {
             // The session knows, or the match does not run yet: it will, or its tickets wait again.
             TicketStatus::Waiting | TicketStatus::Matched { .. } | TicketStatus::Expired => None,
         }
+    }
+
+    fn expire_lost(&mut self, rows: &[&TicketRow]) -> Vec<QueueMessage> {
+        let mut expired = Vec::new();
+        for (&ticket, notified) in &mut self.notified {
+            let is_lost = std::mem::take(&mut notified.is_doubted) && rows.iter().all(|row| row.id != ticket);
+            if is_lost && notified.last == Some(Last::Waiting) {
+                notified.last = Some(Last::Expired);
+                expired.push(QueueMessage::Expired { ticket });
+            }
+        }
+        expired
     }
 
     /// Drops tickets that the store has no row of any more.

@@ -3,6 +3,7 @@
 //! Rows are read when `changes` names a player, and periodically, in case that such a message was lost. What is sent is decided by
 //! [`Notifications`](super::notifications::Notifications).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,10 +28,12 @@ impl Matchmaker {
     pub(super) async fn watch(self: Arc<Self>) {
         let report_every = Duration::from_millis(self.timing().report_every_ms());
         let mut report_at = Instant::now() + report_every;
+        let mut losses = self.context.store().losses();
         loop {
             tokio::select! {
                 () = self.changes.changed() => tokio::time::sleep(GATHER_FOR).await,
                 () = tokio::time::sleep_until(report_at) => {}
+                Ok(()) = losses.changed() => self.follow_loss().await,
             }
             if Instant::now() >= report_at {
                 report_at = Instant::now() + report_every;
@@ -54,6 +57,28 @@ impl Matchmaker {
                 Err(_) => self.read_singly(&players).await,
             }
         }
+    }
+
+    /// The store has lost writes: tickets may be gone, or back.
+    async fn follow_loss(&self) {
+        let doubted = self.notifications().doubt_all();
+        for some in doubted.chunks(PLAYERS_MAX) {
+            let players: Vec<PlayerId> = some.iter().map(|(player, _)| *player).collect();
+            let spent: BTreeSet<TicketId> = some.iter().flat_map(|(_, spent)| spent).copied().collect();
+            if let Err(error) = retry::until_answered(|| self.remove_spent(&players, &spent), |_| {}).await {
+                tracing::error!(error = &error as &dyn std::error::Error, "used tickets may wait again");
+            }
+            self.changes.add(players);
+        }
+    }
+
+    async fn remove_spent(&self, players: &[PlayerId], spent: &BTreeSet<TicketId>) -> Result<(), StoreError> {
+        for row in self.context.store().tickets_of(players).await? {
+            if spent.contains(&row.id) {
+                self.context.store().leave_queue(row.id, row.player).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Reports the players with tickets as present, and has their tickets read.

@@ -148,6 +148,23 @@ impl Deliveries {
         true
     }
 
+    /// The store has lost writes: all blocks are to be read again. Returns the highest numbers that players were sent, if any.
+    pub(super) fn doubt_all(&mut self) -> Vec<(PlayerId, Inbox)> {
+        self.last_stamp += 1;
+        let mut sent = Vec::new();
+        for (player, recipient) in &mut self.players {
+            (recipient.access, recipient.stamp) = (None, self.last_stamp);
+            let last = recipient.sessions.iter().filter_map(|(_, sent)| *sent).max();
+            let inbox = Inbox {
+                last: last.unwrap_or(0),
+                changes: recipient.changes.unwrap_or(0),
+                ..Inbox::default()
+            };
+            sent.extend((inbox != Inbox::default()).then_some((*player, inbox)));
+        }
+        sent
+    }
+
     /// The inboxes of these players have just been read. Returns what must be looked up before [`Deliveries::plan`].
     pub(super) fn searches(&mut self, now_ms: u64, players: &[PlayerId], inboxes: &Inboxes) -> Searches {
         let mut searches = Searches::default();

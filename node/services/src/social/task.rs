@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rookery_cluster::retry;
 use rookery_cluster::turns::Turns;
 use rookery_protocol::client::{NotificationMessage, RelationMessage, ServerMessage};
 use rookery_protocol::{PlayerId, SessionId};
@@ -41,6 +42,7 @@ pub(super) fn start(social: &Arc<Social>) {
     context.spawn(Arc::clone(social).read());
     context.spawn(Arc::clone(social).compare());
     context.spawn(Arc::clone(social).sweep());
+    context.spawn(Arc::clone(social).keep_numbers());
     let (social, mut news) = (Arc::clone(social), context.store().news());
     context.spawn(async move {
         loop {
@@ -194,6 +196,24 @@ impl Social {
                 sleep(COMPARE_ON_AFTER).await;
             }
             sleep_until(next).await;
+        }
+    }
+
+    /// Keeps numbers that the store has lost from being used again: nodes and clients would drop those notifications as repeats.
+    async fn keep_numbers(self: Arc<Self>) {
+        let store = self.parts.context.store();
+        let mut losses = store.losses();
+        while losses.changed().await.is_ok() {
+            let sent = self.deliveries.lock().doubt_all();
+            for sent in sent.chunks(PLAYERS_MAX) {
+                let raise = || store.raise_inboxes(sent.iter().copied().collect());
+                if let Err(error) = retry::until_answered(raise, |_| {}).await {
+                    tracing::error!(
+                        error = &error as &dyn std::error::Error,
+                        "inboxes may use numbers again"
+                    );
+                }
+            }
         }
     }
 

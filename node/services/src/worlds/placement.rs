@@ -48,7 +48,7 @@ pub struct Placed {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Host {
     pub generation: u64,
-    /// The node is ready. A draining node only gives zones away.
+    /// The node is ready, and in the region for zones. Any other only gives zones away.
     pub takes_zones: bool,
     /// The matches that it owns, as last reported. Of two nodes with equally many zones the one with less load gets the next.
     pub load: u64,
@@ -94,7 +94,7 @@ pub enum Order {
 /// Why a zone moves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
-    /// Its node is draining.
+    /// Its node is draining, or is in another region.
     Drain,
     /// Its node has more zones than others.
     Uneven,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookery_base::clock::boot_ms;
+use rookery_cluster::facts::{region_of, store_distance_of};
 use rookery_gossip::{MemberState, Members};
 use rookery_protocol::client::Payload;
 use rookery_protocol::peer::MoveCause;
@@ -14,6 +15,7 @@ use rookery_store::{MatchStatus, Sign, ZoneRow};
 use tokio::sync::mpsc;
 
 use super::placement::{Cause, Host, Input, Order, Placed, Placement, Situation, WantedZone};
+use super::region::{self, Site};
 use super::{LeaderReport, Worlds, overview};
 
 /// How often the leader reads the state.
@@ -124,6 +126,7 @@ async fn situation(worlds: &Arc<Worlds>, known: &mut Option<Rows>) -> Option<Sit
         }
     }
     let members = context.cluster().members().borrow().clone();
+    let nodes = hosts(&members, worlds, home(&members, &rows));
     Some(Situation {
         zones,
         rows: rows
@@ -137,17 +140,33 @@ async fn situation(worlds: &Arc<Worlds>, known: &mut Option<Rows>) -> Option<Sit
                 (name, placed)
             })
             .collect(),
-        nodes: hosts(&members, worlds),
+        nodes,
     })
 }
 
-fn hosts(members: &Members, worlds: &Worlds) -> BTreeMap<NodeName, Host> {
+/// The region in which zones run. A suspicion does not move them.
+fn home<'a>(members: &'a Members, rows: &BTreeMap<String, ZoneRow>) -> Option<&'a str> {
+    let present = members
+        .iter()
+        .filter(|member| matches!(member.state, MemberState::Ready | MemberState::Suspect));
+    let sites = present.filter_map(|member| {
+        let is_there = |row: &&ZoneRow| row.owner.name.as_str() == member.peer.node.as_str();
+        Some(Site {
+            region: region_of(member)?,
+            store_distance: store_distance_of(member),
+            zones: rows.values().filter(is_there).count(),
+        })
+    });
+    region::choose(&sites.collect::<Vec<_>>())
+}
+
+fn hosts(members: &Members, worlds: &Worlds, home: Option<&str>) -> BTreeMap<NodeName, Host> {
     let local = &worlds.context.local().name;
     members
         .iter()
         .filter_map(|member| {
             let takes_zones = match member.state {
-                MemberState::Ready => true,
+                MemberState::Ready => region_of(member).is_none_or(|region| Some(region) == home),
                 MemberState::Draining => false,
                 // A suspected node may be dead: its zones stay, and it gets none.
                 MemberState::Joining | MemberState::Leaving | MemberState::Suspect | MemberState::Dead => return None,
@@ -186,9 +205,13 @@ async fn perform(worlds: &Arc<Worlds>, order: Order) -> Input {
             to,
             cause,
         } => {
+            let members = worlds.context.cluster().members().borrow().clone();
+            let stays = members
+                .ready()
+                .any(|member| member.peer.node.as_str() == from.name.as_str());
             let cause = match cause {
-                Cause::Drain => MoveCause::Drain,
-                Cause::Uneven => MoveCause::Rebalance,
+                Cause::Drain if !stays => MoveCause::Drain,
+                Cause::Drain | Cause::Uneven => MoveCause::Rebalance,
             };
             let moved = worlds.matches.move_match(match_id, Some(to.name.clone()), cause).await;
             let outcome = moved.map(|_| ()).map_err(|refusal| refusal.message);

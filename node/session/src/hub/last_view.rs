@@ -55,6 +55,7 @@ impl Hub {
                     target,
                     result,
                     commits,
+                    receipt: None,
                 }
             }
             MatchStatus::Failed => {

@@ -63,8 +63,9 @@ impl Hub {
         let (player, context) = (admission.identity.player, self.context());
         let stale_for = admission.resumed.as_ref().map_or(ACCESS_STALE_FOR, |_| REVOKED_FOR);
         let changed_s = u64::from(self.renames.slot(player).load(Ordering::Relaxed));
+        let within = NAME_WITHIN + 2 * context.store().distance();
         if changed_s + stale_for.as_secs() >= context.unix_ms() / 1_000
-            && let Ok(Ok(Some(stored))) = tokio::time::timeout(NAME_WITHIN, context.store().read_player(player)).await
+            && let Ok(Ok(Some(stored))) = tokio::time::timeout(within, context.store().read_player(player)).await
         {
             admission.identity.name = stored.name;
         }

@@ -4,7 +4,7 @@
 //! all nodes once which matches are open, assigns the calls to matches (`assignment`), has missing matches created, and
 //! starts the next round when the players have joined. So a crowd costs one listing for each round, and one new match
 //! for each that it fills. Between nodes the store prevents duplicates: under one queue's key it accepts one new match
-//! at a time that others can find.
+//! at a time that others can find. Other regions are asked only if this node's own lacks room.
 
 mod assignment;
 
@@ -14,17 +14,18 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use rookery_boxed::boxed;
+use rookery_cluster::facts::region_of;
 use rookery_hosting::create::CreateRequest;
 use rookery_hosting::list::LIST_MAX;
 use rookery_hosting::modules::{Published, unavailable};
-use rookery_protocol::client::{JoinRole, Payload};
+use rookery_protocol::client::{JoinRole, ListedMatch, Payload};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::{ListQuery, WirePayload};
 use rookery_protocol::{Digest, MatchId, PlayerId};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use self::assignment::{Destination, assign, is_abandoned};
+use self::assignment::{Destination, assign, is_abandoned, room};
 use super::Hub;
 use crate::Session;
 use crate::link::{JoinOptions, SeatRequest};
@@ -214,6 +215,18 @@ impl Hub {
         self.context().spawn(worker.run());
     }
 
+    /// Whether no node of a match is heard. In a region that is cut off it stays live for minutes, and must not hold up the others.
+    async fn is_stranded(&self, match_id: MatchId) -> bool {
+        if !self.member().suspects_failure() {
+            return false;
+        }
+        let Ok(Some(row)) = self.context().store().read_match(match_id).await else {
+            return false;
+        };
+        let mut nodes = row.configuration.backup.iter().chain([&row.configuration.owner]);
+        !nodes.any(|node| self.member().is_member(node))
+    }
+
     /// Creates a match for a group of calls, and sends them there.
     async fn create_for_group(
         self: Arc<Self>,
@@ -254,7 +267,7 @@ impl Hub {
             };
             // Only its owner knows whether it has room. It may be missing in a list because it is new.
             let is_tried = group.iter().any(|call| call.tried.contains(&existing));
-            if !is_tried && !new_match.abandoned.contains(&existing) {
+            if !is_tried && !new_match.abandoned.contains(&existing) && !self.is_stranded(existing).await {
                 return send_group(group, existing, false);
             }
             if let Err(error) = self.context().store().clear_quick_key(existing).await {
@@ -302,7 +315,8 @@ impl QueueWorker {
         Some(calls)
     }
 
-    async fn serve(&self, mut calls: Vec<QueuedCall>, guard: JoinGuard) {
+    /// Lists the open matches that none of these calls has tried.
+    async fn list(&self, calls: &[QueuedCall]) -> Vec<ListedMatch> {
         let query = ListQuery {
             module: Some(self.criteria.name.clone()),
             label: self.criteria.label.clone(),
@@ -310,14 +324,34 @@ impl QueueWorker {
             limit: LIST_MAX,
             quick: Some(self.criteria.digest),
         };
-        let mut open = self.hub.matches().gather(&query, LIST_WITHIN).await;
+        let is_untried = |listed: &ListedMatch| !calls.iter().any(|call| call.tried.contains(&listed.target));
+        let (matches, member) = (self.hub.matches(), self.hub.member());
+        if let own @ Some(_) = member.region()
+            && member.regions().len() > 1
+        {
+            let mut near = matches
+                .gather_from(&|other| region_of(other) == own, &query, LIST_WITHIN)
+                .await;
+            near.retain(is_untried);
+            if near.iter().map(room).sum::<usize>() >= calls.len() {
+                return near;
+            }
+        }
+        let mut open = matches.gather(&query, LIST_WITHIN).await;
+        open.retain(is_untried);
+        open
+    }
+
+    async fn serve(&self, mut calls: Vec<QueuedCall>, guard: JoinGuard) {
+        let open = self.list(&calls).await;
         calls.retain(|call| !call.session.is_closed() && !call.session.outbox().is_closed_by_client());
-        open.retain(|listed| !calls.iter().any(|call| call.tried.contains(&listed.target)));
+
         let abandoned = open.iter().filter(|listed| is_abandoned(listed));
         let abandoned: Arc<[MatchId]> = abandoned.map(|listed| listed.target).collect();
         let players: Vec<PlayerId> = calls.iter().map(|call| call.session.player()).collect();
         let mut calls: Vec<Option<QueuedCall>> = calls.into_iter().map(Some).collect();
-        for group in assign(&players, &open, self.criteria.players_max) {
+        let distance = |listed: &ListedMatch| self.hub.member().distance_to_region_of(&listed.node);
+        for group in assign(&players, &open, self.criteria.players_max, distance) {
             let group_calls = group.calls.iter().filter_map(|index| calls[*index].take());
             let (group_calls, guard): (Vec<QueuedCall>, _) = (group_calls.collect(), guard.clone());
             let key = match group.destination {

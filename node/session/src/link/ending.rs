@@ -1,6 +1,6 @@
 //! The end of a match: everyone who has a seat is told how it ended, and waiting requests are answered.
 
-use rookery_protocol::client::{PayloadOut, ServerMessage};
+use rookery_protocol::client::{LastCommits, PayloadOut, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::Over;
 use rookery_runtime::matches::event::TrapKind;
@@ -10,6 +10,7 @@ use super::refusals::{closed, input_failed};
 use super::requests::PendingKind;
 use crate::encoded::EncodedOnce;
 use crate::listener::Listener;
+use crate::settlement::receipt_of;
 
 impl<L: Listener> MatchLink<L> {
     /// Ends the link when the match is over and has no owner that could answer: everyone here is told how it ended, and
@@ -39,6 +40,7 @@ impl<L: Listener> MatchLink<L> {
                     bytes: result.clone(),
                 },
                 commits: *commits,
+                receipt: (*commits == Some(LastCommits::Unconfirmed)).then(|| receipt_of(result)),
             },
             (Over::Ended { .. }, None) | (Over::Lost, _) => ServerMessage::MatchLost { target: match_id },
             (Over::Failed { reason }, _) => ServerMessage::MatchFailed {
@@ -56,6 +58,12 @@ impl<L: Listener> MatchLink<L> {
             local.session.forget_match(match_id);
             let frame = shared.frame(local.session.encoding(), |encoding| message.encode(None, encoding));
             local.session.push(frame);
+            if let ServerMessage::MatchEnded {
+                receipt: Some(receipt), ..
+            } = &message
+            {
+                local.session.await_settlement(match_id, *receipt);
+            }
             local.refuse_waiting(&unanswered);
         }
         self.detaching.clear();

@@ -70,6 +70,12 @@ impl<L: Listener> Pending<L> {
             self.session.send(None, &kicked);
         }
         self.session.send(None, ending);
+        if let ServerMessage::MatchEnded {
+            receipt: Some(receipt), ..
+        } = ending
+        {
+            self.session.await_settlement(match_id, *receipt);
+        }
     }
 
     /// Answers a join that was refused.

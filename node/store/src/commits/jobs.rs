@@ -16,6 +16,9 @@ use crate::tombstones::{Excluded, ID_LEN};
 /// A job whose data has more ids than this is no single player's.
 const NAMED_MAX: usize = 8;
 
+/// Precedes the random part of an id that is otherwise derived.
+const SALT_MARK: char = '~';
+
 const ACCOUNTS: Sql = Sql {
     sqlite: "select id from players where id in (select value from json_each($1))",
     postgres: "select p.id from jsonb_array_elements_text($1::jsonb) as r (v), lateral (
@@ -25,7 +28,7 @@ const ACCOUNTS: Sql = Sql {
 /// The jobs of a transaction's accepted commits, with their ids and the players whose calls have made them.
 #[derive(Default)]
 pub(super) struct Jobs {
-    jobs: Vec<(Ulid, NewJob, Origin)>,
+    jobs: Vec<(String, NewJob, Origin)>,
 }
 
 /// The player of the commit that has enqueued a job.
@@ -56,10 +59,15 @@ impl Jobs {
         });
         let mut drawn = None;
         for (index, job) in enqueued.enumerate() {
-            let id = derived_id(commit, index, job).unwrap_or_else(|| {
-                let first: u128 = *drawn.get_or_insert_with(|| rand::random::<u128>() >> 49);
-                Ulid::from_parts(commit.at_ms, first + index as u128)
-            });
+            let first: u128 = *drawn.get_or_insert_with(|| rand::random::<u128>() >> 49);
+            // The id of a function's job is also the key of its call, which is kept for longer than a player's keys. Without a random
+            // part, a player who uses a key again would pay for a job that counts as done.
+            let is_salted = commit.player.is_some() && !matches!(job.target, JobTarget::Webhook { .. });
+            let id = match derived_id(commit, index, job) {
+                Some(id) if is_salted => format!("{id}{SALT_MARK}{:016x}", first as u64),
+                Some(id) => id.to_string(),
+                None => Ulid::from_parts(commit.at_ms, first + index as u128).to_string(),
+            };
             let job = NewJob {
                 module: commit.module.clone(),
                 target: job.target.clone(),
@@ -90,7 +98,7 @@ impl Jobs {
             let player = caller.or(named.first().copied().filter(|_| named.len() == 1));
             let player = player.or(*inherited);
             if !player.is_some_and(|player| erased.has_player(player)) {
-                let (id, due_at_ms) = (id.to_string().to_ascii_lowercase(), None);
+                let (id, due_at_ms) = (id.to_ascii_lowercase(), None);
                 entries.push(Entry {
                     id,
                     job,
@@ -105,14 +113,14 @@ impl Jobs {
 
 /// The id that a job gets again when its commit is made again, after a restore of the database. It has 80 bits of the commit's key,
 /// 10 of its place among the commit's jobs, so that they begin in their order, and 38 of its content.
-///
-/// The id of a function's job is also the key of its call, which is kept for longer than a player's keys. So theirs are drawn.
 fn derived_id(commit: &Commit, index: usize, job: &Enqueue) -> Option<Ulid> {
     // The key of `once` comes last, and is the same whoever makes the commit.
-    let key = &commit.keys.last()?.key;
+    let key = commit.keys.last()?.key.as_str();
+    let unsalted = key.rsplit_once(SALT_MARK).filter(|_| key.starts_with("job/"));
+    let key = unsalted.map_or(key, |(derived, _)| derived);
     let (event, path) = match &job.target {
         JobTarget::Webhook { event, path, .. } => (Some(event), path.as_ref()),
-        JobTarget::Function { .. } | JobTarget::Signal { .. } if commit.player.is_some() => return None,
+
         JobTarget::Function { .. } | JobTarget::Signal { .. } => (None, None),
     };
     let content = (

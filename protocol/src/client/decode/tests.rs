@@ -67,6 +67,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                         matches: vec![("a".into(), 5), ("b".into(), 1 << 40)],
                         channels: vec![("room:x".into(), 3)],
                         last: 1,
+                        unconfirmed: Vec::new(),
                     }),
                 }),
             ),

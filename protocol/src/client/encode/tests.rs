@@ -363,6 +363,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                 target,
                 result: json_data(r#"{"winner":1}"#),
                 commits: None,
+                receipt: None,
             },
         ),
         (
@@ -372,6 +373,25 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                 target,
                 result: json_data(r#"{"winner":1}"#),
                 commits: Some(crate::client::LastCommits::Unconfirmed),
+                receipt: None,
+            },
+        ),
+        (
+            "match_ended_with_receipt",
+            None,
+            ServerMessage::MatchEnded {
+                target,
+                result: json_data("1"),
+                commits: Some(crate::client::LastCommits::Unconfirmed),
+                receipt: Some(77),
+            },
+        ),
+        (
+            "match_settled",
+            None,
+            ServerMessage::MatchSettled {
+                target,
+                commits: crate::client::Settlement::Written,
             },
         ),
         (
@@ -381,6 +401,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                 target,
                 result: json_data(""),
                 commits: None,
+                receipt: None,
             },
         ),
         ("match_lost", None, ServerMessage::MatchLost { target }),
@@ -766,7 +787,7 @@ fn both_encodings_say_the_same() {
 #[test]
 fn every_kind_of_message_is_among_the_golden_ones() {
     let kinds: std::collections::BTreeSet<_> = messages().iter().map(|(_, _, message)| message.kind()).collect();
-    assert_eq!(kinds.len(), 55);
+    assert_eq!(kinds.len(), 56);
 }
 
 #[test]

@@ -155,9 +155,11 @@ async fn an_upgrade_waits_for_what_a_match_awaits_and_the_end_for_its_commit() {
     player
         .send_unnumbered(&id, json!({"key": "end", "gold": 5, "finish": true}))
         .await;
-    assert_eq!(player.push_of("match.ended").await["commits"], "unconfirmed");
+    let ended = player.push_of("match.ended").await;
+    assert_eq!(ended["commits"], "unconfirmed");
     assert!(asked.elapsed().as_millis() >= 300, "{:?}", asked.elapsed());
     run("commit").await;
+    assert_eq!(player.push_of("match.settled").await["commits"], "written");
     eventually("it has paid", async || {
         ledger(&cluster, player.player()).await == [5, 1, 1]
     })
@@ -165,4 +167,12 @@ async fn an_upgrade_waits_for_what_a_match_awaits_and_the_end_for_its_commit() {
     let together = "select m.xmin = l.xmin from matches m, ledger l where m.ended_at is not null and l.amount = 5";
     let together: bool = sqlx::query_scalar(together).fetch_one(&mut database).await.unwrap();
     assert!(together, "one transaction has written both rows");
+
+    // A client that was away hears it too, and one that was told another result hears that it does not count.
+    for (receipt, commits) in [(ended["receipt"].clone(), "written"), (json!(1), "lost")] {
+        let resume = json!({"resume": {"token": player.opened()["resume_token"], "unconfirmed": {&id: receipt}}});
+        let back = Client::open_with(cluster.node(0).client_address(), Encoding::Json, resume).await;
+        assert_eq!(back.push_of("match.settled").await["commits"], commits);
+    }
+    assert_eq!(ops.metric("rookery_results_lost_total").await, Some(1.0));
 }

@@ -20,8 +20,18 @@ const REASON: &str = "store";
 /// Runs until the node stops.
 pub(crate) async fn run(matches: Arc<Matches>) {
     let (mut notices, mut of_pairs) = (PauseNotices::default(), PauseNotices::default());
+    let mut of_support = PauseNotices::default();
     while !matches.fence.is_sealed() {
         tokio::time::sleep(LOOK_EVERY).await;
+        if let Some(notice) = of_support.look(boot_ms(), matches.fence.is_supported()) {
+            matches.member.set_unsupported(notice == Notice::Begins);
+            match notice {
+                Notice::Begins => {
+                    tracing::warn!("this node reaches neither the store nor a majority: it takes no players")
+                }
+                Notice::Ends { lasted_ms } => tracing::info!(lasted_ms, "this node is not cut off any more"),
+            }
+        }
         if of_pairs.look(boot_ms(), matches.fence.holds() != Holds::ForNone) == Some(Notice::Begins) {
             tracing::warn!(
                 "this node's lease for matches with a backup has ended: they stand still until it reaches the store or a majority"

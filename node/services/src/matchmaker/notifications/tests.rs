@@ -154,3 +154,13 @@ fn a_connection_remembers_a_bounded_number_of_tickets() {
     let connection = node.0.connection(PlayerId::from_u128(ANA), SessionId::from_u128(1));
     assert!(connection.unwrap().notified.len() <= TICKETS_MAX + 1);
 }
+
+#[test]
+fn a_ticket_that_the_store_has_lost_expires_and_one_that_was_left_stays_left() {
+    let (mut node, ana) = (Node::with_sessions(&[1]), PlayerId::from_u128(ANA));
+    node.reads(&[5, 6, 7].map(|ticket| row(ticket, TicketStatus::Waiting)));
+    node.0.left(ana, TicketId::from_u128(6));
+    assert_eq!(node.0.doubt_all(), [(ana, BTreeSet::from([TicketId::from_u128(6)]))]);
+    assert_eq!(node.reads(&[row(7, TicketStatus::Waiting)]), ["1: expired"]);
+    assert_eq!(node.reads(&[]), Vec::<String>::new());
+}

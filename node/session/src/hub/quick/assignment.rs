@@ -2,12 +2,12 @@
 //!
 //! Pure. Matches are filled one after the other, beginning with the one that has most connected players. The remaining
 //! players are split into new matches that are full at once, and at most one that is not: only that one has to be found
-//! by others. Nobody is sent to a match whose players have all lost their connection.
-
+//! by others. Nobody is sent to a match whose players have all lost their connection. A nearer region comes before a fuller match.
 #![deny(clippy::disallowed_methods)]
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use rookery_protocol::client::ListedMatch;
 use rookery_protocol::{MatchId, PlayerId};
@@ -40,8 +40,21 @@ fn connected(listed: &ListedMatch) -> u32 {
     listed.connected.unwrap_or(listed.players)
 }
 
+/// How many players may be sent to a match. Its owner lists it only if it has room for at least one.
+pub(super) fn room(listed: &ListedMatch) -> usize {
+    match is_abandoned(listed) {
+        true => 0,
+        false => listed.max_players.saturating_sub(listed.players).max(1) as usize,
+    }
+}
+
 /// Assigns every call, in their order. Calls of the same player go to the same match.
-pub(super) fn assign(callers: &[PlayerId], open: &[ListedMatch], players_max: usize) -> Vec<Group> {
+pub(super) fn assign(
+    callers: &[PlayerId],
+    open: &[ListedMatch],
+    players_max: usize,
+    distance: impl Fn(&ListedMatch) -> Duration,
+) -> Vec<Group> {
     let mut calls: BTreeMap<PlayerId, Vec<usize>> = BTreeMap::new();
     let mut order = Vec::new();
     for (index, player) in callers.iter().enumerate() {
@@ -60,16 +73,21 @@ pub(super) fn assign(callers: &[PlayerId], open: &[ListedMatch], players_max: us
     };
 
     let mut open: Vec<&ListedMatch> = open.iter().filter(|listed| !is_abandoned(listed)).collect();
-    open.sort_by_key(|listed| (Reverse(connected(listed)), Reverse(listed.players), listed.target));
+    open.sort_by_cached_key(|listed| {
+        (
+            distance(listed),
+            Reverse(connected(listed)),
+            Reverse(listed.players),
+            listed.target,
+        )
+    });
     let mut groups = Vec::new();
     let mut waiting = order.as_slice();
     for listed in open {
         if waiting.is_empty() {
             break;
         }
-        // The owner lists the match only if it has room for at least one.
-        let room = listed.max_players.saturating_sub(listed.players).max(1) as usize;
-        let (going, left) = waiting.split_at(room.min(waiting.len()));
+        let (going, left) = waiting.split_at(room(listed).min(waiting.len()));
         groups.push(group(Destination::Existing(listed.target), going));
         waiting = left;
     }
@@ -119,7 +137,7 @@ mod tests {
 
     #[test]
     fn a_crowd_fills_matches_and_leaves_one_open_at_most() {
-        let groups = assign(&players(41), &[], 2);
+        let groups = assign(&players(41), &[], 2, |_| Duration::ZERO);
         assert_eq!(groups.len(), 21);
         assert!(
             groups[..20]
@@ -135,7 +153,7 @@ mod tests {
     #[test]
     fn matches_that_have_room_are_filled_before_others_are_made() {
         let standing = [listed(1, 1, None), listed(2, 3, None), listed(3, 0, None)];
-        let groups = assign(&players(10), &standing, 4);
+        let groups = assign(&players(10), &standing, 4, |_| Duration::ZERO);
         assert_eq!(
             destinations(&groups),
             [(open(2), 1), (open(1), 3), (open(3), 4), (Destination::NewWithRoom, 2)]
@@ -145,7 +163,7 @@ mod tests {
     #[test]
     fn a_match_in_which_somebody_waits_goes_before_a_fuller_one_of_players_who_are_away() {
         let standing = [listed(1, 3, Some(1)), listed(2, 2, Some(2)), listed(3, 3, Some(0))];
-        let groups = assign(&players(4), &standing, 4);
+        let groups = assign(&players(4), &standing, 4, |_| Duration::ZERO);
         assert_eq!(
             destinations(&groups),
             [(open(2), 2), (open(1), 1), (Destination::NewWithRoom, 1)]
@@ -155,12 +173,12 @@ mod tests {
     #[test]
     fn nobody_is_sent_to_a_match_that_everybody_has_dropped_out_of() {
         assert_eq!(
-            destinations(&assign(&players(1), &[listed(1, 3, Some(0))], 4)),
+            destinations(&assign(&players(1), &[listed(1, 3, Some(0))], 4, |_| Duration::ZERO)),
             [(Destination::NewWithRoom, 1)]
         );
         // A match without players has nobody who could have lost the connection.
         assert_eq!(
-            destinations(&assign(&players(1), &[listed(1, 0, Some(0))], 4)),
+            destinations(&assign(&players(1), &[listed(1, 0, Some(0))], 4, |_| Duration::ZERO)),
             [(open(1), 1)]
         );
     }
@@ -168,7 +186,7 @@ mod tests {
     #[test]
     fn a_player_who_asks_twice_is_sent_to_one_match() {
         let [ana, ben, cleo] = [1, 2, 3].map(PlayerId::from_u128);
-        let groups = assign(&[ana, ben, ana, cleo], &[], 2);
+        let groups = assign(&[ana, ben, ana, cleo], &[], 2, |_| Duration::ZERO);
         let calls: Vec<_> = groups.into_iter().map(|group| group.calls).collect();
         assert_eq!(calls, [vec![0, 2, 1], vec![3]]);
     }

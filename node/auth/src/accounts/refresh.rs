@@ -1,0 +1,100 @@
+//! Replaces a refresh token by its successor.
+//!
+//! A token counts if it is the one in its sign-in's row, or descends from that one. The token before may be repeated for a short while.
+//! Any other means that somebody has a copy, and the whole sign-in is revoked.
+
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use rookery_boxed::boxed;
+use rookery_protocol::peer::players::Access;
+use rookery_store::{Rotation, ShownToken, StoreError, TokenStep};
+
+use super::super::error::{AuthError, TokenError};
+use super::super::token::{REFRESH_LIFETIME, RefreshToken};
+use super::sanctions::refuse;
+use super::{Accounts, IssuedTokens, new_family};
+
+/// How often a refresh starts over because its row has changed since it was read.
+const ATTEMPTS_MAX: usize = 3;
+
+#[boxed]
+impl Accounts {
+    /// Replaces a refresh token by its successor, or revokes its sign-in if it was replaced before.
+    pub async fn refresh(&self, refresh_token: &str) -> Result<IssuedTokens, AuthError> {
+        let shown = RefreshToken::parse(refresh_token)?;
+        let (chain, hash) = (&self.tokens.refresh, shown.hash());
+        let successor = match self.has_older_nodes.load(Ordering::Relaxed) {
+            true => chain.plain_successor(&shown),
+            false => chain.successor(&shown),
+        };
+        for _ in 0..ATTEMPTS_MAX {
+            let mut rows = self.store.read_sign_ins(std::slice::from_ref(&shown.family)).await?;
+            let row = rows.pop().ok_or(TokenError::Expired)?;
+            // The store may have lost what this node knows.
+            if self.is_family_revoked(&row.family) || self.barred(row.player.id) == Some(Access::Erased) {
+                return Err(TokenError::Revoked.into());
+            }
+            let is_previous = row.previous.as_ref() == Some(&hash);
+            let counts = row.hash == hash || !is_previous && chain.descends_from(&shown, &row.hash);
+            refuse(row.ban.filter(|_| counts || is_previous))?;
+            if !counts {
+                let issued = chain.find_successor(&shown, &row.hash).unwrap_or(successor);
+                return self.repeat_or_revoke(&shown, &issued).await;
+            }
+            if self
+                .store
+                .replace_token(step(row.hash, &shown, &successor, Duration::ZERO))
+                .await?
+            {
+                self.recent.lock().refreshed(&row.player, shown, &successor);
+                return Ok(self.issue_tokens(row.player, &successor));
+            }
+        }
+        Err(StoreError::Busy.into())
+    }
+
+    /// Says whether a node of 0.3.0 is in the cluster. It would take the repeat of a refresh for theft, unless it computes the same successor.
+    pub fn set_older_nodes(&self, are_present: bool) {
+        self.has_older_nodes.store(are_present, Ordering::Relaxed);
+    }
+
+    /// Notes the outages of the store, until it is closed. A refresh whose answer one has swallowed can be repeated only after it.
+    pub async fn follow_outages(&self) {
+        let mut up = self.store.up();
+        while up.changed().await.is_ok() {
+            self.repeats.lock().store_changed(Instant::now(), *up.borrow());
+        }
+    }
+
+    async fn repeat_or_revoke(&self, shown: &RefreshToken, issued: &RefreshToken) -> Result<IssuedTokens, AuthError> {
+        let within = self.repeats.lock().length(Instant::now());
+        let asked = ShownToken {
+            family: &shown.family,
+            hash: &shown.hash(),
+            other_successor: None,
+            repeat_within_ms: within.as_millis() as u64,
+        };
+        match self.store.rotate(&asked, &new_family(issued)).await? {
+            Rotation::Done(player) | Rotation::DoneByOther(player) => Ok(self.issue_tokens(player, issued)),
+            Rotation::Unknown => Err(TokenError::Expired.into()),
+            Rotation::Reused => {
+                tracing::info!("a refresh token was shown twice, its sign-in is revoked");
+                self.signed_out(&shown.family);
+                Err(TokenError::Revoked.into())
+            }
+        }
+    }
+}
+
+/// The step of a row with the hash `from` to a token that was issued so long ago.
+pub(super) fn step(from: String, shown: &RefreshToken, issued: &RefreshToken, age: Duration) -> TokenStep {
+    TokenStep {
+        family: shown.family.clone(),
+        from,
+        previous: shown.hash(),
+        to: issued.hash(),
+        age_ms: age.as_millis() as u64,
+        expires_in_ms: REFRESH_LIFETIME.as_millis() as u64,
+    }
+}

@@ -1,0 +1,118 @@
+//! Writes again what this node knows of players' access, after the database has lost writes: sign-outs, bans, erasures, and the accounts
+//! and tokens that it has issued of late.
+//!
+//! Invariant: nothing is forgotten here because the database lacks it.
+
+use std::collections::HashMap;
+use std::time::Instant;
+
+use rookery_boxed::boxed;
+use rookery_protocol::PlayerId;
+use rookery_store::{KnownSignIn, Player, StoreError};
+
+use super::super::barred::Barred;
+use super::super::recent::Issue;
+use super::super::token::{REFRESH_LIFETIME, REVOKED_FOR};
+use super::refresh::step;
+use super::{Accounts, new_family, unix_s};
+
+/// The most accounts that wait to be checked. One beyond it is checked with its next session.
+const DOUBTED_MAX: usize = 200_000;
+
+const ROWS_AT_ONCE: usize = 500;
+
+#[boxed]
+impl Accounts {
+    /// Writes what the database has lost, and returns how much that was. May be repeated.
+    pub async fn rewrite(&self) -> Result<u64, StoreError> {
+        let mut written = 0;
+        for families in self.revoked.all().chunks(ROWS_AT_ONCE) {
+            written += self.store.rewrite_revocations(families.to_vec()).await?;
+        }
+        written += self.rewrite_barred().await?;
+        let issues = Vec::from(self.recent.lock().issues.clone());
+        // The latest are the likeliest to be lost.
+        for issues in issues.rchunks(ROWS_AT_ONCE) {
+            written += self.rewrite_issues(issues).await?;
+        }
+        Ok(written)
+    }
+
+    /// Notes a player who has shown a valid token. The database may have lost the account, and the node that opened it may be gone.
+    pub fn doubt_account(&self, player: PlayerId, name: String) {
+        let doubted = &mut self.recent.lock().doubted;
+        if doubted.len() < DOUBTED_MAX {
+            doubted.insert(player, name);
+        }
+    }
+
+    /// Writes those of the doubted accounts that are missing, and returns how many there were.
+    pub async fn rewrite_doubted(&self) -> Result<u64, StoreError> {
+        let bare = |(id, name)| KnownSignIn {
+            player: Player { id, name },
+            credential: None,
+            family: None,
+        };
+        let doubted: Vec<KnownSignIn> = self.recent.lock().doubted.clone().into_iter().map(bare).collect();
+        let mut written = 0;
+        for some in doubted.chunks(ROWS_AT_ONCE) {
+            written += self.store.rewrite_sign_ins(some.to_vec()).await?;
+            let mut recent = self.recent.lock();
+            for one in some {
+                recent.doubted.remove(&one.player.id);
+            }
+        }
+        Ok(written)
+    }
+
+    async fn rewrite_barred(&self) -> Result<u64, StoreError> {
+        let (known, mut stored, now) = (self.barred.read().all(), Barred::default(), Instant::now());
+        let since_ms = unix_s().saturating_sub(REVOKED_FOR.as_secs()) * 1_000;
+        for change in self.store.access_changed_since(since_ms).await? {
+            stored.learn(change, now);
+        }
+        let (mut written, refresh_ms) = (0, REFRESH_LIFETIME.as_millis() as u64);
+        for change in known {
+            if stored.learn(change.clone(), now) {
+                written += u64::from(self.store.rewrite_access(&change, refresh_ms).await?);
+            }
+        }
+        Ok(written)
+    }
+
+    /// Also repeats lost rotations. The new token would count without that, but so would a copy of the one that it has replaced.
+    async fn rewrite_issues(&self, issues: &[Issue]) -> Result<u64, StoreError> {
+        let known = |issue: &Issue| KnownSignIn {
+            player: issue.player.clone(),
+            credential: issue.credential.clone(),
+            family: issue.token.as_ref().map(new_family),
+        };
+        let known = issues.iter().map(known).collect();
+        let mut written = self.store.rewrite_sign_ins(known).await?;
+        let mut rotations = HashMap::new();
+        for issue in issues {
+            if let (Some(shown), Some(token)) = (&issue.shown, &issue.token) {
+                rotations.insert(shown.family.clone(), (shown, token, issue.at));
+            }
+        }
+        let mut families: Vec<String> = rotations.keys().cloned().collect();
+        while !families.is_empty() {
+            for row in self.store.read_sign_ins(&std::mem::take(&mut families)).await? {
+                let (shown, token, at) = rotations[&row.family];
+                let is_kept = [Some(&row.hash), row.previous.as_ref()].contains(&Some(&token.hash()));
+                if !is_kept && (row.hash == shown.hash() || self.tokens.refresh.descends_from(shown, &row.hash)) {
+                    match self
+                        .store
+                        .replace_token(step(row.hash, shown, token, at.elapsed()))
+                        .await?
+                    {
+                        true => written += 1,
+                        // Another node has just repeated one of its own.
+                        false => families.push(row.family),
+                    }
+                }
+            }
+        }
+        Ok(written)
+    }
+}

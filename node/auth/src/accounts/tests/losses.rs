@@ -1,0 +1,98 @@
+//! Sign-ins, sign-outs and bans under a database that loses writes.
+
+use rookery_database::sql::{Sql, transact};
+use rookery_store::personal::ErasureCause;
+use rookery_store::{Sanction, SanctionKind};
+
+use super::*;
+
+const KEEP: Sql = Sql::both(
+    "create table p as select id, name, created_at from players; create table c as select * from credentials;
+     create table t as select * from refresh_tokens; create table s as select * from sanctions",
+);
+
+const GO_BACK: Sql = Sql::both(
+    "delete from revocations; delete from erased_players; delete from sanctions; delete from refresh_tokens; delete from credentials;
+     delete from players; insert into players (id, name, created_at) select * from p; insert into credentials select * from c;
+     insert into refresh_tokens select * from t; insert into sanctions select * from s",
+);
+
+async fn run(node: &Accounts, sql: &Sql) {
+    transact(node.store.database(), async |transaction| transaction.script(sql).await)
+        .await
+        .unwrap();
+}
+
+async fn guest(node: &Accounts) -> IssuedTokens {
+    node.guest(None, None).await.unwrap()
+}
+
+async fn next(node: &Accounts, tokens: &IssuedTokens) -> Result<IssuedTokens, &'static str> {
+    node.refresh(&tokens.refresh_token).await.map_err(code)
+}
+
+#[tokio::test]
+async fn a_token_ahead_of_its_row_counts_and_a_used_or_forged_one_does_not() {
+    let cluster = Cluster::start(Policy::Open).await;
+    let [a, b] = &cluster.nodes[..] else { unreachable!() };
+    let (ana, ben, cleo) = (guest(a).await, guest(a).await, guest(a).await);
+    run(a, &KEEP).await;
+    let twice = async |tokens| next(b, &next(a, tokens).await.unwrap()).await.unwrap();
+    let ahead = twice(&ana).await;
+    twice(&ben).await;
+    run(a, &GO_BACK).await;
+
+    let latest = next(a, &ahead).await.unwrap();
+    assert_eq!(next(b, &ahead).await.unwrap().refresh_token, latest.refresh_token);
+    let forged = format!("{}{}", &cleo.refresh_token[..22], &ahead.refresh_token[22..]);
+    assert_eq!(a.refresh(&forged).await.map_err(code), Err("unauthenticated"));
+    assert_eq!((b.rewrite().await.unwrap(), a.rewrite().await.unwrap()), (1, 0));
+    assert_eq!(next(a, &ben).await, Err("unauthenticated"));
+    assert_eq!(next(b, &latest).await.unwrap().player, ana.player);
+}
+
+#[tokio::test]
+async fn a_node_writes_again_what_it_has_only_heard_of() {
+    let cluster = Cluster::start(Policy::Open).await;
+    let [a, b] = &cluster.nodes[..] else { unreachable!() };
+    let (left, banned, pardoned, erased) = (guest(a).await, guest(a).await, guest(a).await, guest(a).await);
+    let ban_of = |tokens: &IssuedTokens| (tokens.player.id, SanctionKind::Ban);
+    let sanction = Sanction {
+        reason: "spam".into(),
+        author: "eve".into(),
+        until_ms: None,
+    };
+    a.store.impose(ban_of(&pardoned), &sanction, 60_000).await.unwrap();
+    a.read_revocations(0).await.unwrap();
+    run(a, &KEEP).await;
+    a.logout(&left.refresh_token).await.unwrap();
+    a.store.impose(ban_of(&banned), &sanction, 60_000).await.unwrap();
+    a.store.lift(ban_of(&pardoned), 60_000).await.unwrap();
+    a.store
+        .begin_erasure(erased.player.id, ErasureCause::Player)
+        .await
+        .unwrap();
+    b.read_revocations(0).await.unwrap();
+    run(a, &GO_BACK).await;
+
+    b.read_revocations(0).await.unwrap();
+    assert_eq!(next(b, &left).await, Err("unauthenticated"));
+    assert_eq!((b.rewrite().await.unwrap(), a.rewrite().await.unwrap()), (5, 0));
+    assert_eq!(next(a, &banned).await, Err("forbidden"));
+    assert!(next(a, &pardoned).await.is_ok());
+    assert_eq!(a.store.read_player(erased.player.id).await.unwrap(), None);
+}
+
+#[tokio::test]
+async fn a_lost_account_comes_back_from_its_token_and_whole_from_the_node_that_opened_it() {
+    let cluster = Cluster::start(Policy::Open).await;
+    let [a, b] = &cluster.nodes[..] else { unreachable!() };
+    run(a, &KEEP).await;
+    let ana = a.guest(Some("phone"), Some("Ana")).await.unwrap();
+    run(a, &GO_BACK).await;
+    b.doubt_account(ana.player.id, "Ana".into());
+    assert_eq!(b.rewrite_doubted().await.unwrap(), 1);
+    a.rewrite().await.unwrap();
+    assert_eq!(next(b, &ana).await.unwrap().player, ana.player);
+    assert_eq!(b.guest(Some("phone"), None).await.unwrap().player, ana.player);
+}

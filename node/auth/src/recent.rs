@@ -1,0 +1,71 @@
+//! The accounts and tokens that this node has issued of late, in memory. They are needed only if the database loses writes.
+
+use std::collections::{HashMap, VecDeque};
+use std::time::{Duration, Instant};
+
+use rookery_protocol::PlayerId;
+use rookery_store::{NewCredential, Player};
+
+use super::token::RefreshToken;
+
+/// The sign-ins and refreshes that are remembered, in about 5 MB; the oldest go first. At 500 a second they span half a minute.
+const RECENT_MAX: usize = 16_384;
+
+/// It covers a standby's lag and the outage before its promotion.
+const RECENT_FOR: Duration = Duration::from_secs(30 * 60);
+
+/// What this node has issued of late, and the players whose accounts may be missing.
+#[derive(Default)]
+pub(crate) struct Recent {
+    pub(crate) issues: VecDeque<Issue>,
+    pub(crate) doubted: HashMap<PlayerId, String>,
+}
+
+#[derive(Clone)]
+pub(crate) struct Issue {
+    pub(crate) at: Instant,
+    pub(crate) player: Player,
+    pub(crate) credential: Option<NewCredential>,
+    /// The token that `token` has replaced.
+    pub(crate) shown: Option<RefreshToken>,
+    pub(crate) token: Option<RefreshToken>,
+}
+
+impl Recent {
+    /// `credential` is that of a new account.
+    pub(crate) fn signed_in(
+        &mut self,
+        player: &Player,
+        credential: Option<NewCredential>,
+        token: Option<&RefreshToken>,
+    ) {
+        self.push(Issue {
+            at: Instant::now(),
+            player: player.clone(),
+            credential,
+            shown: None,
+            token: token.cloned(),
+        });
+    }
+
+    pub(crate) fn refreshed(&mut self, player: &Player, shown: RefreshToken, token: &RefreshToken) {
+        self.push(Issue {
+            at: Instant::now(),
+            player: player.clone(),
+            credential: None,
+            shown: Some(shown),
+            token: Some(token.clone()),
+        });
+    }
+
+    pub(crate) fn forget_old(&mut self) {
+        self.issues.retain(|issue| issue.at.elapsed() < RECENT_FOR);
+    }
+
+    fn push(&mut self, issue: Issue) {
+        if self.issues.len() == RECENT_MAX {
+            self.issues.pop_front();
+        }
+        self.issues.push_back(issue);
+    }
+}

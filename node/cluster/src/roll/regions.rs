@@ -1,0 +1,118 @@
+//! Tells a node that has died from one whose region may be cut off. Pure.
+//!
+//! The nodes of a region that is cut off play on with their players, and write the ends afterwards. So a match that nobody else can continue
+//! is not marked as lost until a neighbour in its node's region has outlived that node, or the lease of a pair is over.
+//!
+//! Invariant: a reading that is out of date spares too many nodes, and never too few.
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::BTreeMap;
+
+use rookery_config::Timing;
+use rookery_protocol::NodeLife;
+
+/// What the roll shows of one life.
+#[derive(Debug, Clone)]
+pub(super) struct Resident {
+    pub(super) life: NodeLife,
+    pub(super) region: Option<String>,
+    pub(super) silent_ms: u64,
+}
+
+/// The last reading of the roll, by region.
+#[derive(Debug, Default)]
+pub(super) struct Regions {
+    residents: Vec<Resident>,
+    /// When lives were last seen silent, if that is recent. The nodes of a region return one by one, and the first proves nothing yet.
+    returning: BTreeMap<NodeLife, u64>,
+}
+
+impl Regions {
+    pub(super) fn read(&mut self, now_ms: u64, timing: &Timing, mut residents: Vec<Resident>) {
+        residents.retain(|one| one.silent_ms < timing.pair_lease_ms);
+        let silent = residents
+            .iter()
+            .filter(|one| one.silent_ms >= timing.stopped_after_ms());
+        self.returning.extend(silent.map(|one| (one.life.clone(), now_ms)));
+        self.returning
+            .retain(|_, seen_ms| now_ms < *seen_ms + timing.unsupported_ms());
+        self.residents = residents;
+    }
+
+    /// The lives that no neighbour has outlived. `steady_ms` is how long this node has had the store: it may be returning itself.
+    pub(super) fn spared(&self, steady_ms: u64, timing: &Timing) -> Vec<NodeLife> {
+        if self.residents.windows(2).all(|pair| pair[0].region == pair[1].region) {
+            return Vec::new();
+        }
+        let is_outlived = |one: &Resident| {
+            let mut neighbours = self.residents.iter().filter(|other| other.region == one.region);
+            steady_ms >= timing.unsupported_ms()
+                && neighbours.any(|other| {
+                    other.silent_ms + timing.stopped_after_ms() <= one.silent_ms
+                        && !self.returning.contains_key(&other.life)
+                })
+        };
+        let spared = self
+            .residents
+            .iter()
+            .filter(|one| one.region.is_some() && !is_outlived(one));
+        spared.map(|one| one.life.clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Runs nodes that have a region, a phase of their renewals and a time of silence. Returns when the first one is not spared.
+    fn given_up_ms(nodes: &[(&str, u64, Range<u64>)]) -> Option<u64> {
+        let (mut regions, timing) = (Regions::default(), Timing::DEFAULT);
+        let mut renewed_ms = vec![0; nodes.len()];
+        (0..1_000_000).step_by(500).find(|now_ms: &u64| {
+            let residents = nodes.iter().enumerate().map(|(no, (region, phase, silence))| {
+                if now_ms / 500 % 5 == *phase && !silence.contains(now_ms) {
+                    renewed_ms[no] = *now_ms;
+                }
+                let life = NodeLife {
+                    name: "n".parse().unwrap(),
+                    generation: no as u64,
+                };
+                Resident {
+                    life,
+                    region: Some((*region).into()),
+                    silent_ms: now_ms - renewed_ms[no],
+                }
+            });
+            regions.read(*now_ms, &timing, residents.collect());
+            regions
+                .spared(u64::MAX, &timing)
+                .iter()
+                .all(|life| life.generation != 0)
+        })
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(24))]
+        #[test]
+        fn a_region_that_falls_silent_is_waited_for_and_a_single_node_of_it_is_not(
+            (a, b) in (0..5_u64, 0..5_u64),
+            back_ms in 20_000..600_000_u64,
+            later_ms in 0..15_000_u64,
+        ) {
+            let with = |own, neighbours| given_up_ms(&[("us", a, own), ("us", b, neighbours), ("eu", 0, 0..0)]);
+            prop_assert_eq!(with(10_000..back_ms + later_ms, 10_000..back_ms), None);
+            prop_assert!(with(10_000..u64::MAX, 0..0).unwrap() < 19_000);
+            prop_assert!((back_ms..back_ms + 25_000).contains(&with(10_000..u64::MAX, 10_000..back_ms).unwrap()));
+            prop_assert!(with(10_000..u64::MAX, 10_000..u64::MAX).unwrap() > 900_000);
+        }
+    }
+
+    #[test]
+    fn nobody_is_spared_in_a_cluster_of_one_region() {
+        assert_eq!(given_up_ms(&[("eu", 0, 0..0), ("eu", 1, 0..0)]), Some(0));
+    }
+}

@@ -1,0 +1,38 @@
+//! Keeps the cached versions of names valid for as long as the pulse shows no publication, on a node that is far from the database.
+//! There, reading a name again would add a round trip to a sign-in, a call or a new match.
+
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+use rookery_boxed::boxed;
+use rookery_cluster::distance::is_far;
+use rookery_store::{PULSE_EVERY, Sign};
+
+use super::Modules;
+
+#[boxed]
+impl Modules {
+    /// Runs until the node stops.
+    pub async fn confirm_heads(self) {
+        let (store, mut seen) = (&self.inner.store, None);
+        loop {
+            if !is_far(store.distance()) {
+                seen = None;
+                tokio::time::sleep(PULSE_EVERY).await;
+                continue;
+            }
+            let Some(pulse) = store.pulse(Sign::Publications, PULSE_EVERY).await else {
+                continue;
+            };
+            let (mark, mut heads) = ((pulse.mark, *store.losses().borrow()), self.heads());
+            if seen.replace(mark) == Some(mark) {
+                // The mark says nothing about a version that no name means.
+                let names = heads.iter_mut().filter(|(reference, _)| !reference.contains('@'));
+                names.for_each(|(_, (_, since))| *since = Instant::now());
+            } else {
+                self.inner.forgotten.fetch_add(1, Ordering::AcqRel);
+                heads.clear();
+            }
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Chooses the one region in which zones run. Pure.
+//!
+//! Zones send each other mail and players, and are saved all the time. So they stay together, near the database. Of regions that are about
+//! equally near, the one that has most zones keeps them.
+#![deny(clippy::disallowed_methods)]
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use rookery_cluster::distance::is_clearly_nearer;
+
+/// A node that could run zones.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Site<'a> {
+    pub(super) region: &'a str,
+    /// None for a node of 0.3.0.
+    pub(super) store_distance: Option<Duration>,
+    pub(super) zones: usize,
+}
+
+/// The region for all zones; none if no node has a region.
+pub(super) fn choose<'a>(sites: &[Site<'a>]) -> Option<&'a str> {
+    let mut sizes: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
+    for site in sites {
+        let (zones, nodes) = sizes.entry(site.region).or_default();
+        (*zones, *nodes) = (*zones + site.zones, *nodes + 1);
+    }
+    let least = sites.iter().filter_map(|site| site.store_distance).min();
+    let is_near = |site: &&Site<'_>| {
+        least
+            .zip(site.store_distance)
+            .is_none_or(|(least, its)| !is_clearly_nearer(least, its))
+    };
+    let near = sites.iter().filter(is_near).map(|site| site.region);
+    near.max_by_key(|region| (sizes[region], *region))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn zones_move_only_to_a_region_that_is_clearly_nearer() {
+        let site = |region, ms: Option<u64>, zones| Site {
+            region,
+            store_distance: ms.map(Duration::from_millis),
+            zones,
+        };
+        assert_eq!(choose(&[]), None);
+        assert_eq!(choose(&[site("us", Some(90), 5), site("eu", Some(1), 0)]), Some("eu"));
+        assert_eq!(choose(&[site("de", Some(9), 3), site("fr", Some(1), 2)]), Some("de"));
+        assert_eq!(choose(&[site("eu", None, 5), site("us", Some(90), 0)]), Some("eu"));
+    }
+}

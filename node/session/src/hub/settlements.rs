@@ -1,0 +1,118 @@
+//! Reads the rows of matches whose results are unconfirmed, and sends `match.settled`. This is the driver of `settlement`.
+//!
+//! It needs neither the match's owner nor the node that announced the result, since either may be gone.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rookery_protocol::client::{ServerMessage, Settlement};
+use rookery_protocol::{MatchId, SessionId};
+use rookery_store::{MatchRow, StoreError};
+
+use super::Hub;
+use crate::Session;
+use crate::listener::Listener;
+use crate::settlement::{Awaited, Claim, settle};
+
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+const ROWS_AT_ONCE: usize = 512;
+
+/// The most results that a client may name when it resumes.
+const NAMED_MAX: usize = 64;
+
+/// How long a row may be missing. After the database has lost writes, its owner writes it again within seconds.
+const MISSING_FOR: Duration = Duration::from_secs(30);
+
+impl Hub {
+    pub(crate) fn await_settlement(&self, session: &Session, match_id: MatchId, claim: Claim) {
+        let mut unsettled = self.unsettled.lock();
+        unsettled
+            .entry(match_id)
+            .or_default()
+            .sessions
+            .insert(session.id(), claim);
+    }
+
+    /// Takes the `resume.unconfirmed` of a new session.
+    pub(crate) fn resume_settlements(&self, session: &Session, named: &[(String, u64)]) {
+        for (name, receipt) in named.iter().take(NAMED_MAX) {
+            if let Ok(match_id) = name.parse() {
+                self.await_settlement(session, match_id, Claim::Named(*receipt));
+            }
+        }
+    }
+
+    /// Runs until the node stops.
+    pub(super) async fn settle_results(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(LOOK_EVERY).await;
+            let ids: Vec<MatchId> = {
+                let mut unsettled = self.unsettled.lock();
+                unsettled.retain(|_, Awaited { sessions, .. }| {
+                    sessions.retain(|session, _| self.sessions().get(*session).is_some());
+                    !sessions.is_empty()
+                });
+                unsettled.keys().copied().collect()
+            };
+            self.context().metrics().results_unconfirmed.set(ids.len() as i64);
+            for ids in ids.chunks(ROWS_AT_ONCE) {
+                if let Err(error) = self.settle_some(ids).await {
+                    // The store logs its outages itself.
+                    tracing::debug!(error = &error as &dyn std::error::Error, "results stay unconfirmed");
+                }
+            }
+        }
+    }
+
+    async fn settle_some(&self, ids: &[MatchId]) -> Result<(), StoreError> {
+        let rows = self.context().store().read_matches(ids).await?;
+        for &target in ids {
+            let row = rows.get(&target);
+            for (id, claim) in self.due(target, row) {
+                if let Some(session) = self.sessions().get(id)
+                    && let Some(commits) = self.settlement(&session, claim, row).await?
+                {
+                    self.context()
+                        .metrics()
+                        .results_lost
+                        .inc_by((commits == Settlement::Lost).into());
+                    session.send(None, &ServerMessage::MatchSettled { target, commits });
+                    self.unsettled.lock().entry(target).or_default().sessions.remove(&id);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The sessions that wait for a match; none while its row may still come back.
+    fn due(&self, match_id: MatchId, row: Option<&MatchRow>) -> BTreeMap<SessionId, Claim> {
+        let mut unsettled = self.unsettled.lock();
+        let Awaited {
+            sessions,
+            missing_since,
+        } = unsettled.entry(match_id).or_default();
+        *missing_since = row.is_none().then(|| missing_since.unwrap_or_else(Instant::now));
+        match missing_since {
+            Some(since) if since.elapsed() < MISSING_FOR => BTreeMap::new(),
+            Some(_) | None => sessions.clone(),
+        }
+    }
+
+    async fn settlement(
+        &self,
+        session: &Session,
+        claim: Claim,
+        row: Option<&MatchRow>,
+    ) -> Result<Option<Settlement>, StoreError> {
+        let Some(row) = row else {
+            return Ok(Some(Settlement::Lost));
+        };
+        let (Claim::Heard(receipt) | Claim::Named(receipt)) = claim;
+        let (of_this, of_any) = (settle(row, Some(receipt)), settle(row, None));
+        let may_know = of_this == of_any
+            || matches!(claim, Claim::Heard(_))
+            || self.context().store().has_played(row.id, session.player()).await?;
+        Ok(if may_know { of_this } else { of_any })
+    }
+}

@@ -1,0 +1,103 @@
+//! The current refresh token of a sign-in: reading its hash, and replacing it by a later one. Which token is later is not decided here.
+
+use rookery_boxed::boxed;
+use rookery_protocol::peer::players::Access;
+use serde::{Deserialize, Serialize};
+
+use super::players::Player;
+use super::sanctions::in_force;
+use super::sql::{Arg, Row, Sql, args};
+use super::text::is_storable;
+use super::{Store, StoreError};
+
+/// A sign-in that has neither expired nor been revoked.
+#[derive(Debug, Clone, Serialize, Deserialize, PartialEq)]
+pub struct SignInRow {
+    pub family: String,
+    pub player: Player,
+    /// The hashes of its current refresh token, and of the one before.
+    pub hash: String,
+    pub previous: Option<String>,
+    /// The ban in force against its player.
+    pub ban: Option<Access>,
+}
+
+/// The replacement of a sign-in's refresh token. All tokens are hashes.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct TokenStep {
+    pub family: String,
+    /// The token that the row must have.
+    pub from: String,
+    /// The token that was shown for `to`.
+    pub previous: String,
+    pub to: String,
+    /// How long ago `to` was issued.
+    pub age_ms: u64,
+    pub expires_in_ms: u64,
+}
+
+macro_rules! select {
+    ($family:literal) => {
+        concat!(
+            "select t.family, t.hash, t.previous, p.id, p.name, s.reason, s.until from refresh_tokens t join players p on p.id = t.player
+             left join sanctions s on s.player = t.player and s.kind = 'ban' and ",
+            in_force!("s"),
+            " where t.expires_at + 0 > (select now_ms from clock) and t.family ",
+            $family
+        )
+    };
+}
+
+const READ: Sql = Sql {
+    sqlite: select!("in (select value from json_each($1))"),
+    postgres: concat!(
+        "select f.* from jsonb_array_elements_text($1::jsonb) as r (v), lateral (",
+        select!("= r.v"),
+        " offset 0) as f"
+    ),
+};
+
+const REPLACE: Sql = Sql::both(
+    "update refresh_tokens set previous = $3, hash = $4, rotated_at = (select now_ms from clock) - $5,
+         expires_at = case when expires_at > (select now_ms from clock) + $6 then expires_at else (select now_ms from clock) + $6 end
+     where family = $1 and hash = $2 returning family",
+);
+
+#[boxed]
+impl Store {
+    /// Those of these sign-ins that last.
+    #[near]
+    pub async fn read_sign_ins(&self, families: &[String]) -> Result<Vec<SignInRow>, StoreError> {
+        let families = Arg::list(families.iter().filter(|family| is_storable(family)));
+        let rows = self.read("read_player", &READ, vec![families]).await?;
+        rows.iter().map(sign_in_row).collect()
+    }
+
+    /// Replaces a refresh token. False if the sign-in has another one by now, or is over.
+    #[near]
+    pub async fn replace_token(&self, step: TokenStep) -> Result<bool, StoreError> {
+        let args = args![
+            step.family,
+            step.from,
+            step.previous,
+            step.to,
+            step.age_ms,
+            step.expires_in_ms
+        ];
+        Ok(!self.write_alone("rotate_token", &REPLACE, args).await?.is_empty())
+    }
+}
+
+fn sign_in_row(row: &Row) -> Result<SignInRow, StoreError> {
+    let (reason, until_ms) = (row.get::<Option<String>>("reason")?, row.unsigned_opt("until")?);
+    Ok(SignInRow {
+        family: row.get("family")?,
+        player: Player {
+            id: row.parse("id")?,
+            name: row.get("name")?,
+        },
+        hash: row.get("hash")?,
+        previous: row.get("previous")?,
+        ban: reason.map(|reason| Access::Banned { reason, until_ms }),
+    })
+}
