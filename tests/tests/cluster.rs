@@ -36,6 +36,7 @@ mod cluster {
     mod quiet;
     mod recordings;
     mod records;
+    mod regions;
     mod registry;
     mod replacing;
     mod replicated;

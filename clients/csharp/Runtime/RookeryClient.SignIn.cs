@@ -95,7 +95,12 @@ namespace Rookery
         }
 
         private Task<T> SignIn<T>(object what, CancellationToken cancellation, Action<SignIns.Attempt> signIn) =>
-            Loop.Start<T>(cancellation, pending => signIns.Run(what, pending, signIn));
+            Loop.Start<T>(cancellation, pending => signIns.Run(what, pending, attempt => nearest.Then(() =>
+            {
+                if (Loop.IsClosed) attempt.Fail(RookeryException.Disposed());
+                else if (attempt.IsWanted) signIn(attempt);
+                else attempt.Fail(RookeryException.Overtaken());
+            })));
 
         private void Found(SignIns.Attempt attempt, Identity? identity)
         {

@@ -3,6 +3,7 @@
 #nullable enable
 
 using System;
+using System.Collections.Generic;
 using System.Diagnostics;
 using System.Linq;
 using System.Threading;
@@ -35,6 +36,7 @@ namespace Rookery
         private const double JumpMs = 1000;
 
         private readonly Places places;
+        private readonly Nearest nearest;
         private readonly Accounts accounts;
         private readonly SignIns signIns = new SignIns();
         private readonly ServerClock serverClock = new ServerClock();
@@ -51,13 +53,22 @@ namespace Rookery
         /// <summary>Makes a client for the URL of any node, or of a load balancer. A path in it is kept: <c>https://host/game</c>.</summary>
         /// <exception cref="ArgumentException">The URL is not that of a server.</exception>
         public RookeryClient(string url, RookeryOptions? options = null)
+            : this(new[] { url ?? throw new ArgumentNullException(nameof(url)) }, options)
+        {
+        }
+
+        /// <summary>Makes a client for several URLs of one cluster. It takes the nearest, before its first sign-in.</summary>
+        /// <exception cref="ArgumentException">There is no URL, or one is not that of a server.</exception>
+        public RookeryClient(IReadOnlyList<string> urls, RookeryOptions? options = null)
         {
             options ??= new RookeryOptions();
             var watch = Stopwatch.StartNew();
-            places = new Places(url ?? throw new ArgumentNullException(nameof(url)), options.LearnNodes);
+            if (urls is null || urls.Count == 0) throw new ArgumentException("the list of URLs is empty", nameof(urls));
+            places = new Places(urls[0], options.LearnNodes, urls);
             Loop = new Loop(options.Clock ?? (() => watch.Elapsed.TotalMilliseconds), HandlerFailed);
             (encoding, log, polledAt) = (options.Encoding, options.Log ?? Console.Error.WriteLine, Now);
             sockets = options.Sockets ?? new DefaultSockets(options.TrustCertificate);
+            nearest = new Nearest(places, sockets, Loop);
             var http = options.Http ?? (ownHttp = new DefaultHttp(options.TrustCertificate));
             accounts = new Accounts(new AuthCalls(places, http, Loop), options.TokenStore, $"rookery:{places.Current}", Replaced);
             OnCreated();
@@ -68,6 +79,11 @@ namespace Rookery
 
         /// <summary>A message from the server that answers no request and belongs to no match, as it came.</summary>
         public event Action<Json>? Push;
+
+        /// <summary>
+        /// What became of a result that was announced as unconfirmed: the match's id, and <c>written</c>, <c>refused</c> or <c>lost</c>.
+        /// </summary>
+        public event Action<string, string>? Settled;
 
         /// <summary>
         /// An error that belongs to no task, such as <c>account_replaced</c>, or <c>handler_failed</c> when a handler has thrown. Without a
@@ -298,6 +314,7 @@ namespace Rookery
             OnPush(message);
             if (IsPushTaken) return;
             if (message["type"].AsString() == "error") Report(RookeryException.Of(message));
+            else if (message["type"].AsString() == "match.settled") Loop.Raise(Settled, message["match"].AsString(), message["commits"].AsString());
             else Loop.Raise(Push, message);
         }
 

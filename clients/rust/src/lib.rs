@@ -38,6 +38,7 @@ pub mod machine;
 mod mailbox;
 mod match_list;
 mod matches;
+mod nearest;
 mod payload;
 mod privacy;
 mod probes;

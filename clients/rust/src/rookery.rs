@@ -21,6 +21,7 @@ use crate::tap::Tap;
 #[derive(Debug, Clone)]
 pub struct Connect {
     url: String,
+    pub(crate) spares: Vec<String>,
     encoding: Encoding,
     tap: Option<Tap>,
     learns_nodes: bool,
@@ -147,6 +148,7 @@ impl Connect {
 
     pub(crate) fn places(&self) -> Result<Places, Error> {
         let places = Places::new(&self.url).map_err(|error| Error::new(Code::Network, error.to_string()))?;
+        let places = places.with_spares(self.spares.clone());
         Ok(if self.learns_nodes {
             places
         } else {
@@ -178,6 +180,7 @@ impl Rookery {
     pub fn connect(url: impl Into<String>) -> Connect {
         Connect {
             url: url.into(),
+            spares: Vec::new(),
             encoding: Encoding::Json,
             tap: None,
             learns_nodes: true,

@@ -315,7 +315,7 @@ export class Driver {
   }
 }
 
-function close(socket: SocketLike | null): void {
+export function close(socket: SocketLike | null): void {
   if (!socket) return;
   socket.onopen = socket.onclose = socket.onmessage = IGNORE;
   try {

@@ -12,7 +12,9 @@ interface Parts {
 
 export class Places {
   readonly #given: Parts;
-  readonly #first: string;
+  #first: string;
+  /** All URLs that the application gave. */
+  readonly entrances: string[];
   /** In this order they are tried, round and round. */
   #order: string[];
   #at = 0;
@@ -20,18 +22,24 @@ export class Places {
   #failed: string[] = [];
 
   /**
-   * `first` is the URL that the application gave. It stays in the list for good: it may be a load balancer's. Without `learns` it is the
-   * only one.
+   * `urls` are those that the application gave. They stay in the list for good: they may be load balancers'. Without `learns` they are
+   * the only ones.
    */
   constructor(
-    first: string,
+    urls: string | readonly string[],
     readonly learns = true,
   ) {
-    const given = parse(first);
-    if (!given) throw new TypeError(`"${first}" is not the URL of a server, such as http://127.0.0.1:7700`);
-    this.#given = given;
-    this.#first = write(given);
-    this.#order = [this.#first];
+    const [first = "", ...others] = [urls].flat();
+    this.#given = demand(first);
+    this.#first = write(this.#given);
+    this.entrances = [this.#first, ...others.map(demand).map(write)];
+    this.#order = this.entrances.slice();
+  }
+
+  /** This one of the application's URLs is the nearest, and counts as the first from now on. */
+  enterAt(url: string): void {
+    this.#first = url;
+    this.#line([], []);
   }
 
   get current(): string {
@@ -92,6 +100,7 @@ export class Places {
   #line(begin: string[], others: string[]): void {
     const line = others.flatMap((node) => (node === this.#first ? [node] : [node, this.#first]));
     this.#order = [...begin, ...(line.length ? line : [this.#first])];
+    this.#order.push(...this.entrances.filter((url) => !this.#order.includes(url)));
     this.#at = 0;
   }
 
@@ -107,6 +116,12 @@ export class Places {
       return [write(url)];
     });
   }
+}
+
+function demand(url: string): Parts {
+  const parts = parse(url);
+  if (!parts) throw new TypeError(`"${url}" is not the URL of a server, such as http://127.0.0.1:7700`);
+  return parts;
 }
 
 /** Splits a URL. React Native's `URL` throws when it is asked for a part, so `URL` only resolves and normalizes here. */

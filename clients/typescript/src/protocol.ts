@@ -121,6 +121,8 @@ export interface Resume {
   channels?: Record<string, number>;
   /** 1 asks for the last state of a match that has ended meanwhile. It is then reported under `matches`, and what was missed follows with its end. A session with `state` gets that for matches with synced state in any case. Default: 0. */
   last?: number;
+  /** The matches whose `match.settled` the client still awaits, by id, each with the `receipt` of its `match.ended`. Default: none. */
+  unconfirmed?: Record<string, number>;
 }
 
 /** A match in which a resumed session still has its seat. */
@@ -1189,6 +1191,15 @@ export interface Pushes {
     result: Payload;
     /** Absent if the match's last commits are written, or if it has none. `refused`: one of them was refused. `unconfirmed`: the database has not taken them or the end yet. */
     commits?: "refused" | "unconfirmed";
+    /** Comes with `unconfirmed`, and promises a `match.settled`. A client that reconnects before that names it in `resume.unconfirmed`. */
+    receipt?: number;
+  };
+  /** Push. Says what became of a result that `match.ended` has announced as `unconfirmed`. */
+  "match.settled": {
+    /** The match's id. */
+    match: string;
+    /** `written`: the result and its commits count. `refused`: the result counts, but one of its commits was refused. `lost`: the result does not count, because the match was lost, or was restored and has ended otherwise. */
+    commits: "written" | "refused" | "lost";
   };
   /** Push. The match was lost with its node. */
   "match.lost": {

@@ -9,6 +9,7 @@ import { copyMessage, type Encoding, type Message, readPayload } from "./frames.
 import type { AnyModules, CallArguments, CallResult } from "./functions.js";
 import { Match, type MatchTypes } from "./match.js";
 import { type MatchFilter, watchMatches } from "./match_list.js";
+import { nearest } from "./nearest.js";
 import { Party, type PartyState } from "./party.js";
 import { Places } from "./places.js";
 import type { Transport } from "./port.js";
@@ -51,6 +52,8 @@ export interface GameEvents {
   transport: (transport: Transport) => void;
   /** A match was formed for this player without a pending `queue` call, for example because the party's leader queued: join it. */
   matched: (matched: Matched) => void;
+  /** What became of a result that was announced as `unconfirmed`. With `written` its prizes are paid. */
+  settled: (settled: { match: string; commits: "written" | "refused" | "lost" }) => void;
   party: (party: PartyState) => void;
   presence: (player: PlayerPresence) => void;
   /** A direct message from another player, in a channel that was not joined with `channel`. */
@@ -98,6 +101,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   /** The application's objects for each seat. */
   readonly #matches = new Map<number, Set<Match>>();
   #signedIn: SignedIn | null = null;
+  #entering: Promise<unknown> | undefined;
   readonly #transportChanged = (transport: Transport) => {
     this.transport = transport;
     this.emit("transport", transport);
@@ -106,8 +110,11 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     if (globalThis.document?.visibilityState !== "hidden") this.#signedIn?.driver.feed({ type: "hint" });
   };
 
-  /** Creates a client for the URL of any node, or of a load balancer. A path in it is kept: `https://host/game`. */
-  constructor(url: string, options: Options = {}) {
+  /**
+   * Creates a client for the URL of any node, or of a load balancer. A path in it is kept: `https://host/game`. Of several URLs of one
+   * cluster it takes the nearest, before its first sign-in.
+   */
+  constructor(url: string | readonly string[], options: Options = {}) {
     super();
     this.#options = options;
     this.#places = new Places(url, options.learnNodes);
@@ -194,7 +201,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
 
   /** Signs in with an external access token. `token` is called again whenever the server rejects the current one. */
   token(token: TokenSource): Promise<void> {
-    return this.#signIns.run(token, async (isWanted) => {
+    return this.#signIn(token, async (isWanted) => {
       const access_token = await token();
       if (isWanted()) this.#begin({ player: "", access_token }, token);
     });
@@ -391,6 +398,15 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     return this.#ask(message, read, signal);
   }
 
+  #signIn<T>(what: unknown, signIn: (isWanted: () => boolean) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    const places = this.#places;
+    const WebSocket = this.#options.WebSocket ?? (globalThis.WebSocket as SocketClass);
+    if (places.entrances.length > 1) this.#entering ??= nearest(places.entrances, WebSocket).then((url) => url && places.enterAt(url));
+    // A sign-in that was given up during the search must not store an account.
+    const later = (isWanted: () => boolean) => (isWanted() ? signIn(isWanted) : (undefined as T));
+    return this.#signIns.run(what, (isWanted) => this.#entering?.then(() => later(isWanted)) ?? signIn(isWanted), signal);
+  }
+
   #signInKept(what: string, find: (isWanted: () => boolean) => Promise<Account | null>, signal?: AbortSignal): Promise<boolean> {
     const signIn = async (isWanted: () => boolean) => {
       const account = await find(isWanted);
@@ -399,7 +415,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
       if (this.link === "offline" && !this.#signIns.isBusy) this.#accounts.release();
       return !!account;
     };
-    return this.#signIns.run(what, signIn, signal);
+    return this.#signIn(what, signIn, signal);
   }
 
   #signInNamed(call: string, body: Proof & Record<string, unknown>, signal?: AbortSignal): Promise<ProviderSignIn> {
@@ -412,7 +428,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
       } else await this.#accounts.revoke(account).catch(IGNORE);
       return { created, providerToken: provider_token };
     };
-    return this.#signIns.run(JSON.stringify([call, body]), signIn, signal);
+    return this.#signIn(JSON.stringify([call, body]), signIn, signal);
   }
 
   #begin(account: Account, token?: TokenSource): void {
@@ -487,6 +503,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     if (this.#channels.hear(push)) return;
     if (push.type === "channel.message") this.emit("message", push);
     else if (push.type.startsWith("queue.")) this.#tickets.hear(push);
+    else if (push.type === "match.settled") this.emit("settled", push);
     else if (push.type === "party.state") this.emit("party", push);
     else if (push.type === "presence.changed") this.emit("presence", push);
     else if (push.type === "error") this.#report(push as Message & Reason);

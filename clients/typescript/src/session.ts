@@ -107,6 +107,8 @@ export class Session implements SeatHost {
   #watched = new Map<string, PlayerPresence>();
   #status: string | undefined;
   #tickets = new Set<string>();
+  /** The receipts of results that are not settled yet, by match. */
+  #unconfirmed = new Map<string, number>();
   #openAgainAt = NEVER;
   /** The abilities that the session states when it opens. */
   #abilities: { state?: 1; datagrams?: 1 } = {};
@@ -286,7 +288,14 @@ export class Session implements SeatHost {
 
   #openMessage(via: string): Message {
     const matches = Object.fromEntries(Array.from(this.#seats.values()).map((seat) => [seat.match, seat.seq]));
-    const resume = this.opened && { token: this.opened.resume_token, matches, channels: Object.fromEntries(this.#channels), last: 1 };
+    const awaited = this.#unconfirmed.size ? { unconfirmed: Object.fromEntries(this.#unconfirmed) } : {};
+    const resume = this.opened && {
+      token: this.opened.resume_token,
+      matches,
+      channels: Object.fromEntries(this.#channels),
+      last: 1,
+      ...awaited,
+    };
     const fields = { ...this.#abilities, ...(this.#token ? { token: this.#token } : {}), ...(resume ? { resume } : {}) };
     return { type: "session.open", ...fields, ...(this.#link.places.learns ? { via } : {}) };
   }
@@ -368,7 +377,7 @@ export class Session implements SeatHost {
     this.opened = null;
     this.#status = undefined;
     for (const seat of this.#seats.values()) seat.left();
-    for (const kept of [this.#channels, this.#watched, this.#tickets]) kept.clear();
+    for (const kept of [this.#channels, this.#watched, this.#tickets, this.#unconfirmed]) kept.clear();
   }
 
   #replaced(): void {
@@ -596,6 +605,13 @@ export class Session implements SeatHost {
         if (message.details?.banned || message.details?.disconnected) return this.#stop(message as Message & Reason);
         this.#channels.delete(message.channel ?? message.details?.channel);
         break;
+      case "match.ended":
+        if (message.receipt != null) this.#unconfirmed.set(message.match, message.receipt);
+        break;
+      case "match.settled":
+        // Two connections that overlap may both bring it.
+        if (this.#unconfirmed.delete(message.match)) this.report(message);
+        return;
       case "presence.changed":
         this.#watched.set(message.player, message as Message & PlayerPresence);
         break;

@@ -105,6 +105,20 @@ test("an end whose commits are in doubt is also a push", () => {
   assert.deepEqual(talk.heard.slice(before), ["match.ended"]);
 });
 
+test("an unconfirmed result is named at each resume until it is settled, which is told once", () => {
+  const talk = opened();
+  const named = () => {
+    talk.cut();
+    return talk.open().resume.unconfirmed;
+  };
+  talk.push({ type: "match.ended", match: "m", result: 1, commits: "unconfirmed", receipt: 2 ** 47 });
+  assert.deepEqual(named(), { m: 2 ** 47 });
+  const before = talk.heard.length;
+  for (const match of ["m", "m", "other"]) talk.push({ type: "match.settled", match, commits: "written" });
+  assert.deepEqual(talk.heard.slice(before), ["match.settled"]);
+  assert.equal(named(), undefined);
+});
+
 test("a call without a key, a new group and a cancelled call are not repeated", () => {
   const talk = opened();
   const cancelled = buy(talk, "k");

@@ -11,7 +11,7 @@ namespace Rookery.Machine
     internal sealed class Places
     {
         private readonly Place given;
-        private readonly string first;
+        private string first;
         // The nodes that have failed or gone away since a session was last opened, the latest at the end.
         private readonly List<string> failed = new List<string>();
         // In this order they are tried, round and round.
@@ -20,16 +20,19 @@ namespace Rookery.Machine
 
         /// <summary>The first URL stays for good: it may be a load balancer's. Without learning it is the only one.</summary>
         /// <exception cref="ArgumentException">It is not the URL of a server.</exception>
-        public Places(string first, bool learns = true)
+        public Places(string first, bool learns = true, IEnumerable<string>? further = null)
         {
-            given = Place.Parse(first, out var cause)
-                ?? throw new ArgumentException($"\"{first}\" is not the URL of a server, such as http://127.0.0.1:7700: {cause}");
+            given = Demand(first);
             this.first = given.ToString();
-            order = new List<string> { this.first };
+            Entrances = Once((further ?? Array.Empty<string>()).Select(url => Demand(url).ToString()).Prepend(this.first));
+            order = Entrances.ToList();
             Learns = learns;
         }
 
         public bool Learns { get; }
+
+        /// <summary>All URLs that the application gave. They stay for good.</summary>
+        public IReadOnlyList<string> Entrances { get; }
 
         public string Current => order[at];
 
@@ -51,6 +54,13 @@ namespace Rookery.Machine
             var next = (int)(chance * others.Count);
             Line(others.Skip(next).Concat(others.Take(next)));
             order.Insert(0, here);
+        }
+
+        /// <summary>This one of the application's URLs is the nearest, and counts as the first from now on.</summary>
+        public void EnterAt(string url)
+        {
+            first = url;
+            Line(Array.Empty<string>());
         }
 
         /// <summary>The current node does not answer: the next one is tried.</summary>
@@ -92,6 +102,9 @@ namespace Rookery.Machine
             return urls;
         }
 
+        private static Place Demand(string url) =>
+            Place.Parse(url, out var cause) ?? throw new ArgumentException($"\"{url}\" is not the URL of a server, such as http://127.0.0.1:7700: {cause}");
+
         private static List<string> Once(IEnumerable<string> nodes)
         {
             var seen = new HashSet<string>(StringComparer.Ordinal);
@@ -110,6 +123,7 @@ namespace Rookery.Machine
         {
             order = others.SelectMany(node => node == first ? new[] { node } : new[] { node, first }).ToList();
             if (order.Count == 0) order.Add(first);
+            order.AddRange(Entrances.Except(order).ToList());
             at = 0;
         }
     }

@@ -72,7 +72,11 @@ namespace Rookery.Machine
             var (matches, lines) = (new Json(), new Json());
             foreach (var seat in seats) matches[seat.Match] = seat.Seq;
             foreach (var (channel, line) in channels) lines[channel] = line;
-            message["resume"] = new Json { ["token"] = Opened["resume_token"], ["matches"] = matches, ["channels"] = lines, ["last"] = 1 };
+            var resume = new Json { ["token"] = Opened["resume_token"], ["matches"] = matches, ["channels"] = lines, ["last"] = 1 };
+            var receipts = new Json();
+            foreach (var (match, receipt) in unconfirmed) receipts[match] = receipt;
+            if (unconfirmed.Count > 0) resume["unconfirmed"] = receipts;
+            message["resume"] = resume;
             return message;
         }
 

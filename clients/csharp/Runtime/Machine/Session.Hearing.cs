@@ -17,6 +17,8 @@ namespace Rookery.Machine
         private readonly OrderedMap<long> channels = new OrderedMap<long>();
         private readonly OrderedMap<Json> watched = new OrderedMap<Json>();
         private readonly List<string> tickets = new List<string>();
+        // The receipts of results that are not settled yet, by match.
+        private readonly OrderedMap<long> unconfirmed = new OrderedMap<long>();
         private Json status = Json.Absent;
 
         private static bool IsSet(Json flag) => flag.HasValue && !flag.Equals((Json)false);
@@ -26,10 +28,10 @@ namespace Rookery.Machine
             link.Heard(Now);
             var type = message["type"].AsString();
             if (message["id"].HasValue) Answered(message["id"].AsLong(), message);
-            else if (type.StartsWith("match.", StringComparison.Ordinal))
+            else if (type.StartsWith("match.", StringComparison.Ordinal) && type != "match.settled")
             {
                 // An end whose commits are refused or unconfirmed.
-                if (message["commits"].HasValue) Report(message);
+                if (message["commits"].HasValue && Note(type, message)) Report(message);
                 foreach (var seat in seats.ToArray())
                 {
                     if (seat.Match == message["match"].AsStringOrNull()) seat.Hear(message);
@@ -69,6 +71,14 @@ namespace Rookery.Machine
                     return false;
                 case "channel.left" or "error":
                     channels.Remove(push["channel"].AsString(details["channel"].AsString()));
+                    return true;
+                case "match.ended" when push["receipt"].HasValue:
+                    unconfirmed.Set(push["match"].AsString(), push["receipt"].AsLong());
+                    return true;
+                case "match.settled":
+                    // Two connections that overlap may both bring it.
+                    if (unconfirmed.Get(push["match"].AsString(), -1) < 0) return false;
+                    unconfirmed.Remove(push["match"].AsString());
                     return true;
                 case "presence.changed":
                     watched.Set(push["player"].AsString(), push);
@@ -124,6 +134,7 @@ namespace Rookery.Machine
         {
             status = Json.Absent;
             channels.Clear();
+            unconfirmed.Clear();
             watched.Clear();
             tickets.Clear();
         }

@@ -13,6 +13,20 @@ namespace Rookery.Tests.Client
     public static class SignInTests
     {
         [Test]
+        public static void OfSeveralAddressesTheOneThatAnswersFirstIsAskedFirst()
+        {
+            var rig = new Rig(urls: new[] { "http://far.test", "http://near.test" });
+            _ = rig.Client.SignInAsGuestAsync("Ada");
+            rig.Pass();
+            Check.Equal((2, 0), (rig.Sockets.Count, rig.Calls.Count));
+            rig.Socket.Events.Enqueue(SocketEvent.Opened());
+            rig.Pass();
+            Check.Equal(("http://near.test/v1/auth/guest", true), (rig.Call.Url, rig.Sockets.TrueForAll(socket => socket.IsDisposed)));
+            rig.Respond(Rig.Error("unavailable"), 503);
+            Check.Equal("http://far.test/v1/auth/guest", rig.Call.Url);
+        }
+
+        [Test]
         public static void AStoredGuestComesBackWithoutACall()
         {
             var rig = new Rig(Rig.Online().Store);

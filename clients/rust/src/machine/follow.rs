@@ -1,5 +1,5 @@
-//! What goes on after a lost connection besides matches: channels, watched players, the player's own status, and tickets of queues. It is
-//! noted from the answers, and asked for again when the session is open again.
+//! What goes on after a lost connection besides matches: channels, watched players, the player's own status, tickets of queues, and
+//! unconfirmed results. It is noted from the answers, and asked for again when the session is open again.
 
 #![deny(clippy::disallowed_methods)]
 
@@ -20,6 +20,8 @@ pub(super) struct Follow {
     watched: BTreeMap<String, (Tree, Tree)>,
     status: Option<String>,
     tickets: BTreeSet<String>,
+    /// The receipts of results that are not settled yet, by match.
+    unconfirmed: BTreeMap<String, u64>,
     /// The previous connection delivered lines while this one was opened, so the client may be ahead of `channel.joined`.
     pub(super) has_overlapped: bool,
 }
@@ -33,6 +35,12 @@ impl Follow {
                 .map(|(name, last)| (name.clone(), int(*last)))
                 .collect(),
         )
+    }
+
+    /// The unconfirmed results as `resume` names them, if there are any.
+    pub(super) fn unconfirmed(&self) -> Option<Tree> {
+        let receipts = self.unconfirmed.iter().map(|(id, receipt)| (id.clone(), int(*receipt)));
+        (!self.unconfirmed.is_empty()).then(|| Tree::Map(receipts.collect()))
     }
 
     /// Notes what an answer changes.
@@ -131,6 +139,13 @@ impl Follow {
                     self.channels.remove(channel);
                 }
             }
+            "match.ended" => {
+                let receipt = push.number("receipt");
+                self.unconfirmed
+                    .extend(receipt.map(|receipt| (push.text("match").to_owned(), receipt)));
+            }
+            // Two connections that overlap may both bring it.
+            "match.settled" => return self.unconfirmed.remove(push.text("match")).is_some(),
             "presence.changed" => {
                 let player = presence(&Tree::Map(push.fields.clone()));
                 self.watched.extend(player);

@@ -15,6 +15,8 @@ pub struct BadUrl(String);
 pub struct Places {
     /// What the application gave. It stays in the list for good: it may be a load balancer's.
     first: Url,
+    /// Its further URLs. They stay too, and come last.
+    spares: Vec<String>,
     /// In this order they are tried, round and round.
     order: Vec<String>,
     at: usize,
@@ -33,6 +35,7 @@ impl Places {
         Ok(Self {
             order: vec![place(&first)],
             first,
+            spares: Vec::new(),
             at: 0,
             failed: Vec::new(),
             learns: true,
@@ -43,6 +46,13 @@ impl Places {
     #[must_use]
     pub fn without_learning(mut self) -> Self {
         self.learns = false;
+        self
+    }
+
+    /// Adds further places of the application.
+    pub(crate) fn with_spares(mut self, spares: Vec<String>) -> Self {
+        self.spares = spares;
+        self.line(None, Vec::new());
         self
     }
 
@@ -131,6 +141,11 @@ impl Places {
             self.order.push(node);
             if !is_first {
                 self.order.push(first.clone());
+            }
+        }
+        for spare in &self.spares {
+            if !self.order.contains(spare) {
+                self.order.push(spare.clone());
             }
         }
         self.at = 0;

@@ -286,13 +286,14 @@ impl Session {
         }
         if let Some(opened) = &self.opened {
             let seen = self.seats.values().map(|seat| (seat.target.clone(), int(seat.seq)));
-            let resume = [
+            let mut resume = vec![
                 ("token".to_owned(), Tree::Text(opened.resume_token.clone())),
                 ("matches".to_owned(), Tree::Map(seen.collect())),
                 ("channels".to_owned(), self.follow.channels()),
                 ("last".to_owned(), int(1)),
             ];
-            open = open.with("resume", Tree::Map(resume.into()));
+            resume.extend(self.follow.unconfirmed().map(|all| ("unconfirmed".to_owned(), all)));
+            open = open.with("resume", Tree::Map(resume.into_iter().collect()));
         }
         open
     }
@@ -448,9 +449,9 @@ impl Session {
             }
             "session.replaced" => self.replaced(),
             "error" if ends_session(&message) => self.stop(Error::of_message(message)),
-            kind if kind.starts_with("match.") => {
+            kind if kind.starts_with("match.") && kind != "match.settled" => {
                 // An end whose commits are refused or unconfirmed.
-                if !message.text("commits").is_empty() {
+                if !message.text("commits").is_empty() && self.follow.hear(&message) {
                     self.wire.push(Effect::Push(message.clone()));
                 }
                 let target = message.text("match");
