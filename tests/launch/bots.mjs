@@ -22,6 +22,8 @@ export async function buy(record, game, name, reason, price) {
   return purchase.answer;
 }
 
+export const seated = ({ match, synced }) => synced.state.players.get(match.seat);
+
 /** Plays a card that fits, or draws. */
 function moveOf({ top, suit }, hand) {
   const [rankOf, suitOf] = [(card) => card.slice(0, -1), (card) => card.slice(-1)];
@@ -35,7 +37,7 @@ function summary({ turn, top, stock, players }) {
 }
 
 /** Resolves when both seats see the same table, and another than `before`. */
-function agreement(seats, before) {
+export function agreement(seats, before) {
   const ends = [];
   return new Promise((resolve, reject) => {
     const look = () => {
@@ -48,6 +50,18 @@ function agreement(seats, before) {
   }).finally(() => {
     for (const end of ends) end();
   });
+}
+
+/** Makes the move that is due, and resolves when both seats have seen it. */
+export async function makeMove(seats) {
+  const seat = seats.find((seat) => (seat.synced.state.turn ? seat.synced.state.turn === seat.match.seat : !seated(seat)?.isReady));
+  if (!seat || !seated(seat)) throw Object.assign(new Error("nobody at the table can move"), { code: "no seat" });
+  const { state } = seat.synced;
+  const seen = summary(state);
+  const move = state.turn ? moveOf(state, seated(seat).hand) : { type: "ready" };
+  // The template of 0.2.0 reads `do` in place of `type`.
+  await seat.match.send({ ...move, do: move.type });
+  await agreement(seats, seen);
 }
 
 export class Bots {
@@ -185,22 +199,12 @@ export class Bots {
   }
 
   async #playRound(seats, noted, random) {
-    const own = ({ match, synced }) => synced.state.players.get(match.seat);
-    const rounds = () => seats.reduce((sum, seat) => sum + (own(seat)?.wins ?? 0), 0);
+    const rounds = () => seats.reduce((sum, seat) => sum + (seated(seat)?.wins ?? 0), 0);
     const before = rounds();
     for (await this.#think(random); rounds() <= before; await this.#think(random)) {
-      await this.record.request("move", async () => {
-        const seat = seats.find((seat) => (seat.synced.state.turn ? seat.synced.state.turn === seat.match.seat : !own(seat)?.isReady));
-        if (!seat || !own(seat)) throw Object.assign(new Error("nobody at the table can move"), { code: "no seat" });
-        const { state } = seat.synced;
-        const seen = summary(state);
-        const move = state.turn ? moveOf(state, own(seat).hand) : { type: "ready" };
-        // The template of 0.2.0 reads `do` in place of `type`.
-        await seat.match.send({ ...move, do: move.type });
-        await agreement(seats, seen);
-      });
+      await this.record.request("move", () => makeMove(seats));
     }
-    for (const seat of seats) noted.wins[seat.game.player] = own(seat)?.wins ?? 0;
+    for (const seat of seats) noted.wins[seat.game.player] = seated(seat)?.wins ?? 0;
   }
 
   #think(random) {

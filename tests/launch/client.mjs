@@ -18,8 +18,8 @@ export async function signIn(game, device) {
   await game.ping();
 }
 
-export function connect(url) {
-  const game = new client.Rookery(url, { WebSocket });
+export function connect(url, options) {
+  const game = new client.Rookery(url, { WebSocket, ...options });
   // Every request has a promise, and its failure is counted there.
   game.on("error", () => {});
   return game;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-async function psql(url, ...words) {
+export async function psql(url, ...words) {
   const { PATH, ROOKERY_POSTGRES_BIN: programs } = process.env;
   const program = programs ? join(programs, "psql") : "psql";
   const { username, password, hostname, port, pathname } = new URL(url);

@@ -58,7 +58,7 @@ function* service(record) {
   if (!(p99 <= SLOWER_MAX * quietP99)) yield ["time", `the p99 is ${p99.toFixed(1)} ms, and was ${quietP99.toFixed(1)} ms when quiet`];
 }
 
-function* totals(record, { totals, uneven, lines, erased, filledGold }) {
+export function* totals(record, { totals, uneven, lines, erased, filledGold }) {
   for (const { owner, value, sum } of uneven) yield ["books", `the counter of ${owner} is ${value}, and its ledger adds up to ${sum}`];
   const start = filledGold - sum(erased.map(({ player }) => record.erased[player]?.gold ?? 0));
   if (totals.start !== start) yield ["books", `the players began with ${start} gold, and the ledger says ${totals.start}`];
@@ -69,7 +69,7 @@ function* totals(record, { totals, uneven, lines, erased, filledGold }) {
 }
 
 /** Every line of the ledger that is no prize has its cause in the record, and every cause has its line. */
-function* payments(record, { lines, backs }) {
+export function* payments(record, { lines, backs }) {
   const isKept = ({ player }) => !record.erased[player];
   const unexplained = groupBy(
     lines.filter(({ owner, reason }) => reason !== "won" && !record.erased[owner]),
@@ -102,7 +102,7 @@ function* payments(record, { lines, backs }) {
 }
 
 /** Each round that the players saw end has one prize, one win on the board and one webhook. */
-function* prizes(record, { lines, wins, jobs }, webhooks) {
+export function* prizes(record, { lines, wins, jobs }, webhooks) {
   const won = lines.filter(({ reason }) => reason === "won");
   for (const { owner, amount } of won) if (amount !== GOLD.won) yield ["prize", `${owner} has won ${amount} gold in a round`];
   const byMatch = groupBy(won, ({ source }) => source.replace("match:", ""));
@@ -130,7 +130,7 @@ function* prizes(record, { lines, wins, jobs }, webhooks) {
   }
 }
 
-function* matches(record, books) {
+export function* matches(record, books) {
   const rows = new Map(books.matches.map((row) => [row.id, row]));
   for (const [id, { losses }] of Object.entries(record.matches)) {
     const { status = "without a row", reason } = rows.get(id) ?? {};

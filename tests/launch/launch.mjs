@@ -54,7 +54,7 @@ try {
 
 const text = summary(rows, options);
 console.log(text);
-if (options.writes) writePage(text);
+if (options.writes) writePage("chaos.md", "launch", text);
 const passed = rows.filter((row) => row[SUMMARY.indexOf("verdict")] === "ok").length;
 say(`${passed} of ${rows.length} seeds passed; the logs are in ${logs}`);
 process.exit(passed === rows.length ? 0 : 1);

@@ -1,4 +1,4 @@
-// Three nodes as child processes, and their operators' HTTP.
+// Nodes as child processes, and their operators' HTTP.
 
 import { spawn } from "node:child_process";
 import { randomBytes, randomInt } from "node:crypto";
@@ -30,11 +30,16 @@ export function environment() {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("ROOKERY_") || name.includes("__")));
 }
 
+/** Draws three bytes of an address on loopback. A port that the system has drawn could be taken while its server restarts. */
+export const loopbackNetwork = () => `127.${randomInt(64, 255)}.${randomInt(256)}`;
+
 class Node {
   /** Whether new players and operators are sent here, as by a load balancer. */
   isListed = false;
   /** Why the process has ended, each time that nobody had told it to. */
   crashes = [];
+  /** Keys of the configuration that only this node has. */
+  settings = {};
   #child;
 
   constructor(name, host, cluster) {
@@ -51,7 +56,8 @@ class Node {
       "listen.ops": `${this.host}:7712`,
     };
     const env = environment();
-    for (const [key, value] of Object.entries({ ...settings, ...own })) env[`ROOKERY_${key.replaceAll(".", "__").toUpperCase()}`] = value;
+    for (const [key, value] of Object.entries({ ...settings, ...own, ...this.settings }))
+      env[`ROOKERY_${key.replaceAll(".", "__").toUpperCase()}`] = value;
     const log = openSync(join(logs, `${this.name}.log`), "a");
     const child = adopt(spawn(binary, ["node", "--config", config, "--exit-with-stdin"], { env, cwd: dir, stdio: ["pipe", log, log] }));
     closeSync(log);
@@ -113,10 +119,9 @@ class Node {
 
 export class Cluster {
   /** `sharesEngines` gives the nodes the engines of scripts that the commands have compiled, which saves each of them some seconds. */
-  constructor({ dir, logs, config, database, webhooks, sharesEngines }) {
-    // Addresses of its own on loopback, since a port that the system has drawn may be taken while its node restarts.
-    const network = `127.${randomInt(64, 255)}.${randomInt(256)}`;
-    this.nodes = [1, 2, 3].map((number) => new Node(`node-${number}`, `${network}.${number}`, this));
+  constructor({ dir, logs, config, database, webhooks, sharesEngines, size = 3 }) {
+    const network = loopbackNetwork();
+    this.nodes = Array.from({ length: size }, (_, at) => new Node(`node-${at + 1}`, `${network}.${at + 1}`, this));
     const settings = {
       "store.url": database.url,
       "cluster.secret": SECRET,

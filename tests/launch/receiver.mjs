@@ -1,12 +1,13 @@
 // The studio's receiver of webhooks. It fails some first attempts, so that there are repeats to compare.
 
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 
 const FAILS_EVERY = 10;
 
-export class Receiver {
+/** Emits each attempt under the type of its event, with its data. */
+export class Receiver extends EventEmitter {
   /** The bodies of all attempts, by `webhook-id`. */
   bodies = {};
   isFlaky = true;
@@ -19,6 +20,8 @@ export class Receiver {
     const isFirst = !this.bodies[id];
     this.bodies[id] = [...(this.bodies[id] ?? []), body];
     response.writeHead(isFirst && this.#count++ % FAILS_EVERY === 0 && this.isFlaky ? 500 : 200).end();
+    const { type, data } = JSON.parse(body);
+    this.emit(type, data);
   });
 
   async listen() {

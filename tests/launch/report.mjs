@@ -4,21 +4,19 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { groupBy, isPlayers, measure, percentile, SLOWER_MAX } from "./judge.mjs";
 
-const PAGE = new URL("../../docs/internals/chaos.md", import.meta.url);
-const MARKED = /(?<=<!-- launch:begin -->\n)[\s\S]*(?=<!-- launch:end -->)/;
 const FAULTS_SHOWN = 3;
 
-const ms = (time) => `${time.toFixed(time < 100 ? 1 : 0)} ms`;
-const seconds = (time) => `${(time / 1000).toFixed(1)} s`;
+export const ms = (time) => `${time.toFixed(time < 100 ? 1 : 0)} ms`;
+export const seconds = (time) => `${(time / 1000).toFixed(1)} s`;
 
-function table(head, rows) {
+export function table(head, rows) {
   const widths = head.map((_, column) => Math.max(3, ...[head, ...rows].map((row) => String(row[column]).length)));
   const line = (row) => `| ${row.map((cell, column) => String(cell).padEnd(widths[column])).join(" | ")} |`;
   return [head, widths.map((width) => "-".repeat(width)), ...rows].map(line).join("\n");
 }
 
 /** The most frequent of some texts, with their counts. */
-function frequent(texts) {
+export function frequent(texts) {
   const groups = [...groupBy(texts, (text) => text)].sort(([, a], [, b]) => b.length - a.length);
   const shown = groups.slice(0, 3).map(([text, { length }]) => `${length} ${text}`);
   return `${shown.join(", ")}${groups.length > 3 ? ", …" : ""}`;
@@ -26,6 +24,14 @@ function frequent(texts) {
 
 export function verdict(faults) {
   return faults.length > 0 ? `FAILED: ${[...new Set(faults.map(({ check }) => check))].join(", ")}` : "ok";
+}
+
+/** The first faults of each check. */
+export function faultLines(faults) {
+  return [...groupBy(faults, ({ check }) => check)].flatMap(([check, found]) => [
+    ...found.slice(0, FAULTS_SHOWN).map(({ text }) => `${check}: ${text}`),
+    ...(found.length > FAULTS_SHOWN ? [`${check}: and ${found.length - FAULTS_SHOWN} more`] : []),
+  ]);
 }
 
 export function seedReport({ seed, record, faults, greed, webhooks, lagMs }) {
@@ -61,10 +67,7 @@ export function seedReport({ seed, record, faults, greed, webhooks, lagMs }) {
       `${record.purchases.length} purchases, ${Object.keys(record.erased).length} erasures, ${repeats} webhooks repeated`,
     `the greedy player: ${greed.sessions} sessions at most, ${greed.answered} requests answered and ${greed.refused} refused`,
     `the bots' own event loop was late by ${ms(lagMs)} at p99`,
-    ...[...groupBy(faults, ({ check }) => check)].flatMap(([check, found]) => [
-      ...found.slice(0, FAULTS_SHOWN).map(({ text }) => `${check}: ${text}`),
-      ...(found.length > FAULTS_SHOWN ? [`${check}: and ${found.length - FAULTS_SHOWN} more`] : []),
-    ]),
+    ...faultLines(faults),
     `seed ${seed}: ${verdict(faults)}; ${(100 * success).toFixed(3)} % succeeded, p99 ${ms(p99)}, quiet ${ms(quietP99)}`,
   ].join("\n");
 }
@@ -90,15 +93,22 @@ export function summary(rows, { players, tables, visitsPerSecond, sessions, quie
   return `${table(SUMMARY, rows)}
 
 Size: ${players.toLocaleString("en")} players, ${load}; ${quietSeconds} quiet seconds, and ${seconds} after the upgrade.
-Machine: ${cpus()[0].model}, ${availableParallelism()} cores for nodes, database and players together.
+${machine()}`;
+}
+
+export function machine() {
+  return `Machine: ${cpus()[0].model}, ${availableParallelism()} cores for nodes, database and players together.
 Run: ${new Date().toISOString().slice(0, 10)}.`;
 }
 
-export function writePage(text) {
-  const page = readFileSync(PAGE, "utf8");
-  if (!MARKED.test(page)) throw new Error("docs/internals/chaos.md lacks the markers launch:begin and launch:end");
+/** Replaces what stands between two markers in a page of docs/internals. */
+export function writePage(name, marker, text) {
+  const file = new URL(`../../docs/internals/${name}`, import.meta.url);
+  const marked = new RegExp(`(?<=<!-- ${marker}:begin -->\\n)[^]*(?=<!-- ${marker}:end -->)`);
+  const page = readFileSync(file, "utf8");
+  if (!marked.test(page)) throw new Error(`docs/internals/${name} lacks the markers ${marker}:begin and ${marker}:end`);
   writeFileSync(
-    PAGE,
-    page.replace(MARKED, () => `\n${text}\n\n`),
+    file,
+    page.replace(marked, () => `\n${text}\n\n`),
   );
 }
