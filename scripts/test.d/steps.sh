@@ -51,7 +51,7 @@ step_scripts() {
     $tools/biome ci --error-on-warnings --config-path typescript/lint.jsonc \
         typescript examples/languages/typescript tests/guests/{bank,door,keep,movers,prize,scene,swarm,terrain,wanderers} runtime/src/matches/machine/scripts/compiled \
         examples/tutorial site/src site/.vitepress/{config.mts,theme} tests/manual \
-        scripts/dist.d scripts/peers/game tests/browser/datagrams.mjs tests/games tests/launch tests/openapi tests/packages deploy/packages node/assets/console || return
+        scripts/dist.d scripts/peers/game tests/browser/datagrams.mjs tests/games tests/launch tests/openapi tests/packages tests/world deploy/packages node/assets/console || return
     ! short_without 'scripts: building the engine from its sources' || return 0
     typescript/engine/build "$target/engine.wasm" || return
     cmp -s "$target/engine.wasm" typescript/engine/engine.wasm ||

@@ -1,0 +1,63 @@
+// One player's visit, in which each kind of request is timed.
+
+import { randomUUID } from "node:crypto";
+import { inTime } from "../../launch/waiting.mjs";
+
+const ANSWER_MS = 20_000;
+
+export const KINDS = {
+  signIn: "sign-in of a new guest",
+  pack: "purchase: one commit",
+  wear: "purchase: two reads and a commit",
+  quick: "quick match that creates one",
+  end: "end with a prize",
+};
+
+export const quantile = (numbers, share) => numbers.toSorted((a, b) => a - b)[Math.ceil(numbers.length * share) - 1] ?? Number.NaN;
+export const median = (numbers) => quantile(numbers, 0.5);
+
+export function credit(node, owner, amount) {
+  return node.ask("POST", "commits/cards", { key: randomUUID(), ops: [{ op: "add", owner, name: "gold", amount }] });
+}
+
+/** Resolves when the prize is known to be written: by the end itself, or after an unconfirmed one by the notification of its commit. */
+function win(game, match) {
+  return new Promise((resolve, reject) => {
+    let commits;
+    game.on("push", (push) => {
+      if (push.type === "match.ended") commits = push.commits;
+      else if (commits && push.type.startsWith("notification")) resolve();
+    });
+    match.on("over", (why) => {
+      if (why !== "ended" || commits === "refused") reject(new Error(`the match is ${why}, and its commits are ${commits}`));
+      else if (!commits) resolve();
+    });
+    // The end may overtake the acknowledgement.
+    match.send({ wins: true }).catch(() => {});
+  });
+}
+
+/** Returns the milliseconds of each of `KINDS`. `before` runs before each, outside of its time. */
+export async function visit(studio, node, before = () => {}) {
+  const waits = {};
+  const timed = async (kind, work) => {
+    await before();
+    const began = performance.now();
+    const answer = await inTime(ANSWER_MS, work()).catch((cause) => {
+      throw new Error(`${KINDS[kind]} on ${node.name}: ${cause.message}`, { cause });
+    });
+    waits[kind] = performance.now() - began;
+    return answer;
+  };
+  const game = await timed("signIn", () => studio.guest(node));
+  try {
+    await credit(node, game.player, 1000);
+    await timed("pack", () => game.call("cards", "pack", "pack"));
+    await timed("wear", () => game.call("cards", "wear", "blue"));
+    const match = await timed("quick", () => game.quick("race-replicated", null, { label: { visit: game.player } }));
+    await timed("end", () => win(game, match));
+    return waits;
+  } finally {
+    game.close();
+  }
+}

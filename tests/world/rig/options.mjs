@@ -1,0 +1,52 @@
+// The options that all programs here share, which scripts/tools/world describes, and the reading of their own.
+
+import { statSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+
+function refuse(why) {
+  console.error(`${basename(process.argv[1], ".mjs")}: ${why}; see --help`);
+  process.exit(64);
+}
+
+function program(option, path) {
+  const file = path && statSync(path, { throwIfNoEntry: false });
+  return file?.isFile() && file.mode & 0o111 ? resolve(path) : refuse(`--${option}: ${path} is no program`);
+}
+
+function readSeeds(text = "") {
+  const [, first, last = first] = /^(\d{1,9})(?:\.\.(\d{1,9}))?$/.exec(text) ?? refuse("say --seed N, or --seeds A..B");
+  if (Number(first) > Number(last)) refuse(`--seeds ${text}: the first seed is above the last`);
+  return { first: Number(first), last: Number(last) };
+}
+
+/**
+ * `numbers` has the default and the range of each. `parts` are the names that `--only` takes. Each of the `flags` makes a run unfit for
+ * the page. With `--check` it only refuses wrong options, before anything is built.
+ */
+export function readOptions({ numbers = {}, flags = [], parts, isSeeded }) {
+  const typed = (type, names) => names.map((name) => [name, { type }]);
+  const texts = ["binary", "released", "logs", ...Object.keys(numbers), ...(parts ? ["only"] : []), ...(isSeeded ? ["seed", "seeds"] : [])];
+  const known = [...typed("string", texts), ...typed("boolean", ["only-released", "write", "check", ...flags])];
+  let given;
+  try {
+    given = parseArgs({ options: Object.fromEntries(known) }).values;
+  } catch (error) {
+    refuse(error.message);
+  }
+  const options = { ...given, ...(isSeeded && readSeeds(given.seeds ?? given.seed)), only: given.only?.split(",") ?? parts };
+  for (const [name, [usual, low, high]] of Object.entries(numbers)) {
+    const value = Number(given[name] ?? usual);
+    options[name] =
+      Number.isInteger(value) && value >= low && value <= high ? value : refuse(`--${name} is a whole number from ${low} to ${high}`);
+  }
+  if (options.only?.some((part) => !parts.includes(part))) refuse(`--only takes ${parts.join(", ")}`);
+  for (const name of ["only", "only-released", ...flags]) if (given.write && given[name]) refuse(`--write does not go with --${name}`);
+  if (given.check) process.exit();
+
+  const { ROOKERY_BIN, ROOKERY_RELEASED } = process.env;
+  const released = () => program("released", given.released ?? join(ROOKERY_RELEASED ?? "", "rookery"));
+  const isReleased = !!given["only-released"];
+  const binary = isReleased ? released() : program("binary", given.binary ?? ROOKERY_BIN);
+  return { ...options, released, isReleased, binary, logs: resolve(given.logs ?? refuse("say --logs DIR")) };
+}

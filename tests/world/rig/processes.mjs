@@ -1,0 +1,42 @@
+// A process together with its children, from /proc. A process group would not do: each child of PostgreSQL has its own.
+
+import { readdirSync, readFileSync } from "node:fs";
+
+const TICK_MS = 10;
+
+/** The text is empty if the process has ended. */
+export function readProc(pid, file) {
+  try {
+    return readFileSync(`/proc/${pid}/${file}`, "utf8");
+  } catch {
+    return "";
+  }
+}
+
+/** A field of `stat`, by its number in proc(5). */
+const stat = (pid, field) => Number(readProc(pid, "stat").split(") ").at(-1).split(" ")[field - 3]);
+
+function family(pid) {
+  return [
+    pid,
+    ...readdirSync("/proc")
+      .map(Number)
+      .filter((other) => other && stat(other, 4) === pid),
+  ];
+}
+
+export function signalFamily(pid, signal) {
+  for (const member of family(pid)) {
+    try {
+      process.kill(member, signal);
+    } catch (error) {
+      if (error.code !== "ESRCH") throw error;
+    }
+  }
+}
+
+/** The scheduler counts the time of living processes in nanoseconds. That of children which have ended is known to a tick. */
+export function familyCpuMs(pid) {
+  const living = family(pid).reduce((sum, member) => sum + Number(readProc(member, "schedstat").split(" ")[0]), 0);
+  return living / 1e6 + (stat(pid, 16) + stat(pid, 17)) * TICK_MS;
+}

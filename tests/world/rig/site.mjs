@@ -1,0 +1,77 @@
+// The folders, addresses and servers of one part of a run. Closing it, or the end of this process, ends all that was started there.
+
+import { execFile, execFileSync, spawn } from "node:child_process";
+import { chmodSync, chownSync, closeSync, mkdirSync, mkdtempSync, openSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { loopbackNetwork } from "../../launch/nodes.mjs";
+import { signalFamily } from "./processes.mjs";
+
+const idOfNobody = (flag) => Number(execFileSync("id", [flag, "nobody"]));
+/** PostgreSQL and PgBouncer refuse to run as root. */
+const USER = process.getuid() === 0 ? { uid: idOfNobody("-u"), gid: idOfNobody("-g") } : {};
+
+const open = new Set();
+process.on("exit", () => {
+  for (const site of open) site.close();
+});
+process.on("SIGINT", () => process.exit(130)).on("SIGTERM", () => process.exit(143));
+
+export const say = (text) => console.error(`${(performance.now() / 1000).toFixed(0).padStart(5)} s  ${text}`);
+
+export class Site {
+  #network = loopbackNetwork();
+  #hosts = 0;
+  #endings = [];
+
+  constructor(logs) {
+    this.logs = logs;
+    this.dir = mkdtempSync(join(tmpdir(), "rookery-world."));
+    chmodSync(this.dir, 0o711);
+    mkdirSync(logs, { recursive: true });
+    open.add(this);
+  }
+
+  /** A new address on loopback. */
+  host() {
+    return `${this.#network}.${++this.#hosts}`;
+  }
+
+  /** A new folder that belongs to the servers' user. */
+  folder(name) {
+    const path = join(this.dir, name);
+    mkdirSync(path, { mode: 0o700 });
+    if (USER.uid) chownSync(path, USER.uid, USER.gid);
+    return path;
+  }
+
+  /** Runs a command to its end, as the servers' user. */
+  run(program, ...words) {
+    return promisify(execFile)(program, words, this.#surroundings());
+  }
+
+  /** Starts a server whose output goes to `name`.log. */
+  serve(name, program, ...words) {
+    const log = openSync(join(this.logs, `${name}.log`), "a");
+    const child = spawn(program, words, { ...this.#surroundings(), stdio: ["ignore", log, log] });
+    closeSync(log);
+    this.onClose(() => child.exitCode === null && child.signalCode === null && signalFamily(child.pid, "SIGKILL"));
+    return child;
+  }
+
+  /** `ending` must not wait for anything, since it may run while this process exits. */
+  onClose(ending) {
+    this.#endings.push(ending);
+  }
+
+  close() {
+    open.delete(this);
+    while (this.#endings.length > 0) this.#endings.pop()();
+    rmSync(this.dir, { recursive: true, force: true, maxRetries: 5 });
+  }
+
+  #surroundings() {
+    return { ...USER, cwd: this.dir, env: { PATH: `${process.env.ROOKERY_POSTGRES_BIN}:${process.env.PATH}`, LC_ALL: "C.UTF-8" } };
+  }
+}
