@@ -37,21 +37,25 @@ function win(game, match) {
   });
 }
 
-/** Returns the milliseconds of each of `KINDS`. `before` runs before each, outside of its time. */
+/** Returns the milliseconds of each of `KINDS`. `before` runs before each, outside of its time. An error has the `waits` so far. */
 export async function visit(studio, node, before = () => {}) {
   const waits = {};
   const timed = async (kind, work) => {
     await before();
     const began = performance.now();
     const answer = await inTime(ANSWER_MS, work()).catch((cause) => {
-      throw new Error(`${KINDS[kind]} on ${node.name}: ${cause.message}`, { cause });
+      throw Object.assign(new Error(`${KINDS[kind]} on ${node.name}: ${cause.message}`, { cause }), { waits });
     });
     waits[kind] = performance.now() - began;
     return answer;
   };
   const game = await timed("signIn", () => studio.guest(node));
   try {
-    await credit(node, game.player, 1000);
+    await credit(
+      studio.nodes.find(({ isListed }) => isListed),
+      game.player,
+      1000,
+    );
     await timed("pack", () => game.call("cards", "pack", "pack"));
     await timed("wear", () => game.call("cards", "wear", "blue"));
     const match = await timed("quick", () => game.quick("race-replicated", null, { label: { visit: game.player } }));

@@ -13,6 +13,7 @@ export const PORT = 7720;
 export const PASSWORD = randomBytes(16).toString("hex");
 /** No machine crashes here, so nothing needs the disk. With `mmap` a killed server leaves nothing in /dev/shm. */
 export const SETTINGS = { fsync: "off", shared_buffers: "64MB", dynamic_shared_memory_type: "mmap", unix_socket_directories: "" };
+export const ACCESS = ["all", "replication"].map((database) => `host ${database} all 127.0.0.0/8 scram-sha-256`);
 
 /** A node's `store.url` for servers, relays or poolers. */
 export function storeUrl(...servers) {
@@ -49,6 +50,7 @@ export class Postgres extends Database {
       "--locale=C",
       "-N",
     );
+    writeFileSync(join(this.data, "pg_hba.conf"), ACCESS.join("\n"));
     await this.#start(settings);
     await this.createGame();
     return this;

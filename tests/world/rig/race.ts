@@ -5,9 +5,15 @@ import { DURABILITY } from "./durability.ts";
 export const leaderboards = { wins: { keep: "sum" }, steps: { keep: "sum" } };
 
 export const functions = {
-  /** A purchase with a webhook, which counts once for each order. */
-  order(ctx, order: string) {
-    ctx.commit.once(order).add(ctx.player.id, "orders", 1, { reason: order }).webhook("studio", "order.placed", { order });
+  /** All players change the same row. */
+  donate(ctx) {
+    ctx.commit.add(null, "pot", 1);
+  },
+
+  /** A purchase with a webhook, under the key of the call or that of a receipt. */
+  order(ctx, { order, isReceipt }) {
+    if (isReceipt) ctx.commit.once(order);
+    ctx.commit.add(ctx.player.id, "orders", 1, { reason: order }).webhook("studio", "order.placed", { order });
   },
 };
 
@@ -26,7 +32,7 @@ export default class {
   }
 
   message(ctx, seat, input) {
-    if (!input.wins) return ctx.send(seat, { step: input.step, steps: ++this.steps });
+    if (!input.wins) return ctx.send(seat, { steps: ++this.steps });
     const winner = this.players[seat];
     const commit = ctx.commit("prize").add(winner, "gold", 10, { reason: "race" }).add(winner, "cups", 1, { reason: "cup" });
     commit.submit("wins", winner, 1).submit("steps", winner, this.steps).notify(winner, "won");

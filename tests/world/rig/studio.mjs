@@ -48,9 +48,9 @@ export class Studio extends Cluster {
     for (const node of listed) await until(`${node.name} sees the others`, async () => (await node.seesReady()).length === listed.length);
   }
 
-  /** A new guest whose session stays on this node. */
-  async guest(node) {
-    const game = connect(node.url, { learnNodes: false });
+  /** A new guest whose session stays on this node, or behind this load balancer. */
+  async guest({ url }) {
+    const game = connect(url, { learnNodes: false });
     this.site.onClose(() => game.close());
     await signIn(game, randomUUID());
     return game;

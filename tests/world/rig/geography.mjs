@@ -1,0 +1,77 @@
+// Puts nodes into regions. Their datagrams to each other and their connections to the database pass relays with the regions' distances.
+
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { PORT, storeUrl } from "./postgres.mjs";
+import { Relay } from "./relay.mjs";
+
+/** The region of the database. */
+export const HOME = "eu";
+
+export class Geography {
+  /** The region that reaches no other. */
+  cutOff;
+  /** Whether all distances are zero for now. */
+  isFolded = false;
+
+  /** `distances` has the round trips in milliseconds, under names such as `eu-us`. */
+  constructor(distances) {
+    this.distances = distances;
+  }
+
+  /** Gives each node its region. `targets` has a function for each host of the database's URL, as a `Relay` takes it. */
+  async settle(studio, regions, targets) {
+    const { site, nodes } = studio;
+    for (const [at, node] of nodes.entries()) {
+      node.region = regions[at];
+      const ways = await Promise.all(targets.map((target) => Relay.open(site, target, this.#link(node.region, HOME))));
+      Object.assign(node.settings, { "node.region": node.region, "store.url": storeUrl(...ways) });
+    }
+    await this.#relayMesh(site, nodes);
+    studio.settings["cluster.seeds"] = nodes.map(({ settings }) => settings["advertise.peer"]).join(",");
+  }
+
+  /** Does some work without distances, such as starting a version that cannot start far from its database. */
+  async folded(work) {
+    this.isFolded = true;
+    await work();
+    this.isFolded = false;
+  }
+
+  #link(one, other) {
+    const world = this;
+    return {
+      get rttMs() {
+        return one === other || world.isFolded ? 0 : (world.distances[`${one}-${other}`] ?? world.distances[`${other}-${one}`]);
+      },
+      get isCut() {
+        return one !== other && [one, other].includes(world.cutOff);
+      },
+    };
+  }
+
+  /** Each node advertises a socket of ours. What arrives there leaves by the sender's socket, so the answer takes the same way. */
+  async #relayMesh(site, nodes) {
+    const fronts = new Map();
+    site.onClose(() => {
+      for (const front of fronts.values()) front.close();
+      fronts.clear();
+    });
+    for (const node of nodes) {
+      const [front, address] = [createSocket({ type: "udp4", recvBufferSize: 2 ** 22 }), site.host()];
+      await once(front.bind(PORT, address), "listening");
+      fronts.set(node.peer, front);
+      node.settings["advertise.peer"] = `${address}:${PORT}`;
+      const links = new Map(nodes.map(({ peer, region }) => [peer, this.#link(region, node.region)]));
+      const [host, port] = node.peer.split(":");
+      front.on("message", (bytes, source) => {
+        const sender = `${source.address}:${source.port}`;
+        const link = links.get(sender);
+        if (!link || link.isCut) return;
+        const arrive = () => fronts.get(sender)?.send(bytes, Number(port), host);
+        if (link.rttMs > 0) setTimeout(arrive, link.rttMs / 2);
+        else arrive();
+      });
+    }
+  }
+}
