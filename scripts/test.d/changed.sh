@@ -57,7 +57,8 @@ select_changed() {
             typescript/compiler/*) changed+=(rookery-compiler) ;;
             typescript/*) steps+=(scripts) changed+=(rookery-script) ;;
             deploy/* | tests/packages/*) steps+=(scripts packages) changed+=(rookery-tests) ;;
-            tests/launch/*) steps+=(scripts upgrade slow earlier) changed+=(rookery-tests) ;;
+            tests/launch/*) steps+=(scripts upgrade slow earlier world) changed+=(rookery-tests) ;;
+            tests/world/* | scripts/tools/world) steps+=(shell scripts world) ;;
             tests/browser/*) steps+=(browser csharp) ;;
             fuzz/libfuzzer/* | scripts/fuzz) steps+=(fmt shell fuzz) ;;
             scripts/dist*) steps+=(shell scripts) ;;

@@ -109,6 +109,17 @@ step_manual() {
     counted scripts/checks/manual --binary "$bin/rookery" "${parts[@]}"
 }
 
+# Three regions and a database that fails over. scripts/tools/world installs Patroni, etcd and PgBouncer, or names them.
+step_world() {
+    local given=(--binary "$bin/rookery" --logs "$logs/world")
+    counted node --test tests/world/*/*.test.mjs || return
+    if short_without 'world: the long cut, the kills of the primary and of a node, and the failovers that lose writes'; then
+        counted scripts/chaos world --seed 1 --short "${given[@]}"
+    else
+        counted scripts/chaos world --seed 1 "${given[@]}" && counted scripts/chaos failover "${given[@]}"
+    fi
+}
+
 # The same match in Rust, C, AssemblyScript, JavaScript and Python.
 step_languages() { counted scripts/languages; }
 

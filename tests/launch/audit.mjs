@@ -26,10 +26,10 @@ export async function audit(database, players) {
   });
   const books = await database.snapshot({
     totals: `select (select sum(value) from counters) as gold,
-                    (select sum(amount) from ledger where reason = 'start') as start,
+                    (select coalesce(sum(amount), 0) from ledger where reason = 'start') as start,
                     (select count(*) from board_scores where place is not null) as scores,
                     (select count(*) from board_scores where board = 'rating' and place <> ${PLACE}) as misplaced,
-                    (select sum(size) from board_marks) + (select coalesce(sum(change), 0) from board_moves) as counted`,
+                    (select coalesce(sum(size), 0) from board_marks) + (select coalesce(sum(change), 0) from board_moves) as counted`,
     uneven: `select owner, c.value, l.sum from counters c
              full join (select namespace, owner, name, sum(amount), count(*) from ledger group by 1, 2, 3) l using (namespace, owner, name)
              where c.value is distinct from l.sum or c.lines is distinct from l.count or c.value < 0 limit 100`,

@@ -20,7 +20,7 @@ export function credit(node, owner, amount) {
   return node.ask("POST", "commits/cards", { key: randomUUID(), ops: [{ op: "add", owner, name: "gold", amount }] });
 }
 
-/** Resolves when the prize is known to be written: by the end itself, or after an unconfirmed one by the notification of its commit. */
+/** Resolves when the prize is known to be written: by the end, by its settlement, or on 0.3.0 by the notification of its commit. */
 function win(game, match) {
   return new Promise((resolve, reject) => {
     let commits;
@@ -28,6 +28,7 @@ function win(game, match) {
       if (push.type === "match.ended") commits = push.commits;
       else if (commits && push.type.startsWith("notification")) resolve();
     });
+    game.on("settled", (settled) => settled.commits === "written" && resolve());
     match.on("over", (why) => {
       if (why !== "ended" || commits === "refused") reject(new Error(`the match is ${why}, and its commits are ${commits}`));
       else if (!commits) resolve();

@@ -10,10 +10,18 @@ export const functions = {
     ctx.commit.add(null, "pot", 1);
   },
 
-  /** A purchase with a webhook, under the key of the call or that of a receipt. */
-  order(ctx, { order, isReceipt }) {
-    if (isReceipt) ctx.commit.once(order);
-    ctx.commit.add(ctx.player.id, "orders", 1, { reason: order }).webhook("studio", "order.placed", { order });
+  /** A purchase with a webhook. That is sent under the key of the `call`, under that of a `receipt`, or by a `job`. */
+  order(ctx, order: string) {
+    ctx.commit.add(ctx.player.id, "orders", 1, { reason: order });
+    if (order === "receipt") ctx.commit.once(order);
+    if (order === "job") ctx.commit.job("announce", order);
+    else jobs.announce(ctx, order);
+  },
+};
+
+export const jobs = {
+  announce(ctx, order: string) {
+    ctx.commit.webhook("studio", "order.placed", { order });
   },
 };
 

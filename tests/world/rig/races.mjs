@@ -1,0 +1,106 @@
+// Players of race.ts. Each race notes what its player has heard, and verdicts.mjs judges that.
+
+import { randomUUID } from "node:crypto";
+import { inTime, sleep } from "../../launch/waiting.mjs";
+
+const STEP_MS = 400;
+const AFTER_FAILURE_MS = 1000;
+
+class Race {
+  #match;
+  #wake;
+  #isWinning = false;
+
+  constructor({ record, patienceMs }, game, match, facts) {
+    /** `over` is why it is over for the player. `commits` is what its end said of the prize, and `settled` what was said later. */
+    this.noted = { ...facts, id: match.id, player: game.player, from: record.now(), resets: 0, silenceMs: 0 };
+    const { noted } = this;
+    this.#match = match;
+    game.on("push", (push) => {
+      if (push.match === noted.id && push.type === "match.ended") noted.commits = push.commits;
+    });
+    game.on("settled", ({ match, commits }) => {
+      if (match === noted.id) noted.settled = commits;
+    });
+    match.on("reset", () => noted.resets++);
+    match.on("over", (over, result) => Object.assign(noted, { over, winner: result?.winner, to: record.now() }));
+    for (const event of ["data", "reset", "over"]) match.on(event, () => this.#wake?.());
+    this.done = this.#run(patienceMs);
+  }
+
+  /** Resolves when the race is over, or hangs. */
+  win() {
+    this.#isWinning = true;
+    return this.done;
+  }
+
+  /** Each input waits for its answer. Only a reset, which may have dropped it, lets the player send another. */
+  async #run(patienceMs) {
+    const { noted } = this;
+    while (!noted.over && !noted.hangs) {
+      const began = performance.now();
+      const answered = new Promise((resolve) => {
+        this.#wake = resolve;
+      });
+      noted.hasAskedToWin = this.#isWinning;
+      // A send fails when the match is over, which `over` says.
+      this.#match.send({ wins: this.#isWinning }).catch(() => {});
+      noted.hangs = await inTime(patienceMs, answered).then(
+        () => false,
+        () => true,
+      );
+      noted.silenceMs = Math.max(noted.silenceMs, performance.now() - began);
+      if (!this.#isWinning) await sleep(STEP_MS);
+    }
+  }
+}
+
+export class Races {
+  #all = [];
+  #lanes = [];
+  #isOpen = true;
+
+  /** A race hangs when it has not answered for `patienceMs`. */
+  constructor({ studio, record, patienceMs }) {
+    Object.assign(this, { studio, record, patienceMs });
+    studio.site.onClose(() => this.finish());
+  }
+
+  get noted() {
+    return this.#all.map(({ noted }) => noted);
+  }
+
+  /** Opens a race, which plays until it is told to win. `place` has a `url`, and may have a `region`. */
+  async open(place, durability, player) {
+    const game = player ?? (await this.#signIn(place));
+    const match = await this.record.request("open a race", () => game.quick(`race-${durability}`, null, { label: { race: randomUUID() } }));
+    const race = new Race(this, game, match, { durability, region: place.region });
+    this.#all.push(race);
+    return race;
+  }
+
+  /** One player wins a race after the other, each after a seeded time of up to `longestMs`. */
+  keepRacing(place, durability, random, longestMs) {
+    let game;
+    const once = async () => {
+      game ??= await this.#signIn(place);
+      const race = await this.open(place, durability, game);
+      await sleep(random.between(0, longestMs));
+      await race.win();
+    };
+    const lane = async () => {
+      while (this.#isOpen) if (!(await this.record.errand(once))) await sleep(AFTER_FAILURE_MS);
+    };
+    this.#lanes.push(lane());
+  }
+
+  #signIn(place) {
+    return this.record.request("sign in to race", () => this.studio.guest(place));
+  }
+
+  /** Wins all races that are open. */
+  async finish() {
+    this.#isOpen = false;
+    await Promise.all([...this.#lanes, ...this.#all.map((race) => race.win())]);
+  }
+}
