@@ -16,7 +16,8 @@ game = host=${server.host} port=${PORT}
 listen_addr = ${host}
 listen_port = ${PORT}
 unix_socket_dir =
-auth_type = scram-sha-256
+; With SCRAM it derives a key for each login, and nodes that all reconnect at once would wait for its CPU.
+auth_type = md5
 auth_file = ${users}
 pool_mode = transaction
 ; By default it would leave a promoted standby alone for 15 s.

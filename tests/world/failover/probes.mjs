@@ -1,0 +1,40 @@
+// Small commits through each node. Each has its name as the reason in the ledger, which shows afterwards where it was written.
+
+import { sleep } from "../../launch/waiting.mjs";
+
+const REST_MS = 150;
+const ANSWER_MS = 4000;
+
+export class Probes {
+  /** `{ name, node, from, to, isAcknowledged }`, with Unix milliseconds. */
+  sent = [];
+  #isOn = true;
+  #tasks = [];
+
+  constructor(studio) {
+    this.studio = studio;
+    studio.site.onClose(() => this.finish());
+  }
+
+  start() {
+    this.#tasks = this.studio.nodes.map((node) => this.#keepSending(node));
+  }
+
+  finish() {
+    this.#isOn = false;
+    return Promise.all(this.#tasks);
+  }
+
+  async #keepSending(node) {
+    for (let number = 0; this.#isOn; number++) {
+      const [name, from] = [`probe ${node.name} ${number}`, Date.now()];
+      const commit = { key: name, ops: [{ op: "add", owner: node.name, name: "probes", amount: 1, reason: name }] };
+      const isAcknowledged = await node.ask("POST", "commits/cards", commit, ANSWER_MS).then(
+        () => true,
+        () => false,
+      );
+      this.sent.push({ name, node: node.name, from, to: Date.now(), isAcknowledged });
+      await sleep(REST_MS);
+    }
+  }
+}
