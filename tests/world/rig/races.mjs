@@ -94,8 +94,10 @@ export class Races {
     this.#lanes.push(lane());
   }
 
-  #signIn(place) {
-    return this.record.request("sign in to race", () => this.studio.guest(place));
+  async #signIn(place) {
+    const game = await this.record.request("sign in, new", () => this.studio.guest(place));
+    this.record.newcomers.push(game.player);
+    return game;
   }
 
   /** Wins all races that are open. */
