@@ -7,7 +7,8 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { faultLines, frequent, machine, seconds, table, verdict, writePage } from "../launch/report.mjs";
+import { monitorEventLoopDelay } from "node:perf_hooks";
+import { faultLines, frequent, machine, ms, seconds, table, verdict, writePage } from "../launch/report.mjs";
 import { judge } from "./faults/judge.mjs";
 import { playSeed } from "./faults/seed.mjs";
 import { buildGames } from "./rig/games.mjs";
@@ -36,6 +37,7 @@ const SHORT = {
   thinkMs: 100,
   settings: { "cluster.timing": "short" },
 };
+const LAG_EVERY_MS = 10;
 const HEAD = ["seed", "races", "confirmed wins", "of these, later", "longest silence", "rounds of cards", "purchases", "verdict"];
 
 function summaryRow(seed, { record, races }, faults) {
@@ -45,11 +47,12 @@ function summaryRow(seed, { record, races }, faults) {
   return [seed, races.length, confirmed.length, late.length, silence, record.rounds(), record.purchases.length, verdict(faults)];
 }
 
-function seedReport(seed, { record }, faults) {
+function seedReport(seed, { record }, faults, lag) {
   const failed = record.requests.filter(({ error }) => error).map(({ kind, error }) => `${kind} (${error})`);
   return [
     `seed ${seed}: ${record.spans.map(({ what, from, to }) => `${what} at ${seconds(from)} for ${seconds(to - from)}`).join(", ")}`,
     `${failed.length} of ${record.requests.length} requests have failed: ${frequent(failed) || "none"}`,
+    `the event loop of the relays and bots was late by ${ms(Math.max(0, lag.percentile(99) / 1e6 - LAG_EVERY_MS))} at p99`,
     ...faultLines(faults),
     `seed ${seed}: ${verdict(faults)}\n`,
   ].join("\n");
@@ -63,10 +66,12 @@ const rows = [];
 for (let seed = options.first; seed <= options.last; seed++) {
   say(`playing seed ${seed}`);
   const site = new Site(join(options.logs, `seed-${seed}`));
+  const lag = monitorEventLoopDelay({ resolution: LAG_EVERY_MS });
+  lag.enable();
   try {
     const run = await playSeed(seed, site, { games, options, form });
     const faults = judge(run);
-    const report = seedReport(seed, run, faults);
+    const report = seedReport(seed, run, faults, lag);
     console.log(report);
     writeFileSync(join(site.logs, "report.txt"), report);
     writeFileSync(join(site.logs, "record.json"), JSON.stringify({ ...run, faults }));
@@ -75,6 +80,7 @@ for (let seed = options.first; seed <= options.last; seed++) {
     console.log(`seed ${seed}: ${error.stack}`);
     rows.push([seed, ...HEAD.slice(2).fill(""), verdict([{ check: "run" }])]);
   }
+  lag.disable();
   site.close();
 }
 

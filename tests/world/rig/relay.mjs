@@ -38,11 +38,24 @@ export class Relay {
   }
 
   #accept(client) {
+    if (this.link.isCut) return this.#ignore(client);
     const { host, port = PORT } = this.target();
     const server = connect({ host, port, localAddress: this.host, noDelay: true, allowHalfOpen: true });
     // Loopback has answered the handshake at once, so the first bytes pay its round trip.
     this.#carry(client, server, performance.now() + this.link.rttMs);
     this.#carry(server, client, 0);
+  }
+
+  /** No handshake passes a cut, so the target must not see this connection. It is silent, and ends with the cut. */
+  #ignore(client) {
+    const timer = setInterval(() => this.link.isCut || client.destroy(), MEND_CHECK_MS);
+    this.#track(client).on("close", () => clearInterval(timer));
+  }
+
+  #track(socket) {
+    this.#sockets.add(socket);
+    // `close` follows every error.
+    return socket.on("error", () => {}).on("close", () => this.#sockets.delete(socket));
   }
 
   #carry(from, to, opensAt) {
@@ -58,14 +71,9 @@ export class Relay {
       if (queue.length === 1) deliver();
       else if (queue.length >= CHUNKS_MAX) from.pause();
     };
-    this.#sockets.add(from);
+    this.#track(from);
     from.on("data", (bytes) => send(() => to.write(bytes)));
     from.on("end", () => send(() => to.end()));
-    // `close` follows every error.
-    from.on("error", () => {});
-    from.on("close", () => {
-      this.#sockets.delete(from);
-      send(() => to.destroySoon());
-    });
+    from.on("close", () => send(() => to.destroySoon()));
   }
 }
