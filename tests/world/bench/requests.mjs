@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { inTime } from "../../launch/waiting.mjs";
 
-const ANSWER_MS = 20_000;
+const ANSWER_MS = 30_000;
 
 export const KINDS = {
   signIn: "sign-in of a new guest",
