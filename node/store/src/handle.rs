@@ -19,9 +19,9 @@ use tokio_util::task::TaskTracker;
 use crate::News;
 use crate::grouped::{Key, Kind, Rank};
 use crate::lanes::lane_of;
-use crate::losses::Enrolled;
+use crate::losses::enrolled::Enrolled;
 use crate::pulse::sign::Waiters;
-use crate::relay::Carrier;
+use crate::relay::carrier::Carrier;
 
 /// The timeout of the few operations that transfer a whole component.
 pub(crate) const LARGE_DEADLINE: Duration = Duration::from_secs(30);

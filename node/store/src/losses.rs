@@ -3,6 +3,7 @@
 //!
 //! All of this runs while other statements are held back, also on far nodes. So each write is one statement, and may be repeated.
 
+pub(crate) mod enrolled;
 pub(crate) mod held;
 mod rewriting;
 
@@ -14,26 +15,17 @@ use rookery_boxed::boxed;
 use rookery_database::gate::{Gate, inspecting};
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::lineage::{Position, Primary};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 use ulid::Ulid;
 
+use self::enrolled::Enrolled;
+pub use self::enrolled::Loss;
 use self::held::Held;
 use crate::sql::{Arg, Row, Sql, args, urgently};
 use crate::{Registration, Store, StoreError};
 
 /// The counters of a node that has not written for this long are not compared: they may be swept.
 const COMPARED_FOR_MS: u64 = 86_400_000;
-
-/// Writes that were acknowledged within this span may be gone. The times are Unix milliseconds of the database's clock.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Loss {
-    pub from_ms: u64,
-    pub to_ms: u64,
-    /// When a node noticed it.
-    pub found_ms: u64,
-}
 
 /// What a server that takes writes has shown.
 #[derive(Debug, Clone)]
@@ -49,17 +41,6 @@ pub struct Sight {
     counters: Arg,
 }
 
-/// What a node on PostgreSQL keeps in order to notice and mend a loss.
-pub(crate) struct Enrolled {
-    life: NodeLife,
-    registration: Registration,
-    origin: i64,
-    /// The last confirmed renewal: its number, its report, and its time by [`boot_ms`].
-    pub(crate) renewal: Mutex<(u64, Option<String>, u64)>,
-    pub(crate) held: Mutex<Held>,
-    last_seen: Mutex<(Primary, Vec<Loss>)>,
-}
-
 const ORIGIN: Sql = Sql::both(
     "insert into lineage (one, origin, chosen_at) values (1, $1, 0) on conflict (one) do update set origin = lineage.origin
      returning origin",
@@ -67,7 +48,7 @@ const ORIGIN: Sql = Sql::both(
 
 const CHOOSE: Sql = Sql::both(
     "insert into lineage (one, origin, chosen_at) select 1, $1, now_ms from clock where true
-     on conflict (one) do update set chosen_at = excluded.chosen_at, origin = case $2 when 1 then $1 else lineage.origin end",
+     on conflict (one) do update set chosen_at = excluded.chosen_at, origin = case when $2 = 1 then $1 else lineage.origin end",
 );
 
 /// $1 has counters, each `[node, generation, slot, commits, time of the node's last write]`; the others are this node's renewal. A node
@@ -83,8 +64,8 @@ const INSPECT: Sql = Sql {
                  select 1 from nodes where name = $2 and (generation > $3 or generation = $3 and renewal >= $4)))
          select current_setting('transaction_read_only') = 'off'
                  and exists (select 1 from pg_constraint where conrelid = 'saves'::regclass and contype = 'f') as is_usable,
-             (select origin from lineage) as origin, (select chosen_at from lineage) as chosen_at,
-             (select max(number) from write_losses) as losses, (select schema_version from meta) as schema_version,
+             (select origin from lineage limit 1) as origin, (select chosen_at from lineage limit 1) as chosen_at,
+             (select max(number) from write_losses) as losses, (select schema_version from meta limit 1) as schema_version,
              (select json_agg(json_build_array(from_at, to_at, found_at))::text
               from (select * from write_losses order by number desc limit 10) as l) as spans,
              max(to_at) as to_at, coalesce(max(greatest(
@@ -154,7 +135,7 @@ impl Store {
         let origin = row.get("origin")?;
         self.inner.enrolled.get_or_init(|| Enrolled {
             life: life.clone(),
-            registration: registration.clone(),
+            registration: [&registration.client, &registration.peer, &registration.version].map(String::clone),
             origin,
             renewal: Mutex::new((0, None, boot_ms())),
             held: Mutex::new(Held::new(records_for)),
@@ -288,12 +269,7 @@ impl Store {
             self.mend_with(&AUDIT, args![id, life.name.as_str(), number]),
             self.mend_with(&ORIGIN, args![*origin])
         )?;
-        let (
-            Registration {
-                client, peer, version, ..
-            },
-            (renewal, report, _),
-        ) = (registration, renewal.lock().clone());
+        let ([client, peer, version], (renewal, report, _)) = (registration, renewal.lock().clone());
         let row = json!([life.name, life.generation, client, peer, version, renewal, report]);
         self.mend_with(&CATCH_UP, vec![sight.counters.clone(), Arg::list([row])])
             .await?;

@@ -4,6 +4,8 @@
 //! across a long way, and so do the reads that players wait for, which would otherwise queue for a far node's few connections. Leases
 //! and witnesses do not: they must show that this very node reaches the database.
 
+pub(crate) mod carrier;
+
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
@@ -14,19 +16,11 @@ use rookery_database::gate::is_inspecting;
 use rookery_protocol::peer;
 use serde::{Deserialize, Serialize};
 
+pub use self::carrier::{Asking, Carrier};
 use crate::{Store, StoreError};
-
-/// The encoded result of an operation. None if this node must run it.
-pub type Asking = BoxFuture<'static, Result<Option<Bytes>, StoreError>>;
 
 /// The encoded result of an operation. None if it cannot be read.
 pub type Serving<'a> = BoxFuture<'a, Option<Bytes>>;
-
-/// The way to a nearer node.
-pub trait Carrier: Send + Sync {
-    fn has_route(&self) -> bool;
-    fn carry(self: Arc<Self>, operation: &'static str, arguments: Bytes) -> Asking;
-}
 
 tokio::task_local! {
     static HERE: ();
@@ -110,19 +104,19 @@ served! {
     leave_party_served leave_queue_served lift_served lines_before_served link_credential_served list_groups_served list_records_served
     lose_abandoned_served lose_matches_of_served lose_missing_served lose_unleased_except_served mark_read_served members_of_served
     miss_players_served move_module_head_with_served move_provider_key_served namesakes_served notifications_of_served notify_served
-    open_account_served open_gated_account_served parties_of_served pin_to_image_served player_names_served put_module_with_served
-    read_counters_served read_group_served read_inboxes_served read_match_served read_matches_served read_player_served
-    read_receipt_served read_value_served reassign_starting_served relate_served relations_of_served remove_module_served
+    open_account_served open_gated_account_served page_around_served page_from_served parties_of_served pin_to_image_served
+    player_names_served put_module_with_served raise_channels_served raise_inboxes_served read_counters_served read_group_served
+    read_inboxes_served read_match_served read_matches_served read_numbered_served read_player_served read_receipt_served
+    read_sign_ins_served read_value_served reassign_starting_served relate_served relations_of_served remove_module_served
     remove_of_owner_served remove_operator_served rename_player_served rename_without_change_served replace_answer_served
-    retake_match_served retry_job_served retry_jobs_served revoke_family_served rotate_served save_images_served save_matches_served
-    scan_values_served see_party_members_served see_players_served see_tickets_served set_running_served settle_ban_served
-    settle_due_bans_served spell_password_key_served start_family_served step_schedule_served submit_commits_served swap_owner_served
+    replace_token_served retake_match_served retry_job_served retry_jobs_served revoke_family_served rewrite_access_served
+    rewrite_revocations_served rewrite_sign_ins_served rotate_served save_images_served save_matches_served scan_values_served
+    see_party_members_served see_players_served see_tickets_served set_running_served settle_ban_served settle_due_bans_served
+    settle_scores_served spell_password_key_served start_family_served step_schedule_served submit_commits_served swap_owner_served
     sweep_audit_served sweep_board_served sweep_commit_keys_served sweep_content_served sweep_effects_served sweep_images_served
     sweep_inboxes_served sweep_jobs_served sweep_ledger_served sweep_lines_served sweep_matches_served sweep_nodes_served
     sweep_old_tickets_served sweep_parties_served sweep_relations_served sweep_tickets_served sweep_tokens_served
     take_over_unleased_served tickets_of_served turn_jobs_served unlink_credentials_served use_tickets_served view_channel_served
     write_audit_served write_claim_served write_content_served write_off_served write_pin_served write_players_served
-    write_release_served write_swaps_served write_value_served read_numbered_served page_from_served page_around_served settle_scores_served
-    raise_channels_served raise_inboxes_served read_sign_ins_served replace_token_served rewrite_access_served rewrite_revocations_served
-    rewrite_sign_ins_served
+    write_release_served write_swaps_served write_value_served
 }

@@ -327,7 +327,7 @@ async fn commits_that_wait_for_a_standby_keep_their_places_among_the_connections
     let dir = tempfile::tempdir().unwrap();
     let server = Encrypted::start(dir.path(), "localhost");
     let builder = TestCluster::builder(1)
-        .set("store.url", &server.url)
+        .set("store.url", format!("{}?options[synchronous_commit]=on", server.url))
         .set("store.connections", 3);
     let cluster = builder.set("limits.accounts", "1000/s").start().await;
     let (mut sql, client) = (

@@ -38,7 +38,9 @@ async fn after_lost_writes_matches_play_on_prizes_are_paid_once_and_the_span_is_
     let win = async |gold: u32| {
         let id = create_on(&cluster, "bank", 1).await;
         let winner = seated(&cluster, 0, &id).await;
-        winner.send(&id, 1, json!({"gold": gold, "finish": true})).await;
+        winner
+            .send(&id, 1, json!({"key": "prize", "gold": gold, "finish": true}))
+            .await;
         let ended = format!("select count(*) from matches where id = '{id}' and status = 'ended'");
         eventually("its end is written", async || number(url, &ended).await == 1).await;
     };

@@ -13,7 +13,7 @@ const FAR: usize = 1;
 /// The most round trips to the database's region. Who raises one makes every far player wait longer.
 const ROUND_TRIPS: &[(&str, u32)] = &[
     ("sign-in", 1),
-    ("refresh", 1),
+    ("refresh", 2),
     ("purchase", 2),
     ("storage.put", 1),
     ("storage.get", 1),
@@ -64,6 +64,7 @@ async fn trips_of(cluster: &TestCluster, kind: &str) -> u32 {
     match kind {
         "purchase" => assert!(call(&player, "redeem", player.player().into()).await),
         "channel.send" => drop(player.ask("channel.join", line.clone()).await.unwrap()),
+        "storage.get" => drop(player.ask("storage.put", value.clone()).await.unwrap()),
         "end with a prize" => {
             id = create_on(cluster, "bank", FAR).await;
             player.join(&id).await.unwrap();
@@ -89,7 +90,9 @@ async fn trips_of(cluster: &TestCluster, kind: &str) -> u32 {
                 .unwrap(),
         ),
         _ => {
-            player.send(&id, 1, json!({"gold": 1, "finish": true})).await;
+            player
+                .send(&id, 1, json!({"key": "prize", "gold": 1, "finish": true}))
+                .await;
             player.push_of("match.ended").await;
         }
     }

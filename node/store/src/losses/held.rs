@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rookery_protocol::{Digest, MatchId, PlayerId};
 
-use crate::{MatchRow, MatchStatus};
+use crate::matches::row::{MatchRow, MatchStatus};
 
 /// A standby that is further behind is seldom promoted.
 const ENDS_FOR: Duration = Duration::from_secs(5 * 60);
@@ -40,7 +40,7 @@ pub(crate) struct HeldMatch {
 #[derive(Debug)]
 pub(super) struct HeldEnd {
     pub(super) of: HeldMatch,
-    /// An encoded [`CommitWrite`](crate::commits::CommitWrite).
+    /// An encoded `CommitWrite`.
     pub(super) write: Bytes,
     until_ms: u64,
 }

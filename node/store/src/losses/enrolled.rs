@@ -1,0 +1,30 @@
+//! What a node keeps in memory about its own writes, and about past losses.
+
+use parking_lot::Mutex;
+use rookery_protocol::NodeLife;
+use rookery_protocol::peer::lineage::Primary;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::held::Held;
+
+/// Writes that were acknowledged within this span may be gone. The times are Unix milliseconds of the database's clock.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Loss {
+    pub from_ms: u64,
+    pub to_ms: u64,
+    /// When a node noticed it.
+    pub found_ms: u64,
+}
+
+/// What a node on PostgreSQL keeps in order to notice and mend a loss.
+pub(crate) struct Enrolled {
+    pub(super) life: NodeLife,
+    /// Its addresses for clients and peers, and its version.
+    pub(super) registration: [String; 3],
+    pub(super) origin: i64,
+    /// The last confirmed renewal: its number, its report, and its time by `boot_ms`.
+    pub(crate) renewal: Mutex<(u64, Option<String>, u64)>,
+    pub(crate) held: Mutex<Held>,
+    pub(super) last_seen: Mutex<(Primary, Vec<Loss>)>,
+}

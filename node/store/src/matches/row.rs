@@ -1,0 +1,123 @@
+//! A match's row, and the words that it stores.
+
+use std::str::FromStr;
+
+use bytes::Bytes;
+use rookery_protocol::{Digest, MatchId, NodeLife, PlayerId};
+use serde::{Deserialize, Serialize};
+
+macro_rules! stored_words {
+    ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal,)* }) => {
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+        #[serde(rename_all = "lowercase")]
+        pub enum $name {
+            $($(#[$variant_doc])* $variant,)*
+        }
+
+        impl $name {
+            /// The word in the database and in responses to operators.
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $($name::$variant => $word,)*
+                }
+            }
+        }
+
+        impl FromStr for $name {
+            type Err = ();
+
+            fn from_str(text: &str) -> Result<Self, ()> {
+                match text {
+                    $($word => Ok($name::$variant),)*
+                    _ => Err(()),
+                }
+            }
+        }
+    };
+}
+
+stored_words! {
+    MatchKind {
+        Match = "match",
+        Zone = "zone",
+    }
+}
+
+stored_words! {
+    /// Which failures a match must survive (match.wit, `durability`).
+    Durability {
+        Memory = "memory",
+        Replicated = "replicated",
+        Stored = "stored",
+    }
+}
+
+stored_words! {
+    MatchStatus {
+        /// The row exists, but its owner has not started the match, and no output was released.
+        Starting = "starting",
+        Running = "running",
+        Ended = "ended",
+        Failed = "failed",
+        Lost = "lost",
+    }
+}
+
+impl MatchStatus {
+    pub fn is_live(self) -> bool {
+        match self {
+            Self::Starting | Self::Running => true,
+            Self::Ended | Self::Failed | Self::Lost => false,
+        }
+    }
+}
+
+/// The owner and backup of a match, and their epoch. Changes of ownership replace one configuration by another.
+pub type Configuration = rookery_ownership::row::Configuration<NodeLife>;
+
+/// A match's row.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct MatchRow {
+    pub id: MatchId,
+    pub kind: MatchKind,
+    pub name: Option<String>,
+    pub module: String,
+    pub digest: Digest,
+    pub durability: Durability,
+    pub params: Bytes,
+    pub seed: u64,
+    pub limits: String,
+    pub invited: String,
+    pub creator: Option<PlayerId>,
+    pub private: bool,
+    pub configuration: Configuration,
+    pub incarnation: u64,
+    pub status: MatchStatus,
+    pub outcome: Option<Bytes>,
+    pub reason: Option<String>,
+    /// The error with which one of its last commits was refused.
+    pub commit_refused: Option<String>,
+    pub quick_key: Option<String>,
+    pub created_at_ms: u64,
+    pub started_at_ms: Option<u64>,
+    pub ended_at_ms: Option<u64>,
+}
+
+impl MatchRow {
+    /// Whether the match is held under its node's lease: its owner may release output only while the lease lasts, and
+    /// no other node takes the match over before that.
+    pub fn is_leased(&self) -> bool {
+        self.is_saved() || self.name.is_some()
+    }
+
+    /// Whether the match should have a backup.
+    pub fn is_replicated(&self) -> bool {
+        self.kind == MatchKind::Zone || self.durability != Durability::Memory
+    }
+
+    /// Whether the match is saved, so that another node can continue it.
+    pub fn is_saved(&self) -> bool {
+        self.kind == MatchKind::Zone || self.durability == Durability::Stored
+    }
+}
