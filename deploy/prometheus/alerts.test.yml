@@ -156,6 +156,27 @@ tests:
             exp_annotations:
               summary: "3 matches of a have no backup"
               action: "`rookery match list` shows which. Look for nodes that are full, older, or cannot compile the module."
+  - name: lost writes and two primaries
+    interval: 10s
+    input_series:
+      - {series: 'rookery_store_writes_lost_total{job="rookery",instance="a"}', values: "0x3 1x5"}
+      - {series: 'rookery_store_split{job="rookery",instance="a"}', values: "1x9"}
+      - {series: 'rookery_store_split{job="rookery",instance="b"}', values: "0x5 1 0x2"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: RookeryStoreWritesLost
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery}
+            exp_annotations:
+              summary: "the database has lost writes"
+              action: "`rookery status` names the span. Matches play on, but purchases and other commits of that span are gone."
+      - eval_time: 1m
+        alertname: RookeryTwoPrimaries
+        exp_alerts:
+          - exp_labels: {severity: page, job: rookery, instance: a}
+            exp_annotations:
+              summary: "a writes nothing, because PostgreSQL has two primaries"
+              action: "Let its store.url lead to the new primary. If all nodes have stopped, choose one with `rookery store choose`."
   - name: ends that wait
     interval: 10s
     input_series:

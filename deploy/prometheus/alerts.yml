@@ -26,6 +26,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach its database, or it takes no writes"
           action: "Zones, named and stored matches stand still after 10 s, the others play on. New accounts, matches, queues, worlds and stored chat are refused until it is back: look at the database."
+      - alert: RookeryStoreWritesLost
+        expr: sum by (job) (increase(rookery_store_writes_lost_total[1h])) > 0
+        labels:
+          severity: page
+        annotations:
+          summary: "the database has lost writes"
+          action: "`rookery status` names the span. Matches play on, but purchases and other commits of that span are gone."
+      - alert: RookeryTwoPrimaries
+        expr: rookery_store_split == 1
+        for: 15s
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $labels.instance }} writes nothing, because PostgreSQL has two primaries"
+          action: "Let its store.url lead to the new primary. If all nodes have stopped, choose one with `rookery store choose`."
       - alert: RookeryMembersDisagree
         expr: max by (job) (rookery_members{state="ready"}) != min by (job) (rookery_members{state="ready"})
         for: 1m
