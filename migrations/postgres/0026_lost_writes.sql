@@ -25,21 +25,23 @@ create table lineage (
     chosen_at bigint not null
 );
 
--- Returns whether the transaction has written. The row is one ahead of `known` if the answer to the last commit was lost.
-create function raise_mark(of_node text, of_generation bigint, of_slot bigint, known bigint) returns boolean language plpgsql as $$
+-- Returns the new count, or null if the transaction has not written. The row is ahead of `known` if answers to commits were lost.
+create function raise_mark(of_node text, of_generation bigint, of_slot bigint, known bigint) returns bigint language plpgsql as $$
 declare
+    raised bigint;
     now_ms bigint := date_part('epoch', clock_timestamp()) * 1000;
 begin
     if txid_current_if_assigned() is null then
-        return false;
+        return null;
     end if;
     if known = 0 then
         insert into write_marks values (of_node, of_generation, of_slot, 0, 0) on conflict do nothing;
     end if;
-    update write_marks set commits = known + 1, at = now_ms
-    where node = of_node and generation = of_generation and slot = of_slot and commits between known and known + 1;
+    update write_marks set commits = commits + 1, at = now_ms
+    where node = of_node and generation = of_generation and slot = of_slot and commits >= known
+    returning commits into raised;
     if not found then
         raise 'the database lacks commits that it has acknowledged' using errcode = 'RK001';
     end if;
-    return true;
+    return raised;
 end $$;

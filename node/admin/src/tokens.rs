@@ -103,7 +103,11 @@ impl Tokens {
         let mut gone: Vec<String> = self.known.borrow().by_hash.keys().cloned().collect();
         gone.retain(|hash| rows.iter().all(|row| row.hash != *hash));
         // The table is empty for a moment while a dump is restored.
-        if gone.len() == 1 || !rows.is_empty() {
+        let is_whole = async {
+            self.store.gate().is_none()
+                || matches!(self.store.inspect(&[]).await, Ok(Some(sight)) if sight.lacks.is_none())
+        };
+        if !rows.is_empty() || (!gone.is_empty() && is_whole.await) {
             revoked.extend(gone);
             revoked.drain(..revoked.len().saturating_sub(OPERATORS_MAX as usize));
         }

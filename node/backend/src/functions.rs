@@ -193,7 +193,7 @@ impl Backend {
                     contended.extend(stale.iter().map(|index| name_of(&commit, &commit.seen[*index])));
                 }
             }
-            if let Some(outcome) = self.hand_over(call, runs, key, log).await? {
+            if let Some(outcome) = self.hand_over(call, runs, key, deadline, log).await? {
                 return Ok(outcome);
             }
             conflicts.note(commit);

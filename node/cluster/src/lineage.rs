@@ -150,6 +150,11 @@ impl Lineage {
             known.extend(self.ask(false).await);
         }
         let Some(mut sight) = store.inspect(&known).await? else {
+            // A pooler keeps its connections when its server becomes a standby, and no write passes the gate to find that out.
+            if gate.passage() != Passage::Open {
+                gate.reconnect();
+                sleep(PAUSE * 3).await;
+            }
             return Ok(true);
         };
         let (instance, mut others) = (sight.primary.instance, Vec::new());

@@ -31,7 +31,7 @@ use crate::channels::RELAY;
 use crate::context::NodeContext;
 use crate::facts::{RELAYS, store_distance_of};
 
-/// Operations that a node has under way elsewhere, and that it runs for others.
+/// Operations of players that a node has under way elsewhere, and all that it runs for others.
 const UNDER_WAY_MAX: usize = 4_096;
 
 /// A longer operation travels as a request of its own, so that it holds no others up.
@@ -74,7 +74,8 @@ enum Answer {
     Done(Bytes, Duration),
     /// The node serves nothing now.
     Declined,
-    /// The far node must run it: it is too large or cannot be read, or it is a read whose answer is too large.
+    /// The far node must run it: it is too large or cannot be read. An answer that is too large has rows of a read or of a claim, and
+    /// both may be repeated.
     Unfit,
 }
 
@@ -209,7 +210,9 @@ impl Relay {
         let queued = Backlog::Writes
             .enter(len, UNDER_WAY_MAX)
             .map_err(|_| StoreError::Busy)?;
-        let _place = self.asking.try_acquire().map_err(|_| StoreError::Busy)?;
+        // The node's own work, such as a change of ownership, is bounded by its matches and is never refused for the players' sake.
+        let place = queued.payer().player_id().map(|_| self.asking.try_acquire());
+        let _place = place.transpose().map_err(|_| StoreError::Busy)?;
         loop {
             let (near, now) = (self.state.lock().near.clone(), self.context.store().clock_between_ms());
             let (Some(near), Some(terms), Some((_, now_ms))) = (near, self.terms(), now) else {

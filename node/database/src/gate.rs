@@ -133,6 +133,11 @@ impl Gate {
         });
     }
 
+    /// Closes all connections, so that the hosts are asked again.
+    pub fn reconnect(&self) {
+        self.state.send_modify(|state| state.round += 1);
+    }
+
     /// Asks for an inspection, while statements go on.
     pub fn ring(&self) {
         self.bell.notify_one();
@@ -183,17 +188,17 @@ impl Gate {
         round
     }
 
-    /// The statements that commit a transaction of this slot, if it is counted. They return whether it has written.
+    /// The statements that commit a transaction of this slot, if it is counted. They return the new count if it has written.
     pub(crate) fn counted_commit(&self, slot: usize) -> Option<String> {
         let writer = self.writer.get().filter(|_| !is_inspecting())?;
         let count = self.acknowledged.lock().counts.get(slot).copied().unwrap_or(0);
         Some(format!("select raise_mark({writer}, {slot}, {count}); commit"))
     }
 
-    pub(crate) fn count(&self, slot: usize) {
+    pub(crate) fn count(&self, slot: usize, commits: u64) {
         let Acknowledged { counts, last_ms } = &mut *self.acknowledged.lock();
         counts.resize(counts.len().max(slot + 1), 0);
-        counts[slot] += 1;
+        counts[slot] = commits;
         *last_ms = boot_ms();
     }
 

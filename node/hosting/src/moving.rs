@@ -52,6 +52,7 @@ const MOVE_WITHIN: Duration = Duration::from_secs(40);
 impl Matches {
     /// Releases a match that has come from another node with the streams of these gateways, and announces it.
     pub(super) async fn release_arrived(&self, row: &MatchRow, gateways: Vec<NodeLife>, cause: Option<MoveCause>) {
+        self.context.store().hold(row);
         self.executor.release(row.id);
         for gateway in gateways.into_iter().filter(|gateway| self.member.is_gone(gateway)) {
             self.executor.gateway_gone_for(row.id, gateway);

@@ -211,6 +211,7 @@ impl Matches {
         let (match_id, epoch) = (row.id, row.configuration.epoch);
         match cas {
             Cas::Done => {
+                self.context.store().hold(row);
                 self.executor().release(match_id);
                 if row.incarnation > 0 {
                     self.context.metrics().matches_taken_over.inc();
@@ -307,7 +308,6 @@ impl Matches {
 
     /// Puts a match on its thread. Nothing is sent before the match is released.
     pub async fn put_on_thread(&self, row: &MatchRow, module: Module, origin: Origin) -> Result<(), Refusal> {
-        self.context.store().hold(row);
         let config = self.room_config(row, &module);
         let metrics = self.context.metrics().module(&row.module);
         self.executor()

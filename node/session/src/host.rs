@@ -241,6 +241,12 @@ impl SessionHost for Host {
     async fn open(&self, open: SessionOpen, socket: SocketInfo) -> Result<(Arc<Session>, ServerMessage), Refusal> {
         let mut admission = self.identify(&open).await?;
         let hub = &self.hub;
+        if admission.resumed.is_none() && hub.member().unsupported_for_ms().is_some() {
+            return Err(Refusal::new(
+                ErrorCode::NotReady,
+                hub.member().why_not_ready().unwrap_or_default(),
+            ));
+        }
         let share = hub.context().shares().of(admission.identity.player);
         let place = share.open_session(admission.resumed.is_some())?;
         hub.update_name(&mut admission).await;
@@ -327,7 +333,9 @@ impl SessionHost for Host {
             let refusal = Refusal::new(ErrorCode::Draining, "the node is leaving the cluster");
             return Err(refusal.with("nodes", self.hub.member().other_urls()));
         }
-        match self.hub.member().why_not_ready() {
+        // The matches of a region that is cut off play on, so their players must be able to resume.
+        let member = self.hub.member();
+        match member.why_not_ready().filter(|_| member.unsupported_for_ms().is_none()) {
             Some(why) => Err(Refusal::new(ErrorCode::NotReady, why)),
             None => Ok(()),
         }

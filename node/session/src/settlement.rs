@@ -17,7 +17,7 @@ use rookery_store::{MatchRow, MatchStatus};
 pub(crate) enum Claim {
     /// This node has sent it.
     Heard(u64),
-    /// The client has named it. A stranger could try receipts to find a result out.
+    /// The client has named it. A stranger could try receipts to find out the result of a private match.
     Named(u64),
 }
 
@@ -38,14 +38,14 @@ pub(crate) fn receipt_of(result: &[u8]) -> u64 {
         .fold(0, |receipt, byte| receipt << 8 | u64::from(*byte))
 }
 
-/// What became of the result with this receipt, or of any result. None while the match is live.
-pub(crate) fn settle(row: &MatchRow, receipt: Option<u64>) -> Option<Settlement> {
-    let differs = |receipt| receipt != receipt_of(row.outcome.as_deref().unwrap_or_default());
+/// What became of the result with this receipt. None while the match is live.
+pub(crate) fn settle(row: &MatchRow, receipt: u64) -> Option<Settlement> {
+    let differs = receipt != receipt_of(row.outcome.as_deref().unwrap_or_default());
     match row.status {
         MatchStatus::Starting | MatchStatus::Running => None,
         MatchStatus::Failed | MatchStatus::Lost => Some(Settlement::Lost),
         // An erasure empties the record.
-        MatchStatus::Ended if row.outcome.is_some() && receipt.is_some_and(differs) => Some(Settlement::Lost),
+        MatchStatus::Ended if row.outcome.is_some() && differs => Some(Settlement::Lost),
         MatchStatus::Ended if row.commit_refused.is_some() => Some(Settlement::Refused),
         MatchStatus::Ended => Some(Settlement::Written),
     }

@@ -84,7 +84,10 @@ impl Store {
             step.age_ms,
             step.expires_in_ms
         ];
-        Ok(!self.write_alone("rotate_token", &REPLACE, args).await?.is_empty())
+        self.write("rotate_token", async |transaction| {
+            Ok(transaction.row(&REPLACE, args).await?.is_some())
+        })
+        .await
     }
 }
 

@@ -31,6 +31,7 @@ async fn one_lost_commit_stops_the_next_and_shows_to_every_node_that_knew_of_it(
     // As after a commit whose answer was lost.
     run(&place, "update write_marks set commits = commits + 1").await;
     a.create_match(new_match()).await.unwrap();
+    assert_eq!(a.position().unwrap().commits, [3]);
     let known = [(life, a.position().unwrap())];
     assert_eq!(b.inspect(&known).await.unwrap().unwrap().lacks, None);
 

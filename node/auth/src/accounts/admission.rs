@@ -62,7 +62,8 @@ impl Accounts {
                 .await?;
         }
         self.see(admission.identity.player);
-        if *self.store.losses().borrow() > 0 {
+        // Until the access tokens from before a loss have expired.
+        if !self.store.losses_within(crate::token::REVOKED_FOR).is_empty() {
             self.doubt_account(admission.identity.player, admission.identity.name.clone());
         }
         Ok(())

@@ -3,7 +3,7 @@
 //!
 //! Invariant: nothing is forgotten here because the database lacks it.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Instant;
 
 use rookery_boxed::boxed;
@@ -20,6 +20,7 @@ use super::{Accounts, new_family, unix_s};
 const DOUBTED_MAX: usize = 200_000;
 
 const ROWS_AT_ONCE: usize = 500;
+const STEPS_AT_ONCE: usize = 32;
 
 #[boxed]
 impl Accounts {
@@ -31,9 +32,13 @@ impl Accounts {
         }
         written += self.rewrite_barred().await?;
         let issues = Vec::from(self.recent.lock().issues.clone());
+        let replaced = issues
+            .iter()
+            .filter_map(|issue| Some(issue.shown.as_ref()?.hash()))
+            .collect();
         // The latest are the likeliest to be lost.
         for issues in issues.rchunks(ROWS_AT_ONCE) {
-            written += self.rewrite_issues(issues).await?;
+            written += self.rewrite_issues(issues, &replaced).await?;
         }
         Ok(written)
     }
@@ -81,7 +86,7 @@ impl Accounts {
     }
 
     /// Also repeats lost rotations. The new token would count without that, but so would a copy of the one that it has replaced.
-    async fn rewrite_issues(&self, issues: &[Issue]) -> Result<u64, StoreError> {
+    async fn rewrite_issues(&self, issues: &[Issue], replaced: &HashSet<String>) -> Result<u64, StoreError> {
         let known = |issue: &Issue| KnownSignIn {
             player: issue.player.clone(),
             credential: issue.credential.clone(),
@@ -97,18 +102,21 @@ impl Accounts {
         }
         let mut families: Vec<String> = rotations.keys().cloned().collect();
         while !families.is_empty() {
+            let mut steps = Vec::new();
             for row in self.store.read_sign_ins(&std::mem::take(&mut families)).await? {
                 let (shown, token, at) = rotations[&row.family];
                 let is_kept = [Some(&row.hash), row.previous.as_ref()].contains(&Some(&token.hash()));
-                if !is_kept && (row.hash == shown.hash() || self.tokens.refresh.descends_from(shown, &row.hash)) {
-                    match self
-                        .store
-                        .replace_token(step(row.hash, shown, token, at.elapsed()))
-                        .await?
-                    {
+                if !is_kept && (replaced.contains(&row.hash) || self.tokens.refresh.descends_from(shown, &row.hash)) {
+                    steps.push(step(row.hash, shown, token, at.elapsed()));
+                }
+            }
+            for steps in steps.chunks(STEPS_AT_ONCE) {
+                let replacing = Vec::from_iter(steps.iter().map(|step| self.store.replace_token(step.clone())));
+                for (step, is_done) in steps.iter().zip(futures_util::future::try_join_all(replacing).await?) {
+                    match is_done {
                         true => written += 1,
                         // Another node has just repeated one of its own.
-                        false => families.push(row.family),
+                        false => families.push(step.family.clone()),
                     }
                 }
             }

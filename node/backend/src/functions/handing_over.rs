@@ -4,6 +4,7 @@
 //! The call keeps its key, its random numbers and its answers from outside, so this is just another run of it.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_boxed::boxed;
@@ -25,6 +26,7 @@ struct Unfinished {
     call: Call,
     session: Option<SessionId>,
     key: CommitKey,
+    left: Duration,
     seed: u64,
     outside: BTreeMap<String, String>,
 }
@@ -49,6 +51,7 @@ impl Backend {
             call,
             session,
             key,
+            left,
             seed,
             outside,
         } = peer::decode(arguments).ok()?;
@@ -57,7 +60,7 @@ impl Backend {
         let key = CallKey::new(self, &call, &loaded.name, session).ok()?.with_key(key);
         let (mut runs, mut log) = (Runs::new(self, &call, &loaded, &key).ok()?, Log::new());
         (runs.seed, runs.outside) = (seed, outside);
-        let deadline = Instant::now() + CALL_WITHIN;
+        let deadline = Instant::now() + left.min(CALL_WITHIN);
         Some(peer::encode(&match self
             .run_until_committed(&call, &mut runs, &key, deadline, &mut log)
             .await
@@ -77,12 +80,14 @@ impl Backend {
         call: &Call,
         runs: &mut Runs<'_>,
         key: &CallKey<'_>,
+        deadline: Instant,
         log: &mut Log,
     ) -> Result<Option<Outcome>, CallError> {
         let unfinished = || Unfinished {
             call: call.clone(),
             session: key.session(),
             key: key.of_commit().clone(),
+            left: deadline.saturating_duration_since(Instant::now()),
             seed: runs.seed,
             outside: runs.outside.clone(),
         };

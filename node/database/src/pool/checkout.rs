@@ -93,9 +93,9 @@ impl Checkout {
         let Slot { pool, number, .. } = self.slot();
         let sql = pool.gate.counted_commit(*number).unwrap_or_else(|| "commit".into());
         let (rows, _) = self.send(sqlx::raw_sql(AssertSqlSafe(sql))).await?;
-        if rows.first().map_or(Ok(false), |row| row.try_get(0))? {
+        if let Some(commits) = rows.first().map_or(Ok(None::<i64>), |row| row.try_get(0))? {
             let Slot { pool, number, .. } = self.slot();
-            pool.gate.count(*number);
+            pool.gate.count(*number, commits as u64);
         }
         self.finish();
         Ok(())

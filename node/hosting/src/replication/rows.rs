@@ -122,7 +122,10 @@ async fn answer(store: &Store, requests: &[Request]) -> Result<Answers, StoreErr
         true => store.read_matches(&ids).await?,
         false => store.swap_and_read(&swaps, &ids).await?,
     };
-    rows.values().for_each(|row| store.hold_later(row));
+    let running = rows
+        .values()
+        .filter(|row| row.status == rookery_store::MatchStatus::Running);
+    running.for_each(|row| store.hold(row));
     Ok(requests
         .iter()
         .map(|(id, asker, _)| (*id, *asker, rows.get(id).cloned()))

@@ -18,19 +18,15 @@ pub(super) struct Site<'a> {
     pub(super) zones: usize,
 }
 
-/// The region for all zones; none if no node has a region.
+/// The region for all zones; none if no node has a region, or one states no distance.
 pub(super) fn choose<'a>(sites: &[Site<'a>]) -> Option<&'a str> {
     let mut sizes: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for site in sites {
         let (zones, nodes) = sizes.entry(site.region).or_default();
         (*zones, *nodes) = (*zones + site.zones, *nodes + 1);
     }
-    let least = sites.iter().filter_map(|site| site.store_distance).min();
-    let is_near = |site: &&Site<'_>| {
-        least
-            .zip(site.store_distance)
-            .is_none_or(|(least, its)| !is_clearly_nearer(least, its))
-    };
+    let least = sites.iter().map(|site| site.store_distance).min()??;
+    let is_near = |site: &&Site<'_>| site.store_distance.is_some_and(|its| !is_clearly_nearer(least, its));
     let near = sites.iter().filter(is_near).map(|site| site.region);
     near.max_by_key(|region| (sizes[region], *region))
 }
@@ -49,6 +45,6 @@ mod tests {
         assert_eq!(choose(&[]), None);
         assert_eq!(choose(&[site("us", Some(90), 5), site("eu", Some(1), 0)]), Some("eu"));
         assert_eq!(choose(&[site("de", Some(9), 3), site("fr", Some(1), 2)]), Some("de"));
-        assert_eq!(choose(&[site("eu", None, 5), site("us", Some(90), 0)]), Some("eu"));
+        assert_eq!(choose(&[site("eu", None, 5), site("us", Some(90), 0)]), None);
     }
 }

@@ -166,7 +166,7 @@ fn hosts(members: &Members, worlds: &Worlds, home: Option<&str>) -> BTreeMap<Nod
         .iter()
         .filter_map(|member| {
             let takes_zones = match member.state {
-                MemberState::Ready => region_of(member).is_none_or(|region| Some(region) == home),
+                MemberState::Ready => region_of(member).zip(home).is_none_or(|(region, home)| region == home),
                 MemberState::Draining => false,
                 // A suspected node may be dead: its zones stay, and it gets none.
                 MemberState::Joining | MemberState::Leaving | MemberState::Suspect | MemberState::Dead => return None,

@@ -76,7 +76,7 @@ impl Hub {
                     self.context()
                         .metrics()
                         .results_lost
-                        .inc_by((commits == Settlement::Lost).into());
+                        .inc_by((commits == Settlement::Lost && row.is_some()).into());
                     session.send(None, &ServerMessage::MatchSettled { target, commits });
                     self.unsettled.lock().entry(target).or_default().sessions.remove(&id);
                 }
@@ -109,10 +109,12 @@ impl Hub {
             return Ok(Some(Settlement::Lost));
         };
         let (Claim::Heard(receipt) | Claim::Named(receipt)) = claim;
-        let (of_this, of_any) = (settle(row, Some(receipt)), settle(row, None));
-        let may_know = of_this == of_any
+        let settled = settle(row, receipt);
+        // The record of an end names all who have played for it.
+        let may_know = settled.is_none()
+            || !row.private
             || matches!(claim, Claim::Heard(_))
             || self.context().store().has_played(row.id, session.player()).await?;
-        Ok(if may_know { of_this } else { of_any })
+        Ok(if may_know { settled } else { Some(Settlement::Lost) })
     }
 }

@@ -17,7 +17,7 @@ use serde_json::json;
 use super::held::{Held, HeldEnd, HeldMatch};
 use crate::sql::{Arg, Sql};
 use crate::text::hex;
-use crate::{ClaimError, MatchRow, MatchStatus, Store, StoreError, relay};
+use crate::{ClaimError, MatchRow, Store, StoreError, relay};
 
 const ROWS_AT_ONCE: usize = 1_000;
 const ENDS_AT_ONCE: usize = 128;
@@ -56,15 +56,10 @@ const REWRITE: Sql = Sql {
 
 #[boxed]
 impl Store {
-    /// Remembers the row under which a match begins to run on this node.
+    /// Remembers the row of a match or a copy of this node, unless a later one is known. The database must have confirmed that it runs.
     pub fn hold(&self, row: &MatchRow) {
-        self.with_held(|held| held.hold(row.clone()));
-    }
-
-    /// Remembers a row that was read for a match or a copy of this node, unless a later one is known.
-    pub fn hold_later(&self, row: &MatchRow) {
         self.with_held(|held| {
-            if row.status == MatchStatus::Running && held.epoch_of(row.id) < Some(row.configuration.epoch) {
+            if held.epoch_of(row.id) < Some(row.configuration.epoch) {
                 held.hold(row.clone());
             }
         });
