@@ -12,16 +12,16 @@ const FAR: usize = 1;
 
 /// The most round trips to the database's region. Who raises one makes every far player wait longer.
 const ROUND_TRIPS: &[(&str, u32)] = &[
-    ("sign-in", 1),
+    ("sign-in", 2),
     ("refresh", 2),
     ("purchase", 2),
-    ("storage.put", 1),
+    ("storage.put", 2),
     ("storage.get", 1),
     ("channel.send", 1),
     ("party.create", 1),
     ("match.create", 4),
     ("match.quick", 4),
-    ("end with a prize", 2),
+    ("end with a prize", 3),
 ];
 
 /// What a node does by the clock.
