@@ -45,6 +45,7 @@ const CLIENT: &[(&str, &str)] = client!(
     "match.ts",
     "match_list.ts",
     "msgpack.ts",
+    "nearest.ts",
     "party.ts",
     "places.ts",
     "port.ts",
