@@ -15,7 +15,7 @@ const ROUND_TRIPS: &[(&str, u32)] = &[
     ("sign-in", 2),
     ("refresh", 2),
     ("purchase", 2),
-    ("storage.put", 2),
+    ("storage.put", 1),
     ("storage.get", 1),
     ("channel.send", 1),
     ("party.create", 1),
@@ -71,7 +71,12 @@ async fn trips_of(cluster: &TestCluster, kind: &str) -> u32 {
         }
         _ => {}
     }
-    let before = trips(cluster).await;
+    // A new session reads its inbox, tickets and party in the background.
+    let (mut earlier, mut before) = (0, trips(cluster).await);
+    while earlier != before {
+        tokio::time::sleep(Duration::from_millis(150)).await;
+        (earlier, before) = (before, trips(cluster).await);
+    }
     match kind {
         "sign-in" => drop(Account::guest(address).await),
         "refresh" => {
