@@ -15,7 +15,7 @@ pub struct PostgresHosts {
 
 impl PostgresHosts {
     /// # Errors
-    /// What is wrong with the lists or with `target_session_attrs`, without any part of the URL.
+    /// A message that names the fault in the hosts, the ports or `target_session_attrs`. It repeats no part of the URL.
     pub fn of(url: &str) -> Result<Self, String> {
         let (place, query) = url.split_once('?').unwrap_or((url, ""));
         let authority = place.find("://").map_or(0, |at| at + 3);

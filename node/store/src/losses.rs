@@ -27,7 +27,7 @@ use crate::{Registration, Store, StoreError};
 /// The counters of a node that has not written for this long are not compared: they may be swept.
 const COMPARED_FOR_MS: u64 = 86_400_000;
 
-/// What a server that takes writes has shown.
+/// The result of inspecting a primary: which server it is, and which acknowledged writes it lacks.
 #[derive(Debug, Clone)]
 pub struct Sight {
     pub primary: Primary,

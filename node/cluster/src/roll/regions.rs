@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use rookery_config::Timing;
 use rookery_protocol::NodeLife;
 
-/// What the roll shows of one life.
+/// One life of a node, as its row in the database shows it.
 #[derive(Debug, Clone)]
 pub(super) struct Resident {
     pub(super) life: NodeLife,

@@ -1,4 +1,4 @@
-//! What a node keeps in memory about its own writes, and about past losses.
+//! The state by which a node notices lost writes: its last renewal, the rows of its matches, and the spans of past losses.
 
 use parking_lot::Mutex;
 use rookery_protocol::NodeLife;

@@ -41,7 +41,7 @@ const ROOTS: &[&str] = &["sslrootcert", "ssl-root-cert", "ssl-ca"];
 pub(crate) struct Target {
     /// The connection options to try, the preferred ones first. Only `prefer` and `allow` have a second entry.
     attempts: Vec<PgConnectOptions>,
-    /// Those that the server has accepted. Later connections use no others.
+    /// The connection options that the server has accepted. Later connections use no others.
     accepted: OnceLock<PgConnectOptions>,
 }
 
