@@ -20,7 +20,7 @@ const ROUNDS: u8 = 4;
 /// The most lost rotations that a token survives. Clients refresh once an hour, and at each start.
 const STEPS_MAX: usize = 256;
 
-/// The same while the cluster's secret is being replaced, when each step may have either key.
+/// The most lost rotations that a token survives while the cluster's secret is being replaced, when each step may have either key.
 const MIXED_STEPS_MAX: usize = 6;
 
 /// A secret as the two halves of the network.
