@@ -6,6 +6,7 @@
 //! Invariant: a slot stays taken while its `commit` may wait on the server, and one slot never commits, so that it can ask about them.
 
 mod checkout;
+mod connecting;
 pub(crate) mod hosts;
 mod recovery;
 
@@ -15,7 +16,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
 use sqlx::{Connection, PgConnection};
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 
 pub(crate) use self::checkout::Checkout;
 use self::hosts::Hosts;
@@ -67,6 +68,10 @@ pub(crate) struct Pool {
     /// In the order of their last use.
     free: Mutex<Vec<(usize, Option<Open>)>>,
     free_count: Semaphore,
+    /// A slot with a connection has become free.
+    warm_freed: Notify,
+    /// The right of one attempt to connect to go on for longer than callers wait.
+    slow_attempt: Semaphore,
     commits: Arc<Semaphore>,
     hanging: Hanging,
     distance: Mutex<Distance>,
@@ -96,6 +101,8 @@ impl Pool {
             size,
             free: Mutex::new((0..size).rev().map(|number| (number, None)).collect()),
             free_count: Semaphore::new(size),
+            warm_freed: Notify::new(),
+            slow_attempt: Semaphore::new((size > 1).into()),
             commits: Arc::new(Semaphore::new(size.saturating_sub(1).max(1))),
             hanging: Hanging::default(),
             distance: Mutex::default(),
@@ -127,6 +134,11 @@ impl Pool {
         Ok(self.pop())
     }
 
+    fn try_take(self: &Arc<Self>) -> Option<Slot> {
+        self.free_count.try_acquire().ok()?.forget();
+        Some(self.pop())
+    }
+
     /// The caller has taken one from `free_count`.
     fn pop(self: &Arc<Self>) -> Slot {
         let (round, now, mut free) = (self.gate.round(), Instant::now(), self.free.lock());
@@ -141,27 +153,14 @@ impl Pool {
     }
 }
 
-impl Slot {
-    async fn connect(&mut self) -> Result<(), StoreError> {
-        if self.open.is_none() {
-            let pool = &self.pool;
-            let reached = Box::pin(pool.hosts.reach(pool.sessions, &pool.gate, pool.distance())).await?;
-            let now = Instant::now();
-            self.open = Some(Open {
-                connection: reached.connection,
-                round: pool.gate.reach(reached.instance),
-                opened: now,
-                used: now,
-            });
-        }
-        Ok(())
-    }
-}
-
 impl Drop for Slot {
     fn drop(&mut self) {
         let open = self.open.take().filter(|_| !self.pool.free_count.is_closed());
+        let is_warm = open.is_some();
         self.pool.free.lock().push((self.number, open));
         self.pool.free_count.add_permits(1);
+        if is_warm {
+            self.pool.warm_freed.notify_waiters();
+        }
     }
 }

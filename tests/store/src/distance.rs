@@ -111,3 +111,42 @@ async fn stores_open_together_under_another_isolation_level_and_then_without_the
     register(&store, "a").await;
     assert_eq!(store.gate().unwrap().acknowledged().counts.iter().sum::<u64>(), 1);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
+async fn a_caller_takes_a_connection_that_becomes_free_and_its_new_one_serves_the_next() {
+    let place = Place::postgres().await;
+    drop(place.open().await);
+    let speed = Speed {
+        delay: Duration::from_millis(40),
+        bytes_per_s: None,
+    };
+    let proxy = Proxy::to(&place.url, speed).await;
+    let store = open(proxy.url()).await.unwrap();
+    let process = async || {
+        let rows = store.read(&PROCESS, args![]).await.unwrap();
+        rows[0].unsigned("process").unwrap()
+    };
+    let warm = process().await;
+    assert_eq!(tokio::join!(process(), process()), (warm, warm));
+    let until = std::time::Instant::now() + Duration::from_secs(20);
+    while process().await == warm && tokio::join!(process(), process()) == (warm, warm) {
+        assert!(std::time::Instant::now() < until, "no second connection was kept");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
+async fn a_silent_host_does_not_hide_why_another_refuses() {
+    let place = Place::postgres().await;
+    let proxies = futures_util::future::join_all([(); 2].map(|()| Proxy::to(&place.url, Speed::default()))).await;
+    proxies[1].set(Some(Trouble::Silent));
+    let hosts = Vec::from_iter(proxies.iter().map(|proxy| host(proxy.url())));
+    let url = proxies[0].url().replace(hosts[0], &hosts.join(",")) + "&dbname=misspelt";
+    let options = StoreOptions {
+        reach_within: Duration::from_secs(20),
+        ..StoreOptions::default()
+    };
+    let refused = format!("{:?}", Store::open(&url, options).await.err());
+    assert!(refused.contains(r#"\"misspelt\" does not exist"#), "{refused}");
+}

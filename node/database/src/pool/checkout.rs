@@ -131,9 +131,7 @@ impl Checkout {
             // Nobody waits at the gate with a connection, which the inspection may need.
             pool.gate.pass().await?;
             let mut place = turns.take().await?;
-            let mut slot = pool.take().await?;
-            let was_open = slot.open.is_some();
-            slot.connect().await?;
+            let (slot, was_open) = pool.take_open().await?;
             if pool.gate.admits() {
                 place.start_charging();
                 let mut checkout = Self::of(slot);

@@ -4,7 +4,7 @@
 //! or is slow, so a host that has vanished costs no timeout.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -19,6 +19,9 @@ use crate::timing::{CONNECTING_TRIPS, progress};
 
 /// How long a host may take beyond its round trips, before the others count.
 const HEAD_START: Duration = Duration::from_millis(750);
+
+/// How long a silent host may hide what the others have answered. A primary that is 300 ms away needs half of it.
+const SILENT_FOR: Duration = Duration::from_secs(5);
 
 macro_rules! introduction {
     () => {
@@ -86,6 +89,7 @@ impl Hosts {
         let mut others = (0..self.targets.len()).filter(|host| *host != first);
         let mut asking = FuturesUnordered::from_iter([self.ask(first, sessions)]);
         let (mut second_best, mut failure) = (None::<Reached>, None::<StoreError>);
+        let began = Instant::now();
         let reached = loop {
             match tokio::time::timeout(HEAD_START + distance * CONNECTING_TRIPS, asking.next()).await {
                 Ok(Some(Ok(reached))) if reached.is_writable && !gate.shuns(reached.instance) => break Some(reached),
@@ -95,13 +99,15 @@ impl Hosts {
                 Ok(Some(Ok(_))) => _ = failure.get_or_insert(StoreError::away("has no host that takes writes")),
                 // A wrong password says more than another host that is down.
                 Ok(Some(Err(error))) => failure = failure.filter(|_| error.is_unavailable()).or(Some(error)),
+                Err(_) if second_best.is_none() && failure.is_none() => {}
                 // A standby that answers sooner must not hide a primary that is far away.
-                Err(_) if second_best.as_ref().is_none_or(|best| !best.is_writable) => {}
+                Err(_) if second_best.as_ref().is_none_or(|best| !best.is_writable) && began.elapsed() < SILENT_FOR => {
+                }
                 Ok(None) | Err(_) => break second_best,
             }
             asking.extend(others.by_ref().map(|host| self.ask(host, sessions)));
         };
-        let reached = reached.ok_or_else(|| failure.expect("each host has failed"))?;
+        let reached = reached.ok_or_else(|| failure.expect("a host has failed"))?;
         if self.current.swap(reached.host, Ordering::Relaxed) != reached.host {
             let place = self.targets[reached.host].place();
             tracing::info!(%place, "another host of store.url serves now");

@@ -96,13 +96,7 @@ async fn roll_back(open: Option<Open>) -> Option<Open> {
 
 /// One connection is silent, and the others may be too. Otherwise each would cost a caller a whole timeout.
 fn probe_idle(pool: &Arc<Pool>, within: Duration) {
-    let take = || {
-        pool.free_count
-            .try_acquire()
-            .ok()
-            .map(|permit| (permit.forget(), pool.pop()).1)
-    };
-    for mut slot in Vec::from_iter(std::iter::from_fn(take)) {
+    for mut slot in Vec::from_iter(std::iter::from_fn(|| pool.try_take())) {
         let Some(mut open) = slot.open.take_if(|open| open.used.elapsed() > within) else {
             continue;
         };
@@ -122,9 +116,7 @@ async fn may_wait(pool: &Arc<Pool>) -> bool {
         return do_wait;
     }
     let asking = async {
-        let mut slot = pool.take().await.ok()?;
-        slot.connect().await.ok()?;
-        let mut checkout = Checkout::of(slot);
+        let mut checkout = Checkout::of(pool.take_open().await.ok()?.0);
         let rows = checkout.script(COMMITS_WAIT).await;
         checkout.finish();
         match rows {
