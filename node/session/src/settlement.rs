@@ -1,7 +1,7 @@
 //! Decides what became of a result that was announced before it was written. Pure.
 //!
 //! The match's row decides, since its last commits share the transaction of its end. A match that is restored can end a second time, so a
-//! receipt says which result was announced.
+//! receipt says which end was announced: its incarnation and its result.
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
@@ -11,6 +11,13 @@ use ring::digest;
 use rookery_protocol::client::Settlement;
 use rookery_protocol::{MatchId, SessionId};
 use rookery_store::{MatchRow, MatchStatus};
+
+/// A receipt has a hash of the result in its low bits, and the incarnation above them. Every client can hold it in a number.
+const HASH_BITS: u32 = 32;
+const INCARNATION_MAX: u64 = (1 << 20) - 1;
+
+/// The most rounds between two reads of a row that only clients have named.
+const ROUNDS_APART_MAX: u32 = 8;
 
 /// The receipt of a result that a session waits for.
 #[derive(Debug, Clone, Copy)]
@@ -28,25 +35,79 @@ pub(crate) type Unsettled = BTreeMap<MatchId, Awaited>;
 pub(crate) struct Awaited {
     pub(crate) sessions: BTreeMap<SessionId, Claim>,
     pub(crate) missing_since: Option<Instant>,
+    rounds: u32,
 }
 
-/// 48 bits of a result's hash, which every client can hold in a number. All versions must compute the same.
-pub(crate) fn receipt_of(result: &[u8]) -> u64 {
+impl Awaited {
+    /// Counts a round, and says whether the row is read in it. Clients can name any match, so those rows are read less and less often.
+    pub(crate) fn is_read_in_next_round(&mut self) -> bool {
+        self.rounds += 1;
+        let is_heard = self.sessions.values().any(|claim| matches!(claim, Claim::Heard(_)));
+        is_heard || self.rounds.is_power_of_two() || self.rounds.is_multiple_of(ROUNDS_APART_MAX)
+    }
+}
+
+/// All versions must compute the same.
+pub(crate) fn receipt_of(incarnation: u64, result: &[u8]) -> u64 {
     let hash = digest::digest(&digest::SHA256, result);
-    hash.as_ref()[..6]
-        .iter()
-        .fold(0, |receipt, byte| receipt << 8 | u64::from(*byte))
+    let hash = u32::from_be_bytes(*hash.as_ref().first_chunk().expect("SHA-256 is 32 bytes"));
+    incarnation.min(INCARNATION_MAX) << HASH_BITS | u64::from(hash)
 }
 
-/// What became of the result with this receipt. None while the match is live.
+/// What became of the result with this receipt. None while it may still be written.
 pub(crate) fn settle(row: &MatchRow, receipt: u64) -> Option<Settlement> {
-    let differs = receipt != receipt_of(row.outcome.as_deref().unwrap_or_default());
+    let stored = receipt_of(row.incarnation, row.outcome.as_deref().unwrap_or_default());
     match row.status {
+        // A restored match may reach the same result with other commits.
+        _ if stored >> HASH_BITS > receipt >> HASH_BITS => Some(Settlement::Lost),
         MatchStatus::Starting | MatchStatus::Running => None,
         MatchStatus::Failed | MatchStatus::Lost => Some(Settlement::Lost),
         // An erasure empties the record.
-        MatchStatus::Ended if row.outcome.is_some() && differs => Some(Settlement::Lost),
+        MatchStatus::Ended if row.outcome.is_some() && stored != receipt => Some(Settlement::Lost),
         MatchStatus::Ended if row.commit_refused.is_some() => Some(Settlement::Refused),
         MatchStatus::Ended => Some(Settlement::Written),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn row(incarnation: u64, status: MatchStatus, outcome: Option<&'static str>) -> MatchRow {
+        MatchRow {
+            incarnation,
+            status,
+            outcome: outcome.map(Into::into),
+            ..MatchRow::of_tests()
+        }
+    }
+
+    #[test]
+    fn only_the_end_that_was_announced_counts_as_written() {
+        use MatchStatus::{Ended, Running};
+        use Settlement::{Lost, Written};
+        for (row, expected) in [
+            (row(1, Running, None), None),
+            (row(1, Ended, Some("won")), Some(Written)),
+            (row(1, Ended, None), Some(Written)),
+            (row(1, Ended, Some("drawn")), Some(Lost)),
+            (row(1, MatchStatus::Lost, None), Some(Lost)),
+            (row(2, Running, None), Some(Lost)),
+            (row(2, Ended, Some("won")), Some(Lost)),
+        ] {
+            assert_eq!(settle(&row, receipt_of(1, b"won")), expected, "{row:?}");
+        }
+        assert!(receipt_of(u64::MAX, b"won") < 1 << 53);
+    }
+
+    #[test]
+    fn a_row_that_only_a_client_has_named_is_read_less_and_less_often() {
+        let rounds_read = |claim| {
+            let mut awaited = Awaited::default();
+            awaited.sessions.insert(SessionId::from_u128(1), claim);
+            Vec::from_iter((1..=32).filter(|_| awaited.is_read_in_next_round()))
+        };
+        assert_eq!(rounds_read(Claim::Named(0)), [1, 2, 4, 8, 16, 24, 32]);
+        assert_eq!(rounds_read(Claim::Heard(0)).len(), 32);
     }
 }

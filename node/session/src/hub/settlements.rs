@@ -53,9 +53,11 @@ impl Hub {
                     sessions.retain(|session, _| self.sessions().get(*session).is_some());
                     !sessions.is_empty()
                 });
-                unsettled.keys().copied().collect()
+                self.context().metrics().results_unconfirmed.set(unsettled.len() as i64);
+                let all = unsettled.iter_mut();
+                all.filter_map(|(id, awaited)| awaited.is_read_in_next_round().then_some(*id))
+                    .collect()
             };
-            self.context().metrics().results_unconfirmed.set(ids.len() as i64);
             for ids in ids.chunks(ROWS_AT_ONCE) {
                 if let Err(error) = self.settle_some(ids).await {
                     // The store logs its outages itself.
@@ -91,6 +93,7 @@ impl Hub {
         let Awaited {
             sessions,
             missing_since,
+            ..
         } = unsettled.entry(match_id).or_default();
         *missing_since = row.is_none().then(|| missing_since.unwrap_or_else(Instant::now));
         match missing_since {

@@ -6,6 +6,7 @@ use rookery_protocol::peer::Over;
 use rookery_runtime::matches::event::TrapKind;
 
 use super::MatchLink;
+use super::frames::incarnation_of;
 use super::refusals::{closed, input_failed};
 use super::requests::PendingKind;
 use crate::encoded::EncodedOnce;
@@ -16,7 +17,7 @@ impl<L: Listener> MatchLink<L> {
     /// Ends the link when the match is over and has no owner that could answer: everyone here is told how it ended, and
     /// leaves.
     pub fn end_without_owner(&mut self, over: &Over) {
-        self.end(over);
+        self.end(over, self.last);
         if let Some(ending) = &self.ending {
             for (_, pending) in std::mem::take(&mut self.pending) {
                 pending.end(self.match_id, ending);
@@ -26,8 +27,8 @@ impl<L: Listener> MatchLink<L> {
     }
 
     /// The match is over: everyone in it is told how it ended, and leaves. A connection that follows its player still
-    /// waits for the owner's answer, because the player may have been transferred before the end.
-    pub(super) fn end(&mut self, over: &Over) {
+    /// waits for the owner's answer, because the player may have been transferred before the end, which has this `seq`.
+    pub(super) fn end(&mut self, over: &Over, seq: u64) {
         if self.ending.is_some() {
             return;
         }
@@ -40,7 +41,7 @@ impl<L: Listener> MatchLink<L> {
                     bytes: result.clone(),
                 },
                 commits: *commits,
-                receipt: (*commits == Some(LastCommits::Unconfirmed)).then(|| receipt_of(result)),
+                receipt: (*commits == Some(LastCommits::Unconfirmed)).then(|| receipt_of(incarnation_of(seq), result)),
             },
             (Over::Ended { .. }, None) | (Over::Lost, _) => ServerMessage::MatchLost { target: match_id },
             (Over::Failed { reason }, _) => ServerMessage::MatchFailed {

@@ -88,7 +88,7 @@ impl<L: Listener> MatchLink<L> {
         }
         for item in frame.items {
             self.confirmation.note(&item);
-            self.handle_item(now_ms, item, from, uplink);
+            self.handle_item(now_ms, item, frame.last, from, uplink);
         }
         if frame.served.is_some() && self.ending.is_none() && self.seats.values().any(|local| local.is_unserved) {
             self.report_seats(from, uplink);
@@ -108,7 +108,7 @@ impl<L: Listener> MatchLink<L> {
         }
     }
 
-    fn handle_item(&mut self, now_ms: u64, item: Item, from: &NodeLife, uplink: &impl Uplink) {
+    fn handle_item(&mut self, now_ms: u64, item: Item, frame_last: u64, from: &NodeLife, uplink: &impl Uplink) {
         match item {
             Item::Output(output) => {
                 if output.seq > self.last {
@@ -222,7 +222,7 @@ impl<L: Listener> MatchLink<L> {
             }
             Item::Over(over) => {
                 self.feed_last(now_ms);
-                self.end(&over);
+                self.end(&over, frame_last);
             }
             Item::Step(step) => self.state_step(now_ms, &step, from, uplink),
             Item::Snapshot(snapshot) => self.state_snapshot(now_ms, &snapshot, uplink),

@@ -105,6 +105,43 @@ pub struct MatchRow {
 }
 
 impl MatchRow {
+    /// For tests of this crate and those above: the row of a running match.
+    #[doc(hidden)]
+    pub fn of_tests() -> Self {
+        let owner = NodeLife {
+            name: "a".parse().expect("a valid name"),
+            generation: 1,
+        };
+        Self {
+            id: MatchId::from_u128(1),
+            kind: MatchKind::Match,
+            name: None,
+            module: "duel".into(),
+            digest: Digest([0; 32]),
+            durability: Durability::Stored,
+            params: Bytes::new(),
+            seed: 0,
+            limits: String::new(),
+            invited: String::new(),
+            creator: None,
+            private: false,
+            configuration: Configuration {
+                epoch: 1,
+                owner,
+                backup: None,
+            },
+            incarnation: 0,
+            status: MatchStatus::Running,
+            outcome: None,
+            reason: None,
+            commit_refused: None,
+            quick_key: None,
+            created_at_ms: 0,
+            started_at_ms: None,
+            ended_at_ms: None,
+        }
+    }
+
     /// Whether the match is held under its node's lease: its owner may release output only while the lease lasts, and
     /// no other node takes the match over before that.
     pub fn is_leased(&self) -> bool {
