@@ -15,7 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use rookery_base::share::{self, Backlog, Payer};
+use rookery_base::share::{self, Backlog, Lane, Payer};
 use rookery_boxed::boxed;
 use rookery_gossip::{Member, MemberState, NodeId, RequestError, SendError};
 use rookery_protocol::PlayerId;
@@ -64,8 +64,20 @@ struct Question {
     operation: String,
     arguments: Bytes,
     player: Option<PlayerId>,
+    #[serde(with = "LaneOnWire")]
+    lane: Lane,
     /// By the database's clock.
     until_ms: i64,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Lane")]
+enum LaneOnWire {
+    Ordinary,
+    Gate,
+    Node,
+    Ownership,
+    Lease,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -223,6 +235,7 @@ impl Relay {
                 operation: operation.into(),
                 arguments: arguments.clone(),
                 player: queued.payer().player_id(),
+                lane: share::lane(),
                 until_ms: now_ms + BEGIN_WITHIN_MS,
             };
             let answer = timeout(ANSWER_WITHIN, self.exchange(&near, question))
@@ -286,7 +299,7 @@ impl Relay {
             .player
             .map_or_else(Payer::default, |player| self.context.shares().of(player).relayed());
         let serving = rookery_store::relay::here((self.serve)(question.operation, question.arguments));
-        let result = payer.clone().run(serving).await;
+        let result = payer.clone().run(share::in_lane(question.lane, serving)).await;
         result.map_or(Answer::Unfit, |result| Answer::Done(result, payer.charged()))
     }
 }

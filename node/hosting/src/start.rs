@@ -342,6 +342,7 @@ impl Matches {
             leased: row.is_leased(),
             save_every_ms: row.is_saved().then_some(rules.store_every.as_millis() as u64),
             image_bytes_per_s: rules.image_rate.bytes() / MATCHES_PER_IMAGE_RATE,
+            store_distance_ms: self.context.store().distance().as_millis() as u64,
             kin: self.kin_of(row),
         }
     }

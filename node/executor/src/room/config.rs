@@ -34,6 +34,8 @@ pub struct RoomConfig {
     pub image_bytes_per_s: u64,
     /// How long seats are reserved for invited players, from when the match runs.
     pub reserve_ms: u64,
+    /// The round trip from this node to the database.
+    pub store_distance_ms: u64,
     /// Whose mail it takes although its manifest accepts only its namespace.
     pub kin: Kin,
 }
@@ -64,6 +66,7 @@ impl RoomConfig {
             save_every_ms: None,
             image_bytes_per_s: 1 << 20,
             reserve_ms: 30_000,
+            store_distance_ms: 0,
             kin: Kin::default(),
         }
     }

@@ -10,8 +10,9 @@ use rookery_store::op;
 
 use super::Room;
 
-/// How long players wait for the end at most.
+/// How long players wait for the end at most, beyond its round trips: the last save, the players, and the end with its commits.
 const END_HELD_FOR_MS: u64 = 1_000;
+const END_TRIPS: u64 = 3;
 
 /// Whether an effect is a commit.
 pub(crate) fn is_commit(effect: &Effect) -> bool {
@@ -21,7 +22,7 @@ pub(crate) fn is_commit(effect: &Effect) -> bool {
 impl Room {
     /// The match is over. Its players are told now, unless a commit is outstanding.
     pub(super) fn hold_or_tell_end(&mut self, now_ms: u64) {
-        self.end_held_until_ms = Some(now_ms + END_HELD_FOR_MS);
+        self.end_held_until_ms = Some(now_ms + END_HELD_FOR_MS + END_TRIPS * self.config().store_distance_ms);
         if self.game.part().outbox().values().any(is_commit) {
             self.last_commits = Some(LastCommits::Unconfirmed);
         } else {

@@ -126,3 +126,27 @@ fn a_module_that_knows_no_cursor_gets_values_alone_and_its_log_says_that_they_we
     assert!(played.room.view().failures.is_empty());
     assert!(played.has_logged("scan 5 was cut off at 1000 values"));
 }
+
+#[test]
+fn an_end_with_a_commit_waits_longer_on_a_node_that_is_far_from_the_database() {
+    let message = r#"(call $ask (i32.const 1) @'{"op":"commit"}') (call $finish @'1')"#;
+    let module = compiled(&Guest::new("payer").with_backend().on("message", message));
+    for (store_distance_ms, told_ms) in [(0, 1_000), (300, 1_900)] {
+        let game = Match::create(&module, StartRecord::new(MatchId::from_u128(7), &module, 1, 0)).unwrap();
+        let config = RoomConfig {
+            store_distance_ms,
+            ..RoomConfig::of_tests(life("owner").name, 1)
+        };
+        let (mut room, mut out) = (Room::new(game, config), Vec::new());
+        room.start(0, &mut out).unwrap();
+        room.release(0, &mut out);
+        let seat = join(&mut room, "a", 1);
+        input(&mut room, "a", seat, 1, None, b".");
+        let is_told_at = |now_ms| {
+            room.wake(now_ms, || true, &mut out);
+            let told = items(&frames(&mut room), "a");
+            told.iter().any(|item| matches!(item, Item::Over(_)))
+        };
+        assert_eq!([told_ms - 1, told_ms].map(is_told_at), [false, true]);
+    }
+}
