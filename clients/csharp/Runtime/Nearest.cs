@@ -22,7 +22,7 @@ namespace Rookery
         public Nearest(Places places, ISocketFactory sockets, Loop loop) =>
             (this.places, this.sockets, this.loop, isDone) = (places, sockets, loop, places.Entrances.Count == 1);
 
-        /// <summary>Runs an action when the search is over. The first call begins it.</summary>
+        /// <summary>Runs an action when the search is over. A call begins one unless an address has answered before.</summary>
         public void Then(Action action)
         {
             if (isDone)
@@ -43,9 +43,9 @@ namespace Rookery
         private bool HasEnded(double until)
         {
             foreach (var probe in probes.ToArray()) loop.Guard(() => Read(probe));
-            isDone |= probes.Count == 0 || loop.Now >= until || loop.IsClosed;
-            if (!isDone) return false;
+            if (!isDone && probes.Count > 0 && loop.Now < until && !loop.IsClosed) return false;
             foreach (var probe in probes) loop.Guard(probe.Socket.Dispose);
+            probes.Clear();
             waiting.ForEach(loop.Post);
             waiting.Clear();
             return true;

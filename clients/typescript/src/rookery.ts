@@ -401,7 +401,11 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   #signIn<T>(what: unknown, signIn: (isWanted: () => boolean) => Promise<T>, signal?: AbortSignal): Promise<T> {
     const places = this.#places;
     const WebSocket = this.#options.WebSocket ?? (globalThis.WebSocket as SocketClass);
-    if (places.entrances.length > 1) this.#entering ??= nearest(places.entrances, WebSocket).then((url) => url && places.enterAt(url));
+    const enter = (url?: string) => {
+      if (url) places.enterAt(url);
+      else this.#entering = undefined;
+    };
+    if (places.entrances.length > 1) this.#entering ??= nearest(places.entrances, WebSocket).then(enter);
     // A sign-in that was given up during the search must not store an account.
     const later = (isWanted: () => boolean) => (isWanted() ? signIn(isWanted) : (undefined as T));
     return this.#signIns.run(what, (isWanted) => this.#entering?.then(() => later(isWanted)) ?? signIn(isWanted), signal);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Rookery, type SocketClass } from "../src/index.js";
 
 /** Tries to sign in while all HTTP fails. A socket to `near` opens, one to `dead` closes, and others stay silent. */
-async function attempt(hosts: string[]): Promise<{ asked: string[]; dialled: number; open: number }> {
+async function attempt(hosts: string[], times = 1): Promise<{ asked: string[]; dialled: number; open: number }> {
   const seen = { asked: [] as string[], dialled: 0, open: 0 };
   class Socket {
     onopen?: () => void;
@@ -25,13 +25,19 @@ async function attempt(hosts: string[]): Promise<{ asked: string[]; dialled: num
     throw new Error("down");
   };
   const urls = hosts.map((host) => `http://${host}`);
-  await assert.rejects(new Rookery(urls, { WebSocket: Socket as unknown as SocketClass, fetch }).guest(), { code: "network" });
+  const game = new Rookery(urls, { WebSocket: Socket as unknown as SocketClass, fetch });
+  for (let time = 0; time < times; time++) await assert.rejects(game.guest(), { code: "network" });
   return seen;
 }
 
 test("the address that answers first is asked first, and the others after it", async () => {
   assert.deepEqual(await attempt(["far", "dead", "near"]), { asked: ["near", "far", "dead"], dialled: 3, open: 0 });
   assert.deepEqual((await attempt(["dead1", "dead2"])).asked, ["dead1", "dead2"]);
+});
+
+test("the next sign-in searches again only if no address has answered", async () => {
+  assert.equal((await attempt(["dead1", "dead2"], 2)).dialled, 4);
+  assert.equal((await attempt(["dead", "near"], 2)).dialled, 2);
 });
 
 test("a single address is not probed, and every address must be a URL", async () => {

@@ -27,6 +27,21 @@ namespace Rookery.Tests.Client
         }
 
         [Test]
+        public static void TheNextSignInSearchesAgainIfNoAddressHasAnswered()
+        {
+            var rig = new Rig(urls: new[] { "http://far.test", "http://near.test" });
+            _ = rig.Client.SignInAsGuestAsync("Ada");
+            rig.Pass();
+            rig.Pass(3000);
+            rig.Respond(Rig.Error("forbidden"), 403);
+            _ = rig.Client.SignInAsGuestAsync("Ada");
+            rig.Pass();
+            rig.Socket.Events.Enqueue(SocketEvent.Opened());
+            rig.Pass();
+            Check.Equal((4, "http://near.test/v1/auth/guest"), (rig.Sockets.Count, rig.Call.Url));
+        }
+
+        [Test]
         public static void AStoredGuestComesBackWithoutACall()
         {
             var rig = new Rig(Rig.Online().Store);
