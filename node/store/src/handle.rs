@@ -50,6 +50,8 @@ pub(crate) struct Inner {
     pub(crate) up: watch::Receiver<bool>,
     pub(crate) waiters: Waiters,
     pub(crate) losses: watch::Sender<u64>,
+    /// When the last loss was announced.
+    pub(crate) lost_at: parking_lot::Mutex<Option<tokio::time::Instant>>,
     pub(crate) enrolled: OnceLock<Enrolled>,
     pub(crate) carrier: OnceLock<Weak<dyn Carrier>>,
     closing: CancellationToken,
@@ -122,6 +124,7 @@ impl Store {
                 enrolled: OnceLock::new(),
                 carrier: OnceLock::new(),
                 losses: watch::Sender::default(),
+                lost_at: Default::default(),
                 closing,
                 tasks,
             }),

@@ -279,6 +279,7 @@ impl Store {
     /// Tells the parts of this node of a loss. For the length of a lease none counts as expired: its renewals may be gone.
     pub fn announce_loss(&self) {
         self.inner.clock.interrupt();
+        *self.inner.lost_at.lock() = Some(tokio::time::Instant::now());
         self.inner.losses.send_modify(|losses| *losses += 1);
     }
 

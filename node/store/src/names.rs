@@ -59,12 +59,12 @@ impl Store {
     /// Claims a name for a live match under its epoch. Claiming a name that the match already has succeeds.
     pub async fn claim_name(&self, name: &str, id: MatchId, epoch: u64) -> Result<(), ClaimError> {
         self.write_claim(name, id, epoch).await?;
-        self.with_held(|held| held.live.get_mut(&id).map(|held| held.names.insert(name.into())));
+        self.with_held(|held| held.live.get_mut(&id).map(|held| held.claim(name)));
         Ok(())
     }
 
     #[near]
-    async fn write_claim(&self, name: &str, id: MatchId, epoch: u64) -> Result<(), ClaimError> {
+    pub(crate) async fn write_claim(&self, name: &str, id: MatchId, epoch: u64) -> Result<(), ClaimError> {
         self.write("claim_name", async |transaction| {
             transaction.rows(&LOCK_NAMES, args![json!([name]).to_string()]).await?;
             if transaction
@@ -91,12 +91,17 @@ impl Store {
 
     /// Releases a claimed name under the match's epoch. A name of another match is left alone.
     pub async fn release_name(&self, name: &str, id: MatchId, epoch: u64) -> Result<Result<(), Fenced>, StoreError> {
-        self.with_held(|held| held.live.get_mut(&id).map(|held| held.names.remove(name)));
+        self.with_held(|held| held.live.get_mut(&id).map(|held| held.release(name)));
         self.write_release(name, id, epoch).await
     }
 
     #[near]
-    async fn write_release(&self, name: &str, id: MatchId, epoch: u64) -> Result<Result<(), Fenced>, StoreError> {
+    pub(crate) async fn write_release(
+        &self,
+        name: &str,
+        id: MatchId,
+        epoch: u64,
+    ) -> Result<Result<(), Fenced>, StoreError> {
         self.write("release_name", async |transaction| {
             if transaction
                 .row(&CLAIMANT, args![id.to_string(), epoch])

@@ -3,11 +3,13 @@
 //! Invariant: nothing here replaces a later state. So all nodes may write what they know, in any order and any number of times.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 use rookery_protocol::peer::players::{Access, PlayerAccess};
 use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep_until};
 
 use super::claims::LOCK_PLAYER;
 use super::inboxes::{self, Inbox};
@@ -17,7 +19,10 @@ use super::players::{INSERT_PLAYERS, NewCredential, NewFamily, Player};
 use super::sanctions::{KEEP_TOKENS, NEVER_MS};
 use super::sql::{Arg, Sql, args};
 use super::tombstones::Excluded;
-use super::{Store, StoreError};
+use super::{Passage, Store, StoreError};
+
+/// The time that nodes get to write their latest sign-ins again, from when statements go on: a dozen round trips at 300 ms.
+const REWRITTEN_WITHIN: Duration = Duration::from_secs(4);
 
 /// What a node knows of a player who has signed in.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -76,6 +81,23 @@ const CHANNELS: Sql = over_rows!(
 
 #[boxed]
 impl Store {
+    /// Whether the next statement may find a database that lacks sign-ins which nodes are about to write again.
+    pub fn may_lack_sign_ins(&self) -> bool {
+        let is_changing = |gate: &super::Gate| gate.passage() != Passage::Open || !*self.inner.up.borrow();
+        self.gate().is_some_and(is_changing) || self.rewritten_by().is_some()
+    }
+
+    /// Waits until nodes have had the time to write lost sign-ins again. False at once if no loss is that recent.
+    pub async fn await_lost_sign_ins(&self) -> bool {
+        let Some(by) = self.rewritten_by() else { return false };
+        sleep_until(by).await;
+        true
+    }
+
+    fn rewritten_by(&self) -> Option<Instant> {
+        Some((*self.inner.lost_at.lock())? + REWRITTEN_WITHIN).filter(|by| *by > Instant::now())
+    }
+
     /// Writes the accounts and sign-ins that are missing, unless they were erased or revoked. Returns how many there were.
     #[near]
     pub async fn rewrite_sign_ins(&self, mut known: Vec<KnownSignIn>) -> Result<u64, StoreError> {

@@ -93,3 +93,30 @@ async fn in_any_order_the_highest_epoch_stays_a_name_goes_to_the_newest_match_an
     store.rewrite_rows(vec![late]).await.unwrap();
     assert_eq!(row(&store, old.id).await.status, MatchStatus::Ended);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
+async fn names_return_to_their_matches_whichever_node_writes_first() {
+    let place = Place::postgres().await;
+    let ((a, _), (b, _)) = (enrolled(&place, "a").await, enrolled(&place, "b").await);
+    let (first, second) = (new_match(), named("hall"));
+    for (store, new) in [(&a, &first), (&b, &second)] {
+        store.create_match(new.clone()).await.unwrap();
+        store.hold(&row(store, new.id).await);
+    }
+    a.claim_name("throne", first.id, 1).await.unwrap();
+    run(&place, "create table kept as select * from names").await;
+    a.release_name("throne", first.id, 1).await.unwrap().unwrap();
+    b.claim_name("throne", second.id, 1).await.unwrap();
+    let go_back = "delete from names; insert into names select * from kept; update matches set name = null";
+    run(&place, go_back).await;
+
+    let later = async {
+        tokio::time::sleep(Duration::from_millis(300)).await;
+        a.rewrite_rest(&|_| true).await
+    };
+    tokio::try_join!(b.rewrite_rest(&|_| true), later).unwrap();
+    for name in ["throne", "hall"] {
+        assert_eq!(a.get_match(name).await.unwrap().map(|row| row.id), Some(second.id));
+    }
+}

@@ -98,6 +98,10 @@ impl Accounts {
         offered: Vec<String>,
     ) -> Result<AccountOutcome, AuthError> {
         let kind = account.credential.as_ref().map(|credential| credential.kind);
+        // Otherwise the holder of a lost credential would get a second account.
+        if kind.is_some() && self.store.may_lack_sign_ins() && self.holder_of(&account).await?.is_none() {
+            self.store.await_lost_sign_ins().await;
+        }
         let (method, returning) = match kind {
             Some(CredentialKind::External | CredentialKind::Password) => ("register", "login"),
             Some(CredentialKind::Device) | None => ("guest", "guest"),

@@ -30,7 +30,12 @@ impl Accounts {
         };
         for _ in 0..ATTEMPTS_MAX {
             let mut rows = self.store.read_sign_ins(std::slice::from_ref(&shown.family)).await?;
-            let row = rows.pop().ok_or(TokenError::Expired)?;
+            // A refusal makes the client forget its token, and a guest may have no other way to the account.
+            let row = match rows.pop() {
+                Some(row) => row,
+                None if self.store.await_lost_sign_ins().await => continue,
+                None => return Err(TokenError::Expired.into()),
+            };
             // The store may have lost what this node knows.
             if self.is_family_revoked(&row.family) || self.barred(row.player.id) == Some(Access::Erased) {
                 return Err(TokenError::Revoked.into());
@@ -39,6 +44,9 @@ impl Accounts {
             let counts = row.hash == hash || !is_previous && chain.descends_from(&shown, &row.hash);
             refuse(row.ban.filter(|_| counts || is_previous))?;
             if !counts {
+                if !is_previous && self.store.await_lost_sign_ins().await {
+                    continue;
+                }
                 let issued = chain.find_successor(&shown, &row.hash).unwrap_or(successor);
                 return self.repeat_or_revoke(&shown, &issued).await;
             }

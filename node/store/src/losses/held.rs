@@ -24,13 +24,17 @@ const ROW_BYTES: usize = 1 << 10;
 /// As many as the webhook of its end names.
 const PLAYERS_MAX: usize = 1_000;
 
+/// The latest releases of names that are remembered of a match.
+const RELEASED_MAX: usize = 64;
+
 /// A match may be between two forms when it is looked for, or about to begin.
 const MISSES_MAX: u8 = 3;
 
 #[derive(Debug, Clone)]
 pub(crate) struct HeldMatch {
     pub(crate) row: MatchRow,
-    pub(crate) names: BTreeSet<String>,
+    pub(super) names: BTreeSet<String>,
+    pub(super) released: VecDeque<String>,
     pub(super) players: Vec<PlayerId>,
     /// The versions from which this node has upgraded it.
     pub(super) earlier_digests: Vec<Digest>,
@@ -42,17 +46,18 @@ pub(super) struct HeldEnd {
     pub(super) of: HeldMatch,
     /// An encoded `CommitWrite`.
     pub(super) write: Bytes,
-    until_ms: u64,
+    ended_ms: u64,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Held {
     pub(crate) live: BTreeMap<MatchId, Box<HeldMatch>>,
-    pub(super) ends: VecDeque<Arc<HeldEnd>>,
+    ends: VecDeque<Arc<HeldEnd>>,
     /// Ends that were lost, and are not written again yet.
     pub(super) lost_ends: BTreeMap<MatchId, Arc<HeldEnd>>,
     ends_bytes: usize,
-    ends_for_ms: u64,
+    /// An end is forgotten well before its row is swept. Otherwise it would look lost, and pay again.
+    ends_valid_for: Duration,
 }
 
 impl HeldMatch {
@@ -70,6 +75,17 @@ impl HeldMatch {
         self.earlier_digests.retain(|earlier| *earlier != digest);
     }
 
+    pub(crate) fn claim(&mut self, name: &str) {
+        self.released.retain(|released| released != name);
+        self.names.insert(name.into());
+    }
+
+    pub(crate) fn release(&mut self, name: &str) {
+        self.names.remove(name);
+        self.released.push_front(name.into());
+        self.released.truncate(RELEASED_MAX);
+    }
+
     pub(crate) fn seat(&mut self, player: PlayerId) {
         if self.players.len() < PLAYERS_MAX && !self.players.contains(&player) {
             self.players.push(player);
@@ -85,23 +101,23 @@ impl HeldEnd {
 }
 
 impl Held {
-    /// An end is forgotten well before its row is swept. Otherwise it would look lost, and pay again.
     pub(super) fn new(records_for: Duration) -> Self {
-        let ends_for_ms = ENDS_FOR.min(records_for / 2).as_millis() as u64;
         Self {
-            ends_for_ms,
+            ends_valid_for: records_for / 2,
             ..Self::default()
         }
     }
 
     pub(super) fn hold(&mut self, row: MatchRow) {
-        let before = self.live.remove(&row.id).map(|held| (held.names, held.players));
-        let (names, players) = before.unwrap_or_default();
+        let before = self.live.remove(&row.id);
+        let before = before.map(|held| (held.names, held.released, held.players));
+        let (names, released, players) = before.unwrap_or_default();
         self.live.insert(
             row.id,
             Box::new(HeldMatch {
                 row,
                 names,
+                released,
                 players,
                 earlier_digests: Vec::new(),
                 misses: 0,
@@ -115,8 +131,8 @@ impl Held {
 
     pub(crate) fn end(&mut self, now_ms: u64, id: MatchId, write: Bytes) {
         if let Some(of) = self.live.remove(&id) {
-            let (of, until_ms) = (*of, now_ms + self.ends_for_ms);
-            let end = HeldEnd { of, write, until_ms };
+            let (of, ended_ms) = (*of, now_ms);
+            let end = HeldEnd { of, write, ended_ms };
             self.ends_bytes += end.bytes();
             self.ends.push_back(Arc::new(end));
         }
@@ -131,10 +147,42 @@ impl Held {
         });
     }
 
+    /// Call it only while the database is known to have what it has acknowledged.
     pub(super) fn forget_ends(&mut self, now_ms: u64) {
-        while let Some(end) = (self.ends).pop_front_if(|end| end.until_ms <= now_ms || self.ends_bytes > ENDS_BYTES_MAX)
-        {
+        self.forget_ends_after(now_ms, ENDS_FOR.min(self.ends_valid_for));
+    }
+
+    /// The ends that may be written again. An outage may have lasted much longer than [`ENDS_FOR`].
+    pub(super) fn valid_ends(&mut self, now_ms: u64) -> VecDeque<Arc<HeldEnd>> {
+        self.forget_ends_after(now_ms, self.ends_valid_for);
+        self.ends.clone()
+    }
+
+    fn forget_ends_after(&mut self, now_ms: u64, age: Duration) {
+        let is_old = |end: &HeldEnd| end.ended_ms + age.as_millis() as u64 <= now_ms;
+        while let Some(end) = (self.ends).pop_front_if(|end| is_old(end) || self.ends_bytes > ENDS_BYTES_MAX) {
             self.ends_bytes -= end.bytes();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_end_outlasts_a_long_outage_but_not_its_record() {
+        const MINUTE_MS: u64 = 60_000;
+        let ended = || {
+            let (mut held, row) = (Held::new(Duration::from_secs(3_600)), MatchRow::of_tests());
+            held.hold(row.clone());
+            held.end(0, row.id, Bytes::new());
+            held
+        };
+        assert_eq!(ended().valid_ends(29 * MINUTE_MS).len(), 1);
+        assert_eq!(ended().valid_ends(30 * MINUTE_MS).len(), 0);
+        let mut healthy = ended();
+        healthy.forget_ends(5 * MINUTE_MS);
+        assert_eq!(healthy.valid_ends(5 * MINUTE_MS).len(), 0);
     }
 }

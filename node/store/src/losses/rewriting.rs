@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
@@ -17,10 +18,14 @@ use serde_json::json;
 use super::held::{Held, HeldEnd, HeldMatch};
 use crate::sql::{Arg, Sql};
 use crate::text::hex;
-use crate::{ClaimError, MatchRow, Store, StoreError, relay};
+use crate::{Cas, ClaimError, Committed, MatchRow, Store, StoreError, relay};
 
 const ROWS_AT_ONCE: usize = 1_000;
 const ENDS_AT_ONCE: usize = 128;
+
+/// How often a name is claimed. Its holder's node may be about to write a release or an end again.
+const CLAIMS_MAX: u32 = 6;
+const CLAIM_EVERY: Duration = Duration::from_secs(1);
 
 /// Whether the node has a match, in any form.
 pub(crate) type Has<'a> = &'a (dyn Fn(MatchId) -> bool + Sync);
@@ -107,10 +112,7 @@ impl Store {
     /// Returns the remembered rows that the database lacks, and notes the ends that it lacks.
     pub async fn lost_rows(&self, has: Has<'_>) -> Result<Vec<MatchRow>, StoreError> {
         let local = &self.enrolled()?.life;
-        let ends = self.with_held(|held| {
-            held.forget_ends(boot_ms());
-            held.ends.clone()
-        });
+        let ends = self.with_held(|held| held.valid_ends(boot_ms()));
         let (live, ends) = (self.held_matches(has), ends.unwrap_or_default());
         let ended = ends.iter().map(|end| (&end.of, Some(end)));
         let all = Vec::from_iter(live.iter().map(|held| (held, None)).chain(ended));
@@ -168,29 +170,59 @@ impl Store {
             let writing = Vec::from_iter(some.iter().map(|end| self.end_again(end)));
             futures_util::future::try_join_all(writing).await?;
         }
-        for HeldMatch { row, names, .. } in &live {
-            for name in names {
-                match self.claim_name(name, row.id, row.configuration.epoch).await {
-                    Ok(()) | Err(ClaimError::Fenced) => {}
-                    Err(ClaimError::Store(error)) => return Err(error),
-                    Err(error) => {
-                        tracing::warn!(target = %row.id, name, %error, "a match has lost a name that it had claimed")
-                    }
-                }
-            }
-        }
-        Ok(())
+        self.rewrite_names(&live).await
     }
 
     pub(crate) fn with_held<T>(&self, work: impl FnOnce(&mut Held) -> T) -> Option<T> {
         Some(work(&mut self.inner.enrolled.get()?.held.lock()))
     }
 
+    /// A match's own name is claimed too: its row lacks the name if another node wrote an older match's row at the same time.
+    async fn rewrite_names(&self, live: &[HeldMatch]) -> Result<(), StoreError> {
+        let mut wanted = Vec::new();
+        for held in live {
+            let (id, epoch) = (held.row.id, held.row.configuration.epoch);
+            for name in &held.released {
+                if self.still_holds(id, |held| held.released.contains(name)) {
+                    _ = self.write_release(name, id, epoch).await?;
+                }
+            }
+            wanted.extend(held.row.name.iter().chain(&held.names).map(|name| (name, id, epoch)));
+        }
+        for claims in 1..=CLAIMS_MAX {
+            for (name, id, epoch) in std::mem::take(&mut wanted) {
+                if !self.still_holds(id, |held| {
+                    held.names.contains(name) || held.row.name.as_ref() == Some(name)
+                }) {
+                    continue;
+                }
+                match self.write_claim(name, id, epoch).await {
+                    Ok(()) | Err(ClaimError::Fenced) => {}
+                    Err(ClaimError::Store(error)) => return Err(error),
+                    Err(ClaimError::Taken { .. }) if claims < CLAIMS_MAX => wanted.push((name, id, epoch)),
+                    Err(error) => tracing::warn!(target = %id, name, %error, "a match has lost one of its names"),
+                }
+            }
+            if !wanted.is_empty() {
+                tokio::time::sleep(CLAIM_EVERY).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// The match plays on meanwhile, and may claim and release names.
+    fn still_holds(&self, id: MatchId, fact: impl FnOnce(&HeldMatch) -> bool) -> bool {
+        self.with_held(|held| held.live.get(&id).is_some_and(|held| fact(held))) == Some(true)
+    }
+
     async fn end_again(&self, end: &HeldEnd) -> Result<(), StoreError> {
         let target = end.of.row.id;
         match self.submit_commits(relay::decode(&end.write)?).await {
             Err(error) if !error.is_lasting() => return Err(error),
-            Ok((Some(crate::Cas::Done), _)) => tracing::info!(%target, "the end of a match is written again"),
+            Ok((Some(Cas::Done), commits)) if commits.iter().any(|one| matches!(one, Committed::Refused(_))) => {
+                tracing::error!(%target, "the end of a match is written again, but one of its last commits is refused");
+            }
+            Ok((Some(Cas::Done), _)) => tracing::info!(%target, "the end of a match is written again"),
             Ok(_) | Err(_) => tracing::error!(%target, "the end of a match was lost, and cannot be written again"),
         }
         self.with_held(|held| held.lost_ends.remove(&target));

@@ -96,3 +96,22 @@ async fn a_lost_account_comes_back_from_its_token_and_whole_from_the_node_that_o
     assert_eq!(next(b, &ana).await.unwrap().player, ana.player);
     assert_eq!(b.guest(Some("phone"), None).await.unwrap().player, ana.player);
 }
+
+#[tokio::test]
+async fn a_player_who_comes_before_the_lost_account_is_written_again_waits_for_it() {
+    let cluster = Cluster::start(Policy::Open).await;
+    let [a, b] = &cluster.nodes[..] else { unreachable!() };
+    run(a, &KEEP).await;
+    let (ana, ben) = (guest(a).await, a.guest(Some("phone"), None).await.unwrap());
+    run(a, &GO_BACK).await;
+    b.store.announce_loss();
+    let rewriting = async {
+        tokio::time::sleep(std::time::Duration::from_millis(300)).await;
+        a.rewrite().await.unwrap();
+    };
+    let (refreshed, returned, ()) = tokio::join!(next(b, &ana), b.guest(Some("phone"), None), rewriting);
+    assert_eq!(
+        (refreshed.unwrap().player, returned.unwrap().player),
+        (ana.player, ben.player)
+    );
+}
