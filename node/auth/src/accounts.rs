@@ -485,6 +485,7 @@ impl Accounts {
         let account = opening.into_account(Some(new_family(&token)));
         match self.open_gated(account, offered).await? {
             AccountOutcome::Opened(Account { player, is_new }) => {
+                self.unless_ban_is_lost(player.id)?;
                 self.recent
                     .lock()
                     .signed_in(&player, credential.filter(|_| is_new), Some(&token));
@@ -496,6 +497,7 @@ impl Accounts {
 
     async fn sign_in(&self, player: Player) -> Result<IssuedTokens, AuthError> {
         self.unless_banned(Claimant::Player(player.id)).await?;
+        self.unless_ban_is_lost(player.id)?;
         let token = RefreshToken::first().map_err(|_| AuthError::Hashing)?;
         self.store.start_family(player.id, &new_family(&token)).await?;
         self.recent.lock().signed_in(&player, None, Some(&token));

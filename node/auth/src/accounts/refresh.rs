@@ -42,7 +42,10 @@ impl Accounts {
             }
             let is_previous = row.previous.as_ref() == Some(&hash);
             let counts = row.hash == hash || !is_previous && chain.descends_from(&shown, &row.hash);
-            refuse(row.ban.filter(|_| counts || is_previous))?;
+            if counts || is_previous {
+                refuse(row.ban)?;
+                self.unless_ban_is_lost(row.player.id)?;
+            }
             if !counts {
                 if !is_previous && self.store.await_lost_sign_ins().await {
                     continue;

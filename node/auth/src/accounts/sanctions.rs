@@ -81,6 +81,11 @@ impl Accounts {
         refuse(self.barred(player))
     }
 
+    /// Refuses a player whose ban the store may have lost. At other times the store decides, since a lifted ban takes seconds to get here.
+    pub(super) fn unless_ban_is_lost(&self, player: PlayerId) -> Result<(), AuthError> {
+        refuse(self.barred(player).filter(|_| self.store.may_lack_sign_ins()))
+    }
+
     /// Asks the store, before anything is written for a sign-in.
     pub(super) async fn unless_banned(&self, claimant: Claimant<'_>) -> Result<(), AuthError> {
         refuse(self.store.ban_of(claimant).await?.map(|ban| ban.access))

@@ -55,7 +55,8 @@ async fn a_token_ahead_of_its_row_counts_and_a_used_or_forged_one_does_not() {
 async fn a_node_writes_again_what_it_has_only_heard_of() {
     let cluster = Cluster::start(Policy::Open).await;
     let [a, b] = &cluster.nodes[..] else { unreachable!() };
-    let (left, banned, pardoned, erased) = (guest(a).await, guest(a).await, guest(a).await, guest(a).await);
+    let (left, pardoned, erased) = (guest(a).await, guest(a).await, guest(a).await);
+    let banned = a.guest(Some("phone"), None).await.unwrap();
     let ban_of = |tokens: &IssuedTokens| (tokens.player.id, SanctionKind::Ban);
     let sanction = Sanction {
         reason: "spam".into(),
@@ -76,7 +77,10 @@ async fn a_node_writes_again_what_it_has_only_heard_of() {
     run(a, &GO_BACK).await;
 
     b.read_revocations(0).await.unwrap();
+    b.store.announce_loss();
     assert_eq!(next(b, &left).await, Err("unauthenticated"));
+    assert_eq!(next(b, &banned).await, Err("forbidden"));
+    assert_eq!(b.guest(Some("phone"), None).await.map_err(code), Err("forbidden"));
     assert_eq!((b.rewrite().await.unwrap(), a.rewrite().await.unwrap()), (5, 0));
     assert_eq!(next(a, &banned).await, Err("forbidden"));
     assert!(next(a, &pardoned).await.is_ok());
