@@ -255,6 +255,11 @@ impl Executor {
         self.control(match_id, ControlCommand::Saved { epoch, written });
     }
 
+    /// Has every saved match saved again, because the database has lost writes.
+    pub fn doubt_saves(&self) {
+        self.send_all(EachMatch::DoubtSaves);
+    }
+
     /// Starts a save of every match that changed since its last save. Returns how many those are.
     pub async fn save_all(&self) -> usize {
         let (begun, mut saves) = mpsc::unbounded_channel();

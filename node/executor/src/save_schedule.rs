@@ -70,6 +70,11 @@ impl SaveSchedule {
         self.began_ms = Some(now_ms + pause_ms.saturating_sub(self.every_ms));
     }
 
+    /// The store may have lost any save, also the one in progress. Another is due.
+    pub fn doubt(&mut self) {
+        (self.saved_event, self.under_way) = (0, self.under_way.and(Some(0)));
+    }
+
     /// The save has ended. If it was not written, another is due.
     pub fn ended(&mut self, written: bool) {
         if let Some(event_no) = self.under_way.take()
@@ -97,6 +102,17 @@ mod tests {
         saving.ended(true);
         assert!(!saving.is_due(9_000, 1), "nothing happened since");
         assert_eq!(saving.due_ms(2), Some(1_100));
+    }
+
+    #[test]
+    fn a_save_that_may_be_lost_is_due_again() {
+        let mut saving = SaveSchedule::new(1_000, 3);
+        saving.doubt();
+        assert!(saving.is_due(0, 3));
+        saving.began(100, 3);
+        saving.doubt();
+        saving.ended(true);
+        assert!(saving.is_due(1_100, 3));
     }
 
     #[test]

@@ -57,6 +57,9 @@ async fn after_lost_writes_matches_play_on_prizes_are_paid_once_and_the_span_is_
         output(&ana, id, |data| data["sum"] == 5).await;
     }
     let last_ms = number(url, "select now_ms from clock").await;
+    let idle = create_on(&cluster, "bank", 0).await;
+    let saves = format!("select count(*) from saves where match_id = '{idle}'");
+    eventually("it is saved", async || number(url, &saves).await == 1).await;
     win(10).await;
     Account::guest(cluster.node(1).client_address()).await;
 
@@ -73,6 +76,7 @@ async fn after_lost_writes_matches_play_on_prizes_are_paid_once_and_the_span_is_
     let gold = "select sum(value)::bigint from counters";
     eventually("the lost prize is paid", async || number(url, gold).await > 1).await;
     assert_eq!(number(url, gold).await, 11);
+    eventually("the idle match is saved again", async || number(url, &saves).await == 1).await;
     let recorded = "select count(*) from match_players join matches on id = match_id where status = 'ended'";
     assert_eq!(number(url, recorded).await, 2);
 

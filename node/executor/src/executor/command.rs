@@ -84,6 +84,8 @@ pub(super) enum EachMatch {
     Save {
         begun: mpsc::UnboundedSender<()>,
     },
+    /// The database may have lost the match's last save.
+    DoubtSaves,
     /// Store an image of the match, unless the receiver is gone. Nothing is sent: the channel closes when all matches are done.
     SaveImage {
         wanted: mpsc::UnboundedSender<()>,

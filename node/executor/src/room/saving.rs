@@ -112,6 +112,13 @@ impl Room {
         }
     }
 
+    /// The database has lost writes, so the match is saved again although nothing may have happened in it.
+    pub fn doubt_saves(&mut self) {
+        if let Some(saving) = &mut self.saving {
+            saving.doubt();
+        }
+    }
+
     /// Notes for operators how the current save has ended.
     pub fn note_saved(&mut self, now_ms: u64, written: bool) {
         let Some(mode) = &mut self.save_mode else { return };

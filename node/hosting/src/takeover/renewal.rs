@@ -43,6 +43,7 @@ pub async fn keep_lease(matches: Arc<Matches>, asked_ms: u64, lapsed: impl Fn(La
     matches.fence.open_until(lease.until_ms());
     context.spawn(pause::task::run(Arc::clone(&matches)));
     context.spawn(ask_witnesses(Arc::clone(&matches), Arc::clone(&support)));
+    context.spawn(save_after_losses(Arc::clone(&matches)));
     let mut input = Input::Wake;
     let mut effects = Vec::new();
     // While this node wrote to another primary, its lease may have run out on the present one.
@@ -73,6 +74,13 @@ pub async fn keep_lease(matches: Arc<Matches>, asked_ms: u64, lapsed: impl Fn(La
         if let (Input::Wake, Some(wake_ms)) = (input, lease.next_wake_ms()) {
             tokio::time::sleep(Duration::from_millis(wake_ms.saturating_sub(boot_ms()))).await;
         }
+    }
+}
+
+async fn save_after_losses(matches: Arc<Matches>) {
+    let mut losses = matches.context.store().losses();
+    while losses.changed().await.is_ok() {
+        matches.executor.doubt_saves();
     }
 }
 

@@ -134,6 +134,7 @@ impl Worker {
                     let _ = begun.send(());
                 }
             }
+            EachMatch::DoubtSaves => _ = self.step_room(slot, |room, _, _| room.doubt_saves()),
             EachMatch::SaveImage { wanted } => {
                 if !wanted.is_closed() {
                     self.finish_and_step(slot, |room, now_ms, out| room.save_last_image(now_ms, out));
