@@ -190,9 +190,24 @@ impl Gate {
 
     /// The statements that commit a transaction of this slot, if it is counted. They return the new count if it has written.
     pub(crate) fn counted_commit(&self, slot: usize) -> Option<String> {
-        let writer = self.writer.get().filter(|_| !is_inspecting())?;
-        let count = self.acknowledged.lock().counts.get(slot).copied().unwrap_or(0);
+        let (writer, count) = self.counter(slot)?;
         Some(format!("select raise_mark({writer}, {slot}, {count}); commit"))
+    }
+
+    /// Makes a statement that returns the rows which it writes raise the counter of this slot, if it is counted. Each row then has the new
+    /// count as `raised`. Also returns its next argument, after the `given` ones.
+    pub(crate) fn counted_statement(&self, slot: usize, sql: &str, given: usize) -> Option<(String, u64)> {
+        let ((writer, count), next) = (self.counter(slot)?, given + 1);
+        let raised = format!("(select raise_mark({writer}, {slot}, ${next})) as raised");
+        Some((
+            format!("with written as ({sql}) select *, {raised} from written"),
+            count,
+        ))
+    }
+
+    fn counter(&self, slot: usize) -> Option<(&str, u64)> {
+        let writer = self.writer.get().filter(|_| !is_inspecting())?;
+        Some((writer, self.acknowledged.lock().counts.get(slot).copied().unwrap_or(0)))
     }
 
     pub(crate) fn count(&self, slot: usize, commits: u64) {

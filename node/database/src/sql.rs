@@ -417,6 +417,18 @@ impl Database {
         }
     }
 
+    /// Runs one writing statement as [`Self::write_alone`] does, but raises a counter of the [`Gate`]. The statement must return the rows
+    /// that it writes, and may run twice.
+    pub async fn write_counted(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+        match self {
+            Self::Postgres(Server { pool, turns, .. }) if pool.sessions == Sessions::Dedicated => {
+                let rows = Checkout::write_counted(pool, turns, sql.postgres, postgres_arguments(args)?).await?;
+                Ok(rows.into_iter().map(Row::Postgres).collect())
+            }
+            Self::Postgres(_) | Self::Sqlite { .. } => self.write_alone(sql, args).await,
+        }
+    }
+
     /// Waits until another connection may transfer a whole component. On SQLite components are read from the disk and nobody waits.
     pub async fn large_permit(&self) -> Option<SemaphorePermit<'_>> {
         match self {

@@ -218,24 +218,29 @@ impl Store {
                 JobVerdict::Failed { error } => others.push((id, claim, 0, cause(error), true)),
             }
         }
-        self.write("claim_jobs", async |transaction| {
-            if !done.is_empty() {
-                transaction.change(&DELETE_DONE, vec![Arg::list(&done)]).await?;
-            }
-            if !others.is_empty() {
-                transaction.change(&REPORT, vec![Arg::list(&others)]).await?;
-            }
-            let mut claimed = Vec::new();
-            for (lane, count) in &turn.wanted {
-                let args = args![lane.as_str(), *count, turn.claim, turn.lease_ms];
-                for row in transaction.rows(&CLAIM, args).await? {
-                    claimed.push(job_row(&row)?);
+        let mut statements = Vec::new();
+        statements.extend((!done.is_empty()).then(|| (&DELETE_DONE, vec![Arg::list(&done)])));
+        statements.extend((!others.is_empty()).then(|| (&REPORT, vec![Arg::list(&others)])));
+        for (lane, count) in &turn.wanted {
+            statements.push((&CLAIM, args![lane.as_str(), *count, turn.claim, turn.lease_ms]));
+        }
+        // A turn that the database loses only repeats a job, so a lone statement needs no counter.
+        let rows = if statements.len() == 1 {
+            let (sql, args) = statements.remove(0);
+            self.write_alone("claim_jobs", sql, args).await?
+        } else {
+            let writing = self.write("claim_jobs", async |transaction| {
+                let mut rows = Vec::new();
+                for (sql, args) in statements {
+                    rows.extend(transaction.rows(sql, args).await?);
                 }
-            }
-            claimed.sort_by(|a, b| (a.due_at_ms, &a.id).cmp(&(b.due_at_ms, &b.id)));
-            Ok(claimed)
-        })
-        .await
+                Ok(rows)
+            });
+            writing.await?
+        };
+        let mut claimed: Vec<JobRow> = rows.iter().map(job_row).collect::<Result<_, _>>()?;
+        claimed.sort_by(|a, b| (a.due_at_ms, &a.id).cmp(&(b.due_at_ms, &b.id)));
+        Ok(claimed)
     }
 }
 

@@ -10,14 +10,15 @@ use rookery_protocol::MatchId;
 use serde_json::json;
 
 use super::by_clock::ENDLESS_MS;
-use super::matches::{MatchRow, MatchStatus, READ_MANY, match_row};
+use super::matches::{MatchRow, MatchStatus, READ_MANY, columns, match_row};
 use super::nodes::NodeLife;
-use super::sql::{Sql, args};
+use super::sql::{Arg, Row, Sql, args};
 use super::succession::{can_return, holds_lease, spared_list};
 use super::{Store, StoreError};
 
 /// Each row `[id, epoch, owner, generation, backup, generation]`, and the same five as they shall be. PostgreSQL locks the rows in the
-/// order of their ids, so that an owner and a backup that ask at the same time do not wait for each other.
+/// order of their ids, so that an owner and a backup that ask at the same time do not wait for each other. It returns those that
+/// it has changed.
 const SWAP: Sql = Sql {
     sqlite: "update matches set epoch = r.value ->> 6, owner = r.value ->> 7, owner_generation = r.value ->> 8,
                  backup = r.value ->> 9, backup_generation = r.value ->> 10
@@ -25,15 +26,19 @@ const SWAP: Sql = Sql {
              where matches.id = r.value ->> 0 and epoch = r.value ->> 1 and +owner = r.value ->> 2
                  and owner_generation = r.value ->> 3 and +backup is r.value ->> 4 and backup_generation is r.value ->> 5
                  and status = 'running'",
-    postgres: "with r as materialized (
-                   select m.id, a.v from (select v from jsonb_array_elements($1::jsonb) as a (v) order by v ->> 0) as a,
-                       lateral (select id from matches where id = a.v ->> 0 for no key update) as m)
-               update matches set epoch = (r.v ->> 6)::bigint, owner = r.v ->> 7, owner_generation = (r.v ->> 8)::bigint,
-                   backup = r.v ->> 9, backup_generation = (r.v ->> 10)::bigint
-               from r
-               where matches.id = r.id and matches.id = any (array(select id from r)) and epoch = (r.v ->> 1)::bigint and owner = r.v ->> 2
-                   and owner_generation = (r.v ->> 3)::bigint and backup is not distinct from r.v ->> 4
-                   and backup_generation is not distinct from (r.v ->> 5)::bigint and status = 'running'",
+    postgres: concat!(
+        "with r as materialized (
+             select l.id, a.v from (select v from jsonb_array_elements($1::jsonb) as a (v) order by v ->> 0) as a,
+                 lateral (select id from matches where id = a.v ->> 0 for no key update) as l)
+         update matches m set epoch = (r.v ->> 6)::bigint, owner = r.v ->> 7, owner_generation = (r.v ->> 8)::bigint,
+             backup = r.v ->> 9, backup_generation = (r.v ->> 10)::bigint
+         from r
+         where m.id = r.id and m.id = any (array(select id from r)) and epoch = (r.v ->> 1)::bigint and owner = r.v ->> 2
+             and owner_generation = (r.v ->> 3)::bigint and backup is not distinct from r.v ->> 4
+             and backup_generation is not distinct from (r.v ->> 5)::bigint and status = 'running'
+         returning ",
+        columns!()
+    ),
 };
 
 const BACKED_UP_BY: Sql = Sql::both(
@@ -135,9 +140,18 @@ impl Store {
     #[near]
     async fn write_swaps(&self, rows: String, ids: &[MatchId]) -> Result<BTreeMap<MatchId, MatchRow>, StoreError> {
         self.write("swap_owner", async |transaction| {
-            transaction.rows(&SWAP, args![rows]).await?;
-            let rows = transaction.rows(&READ_MANY, args![json!(ids).to_string()]).await?;
-            rows.iter().map(|row| match_row(row).map(|row| (row.id, row))).collect()
+            let mut swapped = by_id(&transaction.rows(&SWAP, args![rows]).await?)?;
+            let (mut found, mut others) = (BTreeMap::new(), Vec::new());
+            for id in ids {
+                match swapped.remove(id) {
+                    Some(row) => _ = found.insert(*id, row),
+                    None => others.push(id),
+                }
+            }
+            if !others.is_empty() {
+                found.extend(by_id(&transaction.rows(&READ_MANY, vec![Arg::list(others)]).await?)?);
+            }
+            Ok(found)
         })
         .await
     }
@@ -148,7 +162,7 @@ impl Store {
         let rows = self
             .read("read_match", &READ_MANY, args![json!(ids).to_string()])
             .await?;
-        rows.iter().map(|row| match_row(row).map(|row| (row.id, row))).collect()
+        by_id(&rows)
     }
 
     /// The live matches whose backup this life of a node is, and their epochs.
@@ -199,4 +213,8 @@ impl Store {
         })
         .await
     }
+}
+
+fn by_id(rows: &[Row]) -> Result<BTreeMap<MatchId, MatchRow>, StoreError> {
+    rows.iter().map(|row| match_row(row).map(|row| (row.id, row))).collect()
 }

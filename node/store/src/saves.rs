@@ -73,7 +73,7 @@ const READ: Sql =
 
 #[boxed]
 impl Store {
-    /// Saves these states in one transaction and returns the matches that were refused, because they belong to another
+    /// Saves these states all at once, and returns the matches that were refused, because they belong to another
     /// epoch or have a newer saved state.
     #[near]
     pub async fn save_matches(&self, saves: &[Save]) -> Result<BTreeSet<MatchId>, StoreError> {
@@ -94,14 +94,10 @@ impl Store {
                 part.len(),
             )
         }));
-        let written = self
-            .write("save_matches", async |transaction| {
-                let rows = transaction.rows(&WRITE, args![rows, bytes]).await?;
-                rows.iter()
-                    .map(|row| row.parse("match_id"))
-                    .collect::<Result<BTreeSet<MatchId>, _>>()
-            })
-            .await?;
+        let writing = Box::pin(self.inner.database.write_counted(&WRITE, args![rows, bytes]));
+        let rows = self.timed("save_matches", self.deadline(), writing).await?;
+        let written = rows.iter().map(|row| row.parse("match_id"));
+        let written: BTreeSet<MatchId> = written.collect::<Result<_, _>>()?;
         Ok(saves
             .iter()
             .map(|save| save.id)

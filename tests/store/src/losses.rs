@@ -120,3 +120,28 @@ async fn names_return_to_their_matches_whichever_node_writes_first() {
         assert_eq!(a.get_match(name).await.unwrap().map(|row| row.id), Some(second.id));
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
+async fn a_save_is_counted_if_it_is_written_and_fails_after_a_lost_commit() {
+    let place = Place::postgres().await;
+    let (store, _) = enrolled(&place, "a").await;
+    let id = store.create_match(new_match()).await.unwrap().id;
+    let save = |epoch, event| Save {
+        id,
+        epoch,
+        incarnation: 0,
+        event,
+        saved_by: "1".into(),
+        state: "state".into(),
+        part: "part".into(),
+    };
+    for (epoch, refused) in [(1, 0), (7, 1)] {
+        assert_eq!(store.save_matches(&[save(epoch, 1)]).await.unwrap().len(), refused);
+        assert_eq!(store.position().unwrap().commits, [2]);
+    }
+    run(&place, "update write_marks set commits = commits - 1").await;
+    store.save_matches(&[save(1, 2)]).await.unwrap_err();
+    assert_eq!(store.gate().unwrap().passage(), Passage::Held);
+    assert_eq!(place.open().await.read_save(id).await.unwrap().unwrap().event, 1);
+}

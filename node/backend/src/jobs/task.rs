@@ -23,6 +23,9 @@ use crate::Backend;
 /// The pause after a turn that got nothing: another node is claiming the same jobs, and may stall while it holds their locks.
 const OUTRUN_PAUSE: Duration = Duration::from_millis(20);
 
+/// How long lanes that were read are used again, while this node only reports jobs that are done.
+const LANES_FOR_MS: u64 = 1_000;
+
 /// How often failed jobs are counted, and old ones deleted.
 const UPKEEP_EVERY: Duration = Duration::from_secs(15);
 const SWEPT_AT_ONCE: u32 = 1_000;
@@ -33,6 +36,8 @@ struct Driver {
     peers: Peers,
     runner: Runner,
     attempts: JoinSet<(JobRow, Outcome)>,
+    /// When the lanes were read, unless this node knows of a change since.
+    lanes: Option<(u64, Vec<JobLane>)>,
 }
 
 /// Runs jobs on this node until it stops.
@@ -44,6 +49,7 @@ pub fn start(backend: &Arc<Backend>, member: &Arc<LocalMember>, peers: &Peers) {
         peers: peers.clone(),
         runner: Runner::new(rules(context.config())),
         attempts: JoinSet::new(),
+        lanes: None,
     };
     for endpoint in context.config().endpoints.by_name.keys() {
         context.metrics().webhook_attempts(endpoint, JobOutcome::Done);
@@ -93,9 +99,9 @@ impl Driver {
             let is_idle = self.attempts.is_empty() && wait == Duration::from_millis(POLL_MS);
             tokio::select! {
                 Some(joined) = self.attempts.join_next() => self.end(joined),
-                () = store.job_enqueued() => {}
-                () = tokio::time::sleep(wait), if !is_idle => {}
-                () = until_job_is_near(&store), if is_idle => {}
+                () = store.job_enqueued() => self.lanes = None,
+                () = tokio::time::sleep(wait), if !is_idle => self.lanes = None,
+                () = until_job_is_near(&store), if is_idle => self.lanes = None,
             }
         }
     }
@@ -112,6 +118,9 @@ impl Driver {
             Next::Turn(turn) => turn,
             Next::Wait { ms } => return Ok(Some(Duration::from_millis(ms))),
         };
+        if !turn.wanted.is_empty() || turn.reports.iter().any(|report| report.verdict != JobVerdict::Done) {
+            self.lanes = None;
+        }
         let claimed = context.store().turn_jobs(&turn).await?;
         let is_outrun = claimed.is_empty() && turn.reports.is_empty();
         for job in self.runner.turned(asked_ms, &turn, claimed) {
@@ -130,9 +139,21 @@ impl Driver {
     }
 
     /// The lanes that this node may claim from. A node that is leaving only finishes what it has begun.
-    async fn lanes(&self) -> Result<Vec<JobLane>, StoreError> {
+    async fn lanes(&mut self) -> Result<Vec<JobLane>, StoreError> {
         let context = &self.backend.context;
-        let lanes = context.store().job_lanes().await?;
+        let known = self
+            .lanes
+            .take_if(|(read_ms, _)| context.now_ms() < *read_ms + LANES_FOR_MS);
+        let (read_ms, lanes) = self.lanes.insert(match known {
+            Some(known) => known,
+            None => context
+                .store()
+                .job_lanes()
+                .await
+                .map(|lanes| (context.now_ms(), lanes))?,
+        });
+        let (age_ms, mut lanes) = ((context.now_ms() - *read_ms) as i64, lanes.clone());
+        lanes.iter_mut().for_each(|lane| lane.due_in_ms -= age_ms);
         let late_ms = lanes.iter().map(|lane| -lane.due_in_ms).fold(0, i64::max);
         context.metrics().jobs_late_s.set(late_ms / 1_000);
         Ok(if self.member.draining().is_ordered() {

@@ -11,6 +11,10 @@ use rookery_store::StoreError;
 /// The pause before each pass over the changes. Reads add up those that wait, so it is short.
 const FOLD_AFTER: Duration = Duration::from_millis(250);
 
+/// The further pause after a pass with few changes, which cost reads less than a pass costs the database.
+const FEW_MOVES: u64 = 50;
+const FOLD_FEW_AFTER: Duration = Duration::from_secs(1);
+
 /// How often a node looks for changes and bans that another one has left behind.
 const LOOK_EVERY: Duration = Duration::from_secs(30);
 
@@ -26,8 +30,13 @@ pub(super) async fn fold(context: Arc<NodeContext>) {
         // The pass covers everything that has been written so far.
         news = news.resubscribe();
         let pause = match fold_once(&context).await {
-            Ok(Duration::ZERO) => continue,
-            Ok(pause) => pause,
+            Ok((Duration::ZERO, moves)) => {
+                if (1..FEW_MOVES).contains(&moves) {
+                    tokio::time::sleep(FOLD_FEW_AFTER).await;
+                }
+                continue;
+            }
+            Ok((pause, _)) => pause,
             Err(error) => {
                 tracing::debug!(
                     error = &error as &dyn std::error::Error,
@@ -41,21 +50,22 @@ pub(super) async fn fold(context: Arc<NodeContext>) {
     }
 }
 
-/// Makes one pass over the changes, and settles bans that are due. Returns how long the next pass can wait: not at all after any work.
-async fn fold_once(context: &NodeContext) -> Result<Duration, StoreError> {
+/// Makes one pass over the changes, and settles bans that are due. Returns how long the next pass can wait, which is not at all after
+/// any work, and the number of changes.
+async fn fold_once(context: &NodeContext) -> Result<(Duration, u64), StoreError> {
     let work = context.store().board_work().await?;
-    let mut next = work.has_moves.then(Vec::new);
+    let (mut next, mut moves) = (work.has_moves.then(Vec::new), 0);
     while let Some(from) = next {
         let folded = context.store().fold_moves(&from).await?;
         context.metrics().leaderboard_changes.inc_by(folded.moves);
-        next = folded.next;
+        (next, moves) = (folded.next, moves + folded.moves);
     }
     let has_settled = work.bans_due_in == Some(Duration::ZERO) && context.store().settle_due_bans().await?;
     if work.has_moves || has_settled {
-        return Ok(Duration::ZERO);
+        return Ok((Duration::ZERO, moves));
     }
     let next_ban = work.bans_due_in.filter(|due_in| !due_in.is_zero());
-    Ok(next_ban.map_or(LOOK_EVERY, |due_in| due_in.min(LOOK_EVERY)))
+    Ok((next_ban.map_or(LOOK_EVERY, |due_in| due_in.min(LOOK_EVERY)), 0))
 }
 
 pub(super) async fn sweep(context: Arc<NodeContext>) {

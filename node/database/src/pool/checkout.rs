@@ -6,7 +6,7 @@ use std::time::Instant;
 use futures_util::TryStreamExt;
 use rookery_base::share::Place;
 use sqlx::postgres::{PgArguments, PgRow};
-use sqlx::{AssertSqlSafe, Either, Execute, Executor, PgConnection, Postgres, Row};
+use sqlx::{Arguments, AssertSqlSafe, Either, Execute, Executor, PgConnection, Postgres, Row};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::{Pool, Sessions, Slot, recovery, timeouts};
@@ -76,6 +76,38 @@ impl Checkout {
         let (rows, _) = checkout.statement(sql, args).await?;
         checkout.finish();
         Ok(rows)
+    }
+
+    /// Runs a writing statement by itself and counts it, on a dedicated session. It must return what it writes, and may be repeated.
+    pub(crate) async fn write_counted(
+        pool: &Arc<Pool>,
+        turns: &Turns,
+        sql: &'static str,
+        args: PgArguments,
+    ) -> Result<Vec<PgRow>, StoreError> {
+        let mut spare = pool.size;
+        loop {
+            let (mut checkout, was_open) = Self::take(pool, turns).await?;
+            checkout.prepare_to_commit().await?;
+            let (number, mut args) = (checkout.slot().number, args.clone());
+            let answer = match pool.gate.counted_statement(number, sql, args.len()) {
+                Some((sql, count)) => {
+                    args.add(count as i64).map_err(sqlx::Error::Encode)?;
+                    checkout.send(sqlx::query_with(AssertSqlSafe(sql), args)).await
+                }
+                None => checkout.statement(sql, args).await,
+            };
+            match answer {
+                Err(_) if was_open && spare > 0 && checkout.slot().open.is_none() => spare -= 1,
+                answer => {
+                    let (rows, _) = answer?;
+                    let raised = rows.first().and_then(|row| row.try_get::<i64, _>("raised").ok());
+                    raised.inspect(|commits| pool.gate.count(number, *commits as u64));
+                    checkout.finish();
+                    return Ok(rows);
+                }
+            }
+        }
     }
 
     pub(crate) async fn statement(&mut self, sql: &'static str, args: PgArguments) -> Result<Answer, StoreError> {
