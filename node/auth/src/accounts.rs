@@ -406,6 +406,9 @@ impl Accounts {
         }
         check_password(password)?;
         let mut accounts = self.accounts_named(name).await?;
+        if accounts.is_empty() && self.store.await_lost_sign_ins().await {
+            accounts = self.accounts_named(name).await?;
+        }
         accounts.dedup_by_key(|account| account.player.id);
         if accounts.is_empty() {
             // Takes as long as for an existing account, so that the time does not reveal which names exist.

@@ -51,6 +51,15 @@ pub enum Passage {
     Refused(&'static str),
 }
 
+/// Whether a lone statement raises a counter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Counting {
+    /// Its loss does no harm, or shows otherwise.
+    Uncounted,
+    /// It must return the rows that it writes.
+    Counted,
+}
+
 #[derive(Debug, Default)]
 struct State {
     passage: Passage,

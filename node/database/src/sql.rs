@@ -16,7 +16,7 @@ use sqlx::{Arguments, Connection as _, Decode, Postgres, Row as _, Sqlite, Sqlit
 use tokio::sync::{Mutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
 
 use super::StoreError;
-use super::gate::Gate;
+use super::gate::{Counting, Gate};
 use super::job_bell::{JobBell, JobHub};
 use super::pool::{Checkout, Pool, Sessions, timeouts};
 use super::turns::{SqliteTurns, Turns};
@@ -403,29 +403,16 @@ impl Database {
         }
     }
 
-    /// Runs one writing statement, if possible without `begin` and `commit`. Then it holds no lock while an answer travels, and raises no
-    /// counter of the [`Gate`].
-    pub async fn write_alone(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
+    /// Runs one writing statement, if possible without `begin` and `commit`. Then it holds no lock while an answer travels.
+    pub async fn write_alone(&self, sql: &Sql, args: Vec<Arg>, counting: Counting) -> Result<Vec<Row>, StoreError> {
         match self {
             Self::Postgres(Server { pool, turns, .. }) if pool.sessions == Sessions::Dedicated => {
-                let rows = Checkout::write(pool, turns, sql.postgres, postgres_arguments(args)?).await?;
+                let rows = Checkout::write(pool, turns, (sql.postgres, counting), postgres_arguments(args)?).await?;
                 Ok(rows.into_iter().map(Row::Postgres).collect())
             }
             Self::Postgres(_) | Self::Sqlite { .. } => {
                 transact(self, async |transaction| transaction.rows(sql, args).await).await
             }
-        }
-    }
-
-    /// Runs one writing statement as [`Self::write_alone`] does, but raises a counter of the [`Gate`]. The statement must return the rows
-    /// that it writes, and may run twice.
-    pub async fn write_counted(&self, sql: &Sql, args: Vec<Arg>) -> Result<Vec<Row>, StoreError> {
-        match self {
-            Self::Postgres(Server { pool, turns, .. }) if pool.sessions == Sessions::Dedicated => {
-                let rows = Checkout::write_counted(pool, turns, sql.postgres, postgres_arguments(args)?).await?;
-                Ok(rows.into_iter().map(Row::Postgres).collect())
-            }
-            Self::Postgres(_) | Self::Sqlite { .. } => self.write_alone(sql, args).await,
         }
     }
 

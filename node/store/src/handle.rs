@@ -9,6 +9,7 @@ use rookery_base::share::{self, Lane, in_lane};
 use rookery_boxed::boxed;
 use rookery_database::batch::Queue;
 use rookery_database::clock::DatabaseClock;
+use rookery_database::gate::Counting;
 use rookery_database::health::{Health, ping, watch_database};
 use rookery_database::sql::{self, Database, Sql, Transaction, transact};
 use rookery_database::{Observe, StoreError, StoreOptions, connect, deadline, migrate, queue_deadline, text, timed};
@@ -242,15 +243,15 @@ impl Store {
         self.timed(operation, self.deadline(), rows).await
     }
 
-    /// Runs one writing statement, on PostgreSQL without `begin` and `commit`. For periodic writes that do no harm if they arrive after
-    /// the caller has given up: no rollback takes them back.
+    /// Runs one writing statement, on PostgreSQL without `begin` and `commit`. For writes that do no harm if the database loses them,
+    /// or if they arrive after the caller has given up: no rollback takes them back.
     pub(crate) async fn write_alone(
         &self,
         operation: &'static str,
         sql: &Sql,
         args: Vec<sql::Arg>,
     ) -> Result<Vec<sql::Row>, StoreError> {
-        let rows = Box::pin(self.inner.database.write_alone(sql, args));
+        let rows = Box::pin(self.inner.database.write_alone(sql, args, Counting::Uncounted));
         self.timed(operation, self.deadline(), rows).await
     }
 

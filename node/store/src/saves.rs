@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use rookery_boxed::boxed;
+use rookery_database::gate::Counting;
 use rookery_protocol::MatchId;
 use serde::{Deserialize, Serialize};
 
@@ -94,7 +95,11 @@ impl Store {
                 part.len(),
             )
         }));
-        let writing = Box::pin(self.inner.database.write_counted(&WRITE, args![rows, bytes]));
+        let writing = Box::pin(
+            self.inner
+                .database
+                .write_alone(&WRITE, args![rows, bytes], Counting::Counted),
+        );
         let rows = self.timed("save_matches", self.deadline(), writing).await?;
         let written = rows.iter().map(|row| row.parse("match_id"));
         let written: BTreeSet<MatchId> = written.collect::<Result<_, _>>()?;

@@ -11,7 +11,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::{Pool, Sessions, Slot, recovery, timeouts};
 use crate::StoreError;
-use crate::gate::{MARK_BEHIND, instance};
+use crate::gate::{Counting, MARK_BEHIND, instance};
 use crate::timing::progress;
 use crate::turns::Turns;
 
@@ -68,46 +68,26 @@ impl Checkout {
     pub(crate) async fn write(
         pool: &Arc<Pool>,
         turns: &Turns,
-        sql: &'static str,
-        args: PgArguments,
+        (sql, counting): (&'static str, Counting),
+        mut args: PgArguments,
     ) -> Result<Vec<PgRow>, StoreError> {
         let (mut checkout, _) = Self::take(pool, turns).await?;
         checkout.prepare_to_commit().await?;
-        let (rows, _) = checkout.statement(sql, args).await?;
+        let number = checkout.slot().number;
+        let counted = (counting == Counting::Counted).then(|| pool.gate.counted_statement(number, sql, args.len()));
+        let rows = match counted.flatten() {
+            Some((sql, count)) => {
+                args.add(count as i64).map_err(sqlx::Error::Encode)?;
+                let (rows, _) = checkout.send(sqlx::query_with(AssertSqlSafe(sql), args)).await?;
+                if let Some(row) = rows.first() {
+                    pool.gate.count(number, row.try_get::<i64, _>("raised")? as u64);
+                }
+                rows
+            }
+            None => checkout.statement(sql, args).await?.0,
+        };
         checkout.finish();
         Ok(rows)
-    }
-
-    /// Runs a writing statement by itself and counts it, on a dedicated session. It must return what it writes, and may be repeated.
-    pub(crate) async fn write_counted(
-        pool: &Arc<Pool>,
-        turns: &Turns,
-        sql: &'static str,
-        args: PgArguments,
-    ) -> Result<Vec<PgRow>, StoreError> {
-        let mut spare = pool.size;
-        loop {
-            let (mut checkout, was_open) = Self::take(pool, turns).await?;
-            checkout.prepare_to_commit().await?;
-            let (number, mut args) = (checkout.slot().number, args.clone());
-            let answer = match pool.gate.counted_statement(number, sql, args.len()) {
-                Some((sql, count)) => {
-                    args.add(count as i64).map_err(sqlx::Error::Encode)?;
-                    checkout.send(sqlx::query_with(AssertSqlSafe(sql), args)).await
-                }
-                None => checkout.statement(sql, args).await,
-            };
-            match answer {
-                Err(_) if was_open && spare > 0 && checkout.slot().open.is_none() => spare -= 1,
-                answer => {
-                    let (rows, _) = answer?;
-                    let raised = rows.first().and_then(|row| row.try_get::<i64, _>("raised").ok());
-                    raised.inspect(|commits| pool.gate.count(number, *commits as u64));
-                    checkout.finish();
-                    return Ok(rows);
-                }
-            }
-        }
     }
 
     pub(crate) async fn statement(&mut self, sql: &'static str, args: PgArguments) -> Result<Answer, StoreError> {

@@ -110,7 +110,12 @@ impl Held {
 
     pub(super) fn hold(&mut self, row: MatchRow) {
         let before = self.live.remove(&row.id);
-        let before = before.map(|held| (held.names, held.released, held.players));
+        let before = before.map(|mut held| {
+            // Under another owner the match may claim them again.
+            held.released
+                .retain(|_| held.row.configuration.owner == row.configuration.owner);
+            (held.names, held.released, held.players)
+        });
         let (names, released, players) = before.unwrap_or_default();
         self.live.insert(
             row.id,
@@ -169,6 +174,18 @@ impl Held {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn releases_are_forgotten_when_the_owner_changes() {
+        let (mut held, mut row) = (Held::default(), MatchRow::of_tests());
+        held.hold(row.clone());
+        held.live.get_mut(&row.id).unwrap().release("throne");
+        held.hold(row.clone());
+        assert_eq!(held.live[&row.id].released, ["throne"]);
+        row.configuration.owner.generation += 1;
+        held.hold(row.clone());
+        assert!(held.live[&row.id].released.is_empty());
+    }
 
     #[test]
     fn an_end_outlasts_a_long_outage_but_not_its_record() {
