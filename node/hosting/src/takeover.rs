@@ -21,6 +21,7 @@
 //!   never saved are lost when the lease is over.
 //!
 //! No match is marked as lost while the whole region of its nodes is silent (`LocalMember::spared`), since it may be playing on.
+//! A `stored` match with a backup waits for such a region too, for three minutes.
 //!
 //! The statement that takes matches over locks the rows of the nodes whose leases are over. So on PostgreSQL a renewal
 //! comes before it or after it, and a returning owner reads final rows. After a doubt about the database's clock, an

@@ -74,6 +74,8 @@ const ANY_DEAD_PAIR: Sql = Sql::both(concat!(
     " limit 1"
 ));
 
+/// A spared pair may have announced wins whose commits wait, and to restore its match would undo them. But its region may also be gone for
+/// good, so a `stored` match waits for three minutes only.
 macro_rules! dissolve {
     ($lock:literal, $spared:literal) => {
         concat!(
@@ -86,9 +88,9 @@ macro_rules! dissolve {
             can_return!(),
             " then (select now_ms from clock) end",
             both_are_over!(),
-            " and (",
-            can_return!(),
-            " or owner || ' ' || owner_generation not in (",
+            " and (status = 'starting' or kind = 'zone' or durability = 'stored' and not exists (
+                   select 1 from nodes n where n.name = owner and n.renewed_at > (select now_ms from clock) - 180000)
+               or owner || ' ' || owner_generation not in (",
             $spared,
             ") and backup || ' ' || backup_generation not in (",
             $spared,
@@ -180,7 +182,8 @@ impl Store {
         self.dissolve_dead_pairs_except(lease_ms, &[]).await
     }
 
-    /// Does what [`Store::dissolve_dead_pairs`] does, but loses no match of which one of these lives is the owner or the backup.
+    /// Does what [`Store::dissolve_dead_pairs`] does, but spares the matches of which one of these lives is the owner or the backup. Zones
+    /// are not spared, and `stored` matches only for three minutes.
     #[near]
     pub async fn dissolve_dead_pairs_except(
         &self,

@@ -8,6 +8,7 @@ use super::*;
 suite! {
     of_an_owner_and_its_backup_that_swap_many_rows_at_once_one_wins_each,
     a_third_node_changes_a_pair_only_when_both_are_over,
+    a_stored_match_waits_three_minutes_for_a_spared_pair,
     recordings_are_bounded_and_go_with_their_match,
     a_log_keeps_its_newest_lines_as_they_were_and_goes_with_its_match,
 }
@@ -103,6 +104,28 @@ async fn a_third_node_changes_a_pair_only_when_both_are_over(place: &Place) {
         taken.iter().map(|row| (row.id, row.incarnation)).collect::<Vec<_>>(),
         [(saved, 1)]
     );
+}
+
+async fn a_stored_match_waits_three_minutes_for_a_spared_pair(place: &Place) {
+    const FALL_SILENT: Sql = Sql::both("update nodes set renewed_at = (select now_ms from clock) - $1");
+    let store = place.open().await;
+    let lives = [
+        node("a", register(&store, "a").await),
+        node("b", register(&store, "b").await),
+    ];
+    let ids = [
+        pair(&store, Durability::Replicated, &lives[0], &lives[1]).await,
+        pair(&store, Durability::Stored, &lives[0], &lives[1]).await,
+    ];
+    tokio::time::sleep(Duration::from_millis(50)).await;
+    for (silent_ms, are_pairs) in [(170_000_u64, [true, true]), (190_000, [true, false])] {
+        let mut transaction = store.database().begin().await.unwrap();
+        transaction.change(&FALL_SILENT, args![silent_ms]).await.unwrap();
+        transaction.commit().await.unwrap();
+        assert_eq!(store.dissolve_dead_pairs_except(10, &lives).await.unwrap(), []);
+        let rows = store.read_matches(&ids).await.unwrap();
+        assert_eq!(ids.map(|id| rows[&id].configuration.backup.is_some()), are_pairs);
+    }
 }
 
 async fn recordings_are_bounded_and_go_with_their_match(place: &Place) {

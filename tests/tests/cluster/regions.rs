@@ -177,6 +177,10 @@ async fn the_wins_of_a_region_that_is_cut_off_are_paid_afterwards() {
             games.push((player, id));
         }
     }
+    publish_bank(&cluster, "stored").await;
+    let dealer = cluster.node(3).guest(Encoding::Json).await;
+    let table = dealer.create("stored").await;
+    dealer.join(&table).await.unwrap();
     let mut two_nodes_have = async |condition| {
         let count = format!("select count(*) from nodes where name > 'node-3' and {condition}");
         let began = Instant::now();
@@ -189,6 +193,7 @@ async fn the_wins_of_a_region_that_is_cut_off_are_paid_afterwards() {
 
     world.ocean.set(Some(Trouble::Silent));
     world.relays.partition(&[&[0, 1, 2], &[3, 4]]);
+    dealer.send(&table, 1, json!({"key": "round", "gold": 7})).await;
     two_nodes_have("given_up_at is not null").await;
     metric_becomes(&cluster, 3, "rookery_cut_off", 1.0).await;
     assert_eq!(cluster.ops(3).get_text("/readyz").await.unwrap().0, 503);
@@ -220,6 +225,12 @@ async fn the_wins_of_a_region_that_is_cut_off_are_paid_afterwards() {
         }
     }
     assert_eq!(sql.number("select count(*) from ledger where amount = 5").await, 4);
+    let rounds = "select count(*) from ledger where amount = 7";
+    eventually("the round of the stored match is paid", async || {
+        SqlConnection::open(world.database.url()).await.number(rounds).await == 1
+    })
+    .await;
+    assert_eq!(sql.number("select max(incarnation) from matches").await, 0);
     metric_becomes(&cluster, 3, "rookery_cut_off", 0.0).await;
     metric_becomes(&cluster, 3, "rookery_match_ends_overdue", 0.0).await;
 }
