@@ -12,6 +12,7 @@ use rookery_protocol::client::ServerMessage;
 use rookery_protocol::{PlayerId, TicketId};
 use rookery_session::listener::Listener;
 use rookery_store::StoreError;
+use tokio::sync::watch::Receiver;
 use tokio::time::Instant;
 
 use super::Matchmaker;
@@ -42,7 +43,7 @@ impl Matchmaker {
             let players = self.changes.take(PLAYERS_MAX);
             let read = retry::while_needed(
                 || Instant::now() < report_at,
-                || self.read_tickets(&players),
+                || self.read_tickets(&players, &losses),
                 |error| {
                     tracing::debug!(
                         error = error as &dyn std::error::Error,
@@ -54,7 +55,7 @@ impl Matchmaker {
                 Ok(Some(())) => {}
                 // The next report is due, and comes first.
                 Ok(None) => self.changes.add(players),
-                Err(_) => self.read_singly(&players).await,
+                Err(_) => self.read_singly(&players, &losses).await,
             }
         }
     }
@@ -96,9 +97,9 @@ impl Matchmaker {
     }
 
     /// Reads each player by themselves, because a row of one of them cannot be read.
-    async fn read_singly(&self, players: &[PlayerId]) {
+    async fn read_singly(&self, players: &[PlayerId], losses: &Receiver<u64>) {
         for player in players {
-            if let Err(error) = self.read_tickets(&[*player]).await {
+            if let Err(error) = self.read_tickets(&[*player], losses).await {
                 let error = &error as &dyn std::error::Error;
                 tracing::warn!(%player, error, "the tickets of a player cannot be read");
             }
@@ -106,7 +107,7 @@ impl Matchmaker {
     }
 
     /// Writes which tickets were used, reads those of these players, and sends what is new.
-    async fn read_tickets(&self, players: &[PlayerId]) -> Result<(), StoreError> {
+    async fn read_tickets(&self, players: &[PlayerId], losses: &Receiver<u64>) -> Result<(), StoreError> {
         let used = std::mem::take(&mut *self.used_tickets());
         if !used.is_empty()
             && let Err(error) = self.context.store().use_tickets(&used).await
@@ -118,6 +119,10 @@ impl Matchmaker {
             return Ok(());
         }
         let rows = self.context.store().tickets_of(players).await?;
+        // These rows would make lost tickets look used. `follow_loss` comes first, and has them read again.
+        if losses.has_changed().unwrap_or(false) {
+            return Ok(());
+        }
         let mut out = Vec::new();
         self.notifications().update(players, &rows, &mut out);
         let mut expired: Vec<TicketId> = Vec::new();
