@@ -58,6 +58,9 @@ async fn after_lost_writes_matches_play_on_prizes_are_paid_once_and_the_span_is_
     }
     let last_ms = number(url, "select now_ms from clock").await;
     let idle = create_on(&cluster, "bank", 0).await;
+    // An empty match would end after a minute, and be saved for that reason.
+    ana.join(&idle).await.unwrap();
+    tokio::time::sleep(std::time::Duration::from_millis(2_500)).await;
     let saves = format!("select count(*) from saves where match_id = '{idle}'");
     eventually("it is saved", async || number(url, &saves).await == 1).await;
     win(10).await;

@@ -4,7 +4,7 @@
 
 use std::collections::HashSet;
 use std::net::IpAddr;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use axum::http::HeaderMap;
 use rookery_boxed::boxed;
@@ -20,6 +20,9 @@ use super::{Accounts, OpenPolicy, unix_s};
 
 /// The most players whose sessions wait to be noted. Those beyond it are noted with all others within an hour.
 const SEEN_MAX: usize = 100_000;
+
+/// How long after a loss the store may lack a ban. Nodes that are short of CPU take long to write it again.
+const BANS_DOUBTED_FOR: Duration = Duration::from_secs(10 * 60);
 
 /// The refusal that a banned player gets.
 pub fn banned(reason: &str, until_ms: Option<u64>) -> Refusal {
@@ -83,7 +86,8 @@ impl Accounts {
 
     /// Refuses a player whose ban the store may have lost. At other times the store decides, since a lifted ban takes seconds to get here.
     pub(super) fn unless_ban_is_lost(&self, player: PlayerId) -> Result<(), AuthError> {
-        refuse(self.barred(player).filter(|_| self.store.may_lack_sign_ins()))
+        let may_be_lost = || self.store.may_lack_sign_ins() || !self.store.losses_within(BANS_DOUBTED_FOR).is_empty();
+        refuse(self.barred(player).filter(|_| may_be_lost()))
     }
 
     /// Asks the store, before anything is written for a sign-in.
