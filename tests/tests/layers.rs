@@ -175,6 +175,24 @@ fn every_crate_is_tested_with_the_same_features() {
 }
 
 #[test]
+fn no_test_stands_in_a_library_whose_tests_are_off() {
+    for member in members() {
+        if manifest(&member).get("lib").and_then(|lib| lib.get("test")?.as_bool()) != Some(false) {
+            continue;
+        }
+        for file in rust_files(&path(&member).join("src")) {
+            let text = std::fs::read_to_string(&file).unwrap();
+            let has_tests = text.contains("#[test]") || text.contains("#[tokio::test");
+            assert!(
+                !has_tests,
+                "the tests of {} never run: {member} has `test = false`",
+                file.display()
+            );
+        }
+    }
+}
+
+#[test]
 fn only_the_platform_knows_the_system() {
     let marks = [
         "target_os",
