@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
 
 use super::StoreError;
-use super::clock_watch::{ClockWatch, Reading};
+use super::clock_watch::{ClockWatch, Reading, is_routine};
 use super::sql::Row;
 
 /// The database's clock as this node sees it.
@@ -14,8 +14,8 @@ pub struct DatabaseClock {
 }
 
 impl DatabaseClock {
-    /// Records a row with `now_ms` that was requested at `asked_ms` and has just arrived. True if the clock has stepped.
-    pub fn read(&self, asked_ms: u64, row: &Row) -> Result<bool, StoreError> {
+    /// Records a row with `now_ms` that was requested at `asked_ms` and has just arrived.
+    pub fn read(&self, asked_ms: u64, row: &Row) -> Result<(), StoreError> {
         let reading = Reading {
             asked_ms,
             answered_ms: boot_ms(),
@@ -27,8 +27,14 @@ impl DatabaseClock {
                 by_ms,
                 "the database's clock stepped: for some seconds nothing is taken over, until all nodes have renewed their leases"
             );
+            if !is_routine(by_ms) {
+                tracing::warn!(
+                    by_ms,
+                    "the database's clock may be wrong: old rows are not deleted for an hour; check the clock before then"
+                );
+            }
         }
-        Ok(step.is_some())
+        Ok(())
     }
 
     pub fn interrupt(&self) {

@@ -15,6 +15,13 @@ use std::collections::VecDeque;
 /// 2.5 s, so no live node loses it by a step below six seconds. The limit is lower for the sake of those near the end of their lease.
 const PART_MS: i64 = 500;
 
+/// A larger step may mean that the clock is wrong. Smaller ones are routine where a time service corrects a virtual machine, and must
+/// not keep old rows for ever. Each of them can delete a row this much early.
+pub const ROUTINE_STEP_MS: u64 = 60_000;
+
+/// How long the clock may be wrong after a larger step. Deleted rows do not come back, so operators get this long to correct it.
+const DOUBTED_MS: u64 = 3_600_000;
+
 /// Older readings are not compared any more, except for the last one.
 const COMPARED_MS: u64 = 10_000;
 
@@ -46,6 +53,7 @@ pub struct ClockWatch {
     /// Since when the readings agree, without a gap.
     steady_since_ms: Option<u64>,
     stepped_at_ms: Option<u64>,
+    doubted_until_ms: u64,
     steps: u64,
 }
 
@@ -61,6 +69,9 @@ impl ClockWatch {
             self.readings.clear();
             self.steady_since_ms = None;
             self.stepped_at_ms = Some(reading.answered_ms);
+            if !is_routine(step) {
+                self.doubted_until_ms = reading.answered_ms + DOUBTED_MS;
+            }
             self.steps += 1;
             self.keep(reading);
             return Some(step);
@@ -91,6 +102,11 @@ impl ClockWatch {
     pub fn stepped_within(&self, now_ms: u64, within_ms: u64) -> bool {
         self.stepped_at_ms
             .is_some_and(|stepped_at_ms| now_ms < stepped_at_ms.saturating_add(within_ms))
+    }
+
+    /// Whether the clock may be so wrong that nothing must be deleted for its age.
+    pub fn may_be_wrong(&self, now_ms: u64) -> bool {
+        now_ms < self.doubted_until_ms
     }
 
     /// The earliest and the latest time that the database's clock may show now. None without a reading.
@@ -128,6 +144,11 @@ impl ClockWatch {
             self.readings.pop_front();
         }
     }
+}
+
+/// Whether deletions go on after a step of this size.
+pub(crate) fn is_routine(step_ms: i64) -> bool {
+    step_ms.unsigned_abs() <= ROUTINE_STEP_MS
 }
 
 /// By how much the database's clock moved against ours between two readings, if it certainly did: the time that an
@@ -221,6 +242,24 @@ mod tests {
             assert_eq!(world.watch.steps(), 1);
             assert!(world.watch.stepped_within(world.now_ms, 60_000));
             assert!(!world.watch.stepped_within(world.now_ms, 5_000));
+        }
+    }
+
+    #[test]
+    fn only_a_large_step_stops_deletions_and_small_ones_do_not_change_for_how_long() {
+        for sign in [1, -1] {
+            let mut world = World::new();
+            let mut is_doubted_after = |by_ms: i64| {
+                world.run(60);
+                world.database_ms += sign * by_ms;
+                assert!(world.read(0).is_some());
+                world.watch.may_be_wrong(world.now_ms)
+            };
+            assert!(!is_doubted_after(1_847) && !is_doubted_after(59_990));
+            assert!(is_doubted_after(60_010));
+            for minute in 1..=120 {
+                assert_eq!(is_doubted_after(2_000), minute < 60, "{minute}");
+            }
         }
     }
 

@@ -1,4 +1,4 @@
-//! Prevents that anybody loses a lease because the database's clock stepped. [`rookery_database::clock`] knows when to trust it.
+//! Prevents that anybody loses a lease or a row because the database's clock stepped. [`rookery_database::clock`] knows when to trust it.
 
 use std::time::Duration;
 
@@ -13,10 +13,6 @@ pub(super) const ENDLESS_MS: u64 = 1 << 61;
 /// How long nothing expires after a step of the clock, so that everybody who is alive can renew first: members of
 /// parties and tickets are renewed every 5 s.
 pub(super) const EXPIRY_PAUSE: Duration = Duration::from_secs(10);
-
-/// How long nothing is deleted for its age after a step of the clock. Deleted rows do not come back, so operators get
-/// this long to correct a wrong clock.
-pub(super) const DELETION_PAUSE: Duration = Duration::from_secs(3_600);
 
 const NOW: Sql = Sql::both("select now_ms from clock");
 
@@ -54,6 +50,11 @@ impl Store {
             .stepped_within(boot_ms(), within.as_millis() as u64)
     }
 
+    /// Whether the database's clock has lately stepped so far that the age of rows is in doubt.
+    pub(super) fn clock_may_be_wrong(&self) -> bool {
+        self.inner.clock.watch().may_be_wrong(boot_ms())
+    }
+
     /// Records a row with `now_ms` that was requested at `asked_ms`. True if the clock has stepped since
     /// [`Store::clock_steps_total`] was `steps`, whichever task was the first to see it.
     #[doc(hidden)]
@@ -80,7 +81,7 @@ impl Store {
         .await
     }
 
-    /// Runs a writing transaction that takes or deletes something because its time is over. For `pause` after a step of the database's
+    /// Runs a writing transaction that takes something because it was not renewed in time. For `pause` after a step of the database's
     /// clock it does nothing. If the clock is found to have stepped during the transaction, it is rolled back.
     pub(super) async fn write_by_clock<T, F>(
         &self,
@@ -93,7 +94,31 @@ impl Store {
         F: AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,
     {
         let steps = self.clock_steps_total();
-        if self.clock_stepped_within(pause) {
+        let is_doubted = || self.clock_steps_total() != steps || self.clock_stepped_within(pause);
+        self.write_unless(operation, is_doubted, work).await
+    }
+
+    /// Runs a writing transaction that deletes something for its age. It does nothing while the database's clock may be wrong.
+    pub(super) async fn write_by_age<T, F>(&self, operation: &'static str, work: F) -> Result<T, StoreError>
+    where
+        T: Default,
+        F: AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,
+    {
+        self.write_unless(operation, || self.clock_may_be_wrong(), work).await
+    }
+
+    /// Asks `is_doubted` before the transaction, and again after a reading of the clock at its end.
+    async fn write_unless<T, F>(
+        &self,
+        operation: &'static str,
+        is_doubted: impl Fn() -> bool,
+        work: F,
+    ) -> Result<T, StoreError>
+    where
+        T: Default,
+        F: AsyncFnOnce(&mut Transaction) -> Result<T, StoreError>,
+    {
+        if is_doubted() {
             return Ok(T::default());
         }
         let mut stepped = false;
@@ -103,7 +128,8 @@ impl Store {
                 let asked_ms = boot_ms();
                 let now = transaction.row(&NOW, args![]).await?;
                 let now = now.ok_or(StoreError::Damaged { column: "now_ms" })?;
-                stepped = self.clock_stepped_since(steps, asked_ms, &now)?;
+                self.inner.clock.read(asked_ms, &now)?;
+                stepped = is_doubted();
                 // An error, so that the transaction is rolled back.
                 if stepped { Err(StoreError::Busy) } else { Ok(value) }
             })

@@ -13,7 +13,6 @@ use rookery_protocol::client::ChatLine;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::by_clock::DELETION_PAUSE;
 use super::effects::{EffectId, Fenced};
 use super::sql::{Row, Sql, Transaction, args};
 use super::tombstones::Excluded;
@@ -226,7 +225,7 @@ impl Store {
         let list = json!(names).to_string();
         let args = args![list.as_str(), keep_ms, keep_lines, SWEPT_AT_ONCE];
         let deleted = self
-            .write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+            .write_by_age("sweep", async |transaction| {
                 let lines = transaction.rows(&SWEEP, args).await?.len() as u64;
                 Ok(lines + transaction.change(&SWEEP_CHANNELS, args![list]).await?)
             })

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use rookery_boxed::boxed;
 use serde::{Deserialize, Serialize};
 
-use super::by_clock::DELETION_PAUSE;
 use super::sql::{Row, Sql, args};
 use super::{Store, StoreError};
 
@@ -179,7 +178,7 @@ impl Store {
     /// Deletes at most `limit` tombstones that are older than this, and returns how many it deleted.
     #[near]
     pub async fn sweep_content(&self, older_than_ms: u64, limit: u32) -> Result<usize, StoreError> {
-        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+        self.write_by_age("sweep", async |transaction| {
             let state = transaction.row(&LOCK_STATE, args![]).await?;
             let head = content_head(&state.ok_or(StoreError::Damaged { column: "last" })?)?;
             let mut swept = head.swept;

@@ -12,7 +12,6 @@ use rookery_rules::notifications::NewNotification;
 pub use rookery_rules::notifications::Notify;
 use serde::{Deserialize, Serialize};
 
-use super::by_clock::DELETION_PAUSE;
 use super::sql::{Arg, Row, Sql, Transaction, args};
 use super::tombstones::Excluded;
 use super::{SocialLimits, Store, StoreError};
@@ -259,7 +258,7 @@ impl Store {
     /// Deletes some notifications that are older than `keep_ms`, and old changes of relations. Returns whether more may be left.
     #[near]
     pub async fn sweep_inboxes(&self, keep_ms: u64) -> Result<bool, StoreError> {
-        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+        self.write_by_age("sweep", async |transaction| {
             let notifications = transaction
                 .change(&SWEEP_NOTIFICATIONS, args![keep_ms, SWEPT_AT_ONCE])
                 .await?;

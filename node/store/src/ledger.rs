@@ -6,7 +6,6 @@ use rookery_boxed::boxed;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::by_clock::DELETION_PAUSE;
 use super::sql::{Arg, Row, Sql, args};
 use super::{Store, StoreError};
 
@@ -108,7 +107,7 @@ impl Store {
     /// Deletes at most `limit` lines that are older than this, and returns how many.
     #[near]
     pub async fn sweep_ledger(&self, older_ms: u64, limit: u32) -> Result<u64, StoreError> {
-        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+        self.write_by_age("sweep", async |transaction| {
             transaction.change(&SWEEP, args![older_ms, limit]).await
         })
         .await

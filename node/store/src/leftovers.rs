@@ -2,7 +2,6 @@
 
 use rookery_boxed::boxed;
 
-use super::by_clock::DELETION_PAUSE;
 use super::sql::{Sql, args};
 use super::{Store, StoreError};
 
@@ -47,7 +46,7 @@ impl Store {
     /// Forgets at most `limit` effects of matches that ended at least this long ago, and returns how many.
     #[near]
     pub async fn sweep_effects(&self, over_for_ms: u64, limit: u32) -> Result<u64, StoreError> {
-        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+        self.write_by_age("sweep", async |transaction| {
             transaction.change(&SWEEP_EFFECTS, args![over_for_ms, limit]).await
         })
         .await
@@ -57,7 +56,7 @@ impl Store {
     /// names. Returns how many.
     #[near]
     pub async fn sweep_nodes(&self, silent_for_ms: u64) -> Result<u64, StoreError> {
-        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+        self.write_by_age("sweep", async |transaction| {
             transaction.change(&SWEEP_MARKS, args![]).await?;
             transaction.change(&SWEEP_NODES, args![silent_for_ms]).await
         })

@@ -18,7 +18,6 @@ use serde::{Deserialize, Serialize, Serializer};
 use serde_json::json;
 
 pub use self::row::{Configuration, Durability, MatchKind, MatchRow, MatchStatus};
-use super::by_clock::DELETION_PAUSE;
 use super::grouped::{Key, Kind, Rank};
 use super::nodes::NodeLife;
 use super::personal::marks::in_list;
@@ -428,7 +427,7 @@ impl Store {
     /// Deletes at most `limit` matches that ended longer ago than this, and returns how many it deleted.
     #[near]
     pub async fn sweep_matches(&self, over_for_ms: u64, limit: u32) -> Result<usize, StoreError> {
-        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+        self.write_by_age("sweep", async |transaction| {
             let over = ids(&transaction.rows(&LONG_OVER, args![over_for_ms, limit]).await?)?;
             if over.is_empty() {
                 return Ok(0);

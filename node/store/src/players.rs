@@ -12,7 +12,6 @@ use rookery_protocol::PlayerId;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::by_clock::DELETION_PAUSE;
 use super::grouped::{Key, Kind, Rank};
 use super::sql::{Row, Sql, Transaction, args};
 use super::text::is_storable;
@@ -381,7 +380,7 @@ impl Store {
     #[near]
     pub async fn sweep_tokens(&self, access_lifetime_ms: u64) -> Result<(), StoreError> {
         for _ in 0..SWEEP_STEPS_MAX {
-            let step = self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+            let step = self.write_by_age("sweep", async |transaction| {
                 let old = args![access_lifetime_ms, SWEPT_AT_ONCE];
                 let revocations = transaction.change(&SWEEP_REVOCATIONS, old).await?;
                 let families = transaction.change(&SWEEP_FAMILIES, args![0_u64, SWEPT_AT_ONCE]).await?;

@@ -22,7 +22,6 @@ use serde::{Deserialize, Serialize};
 
 use self::draft::SocialDraft;
 pub use self::lists::RelationChange;
-use super::by_clock::DELETION_PAUSE;
 use super::sql::{Sql, Transaction, args};
 use super::{Store, StoreError};
 
@@ -130,7 +129,7 @@ impl Store {
             }
             draft.write(transaction).await
         };
-        self.write_by_clock("sweep", DELETION_PAUSE, expire).await
+        self.write_by_age("sweep", expire).await
     }
 
     /// Deletes some rows of invitations that have ended and count no longer. Returns whether more may be left.
@@ -138,6 +137,6 @@ impl Store {
     pub async fn sweep_relations(&self) -> Result<bool, StoreError> {
         let args = args![rules::TRIES_COUNT_MS, FORGOTTEN_AT_ONCE];
         let sweep = async |transaction: &mut Transaction| transaction.change(&FORGET_ENDED, args).await;
-        Ok(self.write_by_clock("sweep", DELETION_PAUSE, sweep).await? >= u64::from(FORGOTTEN_AT_ONCE))
+        Ok(self.write_by_age("sweep", sweep).await? >= u64::from(FORGOTTEN_AT_ONCE))
     }
 }

@@ -293,14 +293,7 @@ async fn old_periods_can_be_read_until_they_are_swept(place: &Place) {
     assert_eq!(daily.ranking("", 1), Err(NoPeriod::NotKept { kept: 31 }));
     assert_eq!(always.ranking("", -1), Err(NoPeriod::Timeless));
 
-    // A store that has seen the clock step deletes nothing for an hour, and so does one that sees it stand.
-    run(&store, "drop view clock").await;
-    let ticking = Sql {
-        sqlite: "create view clock as select cast(unixepoch('subsec') * 1000 as integer) as now_ms",
-        postgres: "create view clock as select (extract(epoch from clock_timestamp()) * 1000)::bigint as now_ms",
-    };
-    let script = async |transaction: &mut Transaction| transaction.script(&ticking).await;
-    store.write(script).await.unwrap();
+    // A store that has seen the clock step by more than a minute deletes nothing for an hour.
     let store = place.open().await;
     assert_eq!(store.sweep_board(&daily).await.unwrap().removed, 1);
     assert_eq!(store.sweep_board(&always).await.unwrap().removed, 0);

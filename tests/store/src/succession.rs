@@ -19,6 +19,7 @@ suite! {
     when_the_databases_clock_steps_nobody_loses_what_they_renew,
     nothing_is_taken_when_another_task_is_the_first_to_see_the_clock_step,
     a_ticket_outlives_a_step_of_the_databases_clock,
+    old_rows_are_deleted_after_a_small_step_of_the_clock_and_kept_after_a_large_one,
     matches_without_a_lease_are_lost_when_their_node_never_returns,
 }
 
@@ -591,6 +592,21 @@ async fn a_ticket_outlives_a_step_of_the_databases_clock(place: &Place) {
     let rows = store.read(&expires, args![]).await.unwrap();
     let left_ms = rows[0].get::<i64>("left_ms").unwrap();
     assert!((30_000..=61_000).contains(&left_ms), "{left_ms}");
+}
+
+async fn old_rows_are_deleted_after_a_small_step_of_the_clock_and_kept_after_a_large_one(place: &Place) {
+    let store = place.open().await;
+    for (ahead_ms, is_kept) in [(20_000, false), (40_000, false), (3_600_000, true), (3_620_000, true)] {
+        let over = store.create_match(new_match()).await.unwrap().id;
+        store.finish_match(end_of(over, 1)).await.unwrap();
+        store.ping().await.unwrap();
+        let steps = store.clock_steps_total();
+        set_clock(&store, ahead_ms).await;
+        store.sweep_matches(1_000, 10).await.unwrap();
+        assert_eq!(store.read_match(over).await.unwrap().is_some(), is_kept, "{ahead_ms}");
+        store.ping().await.unwrap();
+        assert!(store.clock_steps_total() > steps, "{ahead_ms}");
+    }
 }
 
 async fn matches_without_a_lease_are_lost_when_their_node_never_returns(place: &Place) {

@@ -291,6 +291,10 @@ async fn a_match_that_continues_from_a_save_has_a_gap_and_its_recording_expires(
         (&json!("load"), &json!(3)),
         "{loaded}"
     );
+    // A small correction of the clock does not hold up the deletion.
+    let step = "begin immediate; drop view clock;
+                create view clock as select cast(unixepoch('subsec') * 1000 as integer) + 2000 as now_ms; commit";
+    SqlConnection::open(cluster.store_url()).await.run(step).await;
     end(&cluster, 1, &id).await;
     eventually("it is deleted", async || {
         count(&cluster, "select count(*) from recording_pieces").await == 0

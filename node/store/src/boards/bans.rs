@@ -10,13 +10,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use rookery_boxed::boxed;
+use rookery_database::clock_watch::ROUTINE_STEP_MS;
 use rookery_protocol::PlayerId;
 use rookery_rules::boards::place;
 use rookery_rules::scores::Key;
 
-use crate::by_clock::DELETION_PAUSE;
 use crate::commits::scores;
-use crate::sanctions::in_force;
 use crate::sql::{Row, Sql, args};
 use crate::{News, Store, StoreError};
 
@@ -47,13 +46,11 @@ macro_rules! due_at {
     };
 }
 
-/// Bans, each with its end if that is still to come.
+/// Bans, each with its end and the database's time.
 macro_rules! unsettled {
     ($($which:expr),+) => {
         Sql::both(concat!(
-            "select player, changed_at, case when ",
-            in_force!("s"),
-            " then until end as until from sanctions s where kind = 'ban' and ",
+            "select player, changed_at, until, (select now_ms from clock) as now_ms from sanctions where kind = 'ban' and ",
             $($which),+
         ))
     };
@@ -119,8 +116,8 @@ impl Store {
     /// Does what [`Store::settle_ban`] does for some players whose bans have changed or run out. Returns whether there were any.
     #[near]
     pub async fn settle_due_bans(&self) -> Result<bool, StoreError> {
-        // A ban that has run out is not looked at again, so it must not have done so by a wrong clock.
-        let is_trusted = !self.clock_stepped_within(DELETION_PAUSE);
+        // A ban that has run out is soon left alone for good, so it must not have done so by a wrong clock.
+        let is_trusted = !self.clock_may_be_wrong();
         let bans = self.read("read_sanctions", &DUE, args![i64::from(is_trusted)]).await?;
         self.settle(&bans).await?;
         Ok(!bans.is_empty())
@@ -146,7 +143,8 @@ impl Store {
                 after = args![namespace, board, period, bucket];
                 self.settle_scores(keys).await?;
             }
-            let args = args![owner, ban.unsigned("changed_at")?, ban.unsigned_opt("until")?];
+            let due_at = next_due_ms(ban.unsigned_opt("until")?, ban.unsigned("now_ms")?);
+            let args = args![owner, ban.unsigned("changed_at")?, due_at];
             let settled = self.write("sanction", async |transaction| transaction.change(&SETTLED, args).await);
             settled.await?;
         }
@@ -164,6 +162,13 @@ impl Store {
         news.send(&self.inner.news);
         Ok(())
     }
+}
+
+/// Scores are settled when their ban ends, and once more when no routine step of the clock can put it back in force.
+fn next_due_ms(until_ms: Option<u64>, now_ms: u64) -> Option<u64> {
+    [until_ms?, until_ms? + ROUTINE_STEP_MS]
+        .into_iter()
+        .find(|due_ms| *due_ms > now_ms)
 }
 
 /// Returns a place of this board as it is for an owner who is banned, or who is not.

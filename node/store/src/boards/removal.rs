@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use super::bans::placed;
 use super::definitions::ANY_SCORE;
 use super::{Board, Ranking, write_moves};
-use crate::by_clock::DELETION_PAUSE;
 use crate::sql::{Arg, Sql, Transaction, args};
 use crate::{News, Store, StoreError};
 
@@ -100,7 +99,7 @@ impl Store {
         let of_banned = aside(&expired.start)..aside(&expired.end);
         for which in [expired, of_banned].map(bounds) {
             if !self.read("sweep", &ANY_SCORE, which.clone()).await?.is_empty() {
-                let removal = self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+                let removal = self.write_by_age("sweep", async |transaction| {
                     remove(transaction, &REMOVE_RANGE, &ANY_SCORE, which).await
                 });
                 return self.noted(removal.await);

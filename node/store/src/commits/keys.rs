@@ -7,7 +7,6 @@ use rookery_protocol::PlayerId;
 use rookery_rules::commit::{Commit, Receipt};
 use rookery_rules::subjects::Receipts;
 
-use crate::by_clock::DELETION_PAUSE;
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
 
@@ -168,7 +167,7 @@ impl Store {
     /// Deletes at most `limit` keys whose time is over, and returns how many.
     #[near]
     pub async fn sweep_commit_keys(&self, limit: u32) -> Result<u64, StoreError> {
-        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+        self.write_by_age("sweep", async |transaction| {
             transaction.change(&SWEEP, args![limit]).await
         })
         .await

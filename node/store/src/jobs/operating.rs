@@ -4,7 +4,6 @@ use rookery_boxed::boxed;
 use serde::{Deserialize, Serialize};
 
 use super::{JobRow, columns, job_row};
-use crate::by_clock::DELETION_PAUSE;
 use crate::sql::{Arg, Sql, args};
 use crate::text::is_storable;
 use crate::{Store, StoreError};
@@ -130,7 +129,7 @@ impl Store {
     /// Deletes at most `limit` jobs that failed longer ago than this, and returns how many it deleted.
     #[near]
     pub async fn sweep_jobs(&self, failed_for_ms: u64, limit: u32) -> Result<u64, StoreError> {
-        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+        self.write_by_age("sweep", async |transaction| {
             transaction.change(&SWEEP, args![failed_for_ms, limit]).await
         })
         .await

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use rookery_database::clock_watch::ROUTINE_STEP_MS;
 use rookery_protocol::{Digest, MatchId, PlayerId};
 
 use crate::matches::row::{MatchRow, MatchStatus};
@@ -56,7 +57,7 @@ pub(crate) struct Held {
     /// Ends that were lost, and are not written again yet.
     pub(super) lost_ends: BTreeMap<MatchId, Arc<HeldEnd>>,
     ends_bytes: usize,
-    /// An end is forgotten well before its row is swept. Otherwise it would look lost, and pay again.
+    /// An end is forgotten well before its row is swept, also by a clock that has stepped. Otherwise it would look lost, and pay again.
     ends_valid_for: Duration,
 }
 
@@ -103,7 +104,7 @@ impl HeldEnd {
 impl Held {
     pub(super) fn new(records_for: Duration) -> Self {
         Self {
-            ends_valid_for: records_for / 2,
+            ends_valid_for: records_for.saturating_sub(Duration::from_millis(ROUTINE_STEP_MS)) / 2,
             ..Self::default()
         }
     }
@@ -197,7 +198,7 @@ mod tests {
             held
         };
         assert_eq!(ended().valid_ends(29 * MINUTE_MS).len(), 1);
-        assert_eq!(ended().valid_ends(30 * MINUTE_MS).len(), 0);
+        assert_eq!(ended().valid_ends(59 * MINUTE_MS / 2).len(), 0);
         let mut healthy = ended();
         healthy.forget_ends(5 * MINUTE_MS);
         assert_eq!(healthy.valid_ends(5 * MINUTE_MS).len(), 0);

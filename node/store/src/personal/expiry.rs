@@ -4,7 +4,6 @@ use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
 
 use super::erasure::{ErasureCause, bury};
-use crate::by_clock::DELETION_PAUSE;
 use crate::claims::LOCK_PLAYER;
 use crate::sql::{Arg, Sql, args};
 use crate::{Store, StoreError};
@@ -75,7 +74,7 @@ impl Store {
     /// Begins the erasure of a guest, if they still have been away for so long. Returns whether it has.
     #[near]
     pub async fn expire_guest(&self, player: PlayerId, away_ms: u64) -> Result<bool, StoreError> {
-        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+        self.write_by_age("sweep", async |transaction| {
             transaction.rows(&LOCK_PLAYER, args![player.to_string()]).await?;
             match transaction.row(&STILL, args![player.to_string(), away_ms]).await? {
                 Some(_) => bury(transaction, player, ErasureCause::Expiry).await,

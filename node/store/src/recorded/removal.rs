@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use rookery_boxed::boxed;
 use rookery_protocol::MatchId;
 
-use crate::by_clock::DELETION_PAUSE;
 use crate::personal::marks::in_list;
 use crate::sql::{Arg, Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
@@ -52,7 +51,7 @@ impl Store {
     /// Makes some recordings void that have ended or stopped longer ago than this. Returns whether there were any.
     #[near]
     pub async fn expire_recordings(&self, kept_for_ms: u64) -> Result<bool, StoreError> {
-        self.write_by_clock("sweep", DELETION_PAUSE, async |transaction| {
+        self.write_by_age("sweep", async |transaction| {
             let rows = transaction.rows(&EXPIRED, args![kept_for_ms, MATCHES_AT_ONCE]).await?;
             let ids: Vec<String> = rows.iter().map(id_of).collect::<Result<_, _>>()?;
             Ok(!ids.is_empty() && transaction.change(&VOID, vec![Arg::list(ids)]).await? > 0)

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{DELETE, EXPIRE};
-use crate::by_clock::{DELETION_PAUSE, EXPIRY_PAUSE};
+use crate::by_clock::EXPIRY_PAUSE;
 use crate::matches::MatchStatus;
 use crate::sql::{Row, Sql, Transaction, args};
 use crate::{Store, StoreError};
@@ -109,7 +109,7 @@ impl Store {
     /// Deletes expired tickets of which nobody was notified, and the players of formed matches without tickets.
     #[near]
     pub async fn sweep_old_tickets(&self) -> Result<(), StoreError> {
-        self.write_by_clock("sweep_tickets", DELETION_PAUSE, async |transaction| {
+        self.write_by_age("sweep_tickets", async |transaction| {
             transaction.rows(&SWEEP_UNNOTIFIED, args![NOTIFY_WITHIN_MS]).await?;
             transaction.rows(&SWEEP_FORMED, args![]).await?;
             Ok(())

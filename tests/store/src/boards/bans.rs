@@ -4,6 +4,7 @@ use super::*;
 
 suite! {
     a_banned_player_holds_no_rank_until_the_ban_ends,
+    scores_return_when_a_step_of_the_clock_has_ended_their_ban_twice,
     bans_and_scores_of_an_earlier_version_are_settled,
     a_commit_that_has_missed_a_ban_is_waited_for,
     the_scores_of_a_banned_player_go_with_their_period_and_their_board,
@@ -99,6 +100,25 @@ async fn a_banned_player_holds_no_rank_until_the_ban_ends(place: &Place) {
     assert_eq!(store.board_work().await.unwrap().bans_due_in, None);
     fold_all(&store).await;
     assert_eq!(number(&store, "select size as n from board_marks").await, 254);
+}
+
+async fn scores_return_when_a_step_of_the_clock_has_ended_their_ban_twice(place: &Place) {
+    stopped(place).await;
+    // This store has not seen the large step to `THEN_MS`.
+    let (store, laps) = race(place).await;
+    impose(&store, SanctionKind::Ban, Some(THEN_MS as u64 + 10_000)).await;
+    for (after_ms, ranked) in [(0, 2), (20_000, 3), (5_000, 2)] {
+        set_clock(&store, THEN_MS + after_ms).await;
+        store.settle_due_bans().await.unwrap();
+        assert_eq!(top(&store, "laps", 0).await.entries.len(), ranked, "{after_ms}");
+    }
+    for after_ms in [40_000, 70_000] {
+        set_clock(&store, THEN_MS + after_ms).await;
+        store.ping().await.unwrap();
+    }
+    assert!(store.settle_due_bans().await.unwrap());
+    assert_eq!(counted(&store, &laps).await, (3, 3));
+    assert_eq!(store.board_work().await.unwrap().bans_due_in, None);
 }
 
 /// An earlier version imposes and lifts bans as this one does, but settles none.
