@@ -113,8 +113,8 @@ step_manual() {
 step_world() {
     local given=(--binary "$bin/rookery" --logs "$logs/world")
     counted node --test tests/world/*/*.test.mjs || return
-    if short_without 'world: the long cut, the kills of the primary and of a node, and the failovers that lose writes'; then
-        counted scripts/chaos world --seed 1 --short "${given[@]}"
+    if short_without 'world: the long cut, the kills of the primary and of a node, and most failovers'; then
+        counted scripts/chaos world --seed 1 --short "${given[@]}" && counted scripts/chaos failover --only promoted,restarted "${given[@]}"
     else
         counted scripts/chaos world --seed 1 "${given[@]}" && counted scripts/chaos failover "${given[@]}"
     fi

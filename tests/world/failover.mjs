@@ -7,6 +7,9 @@
 //                          lag-pooled               the same with 5 s, behind PgBouncer
 //                          two-primaries            the old primary stays writable, and one node's connections stay there
 //                          two-hosts                the same, and that node's URL names the old primary first
+//                          promoted                 the standby is promoted, and no connection to the old primary breaks
+//                          chosen                   the same, and then an operator chooses the old primary
+//                          restarted                all nodes start with a replaced primary first in their URL
 //                          unranked                 one node is led to a copy from a dump, and an operator chooses
 //                          switchover               the primary shuts down cleanly, and its standby is promoted
 //                          dump-stopped             a move by dump while the nodes are stopped
@@ -19,7 +22,7 @@ import { faultLines, machine, seconds, table, verdict, writePage } from "../laun
 import { judge, lostProbes, writingAfterMs } from "./failover/judge.mjs";
 import { lag } from "./failover/lag.mjs";
 import { dumpWithNodesStopped, dumpWithWritesFrozen, hangingStandby, switchover } from "./failover/lossless.mjs";
-import { twoPrimaries, unranked } from "./failover/primaries.mjs";
+import { promoted, restarted, twoPrimaries, unranked } from "./failover/primaries.mjs";
 import { DURABILITIES, Stage } from "./failover/stage.mjs";
 import { buildGames } from "./rig/games.mjs";
 import { readOptions } from "./rig/options.mjs";
@@ -32,6 +35,9 @@ const SCENARIOS = {
   "lag-pooled": (stage) => lag(stage, { lagMs: 5000, isPooled: true }),
   "two-primaries": (stage) => twoPrimaries(stage, { isListed: false }),
   "two-hosts": (stage) => twoPrimaries(stage, { isListed: true }),
+  promoted: (stage) => promoted(stage, { isUndone: false }),
+  chosen: (stage) => promoted(stage, { isUndone: true }),
+  restarted,
   unranked,
   switchover,
   "dump-stopped": dumpWithNodesStopped,

@@ -7,6 +7,7 @@
 //! Counters are also in gossip, for a node that dies with the primary. A loss goes unnoticed if every node that knew of it dies.
 
 mod choice;
+mod hosts;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -46,7 +47,8 @@ const MENDED_WITHIN: Duration = Duration::from_secs(6);
 /// The counters that fit into a fact.
 const STATED_SLOTS_MAX: usize = 64;
 
-const REPLACED: &str = "is a primary that another one has replaced";
+const REPLACED: &str =
+    "is a primary that another one has replaced: let store.url lead to the new one, or run `rookery store choose`";
 const SPLIT: &str = "has two primaries: choose one with `rookery store choose`";
 
 type Positions = Vec<(NodeLife, Position)>;
@@ -83,6 +85,10 @@ impl Lineage {
         };
         gate.enroll(self.context.local().name.as_str(), self.context.local().generation);
         self.context.spawn(Arc::clone(&self).keep_stating());
+        for host in self.context.store().host_watches() {
+            self.context
+                .spawn(hosts::keep_watching(self.context.store().clone(), host));
+        }
         let (mut choice, mut forgot, mut pause) = (Choice::default(), Instant::now(), PAUSE);
         loop {
             let settled = self.settle(gate, &mut choice).await;
@@ -198,7 +204,11 @@ impl Lineage {
             Verdict::Stop => SPLIT,
         };
         if gate.passage() != Passage::Refused(why) {
-            tracing::error!(others = choice.rivals(), "this node stops writing: its database {why}");
+            tracing::error!(
+                place = store.host(),
+                others = choice.rivals(),
+                "this node stops writing: its database {why}"
+            );
         }
         gate.refuse(why);
         if why == REPLACED {

@@ -142,6 +142,16 @@ impl Gate {
         });
     }
 
+    /// Closes all connections, and has new ones prefer this instance to the one that they had.
+    pub(crate) fn prefer(&self, instance: i64) {
+        self.state.send_modify(|state| {
+            state.shunned.insert(state.instance);
+            state.shunned.remove(&instance);
+            state.round += 1;
+            self.doubt_in(state);
+        });
+    }
+
     /// Closes all connections, so that the hosts are asked again.
     pub fn reconnect(&self) {
         self.state.send_modify(|state| state.round += 1);

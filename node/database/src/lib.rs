@@ -21,4 +21,5 @@ pub mod turns;
 
 pub use self::connect::StoreOptions;
 pub use self::error::{Outage, StoreError};
+pub use self::pool::ranking;
 pub use self::timing::{Observe, deadline, queue_deadline, timed};

@@ -8,6 +8,7 @@
 mod checkout;
 mod connecting;
 pub(crate) mod hosts;
+pub mod ranking;
 mod recovery;
 
 use std::sync::Arc;

@@ -71,6 +71,7 @@ mod zones;
 pub use rookery_database::gate::{Gate, Passage};
 pub use rookery_database::job_bell::EndListener;
 pub use rookery_database::migrate::BUILD;
+pub use rookery_database::ranking::{HostWatch, outranks};
 pub use rookery_database::text::is_storable;
 pub use rookery_database::{Observe, Outage, StoreError, StoreOptions, copy, migrate};
 

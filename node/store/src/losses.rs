@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
 use rookery_database::gate::{Gate, inspecting};
+use rookery_database::ranking::{self, HostWatch};
 use rookery_protocol::NodeLife;
 use rookery_protocol::peer::lineage::{Position, Primary};
 use serde_json::json;
@@ -76,18 +77,17 @@ const INSPECT: Sql = Sql {
          from behind b",
 };
 
-/// The timeline of the checkpoint would lag behind a promotion. Some managed servers refuse these functions.
 const TIMELINE: Sql = Sql {
     sqlite: "select 1",
-    postgres: "select system_identifier, left(pg_walfile_name(pg_current_wal_lsn()), 8) as timeline from pg_control_system()",
+    postgres: ranking::TIMELINE,
 };
 
-/// Nodes that find the same loss name the same number. Each knows a write that is left, and one that is gone.
+/// Nodes that find the same loss name the same number. The span only grows: a node that started within it knows only its end.
 const RECORD: Sql = Sql {
     sqlite: "select 1",
     postgres: "insert into write_losses as l (number, found_at, from_at, to_at) values ($1, (select now_ms from clock), $2, $3)
                on conflict (number) do update
-               set from_at = greatest(l.from_at, excluded.from_at), to_at = greatest(l.to_at, excluded.to_at)
+               set from_at = least(l.from_at, excluded.from_at), to_at = greatest(l.to_at, excluded.to_at)
                returning found_at",
 };
 
@@ -147,6 +147,16 @@ impl Store {
     /// None for SQLite.
     pub fn gate(&self) -> Option<&Gate> {
         self.inner.database.gate()
+    }
+
+    /// One for each host of `store.url`, if there are several.
+    pub fn host_watches(&self) -> Vec<HostWatch> {
+        self.inner.database.host_watches()
+    }
+
+    /// The host of PostgreSQL that serves now.
+    pub fn host(&self) -> Option<String> {
+        self.inner.database.host()
     }
 
     /// Makes this database outrank all others that take writes. If it `is_restored`, nodes start again from it.
@@ -259,7 +269,8 @@ impl Store {
             renewal,
             ..
         } = self.enrolled()?;
-        let number = sight.losses + u64::from(is_new);
+        // A node that comes from another server has not heard of the last loss here, however old that is.
+        let number = sight.losses + u64::from(is_new || from_ms > sight.loss_found_ms);
         let recorded = self.mend_with(&RECORD, args![number, from_ms, to_ms.max(from_ms)]);
         let found_ms = first(recorded.await?)?.unsigned("found_at")?;
         let id = Ulid::from_parts(found_ms, number.into())

@@ -54,6 +54,25 @@ async fn one_lost_commit_stops_the_next_and_shows_to_every_node_that_knew_of_it(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs PostgreSQL"]
+async fn a_recorded_span_never_shrinks_and_a_later_loss_has_its_own() {
+    let place = Place::postgres().await;
+    let (store, _) = enrolled(&place, "a").await;
+    let record = async |span, is_new| {
+        let sight = store.inspect(&[]).await.unwrap().unwrap();
+        store.record_loss(&sight, span, is_new).await.unwrap()
+    };
+    let found_ms = record((100, 200), true).await;
+    record((150, 250), false).await;
+    let later = (found_ms + 1, found_ms + 9);
+    record(later, false).await;
+    store.inspect(&[]).await.unwrap();
+    let losses = store.losses_within(Duration::from_secs(600));
+    let spans = Vec::from_iter(losses.iter().map(|loss| (loss.from_ms, loss.to_ms)));
+    assert_eq!(spans, [later, (100, 250)]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn in_any_order_the_highest_epoch_stays_a_name_goes_to_the_newest_match_and_an_end_is_final() {
     let place = Place::postgres().await;
     let (store, _) = enrolled(&place, "a").await;

@@ -2,7 +2,7 @@
 
 import { command } from "../rig/games.mjs";
 import { Postgres, storeUrl } from "../rig/postgres.mjs";
-import { choice, lossIsNamed, sameIds, writing } from "./judge.mjs";
+import { calm, choice, lossIsNamed, sameIds, writing } from "./judge.mjs";
 
 /**
  * The standby is promoted, and the old primary stays writable. Two nodes lose it. The third keeps its connections there: its new ones go
@@ -22,6 +22,45 @@ export async function twoPrimaries(stage, { isListed }) {
   for (const proxy of others) isListed ? proxy.close() : proxy.sever();
   await stage.watch(since);
   return { since, cutAt, ...(await stage.end()), checks: [writing, lossIsNamed, sameIds] };
+}
+
+/** Starts the nodes with both servers in their URL. */
+async function beginWithStandby(stage) {
+  const { standby } = await stage.addStandby();
+  await stage.useHosts(standby);
+  await stage.begin();
+  await stage.awaitReplay(standby);
+  return standby;
+}
+
+/** The standby is promoted, and no connection to the old primary breaks. With `isUndone` an operator then chooses the old one. */
+export async function promoted(stage, { isUndone }) {
+  const old = stage.primary;
+  const standby = await beginWithStandby(stage);
+  const cutAt = Date.now();
+  let since = await stage.promote(standby);
+  await stage.watch(since);
+  if (isUndone) {
+    await command(stage.studio.binary, "store", "choose", "--store", storeUrl(old));
+    stage.primary = old;
+    since = Date.now();
+    await stage.watch(since);
+  }
+  return { since, cutAt, ...(await stage.end()), checks: [writing, lossIsNamed, sameIds] };
+}
+
+/** The standby is promoted while the nodes are stopped. They start with the old primary first in their URL. */
+export async function restarted(stage) {
+  const { studio, races } = stage;
+  const standby = await beginWithStandby(stage);
+  await races.finish();
+  await Promise.all(studio.nodes.map((node) => node.drain()));
+  await stage.awaitReplay(standby);
+  await stage.promote(standby);
+  await studio.start(studio.nodes);
+  const since = Date.now();
+  await stage.watch(since);
+  return { since, ...(await stage.end()), checks: [calm, writing] };
 }
 
 /** One node is led to a copy from a dump. Nothing says which of the two is the newer, so an operator chooses, and mends the proxy. */

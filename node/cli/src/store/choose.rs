@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use clap::Args;
 use rookery_config::{PostgresHosts, mask, parse_store_url};
 use rookery_store::{Store, StoreOptions, migrate};
@@ -41,7 +41,8 @@ impl ChooseStore {
                 migrate::has_schema(&url, &options).await?,
                 "{place} is no database of Rookery"
             );
-            Ok(Store::open(&url, options).await?.choose(self.restored).await?)
+            let chosen = Store::open(&url, options).await?.choose(self.restored).await;
+            chosen.with_context(|| format!("{place} is not chosen; if it is a standby, promote it first"))
         })?;
         let next = if self.restored {
             "start again from it"

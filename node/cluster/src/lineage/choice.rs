@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::NodeName;
 use rookery_protocol::peer::lineage::Primary;
+use rookery_store::outranks;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
@@ -56,14 +57,6 @@ impl Choice {
     /// The nodes that reach another primary.
     pub(super) fn rivals(&self) -> String {
         Vec::from_iter(self.rivals.keys().map(NodeName::as_str)).join(", ")
-    }
-}
-
-fn outranks(one: &Primary, other: &Primary) -> bool {
-    match one.timeline.zip(other.timeline) {
-        _ if one.chosen_at_ms != other.chosen_at_ms => one.chosen_at_ms > other.chosen_at_ms,
-        Some((one, other)) => one.0 == other.0 && one.1 > other.1,
-        None => false,
     }
 }
 

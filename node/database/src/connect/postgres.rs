@@ -19,7 +19,7 @@ use super::advice::{Advice, advice};
 use crate::error::{Outage, StoreError};
 use crate::gate::Gate;
 use crate::pool::hosts::Hosts;
-use crate::pool::{Pool, Sessions};
+use crate::pool::{Pool, Sessions, ranking};
 use crate::sql::{Database, Server, Sql, args};
 use crate::timing::while_progressing;
 use crate::turns::Turns;
@@ -98,15 +98,18 @@ pub(super) async fn open(
 
 async fn attempt(hosts: Hosts, options: &StoreOptions, schema: Schema) -> Result<Database, StoreError> {
     // Nothing may be set in a session before it is known to be ours.
-    let gate = Gate::default();
+    let (gate, began) = (Gate::default(), Instant::now());
     let first = tokio::time::timeout(CONNECT_TIMEOUT, hosts.reach(Sessions::Pooled, &gate, Duration::ZERO)).await;
     let first = first.map_err(|_| StoreError::late("connecting", CONNECT_TIMEOUT))??;
-    let (sessions, distance) = pooler::detect(first.connection, hosts.options()).await?;
+    let (best, replaced) = ranking::best_host(&hosts, first, began.elapsed()).await?;
+    let (sessions, distance) = pooler::detect(best.connection, hosts.options()).await?;
     if sessions == Sessions::Pooled {
         tracing::info!("the database is behind a pooler that lends sessions for single transactions");
     }
+    let pool = Pool::new(hosts, sessions, options.connections as usize, distance);
+    replaced.into_iter().for_each(|instance| pool.gate.shun(instance));
     let database = Database::Postgres(Server {
-        pool: Pool::new(hosts, sessions, options.connections as usize, distance),
+        pool,
         large: Semaphore::new((options.connections / LARGE_SHARE).max(1) as usize),
         turns: Turns::new(options.connections),
         jobs: Default::default(),

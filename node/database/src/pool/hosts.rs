@@ -18,10 +18,10 @@ use crate::gate::{Gate, instance, is_inspecting};
 use crate::timing::{CONNECTING_TRIPS, progress};
 
 /// How long a host may take beyond its round trips, before the others count.
-const HEAD_START: Duration = Duration::from_millis(750);
+pub(super) const HEAD_START: Duration = Duration::from_millis(750);
 
 /// How long a silent host may hide what the others have answered. A primary that is 300 ms away needs half of it.
-const SILENT_FOR: Duration = Duration::from_secs(5);
+pub(super) const SILENT_FOR: Duration = Duration::from_secs(5);
 
 macro_rules! introduction {
     () => {
@@ -32,6 +32,7 @@ macro_rules! introduction {
         )
     };
 }
+pub(super) use introduction;
 
 /// Makes PostgreSQL end what a paused process leaves behind: its statements, its waits for locks and its open transactions. Also closes
 /// its connection when the network has been silent. Our statements rely on seeing what was committed while they waited for a lock.
@@ -61,8 +62,8 @@ pub(crate) struct Hosts {
 pub(crate) struct Reached {
     pub(crate) connection: PgConnection,
     pub(super) instance: i64,
-    is_writable: bool,
-    host: usize,
+    pub(super) is_writable: bool,
+    pub(super) host: usize,
 }
 
 impl Hosts {
@@ -76,7 +77,25 @@ impl Hosts {
 
     /// The options with which the last connection was opened.
     pub(crate) fn options(&self) -> &PgConnectOptions {
-        self.targets[self.current.load(Ordering::Relaxed)].options()
+        self.targets[self.current()].options()
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.targets.len()
+    }
+
+    pub(crate) fn place(&self, host: usize) -> String {
+        self.targets[host].place()
+    }
+
+    pub(crate) fn current(&self) -> usize {
+        self.current.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_current(&self, host: usize) {
+        if self.current.swap(host, Ordering::Relaxed) != host {
+            tracing::info!(place = %self.place(host), "another host of store.url serves now");
+        }
     }
 
     pub(crate) async fn reach(
@@ -85,7 +104,7 @@ impl Hosts {
         gate: &Gate,
         distance: Duration,
     ) -> Result<Reached, StoreError> {
-        let first = self.current.load(Ordering::Relaxed);
+        let first = self.current();
         let mut others = (0..self.targets.len()).filter(|host| *host != first);
         let mut asking = FuturesUnordered::from_iter([self.ask(first, sessions)]);
         let (mut second_best, mut failure) = (None::<Reached>, None::<StoreError>);
@@ -100,18 +119,14 @@ impl Hosts {
                 // A wrong password says more than another host that is down.
                 Ok(Some(Err(error))) => failure = failure.filter(|_| error.is_unavailable()).or(Some(error)),
                 Err(_) if second_best.is_none() && failure.is_none() => {}
-                // A standby that answers sooner must not hide a primary that is far away.
-                Err(_) if second_best.as_ref().is_none_or(|best| !best.is_writable) && began.elapsed() < SILENT_FOR => {
-                }
+                // A standby or a replaced primary that answers sooner must not hide a primary that is far away.
+                Err(_) if began.elapsed() < SILENT_FOR => {}
                 Ok(None) | Err(_) => break second_best,
             }
             asking.extend(others.by_ref().map(|host| self.ask(host, sessions)));
         };
         let reached = reached.ok_or_else(|| failure.expect("a host has failed"))?;
-        if self.current.swap(reached.host, Ordering::Relaxed) != reached.host {
-            let place = self.targets[reached.host].place();
-            tracing::info!(%place, "another host of store.url serves now");
-        }
+        self.set_current(reached.host);
         progress();
         Ok(reached)
     }
@@ -126,7 +141,7 @@ impl Hosts {
         }
     }
 
-    async fn ask(&self, host: usize, sessions: Sessions) -> Result<Reached, StoreError> {
+    pub(super) async fn ask(&self, host: usize, sessions: Sessions) -> Result<Reached, StoreError> {
         let mut connection = self.targets[host].connect().await?;
         let sql = match sessions {
             Sessions::Dedicated => SETTINGS,

@@ -1,0 +1,141 @@
+//! Ranks the hosts of `store.url` that take writes. A primary that was replaced works as before, so only the other hosts can show that.
+//!
+//! This only steers the pool. Whether a node may write where it arrives is decided at the gate, as after any failover.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rookery_boxed::boxed;
+use rookery_protocol::peer::lineage::Primary;
+use sqlx::{PgConnection, Row};
+use tokio::time::timeout;
+
+use super::hosts::{HEAD_START, Hosts, Reached, SILENT_FOR, introduction};
+use super::{Pool, Sessions};
+use crate::StoreError;
+use crate::gate::instance;
+
+/// The timeline of the checkpoint would lag behind a promotion. Some managed servers refuse these functions.
+pub const TIMELINE: &str =
+    "select system_identifier, left(pg_walfile_name(pg_current_wal_lsn()), 8) as timeline from pg_control_system()";
+
+const CHOSEN: &str = "select max(chosen_at) from lineage";
+
+/// Of two primaries the one counts that an operator has chosen last, and else the later timeline of one system.
+pub fn outranks(one: &Primary, other: &Primary) -> bool {
+    match one.timeline.zip(other.timeline) {
+        _ if one.chosen_at_ms != other.chosen_at_ms => one.chosen_at_ms > other.chosen_at_ms,
+        Some((one, other)) => one.0 == other.0 && one.1 > other.1,
+        None => false,
+    }
+}
+
+/// Watches one host while the pool uses another, on a connection of its own.
+pub struct HostWatch {
+    pool: Arc<Pool>,
+    host: usize,
+    connection: Option<PgConnection>,
+}
+
+#[boxed]
+impl HostWatch {
+    /// One for each host, if there are several.
+    pub(crate) fn all_of(pool: &Arc<Pool>) -> Vec<Self> {
+        let watch = |host| Self {
+            pool: Arc::clone(pool),
+            host,
+            connection: None,
+        };
+        let count = pool.hosts.count();
+        (0..count).filter(|_| count > 1).map(watch).collect()
+    }
+
+    pub fn place(&self) -> String {
+        self.pool.hosts.place(self.host)
+    }
+
+    /// The host's server, if it takes writes and is not the one that the pool has reached.
+    pub async fn other_primary(&mut self) -> Result<Option<Primary>, StoreError> {
+        let (pool, kept) = (&self.pool, self.connection.take());
+        if pool.hosts.current() == self.host {
+            return Ok(None);
+        }
+        let asking = async {
+            let mut connection = match kept {
+                Some(connection) => connection,
+                None => pool.hosts.ask(self.host, pool.sessions).await?.connection,
+            };
+            let row = sqlx::raw_sql(introduction!()).fetch_one(&mut connection).await?;
+            let (instance, is_writable): (i64, bool) = (row.try_get(0)?, row.try_get(1)?);
+            let primary = match is_writable && instance != pool.gate.instance() {
+                true => Some(describe(&mut connection, instance).await?),
+                false => None,
+            };
+            self.connection = Some(connection);
+            Ok(primary)
+        };
+        let answer = timeout(SILENT_FOR, asking).await;
+        answer.map_err(|_| StoreError::late("connecting", SILENT_FOR))?
+    }
+
+    /// Closes the pool's connections, and has the next ones go to this host's primary.
+    pub fn switch_to(&mut self, primary: &Primary) {
+        self.connection = None;
+        self.pool.hosts.set_current(self.host);
+        self.pool.gate.prefer(primary.instance);
+    }
+}
+
+/// Compares the first host that has answered, which `took` so long, with the others. Returns the best, and the instances that it outranks.
+/// A host that is much slower is left to its [`HostWatch`], so that a silent one hardly delays the start.
+pub(crate) async fn best_host(
+    hosts: &Hosts,
+    mut best: Reached,
+    took: Duration,
+) -> Result<(Reached, Vec<i64>), StoreError> {
+    let (first, first_instance, within) = (best.host, best.instance, SILENT_FOR.min(HEAD_START + took * 2));
+    let ask = |host| timeout(within, hosts.ask(host, Sessions::Pooled));
+    let answers = join_all((0..hosts.count()).filter(|host| *host != first).map(ask)).await;
+    let others = answers.into_iter().flatten().flatten();
+    let mut replaced = Vec::new();
+    for mut other in others.filter(|other| other.is_writable && other.instance != first_instance) {
+        let Ok(Ok(rival)) = timeout(SILENT_FOR, describe(&mut other.connection, other.instance)).await else {
+            continue;
+        };
+        let own = describe(&mut best.connection, best.instance).await?;
+        if outranks(&rival, &own) {
+            replaced.push(std::mem::replace(&mut best, other).instance);
+        } else if outranks(&own, &rival) {
+            replaced.push(rival.instance);
+        }
+    }
+    hosts.set_current(best.host);
+    Ok((best, replaced))
+}
+
+/// A database that is not migrated yet was never chosen.
+async fn describe(connection: &mut PgConnection, instance: i64) -> Result<Primary, StoreError> {
+    let mut rows = [None, None];
+    for (sql, row) in [CHOSEN, TIMELINE].into_iter().zip(&mut rows) {
+        *row = match sqlx::raw_sql(sql)
+            .fetch_one(&mut *connection)
+            .await
+            .map_err(StoreError::from)
+        {
+            Err(StoreError::Statement { .. }) => None,
+            answer => Some(answer?),
+        };
+    }
+    let [chosen, timeline] = rows;
+    Ok(Primary {
+        instance,
+        timeline: timeline.and_then(|row| {
+            Some((
+                row.try_get(0).ok()?,
+                u32::from_str_radix(row.try_get(1).ok()?, 16).ok()?,
+            ))
+        }),
+        chosen_at_ms: chosen.and_then(|row| row.try_get::<i64, _>(0).ok()).unwrap_or(0) as u64,
+    })
+}
