@@ -57,7 +57,7 @@ function figures(run) {
   const [resets, silence] = [run.races.filter(({ resets }) => resets).length, Math.max(...run.races.map(({ silenceMs }) => silenceMs))];
   return [
     lostProbes(run).length,
-    time(namedAt - run.since),
+    time(namedAt - (run.promotedAt ?? run.since)),
     time(writingAfterMs(run)),
     run.races.length,
     resets,

@@ -18,7 +18,6 @@ use tokio::sync::{Mutex, OwnedMutexGuard, Semaphore, SemaphorePermit};
 use super::StoreError;
 use super::gate::{Counting, Gate};
 use super::job_bell::{JobBell, JobHub};
-use super::pool::ranking::HostWatch;
 use super::pool::{Checkout, Pool, Sessions, timeouts};
 use super::turns::{SqliteTurns, Turns};
 
@@ -353,14 +352,6 @@ impl Database {
         match self {
             Self::Sqlite { .. } => None,
             Self::Postgres(server) => Some(&server.pool.gate),
-        }
-    }
-
-    /// One for each host of PostgreSQL, if there are several.
-    pub fn host_watches(&self) -> Vec<HostWatch> {
-        match self {
-            Self::Sqlite { .. } => Vec::new(),
-            Self::Postgres(server) => HostWatch::all_of(&server.pool),
         }
     }
 

@@ -53,7 +53,8 @@ const CHOOSE: Sql = Sql::both(
 );
 
 /// $1 has counters, each `[node, generation, slot, commits, time of the node's last write]`; the others are this node's renewal. A node
-/// that misses a write has made none since, so the loss begins after its last one that is left. `pg_restore` adds foreign keys last.
+/// that misses a write has made none since, so its loss begins after its last one that is left. Nodes may have left this server at
+/// different times, so the earliest counts. `pg_restore` adds foreign keys last.
 const INSPECT: Sql = Sql {
     sqlite: "select 1",
     postgres: "with behind (node, generation, to_at) as (
@@ -69,11 +70,11 @@ const INSPECT: Sql = Sql {
              (select max(number) from write_losses) as losses, (select schema_version from meta limit 1) as schema_version,
              (select json_agg(json_build_array(from_at, to_at, found_at))::text
               from (select * from write_losses order by number desc limit 10) as l) as spans,
-             max(to_at) as to_at, coalesce(max(greatest(
+             max(to_at) as to_at, min(coalesce(greatest(
                  (select max(at) from write_marks m where m.node = b.node and m.generation = b.generation and at > 0),
                  (select max(renewed_at) from nodes n
                   where renewed_at > 0 and (n.name = b.node and n.generation = b.generation or renewed_at < b.generation))
-             )), min(generation)) as from_at
+             ), generation)) as from_at
          from behind b",
 };
 
@@ -151,7 +152,7 @@ impl Store {
 
     /// One for each host of `store.url`, if there are several.
     pub fn host_watches(&self) -> Vec<HostWatch> {
-        self.inner.database.host_watches()
+        HostWatch::all_of(&self.inner.database)
     }
 
     /// The host of PostgreSQL that serves now.

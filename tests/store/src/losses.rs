@@ -73,6 +73,20 @@ async fn a_recorded_span_never_shrinks_and_a_later_loss_has_its_own() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs PostgreSQL"]
+async fn a_loss_begins_when_the_first_node_left_the_server() {
+    let place = Place::postgres().await;
+    let ((a, life), (b, _)) = (enrolled(&place, "a").await, enrolled(&place, "b").await);
+    for store in [&a, &b] {
+        store.create_match(new_match()).await.unwrap();
+    }
+    let go_back = "update nodes set renewed_at = 0; update write_marks set commits = 0, at = case node when 'a' then 100 else 900 end";
+    run(&place, go_back).await;
+    let sight = b.inspect(&[(life, a.position().unwrap())]).await.unwrap().unwrap();
+    assert_eq!(sight.lacks.unwrap().0, 100);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn in_any_order_the_highest_epoch_stays_a_name_goes_to_the_newest_match_and_an_end_is_final() {
     let place = Place::postgres().await;
     let (store, _) = enrolled(&place, "a").await;

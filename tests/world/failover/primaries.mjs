@@ -1,8 +1,13 @@
 // The scenarios in which two databases take writes.
 
+import { sleep } from "../../launch/waiting.mjs";
 import { command } from "../rig/games.mjs";
 import { Postgres, storeUrl } from "../rig/postgres.mjs";
+import { Relay } from "../rig/relay.mjs";
 import { calm, choice, lossIsNamed, sameIds, writing } from "./judge.mjs";
+
+/** How long the new primary is far away while nodes start. */
+const FAR_MS = 3000;
 
 /**
  * The standby is promoted, and the old primary stays writable. Two nodes lose it. The third keeps its connections there: its new ones go
@@ -38,7 +43,8 @@ export async function promoted(stage, { isUndone }) {
   const old = stage.primary;
   const standby = await beginWithStandby(stage);
   const cutAt = Date.now();
-  let since = await stage.promote(standby);
+  const promotedAt = await stage.promote(standby);
+  let since = promotedAt;
   await stage.watch(since);
   if (isUndone) {
     await command(stage.studio.binary, "store", "choose", "--store", storeUrl(old));
@@ -46,18 +52,21 @@ export async function promoted(stage, { isUndone }) {
     since = Date.now();
     await stage.watch(since);
   }
-  return { since, cutAt, ...(await stage.end()), checks: [writing, lossIsNamed, sameIds] };
+  return { since, cutAt, promotedAt, ...(await stage.end()), checks: [writing, lossIsNamed, sameIds] };
 }
 
-/** The standby is promoted while the nodes are stopped. They start with the old primary first in their URL. */
+/** The standby is promoted while the nodes are stopped. They start with the old primary first in their URL, and the new one slow to connect. */
 export async function restarted(stage) {
-  const { studio, races } = stage;
+  const { studio, races, primary: old } = stage;
   const standby = await beginWithStandby(stage);
   await races.finish();
   await Promise.all(studio.nodes.map((node) => node.drain()));
   await stage.awaitReplay(standby);
   await stage.promote(standby);
-  await studio.start(studio.nodes);
+  const link = { rttMs: 300, isCut: false };
+  const relay = await Relay.open(stage.site, () => standby, link);
+  studio.settings["store.url"] = storeUrl(old, relay);
+  await Promise.all([studio.start(studio.nodes), sleep(FAR_MS).then(() => Object.assign(link, { rttMs: 0 }))]);
   const since = Date.now();
   await stage.watch(since);
   return { since, ...(await stage.end()), checks: [calm, writing] };

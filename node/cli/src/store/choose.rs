@@ -42,7 +42,8 @@ impl ChooseStore {
                 "{place} is no database of Rookery"
             );
             let chosen = Store::open(&url, options).await?.choose(self.restored).await;
-            chosen.with_context(|| format!("{place} is not chosen; if it is a standby, promote it first"))
+            chosen
+                .with_context(|| format!("{place} has not confirmed the choice; if it is a standby, promote it first"))
         })?;
         let next = if self.restored {
             "start again from it"

@@ -7,14 +7,15 @@ use rookery_store::{HostWatch, Store, outranks};
 const ASK_EVERY: Duration = Duration::from_secs(2);
 
 pub(super) async fn keep_watching(store: Store, mut host: HostWatch) {
-    let (place, mut reported) = (host.place(), None);
+    let (place, mut reported, mut was_failing) = (host.place(), None, false);
     loop {
         tokio::time::sleep(ASK_EVERY).await;
-        let other = host.other_primary().await.unwrap_or_else(|error| {
-            tracing::debug!(%place, error = &error as &dyn std::error::Error, "another host of store.url does not answer");
-            None
-        });
-        let Some(other) = other else { continue };
+        let answer = host.other_primary().await;
+        if !was_failing && let Err(error) = &answer {
+            tracing::warn!(%place, error = error as &dyn std::error::Error, "another host of store.url cannot be reached");
+        }
+        was_failing = answer.is_err();
+        let Ok(Some(other)) = answer else { continue };
         // Without a primary of its own the pool looks for one anyway.
         let own = match store.inspect(&[]).await {
             Ok(Some(sight)) if !sight.is_foreign && sight.primary.instance != other.instance => sight.primary,
@@ -24,10 +25,11 @@ pub(super) async fn keep_watching(store: Store, mut host: HostWatch) {
             tracing::warn!(%place, "another host of store.url was promoted or chosen: this node moves there");
             host.switch_to(&other);
         } else if reported.replace((own, other)) != Some((own, other)) {
-            tracing::warn!(
-                %place,
-                "another host of store.url takes writes too, and this node does not use it: stop it, or run `rookery store choose` on it"
-            );
+            let remedy = match outranks(&own, &other) {
+                true => "it was replaced, so stop it",
+                false => "stop it, or choose one with `rookery store choose`",
+            };
+            tracing::warn!(%place, "another host of store.url takes writes too, and is not used: {remedy}");
         }
     }
 }

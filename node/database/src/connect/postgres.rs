@@ -98,10 +98,10 @@ pub(super) async fn open(
 
 async fn attempt(hosts: Hosts, options: &StoreOptions, schema: Schema) -> Result<Database, StoreError> {
     // Nothing may be set in a session before it is known to be ours.
-    let (gate, began) = (Gate::default(), Instant::now());
+    let gate = Gate::default();
     let first = tokio::time::timeout(CONNECT_TIMEOUT, hosts.reach(Sessions::Pooled, &gate, Duration::ZERO)).await;
     let first = first.map_err(|_| StoreError::late("connecting", CONNECT_TIMEOUT))??;
-    let (best, replaced) = ranking::best_host(&hosts, first, began.elapsed()).await?;
+    let (best, replaced) = ranking::best_host(&hosts, first).await?;
     let (sessions, distance) = pooler::detect(best.connection, hosts.options()).await?;
     if sessions == Sessions::Pooled {
         tracing::info!("the database is behind a pooler that lends sessions for single transactions");

@@ -1,7 +1,7 @@
 //! Finds the server that takes writes among the hosts of `store.url`, and opens a connection to it.
 //!
 //! The host that served last is asked first, and at the start the first of the URL. The others are asked together as soon as it fails
-//! or is slow, so a host that has vanished costs no timeout.
+//! or is slow, so a host that has vanished does not hold up one that takes writes. `ranking` compares several that do.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ use crate::gate::{Gate, instance, is_inspecting};
 use crate::timing::{CONNECTING_TRIPS, progress};
 
 /// How long a host may take beyond its round trips, before the others count.
-pub(super) const HEAD_START: Duration = Duration::from_millis(750);
+const HEAD_START: Duration = Duration::from_millis(750);
 
 /// How long a silent host may hide what the others have answered. A primary that is 300 ms away needs half of it.
 pub(super) const SILENT_FOR: Duration = Duration::from_secs(5);

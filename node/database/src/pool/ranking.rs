@@ -2,6 +2,7 @@
 //!
 //! This only steers the pool. Whether a node may write where it arrives is decided at the gate, as after any failover.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,16 +12,23 @@ use rookery_protocol::peer::lineage::Primary;
 use sqlx::{PgConnection, Row};
 use tokio::time::timeout;
 
-use super::hosts::{HEAD_START, Hosts, Reached, SILENT_FOR, introduction};
+use super::hosts::{Hosts, Reached, SILENT_FOR, introduction};
 use super::{Pool, Sessions};
 use crate::StoreError;
 use crate::gate::instance;
+use crate::sql::{Database, Server};
+use crate::timing::progress;
 
 /// The timeline of the checkpoint would lag behind a promotion. Some managed servers refuse these functions.
 pub const TIMELINE: &str =
     "select system_identifier, left(pg_walfile_name(pg_current_wal_lsn()), 8) as timeline from pg_control_system()";
 
 const CHOSEN: &str = "select max(chosen_at) from lineage";
+
+const UNDEFINED_TABLE: &str = "42P01";
+
+/// The wait for a silent host counts as progress, or a short `store.wait` would fail the start.
+const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
 /// Of two primaries the one counts that an operator has chosen last, and else the later timeline of one system.
 pub fn outranks(one: &Primary, other: &Primary) -> bool {
@@ -41,7 +49,10 @@ pub struct HostWatch {
 #[boxed]
 impl HostWatch {
     /// One for each host, if there are several.
-    pub(crate) fn all_of(pool: &Arc<Pool>) -> Vec<Self> {
+    pub fn all_of(database: &Database) -> Vec<Self> {
+        let Database::Postgres(Server { pool, .. }) = database else {
+            return Vec::new();
+        };
         let watch = |host| Self {
             pool: Arc::clone(pool),
             host,
@@ -87,16 +98,17 @@ impl HostWatch {
     }
 }
 
-/// Compares the first host that has answered, which `took` so long, with the others. Returns the best, and the instances that it outranks.
-/// A host that is much slower is left to its [`HostWatch`], so that a silent one hardly delays the start.
-pub(crate) async fn best_host(
-    hosts: &Hosts,
-    mut best: Reached,
-    took: Duration,
-) -> Result<(Reached, Vec<i64>), StoreError> {
-    let (first, first_instance, within) = (best.host, best.instance, SILENT_FOR.min(HEAD_START + took * 2));
-    let ask = |host| timeout(within, hosts.ask(host, Sessions::Pooled));
-    let answers = join_all((0..hosts.count()).filter(|host| *host != first).map(ask)).await;
+/// Compares the first host that has answered with the others. Returns the best, and the instances that it outranks.
+pub(crate) async fn best_host(hosts: &Hosts, mut best: Reached) -> Result<(Reached, Vec<i64>), StoreError> {
+    let (first, first_instance) = (best.host, best.instance);
+    let ask = |host| timeout(SILENT_FOR, hosts.ask(host, Sessions::Pooled));
+    let mut asking = pin!(join_all((0..hosts.count()).filter(|host| *host != first).map(ask)));
+    let answers = loop {
+        match timeout(PROGRESS_EVERY, &mut asking).await {
+            Ok(answers) => break answers,
+            Err(_) => progress(),
+        }
+    };
     let others = answers.into_iter().flatten().flatten();
     let mut replaced = Vec::new();
     for mut other in others.filter(|other| other.is_writable && other.instance != first_instance) {
@@ -116,18 +128,15 @@ pub(crate) async fn best_host(
 
 /// A database that is not migrated yet was never chosen.
 async fn describe(connection: &mut PgConnection, instance: i64) -> Result<Primary, StoreError> {
-    let mut rows = [None, None];
-    for (sql, row) in [CHOSEN, TIMELINE].into_iter().zip(&mut rows) {
-        *row = match sqlx::raw_sql(sql)
-            .fetch_one(&mut *connection)
-            .await
-            .map_err(StoreError::from)
-        {
-            Err(StoreError::Statement { .. }) => None,
-            answer => Some(answer?),
-        };
-    }
-    let [chosen, timeline] = rows;
+    let chosen: Option<i64> = match sqlx::raw_sql(CHOSEN).fetch_one(&mut *connection).await {
+        Err(sqlx::Error::Database(error)) if error.code().as_deref() == Some(UNDEFINED_TABLE) => None,
+        answer => answer?.try_get(0)?,
+    };
+    let timeline = sqlx::raw_sql(TIMELINE).fetch_one(connection).await;
+    let timeline = match timeline.map_err(StoreError::from) {
+        Err(StoreError::Statement { .. }) => None,
+        answer => Some(answer?),
+    };
     Ok(Primary {
         instance,
         timeline: timeline.and_then(|row| {
@@ -136,6 +145,6 @@ async fn describe(connection: &mut PgConnection, instance: i64) -> Result<Primar
                 u32::from_str_radix(row.try_get(1).ok()?, 16).ok()?,
             ))
         }),
-        chosen_at_ms: chosen.and_then(|row| row.try_get::<i64, _>(0).ok()).unwrap_or(0) as u64,
+        chosen_at_ms: chosen.unwrap_or(0) as u64,
     })
 }
