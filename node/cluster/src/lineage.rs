@@ -230,6 +230,7 @@ impl Lineage {
         };
         let matches = rows.len();
         store.rewrite_rows(rows).await?;
+        store.rewrite_players(&self.has).await?;
         self.mended_ms.store(found_ms, Ordering::Relaxed);
         self.context.metrics().store_writes_lost.inc();
         let lags = |(_, other): &(NodeLife, Position)| other.mended_ms < found_ms && !other.is_stopped;

@@ -87,6 +87,26 @@ async fn a_loss_begins_when_the_first_node_left_the_server() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs PostgreSQL"]
+async fn players_who_are_not_erased_are_written_again_while_statements_are_held() {
+    let place = Place::postgres().await;
+    let (store, _) = enrolled(&place, "a").await;
+    let id = store.create_match(new_match()).await.unwrap().id;
+    store.hold(&row(&store, id).await);
+    let [ana, ben] = [1, 2].map(PlayerId::from_u128);
+    store.note_players(&[(id, ana), (id, ben)]).await.unwrap();
+    let go_back =
+        "insert into erased_players (player, cause, erased_at) select max(player), 'player', 1 from match_players;
+                   delete from match_players";
+    run(&place, go_back).await;
+    assert!(store.suspect_loss());
+    store.rewrite_players(&|_| true).await.unwrap();
+    let pool = sqlx::PgPool::connect(&place.url).await.unwrap();
+    let players = sqlx::query_scalar::<_, String>("select player from match_players");
+    assert_eq!(players.fetch_all(&pool).await.unwrap(), [ana.to_string()]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL"]
 async fn in_any_order_the_highest_epoch_stays_a_name_goes_to_the_newest_match_and_an_end_is_final() {
     let place = Place::postgres().await;
     let (store, _) = enrolled(&place, "a").await;

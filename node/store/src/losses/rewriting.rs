@@ -12,7 +12,7 @@ use std::time::Duration;
 use rookery_base::clock::boot_ms;
 use rookery_boxed::boxed;
 use rookery_database::gate::inspecting;
-use rookery_protocol::MatchId;
+use rookery_protocol::{MatchId, PlayerId};
 use serde_json::json;
 
 use super::held::{Held, HeldEnd, HeldMatch};
@@ -21,6 +21,7 @@ use crate::text::hex;
 use crate::{Cas, ClaimError, Committed, MatchRow, Store, StoreError, relay};
 
 const ROWS_AT_ONCE: usize = 1_000;
+const PLAYERS_AT_ONCE: usize = 5_000;
 const ENDS_AT_ONCE: usize = 128;
 
 /// How often a name is claimed. Its holder's node may be about to write a release or an end again.
@@ -57,6 +58,16 @@ const REWRITE: Sql = Sql {
                where m.ended_at is null and m.incarnation <= excluded.incarnation and (m.epoch < excluded.epoch
                    or (m.epoch, m.owner, m.backup) is not distinct from (excluded.epoch, excluded.owner, excluded.backup)
                        and (m.status = 'starting' or m.owner = $2))",
+};
+
+/// Each row `[match, player]`. It takes no lock against erasures: they walk the tables a second time.
+const RESEAT: Sql = Sql {
+    sqlite: "select 1",
+    postgres: "insert into match_players (match_id, player)
+               select m.id, r.v ->> 1 from jsonb_array_elements($1::jsonb) as r (v),
+                   lateral (select id from matches where id = r.v ->> 0 offset 0) as m
+               where (select 1 from erased_players where player = r.v ->> 1) is null
+               order by 1, 2 on conflict do nothing",
 };
 
 #[boxed]
@@ -157,12 +168,20 @@ impl Store {
         Ok(())
     }
 
+    /// Writes the players of this node's matches again while other statements are held. An end that waits there announces its players.
+    pub async fn rewrite_players(&self, has: Has<'_>) -> Result<(), StoreError> {
+        for some in seats(self.held_matches(has).iter()).chunks(PLAYERS_AT_ONCE) {
+            self.mend_with(&RESEAT, vec![Arg::list(some)]).await?;
+        }
+        Ok(())
+    }
+
     /// Writes the players and claimed names of this node's matches again, and the ends that were lost. May be repeated.
     pub async fn rewrite_rest(&self, has: Has<'_>) -> Result<(), StoreError> {
         let ends = self.with_held(|held| Vec::from_iter(held.lost_ends.values().cloned()));
         let (live, ends) = (self.held_matches(has), ends.unwrap_or_default());
-        let all = live.iter().chain(ends.iter().map(|end| &end.of));
-        let seated = Vec::from_iter(all.flat_map(|held| held.players.iter().map(|player| (held.row.id, *player))));
+        // The live ones too, because only this marks the matches of erased players.
+        let seated = seats(live.iter().chain(ends.iter().map(|end| &end.of)));
         for some in seated.chunks(ROWS_AT_ONCE) {
             self.note_players(some).await?;
         }
@@ -233,6 +252,10 @@ impl Store {
         let all = self.with_held(|held| Vec::from_iter(held.live.values().map(|held| (**held).clone())));
         all.into_iter().flatten().filter(|held| has(held.row.id)).collect()
     }
+}
+
+fn seats<'a>(matches: impl Iterator<Item = &'a HeldMatch>) -> Vec<(MatchId, PlayerId)> {
+    Vec::from_iter(matches.flat_map(|held| held.players.iter().map(|player| (held.row.id, *player))))
 }
 
 fn values(row: &MatchRow) -> serde_json::Value {
