@@ -99,6 +99,11 @@ pub trait PrimaryIo {
         self.is_older(node)
     }
 
+    /// The same for a node of 0.3.0 or earlier.
+    fn is_before_0_4(&self, node: &NodeLife) -> bool {
+        self.is_before_0_3(node)
+    }
+
     /// Whether the database answers and takes writes.
     fn is_store_up(&self) -> bool {
         true
@@ -349,6 +354,9 @@ impl Primary {
         if room.has_copy_before_0_3() {
             room.set_copy_before_0_3(self.owner.followers().any(|node| io.is_before_0_3(node)));
         }
+        if room.has_copy_before_0_4() {
+            room.set_copy_before_0_4(self.owner.followers().any(|node| io.is_before_0_4(node)));
+        }
         if let Some(swap) = self.swap.take_if(|_| !pass.is_writing && !pass.is_frozen) {
             io.ask_row(room.id(), Some(swap));
         }
@@ -437,6 +445,9 @@ impl Primary {
                     if io.is_before_0_3(&to) {
                         room.set_copy_before_0_3(true);
                     }
+                    if io.is_before_0_4(&to) {
+                        room.set_copy_before_0_4(true);
+                    }
                     if let Some(captured) = room.capture_room(moment.now_ms) {
                         // Nobody waits for a refresh. Any other snapshot is whole, so that it cannot fail to fit.
                         let last = self.last_snapshot.take().filter(|_| is_refresh);
@@ -478,8 +489,11 @@ impl Primary {
             }
         }
         // The snapshot of a match that is over has its last events as records, `match.ending` among them.
-        let is_too_old =
-            |node| !room.has_older_copy() && io.is_older(node) || !room.has_copy_before_0_3() && io.is_before_0_3(node);
+        let is_too_old = |node| {
+            !room.has_older_copy() && io.is_older(node)
+                || !room.has_copy_before_0_3() && io.is_before_0_3(node)
+                || !room.has_copy_before_0_4() && io.is_before_0_4(node)
+        };
         if matches!(&found, Some(BackupChoice::Node(node)) if room.match_end().is_some() && is_too_old(node)) {
             found = Some(BackupChoice::Nobody);
         }

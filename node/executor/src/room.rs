@@ -176,6 +176,8 @@ pub struct Room {
     has_older_copy: bool,
     /// A node of 0.2.0 or earlier gets them, so there must be none that it would replay differently.
     has_copy_before_0_3: bool,
+    /// The same for a node of 0.3.0 or earlier.
+    has_copy_before_0_4: bool,
 }
 
 /// A numbered input on which the match logic failed.
@@ -235,6 +237,7 @@ impl Room {
             failed_timers: BTreeMap::new(),
             has_older_copy: false,
             has_copy_before_0_3: false,
+            has_copy_before_0_4: false,
         };
         room.follow_pace();
         room

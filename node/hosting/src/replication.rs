@@ -28,7 +28,8 @@ use rookery_ownership::message::{Answer, Batch, Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;
 use rookery_protocol::peer::MoveCause;
 use rookery_protocol::peer::replication::{
-    FORMAT, FORMAT_PACKED, IMAGE_PARTS, Piece, RECORDS_2, RECORDS_3, Replication, ReplicationBody, SYNCED_STATE,
+    FORMAT, FORMAT_PACKED, IMAGE_PARTS, Piece, RECORDS_2, RECORDS_3, RECORDS_4, Replication, ReplicationBody,
+    SYNCED_STATE,
 };
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
 
@@ -119,7 +120,7 @@ impl Replicator {
         context.spawn(Arc::clone(self).compare_copies());
         if let Err(error) = context.cluster().set_fact(
             FORMATS,
-            &format!("{FORMAT},{FORMAT_PACKED},{RECORDS_2},{RECORDS_3},{SYNCED_STATE},{IMAGE_PARTS}"),
+            &format!("{FORMAT},{FORMAT_PACKED},{RECORDS_2},{RECORDS_3},{RECORDS_4},{SYNCED_STATE},{IMAGE_PARTS}"),
         ) {
             tracing::error!(%error, "this node cannot offer itself as a backup");
         }
@@ -471,6 +472,11 @@ impl PrimaryIo for Replicator {
     fn is_before_0_3(&self, node: &NodeLife) -> bool {
         let member = self.parts.member.find(&node.name);
         member.is_none_or(|member| states(&member, RECORDS_3) != Some(true))
+    }
+
+    fn is_before_0_4(&self, node: &NodeLife) -> bool {
+        let member = self.parts.member.find(&node.name);
+        member.is_none_or(|member| states(&member, RECORDS_4) != Some(true))
     }
 
     fn is_store_up(&self) -> bool {

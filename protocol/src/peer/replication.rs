@@ -24,6 +24,9 @@ pub const RECORDS_2: &str = "r2";
 /// Stated beside the formats by a node that replays the module of a transfer and skipped random numbers, and honours `accepts`.
 pub const RECORDS_3: &str = "r3";
 
+/// Stated by nodes that replay the records of 0.4.0, and check the passwords of rooms.
+pub const RECORDS_4: &str = "r4";
+
 /// Stated beside the formats by a node that runs and serves matches with synced state.
 pub const SYNCED_STATE: &str = "s1";
 

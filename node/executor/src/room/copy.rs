@@ -273,6 +273,15 @@ impl Room {
         self.has_copy_before_0_3 = has_one;
     }
 
+    /// Whether a node of 0.3.0 or earlier gets the changes.
+    pub(crate) fn has_copy_before_0_4(&self) -> bool {
+        self.has_copy_before_0_4
+    }
+
+    pub(crate) fn set_copy_before_0_4(&mut self, has_one: bool) {
+        self.has_copy_before_0_4 = has_one;
+    }
+
     /// Has the room's state sent with the next changes.
     pub fn mark_changed(&mut self) {
         self.is_changed = true;
