@@ -13,7 +13,7 @@ mod rewriting;
 mod sanctions;
 
 use std::collections::{HashMap, HashSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -23,8 +23,10 @@ use governor::clock::{Clock, DefaultClock};
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
 use parking_lot::{Mutex, RwLock};
 use prometheus::IntCounter;
+use rookery_base::metrics::Metrics;
 use rookery_boxed::boxed;
 use rookery_protocol::PlayerId;
+use rookery_protocol::error::Refusal;
 use rookery_protocol::peer::players::Access;
 use rookery_store::{
     Account, AccountOutcome, Claimant, CredentialKind, CredentialRow, NewAccount, NewCredential, NewFamily, OnExisting,
@@ -52,6 +54,9 @@ use super::revoked::Revoked;
 use super::token::{ACCESS_LIFETIME, Identity, REFRESH_LIFETIME, REVOKED_FOR, RefreshToken, ResumeToken, Tokens};
 
 const PASSWORD_LEN: std::ops::RangeInclusive<usize> = 8..=128;
+
+/// The address of all callers whose own is not known.
+pub(super) const UNKNOWN_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 /// How often the revocations of other nodes are read.
 const READ_REVOCATIONS_EVERY: Duration = Duration::from_secs(2);
@@ -118,7 +123,7 @@ pub struct Accounts {
     barred: RwLock<Barred>,
     /// The players whose sessions are not noted in the store yet.
     seen: Mutex<HashSet<PlayerId>>,
-    passwords: Passwords,
+    passwords: Arc<Passwords>,
     providers: OnceLock<Providers>,
     policy: OpenPolicy,
     limiter: DefaultKeyedRateLimiter<IpAddr>,
@@ -353,6 +358,15 @@ impl Accounts {
 
     /// Opens an account with a unique name and a password.
     pub async fn register(&self, name: &str, password: &str) -> Result<IssuedTokens, AuthError> {
+        self.register_from(name, password, UNKNOWN_ADDRESS).await
+    }
+
+    pub(super) async fn register_from(
+        &self,
+        name: &str,
+        password: &str,
+        from: IpAddr,
+    ) -> Result<IssuedTokens, AuthError> {
         match &self.policy {
             OpenPolicy::Open => {}
             OpenPolicy::Closed => return Err(CLOSED),
@@ -364,7 +378,7 @@ impl Accounts {
         if !self.accounts_named(given).await?.is_empty() {
             return Err(AuthError::NameTaken);
         }
-        let secret = self.passwords.hash(password.to_owned()).await?;
+        let secret = self.passwords.hash(password.to_owned(), from).await?;
         let credential = NewCredential {
             kind: CredentialKind::Password,
             key: name::key(&name),
@@ -397,6 +411,10 @@ impl Accounts {
 
     /// Signs a player in by name and password.
     pub async fn login(&self, name: &str, password: &str) -> Result<IssuedTokens, AuthError> {
+        self.login_from(name, password, UNKNOWN_ADDRESS).await
+    }
+
+    pub(super) async fn login_from(&self, name: &str, password: &str, from: IpAddr) -> Result<IssuedTokens, AuthError> {
         if let OpenPolicy::External { .. } = &self.policy {
             return Err(EXTERNAL);
         }
@@ -412,10 +430,10 @@ impl Accounts {
         accounts.dedup_by_key(|account| account.player.id);
         if accounts.is_empty() {
             // Takes as long as for an existing account, so that the time does not reveal which names exist.
-            self.verify_password(password, None).await?;
+            self.passwords.verify(password.to_owned(), None, from).await?;
         }
         for account in accounts {
-            if self.verify_password(password, account.secret).await? {
+            if self.passwords.verify(password.to_owned(), account.secret, from).await? {
                 self.gate_sign_in(&account.player, "login").await?;
                 return self.sign_in(account.player).await;
             }
@@ -432,13 +450,27 @@ impl Accounts {
         Ok(try_join_all(finding).await?.into_iter().flatten().collect())
     }
 
-    async fn verify_password(&self, password: &str, secret: Option<String>) -> Result<bool, AuthError> {
-        for form in name::passwords(password) {
-            if self.passwords.verify(form, secret.clone()).await? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+    /// Hashes a password that is not an account's, such as a room's. It waits its turn with the sign-ins of the address `from`.
+    ///
+    /// # Errors
+    /// `rate_limited` with `retry_ms`: too many passwords wait.
+    pub async fn hash_password(&self, password: String, from: IpAddr) -> Result<String, Refusal> {
+        let hashed = self.passwords.hash(password, from).await;
+        hashed.map_err(|error| error.refusal())
+    }
+
+    /// Whether a password matches a hash of [`Accounts::hash_password`]. It waits in the same way.
+    ///
+    /// # Errors
+    /// `rate_limited` with `retry_ms`: too many passwords wait. `internal`: the hash is damaged.
+    pub async fn verify_password(&self, password: String, hash: String, from: IpAddr) -> Result<bool, Refusal> {
+        let verified = self.passwords.verify(password, Some(hash), from).await;
+        verified.map_err(|error| error.refusal())
+    }
+
+    /// Has the queue of passwords counted from now on. Only the first call counts.
+    pub fn set_metrics(&self, metrics: Arc<Metrics>) {
+        self.passwords.set_metrics(metrics);
     }
 
     /// Revokes a sign-in: its refresh token at once, its access tokens on all nodes within seconds.

@@ -50,7 +50,7 @@ pub enum AuthError {
     /// A sign-in provider has refused or cannot be asked, or a link conflicts.
     #[error(transparent)]
     Linking(Refusal),
-    /// A gate of the game has refused or has no answer, or the player's share is used up.
+    /// A gate of the game has refused or has no answer, the player's share is used up, or too many passwords wait.
     #[error(transparent)]
     Gate(#[from] Refusal),
 }

@@ -5,7 +5,7 @@
 
 mod linking;
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use axum::body::Bytes;
@@ -23,7 +23,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use super::accounts::{Accounts, IssuedTokens};
+use super::accounts::{Accounts, IssuedTokens, UNKNOWN_ADDRESS};
 use super::error::{AuthError, TokenError};
 
 /// Many times the longest valid request, which has a name, a password or a token.
@@ -90,8 +90,8 @@ async fn guest(State(accounts): State<Arc<Accounts>>, address: Address, body: Bo
 
 async fn register(State(accounts): State<Arc<Accounts>>, address: Address, body: Body) -> Result<Response, AuthError> {
     accounts.admit(ip(address))?;
-    let request: PasswordRequest = read(body)?;
-    Ok(answer(accounts.register(&request.name, &request.password).await?))
+    let PasswordRequest { name, password } = read(body)?;
+    Ok(answer(accounts.register_from(&name, &password, ip(address)).await?))
 }
 
 /// The guest is the one of the access token in the header.
@@ -102,15 +102,15 @@ async fn claim(
     body: Body,
 ) -> Result<Response, AuthError> {
     accounts.admit(ip(address))?;
-    let request: PasswordRequest = read(body)?;
+    let PasswordRequest { name, password } = read(body)?;
     let token = bearer(&headers).ok_or(TokenError::Malformed)?;
-    Ok(answer(accounts.claim(token, &request.name, &request.password).await?))
+    Ok(answer(accounts.claim_from(token, &name, &password, ip(address)).await?))
 }
 
 async fn login(State(accounts): State<Arc<Accounts>>, address: Address, body: Body) -> Result<Response, AuthError> {
     accounts.admit(ip(address))?;
-    let request: PasswordRequest = read(body)?;
-    Ok(answer(accounts.login(&request.name, &request.password).await?))
+    let PasswordRequest { name, password } = read(body)?;
+    Ok(answer(accounts.login_from(&name, &password, ip(address)).await?))
 }
 
 async fn refresh(State(accounts): State<Arc<Accounts>>, address: Address, body: Body) -> Result<Response, AuthError> {
@@ -143,9 +143,7 @@ async fn wrong_method() -> Response {
 
 fn ip(address: Address) -> IpAddr {
     // Without an address all clients share one rate limit.
-    address.map_or(Ipv4Addr::UNSPECIFIED.into(), |Extension(ConnectInfo(address))| {
-        address.ip()
-    })
+    address.map_or(UNKNOWN_ADDRESS, |Extension(ConnectInfo(address))| address.ip())
 }
 
 pub(super) fn bearer(headers: &HeaderMap) -> Option<&str> {

@@ -1,73 +1,201 @@
-//! Hashes passwords. That is slow on purpose, so it runs on the blocking threads, a few at a time. Calls that would
-//! wait too long are refused.
+//! Hashes and checks passwords. That is slow on purpose, so it runs on a few threads of a low priority, and callers wait their turn
+//! (`queue`). The threads exist only while there is work.
+//!
+//! Invariant: work begins only while its caller waits for it.
+
+mod queue;
+
+use std::net::IpAddr;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
 use argon2::Argon2;
 use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
-use std::time::Duration;
-use tokio::sync::Semaphore;
+use parking_lot::Mutex;
+use rookery_base::metrics::Metrics;
+use rookery_protocol::error::{ErrorCode, Refusal};
+use tokio::sync::oneshot;
 
+use self::queue::{AddressQueue, Entry};
 use super::error::AuthError;
 use super::key::random;
+use super::name;
+use super::rates::rate_limit_key;
 
-/// The most hashes at a time. One takes about 30 ms of a core and 19 MiB. Two leave cores for matches.
-const RUNNING_MAX: usize = 2;
+/// The most hashes at a time. One takes about 30 ms of a core and 19 MiB.
+const THREADS_MAX: usize = 4;
 
-/// The most calls at a time, running or waiting: about half a second of work.
-const ADMITTED_MAX: usize = 32;
+/// The nice value of the threads. Each has a tenth of a match thread's claim to a processor.
+const NICE: i32 = 10;
 
-const RETRY: Duration = Duration::from_secs(1);
+/// The most calls that wait: about what the threads get done within [`WAIT_MAX`].
+const WAITING_MAX: usize = 512;
+
+/// Clients give up after 8 s. A refusal must reach them before that, because they cannot repeat a registration that had no answer.
+const WAIT_MAX: Duration = Duration::from_secs(6);
+
+const RETRY_MS: u64 = 1_000;
+
+/// Work for a thread. Dropping it refuses its caller.
+type Job = Box<dyn FnOnce() + Send>;
 
 pub(super) struct Passwords {
-    running: Semaphore,
-    admitted: Semaphore,
+    threads_max: usize,
+    state: Mutex<State>,
+    metrics: OnceLock<Arc<Metrics>>,
+}
+
+struct State {
+    queue: AddressQueue<Job>,
+    threads: usize,
+}
+
+/// A caller's place in the queue. Dropping it gives the place up.
+struct Waiting<'a> {
+    passwords: &'a Passwords,
+    entry: Entry,
 }
 
 impl Passwords {
-    pub(super) fn new() -> Self {
-        Self {
-            running: Semaphore::new(RUNNING_MAX),
-            admitted: Semaphore::new(ADMITTED_MAX),
-        }
+    pub(super) fn new() -> Arc<Self> {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        Self::with_threads((cores / 2).clamp(2, THREADS_MAX).min(cores))
+    }
+
+    fn with_threads(threads_max: usize) -> Arc<Self> {
+        let queue = AddressQueue::new(WAITING_MAX);
+        Arc::new(Self {
+            threads_max,
+            state: Mutex::new(State { queue, threads: 0 }),
+            metrics: OnceLock::new(),
+        })
+    }
+
+    pub(super) fn set_metrics(&self, metrics: Arc<Metrics>) {
+        let _ = self.metrics.set(metrics);
     }
 
     /// The hash to store.
-    pub(super) async fn hash(&self, password: String) -> Result<String, AuthError> {
-        self.run_limited(move || hash(password.as_bytes())).await
+    pub(super) async fn hash(self: &Arc<Self>, password: String, from: IpAddr) -> Result<String, AuthError> {
+        self.run_in_turn(from, move || hash(&password)).await?
     }
 
-    /// Whether the password matches the hash. Without a hash it does the same work and returns false, so that the time of the
-    /// answer does not reveal whether a name is known.
-    pub(super) async fn verify(&self, password: String, stored: Option<String>) -> Result<bool, AuthError> {
-        self.run_limited(move || {
-            let Some(stored) = stored else {
-                return hash(password.as_bytes()).map(|_| false);
-            };
-            let parsed = PasswordHash::new(&stored).map_err(|_| AuthError::Hashing)?;
-            Ok(Argon2::default().verify_password(password.as_bytes(), &parsed).is_ok())
-        })
-        .await
+    /// Whether the password matches the hash, in any of its Unicode forms. Without a hash it does the same work and returns false, so
+    /// that the time of the answer does not reveal whether a name is known.
+    pub(super) async fn verify(
+        self: &Arc<Self>,
+        password: String,
+        stored: Option<String>,
+        from: IpAddr,
+    ) -> Result<bool, AuthError> {
+        self.run_in_turn(from, move || verify(&password, stored.as_deref()))
+            .await?
     }
 
-    async fn run_limited<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> Result<T, AuthError> + Send + 'static,
+    async fn run_in_turn<T: Send + 'static>(
+        self: &Arc<Self>,
+        from: IpAddr,
+        work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, AuthError> {
-        let _caller = self
-            .admitted
-            .try_acquire()
-            .map_err(|_| AuthError::RateLimited { retry: RETRY })?;
-        let _turn = self.running.acquire().await.expect("never closed");
-        tokio::task::spawn_blocking(work)
-            .await
-            .map_err(|_| AuthError::Hashing)?
+        let ((done, mut result), arrived) = (oneshot::channel(), Instant::now());
+        let job = move || {
+            // A panic must not end the thread, which is counted.
+            let work = std::panic::AssertUnwindSafe(work);
+            let _ = done.send((arrived.elapsed(), std::panic::catch_unwind(work)));
+        };
+        let waiting = self.enter(from, Box::new(job));
+        let in_time = tokio::time::timeout(WAIT_MAX, &mut result).await;
+        drop(waiting);
+        let answer = match in_time {
+            Ok(answer) => answer,
+            // The job has just been dropped, unless a thread has begun it.
+            Err(_) => result.await,
+        };
+        let (waited, outcome) = answer.map_err(|_| self.refuse())?;
+        if let Some(metrics) = self.metrics.get() {
+            metrics.password_wait_seconds.observe(waited.as_secs_f64());
+        }
+        outcome.map_err(|_| AuthError::Hashing)
+    }
+
+    fn enter(self: &Arc<Self>, from: IpAddr, job: Job) -> Waiting<'_> {
+        let entry = self.change(|state| {
+            if state.threads < self.threads_max {
+                let (passwords, thread) = (Arc::clone(self), std::thread::Builder::new().name("passwords".into()));
+                match thread.spawn(move || passwords.work()) {
+                    Ok(_) => state.threads += 1,
+                    Err(error) => tracing::warn!(%error, "cannot start a thread for passwords"),
+                }
+            }
+            state.queue.push(rate_limit_key(from), job)
+        });
+        Waiting { passwords: self, entry }
+    }
+
+    fn work(&self) {
+        if let Err(error) = rookery_platform::process::lower_thread_priority(NICE) {
+            tracing::debug!(%error, "passwords are hashed at the priority of the matches");
+        }
+        while let Some(job) = self.change(State::next_or_retire) {
+            job();
+        }
+    }
+
+    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let mut state = self.state.lock();
+        let changed = change(&mut state);
+        if let Some(metrics) = self.metrics.get() {
+            metrics.passwords_waiting.set(state.queue.len() as i64);
+        }
+        changed
+    }
+
+    fn refuse(&self) -> Refusal {
+        if let Some(metrics) = self.metrics.get() {
+            metrics.passwords_refused.inc();
+        }
+        Refusal::new(
+            ErrorCode::RateLimited,
+            "too many passwords wait to be checked, try again",
+        )
+        .with("retry_ms", RETRY_MS)
     }
 }
 
-fn hash(password: &[u8]) -> Result<String, AuthError> {
+impl State {
+    /// The next job for a thread. Without one, the thread must end.
+    fn next_or_retire(&mut self) -> Option<Job> {
+        let job = self.queue.pop();
+        self.threads -= usize::from(job.is_none());
+        job
+    }
+}
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        self.passwords.change(|state| state.queue.remove(self.entry));
+    }
+}
+
+fn hash(password: &str) -> Result<String, AuthError> {
     let salt = random::<16>().map_err(|_| AuthError::Hashing)?;
     let salt = SaltString::encode_b64(&salt).map_err(|_| AuthError::Hashing)?;
     let hash = Argon2::default()
-        .hash_password(password, &salt)
+        .hash_password(password.as_bytes(), &salt)
         .map_err(|_| AuthError::Hashing)?;
     Ok(hash.to_string())
 }
+
+fn verify(password: &str, stored: Option<&str>) -> Result<bool, AuthError> {
+    let forms = name::passwords(password);
+    let Some(stored) = stored else {
+        forms.iter().try_for_each(|form| hash(form).map(drop))?;
+        return Ok(false);
+    };
+    let stored = PasswordHash::new(stored).map_err(|_| AuthError::Hashing)?;
+    let fits = |form: &String| Argon2::default().verify_password(form.as_bytes(), &stored).is_ok();
+    Ok(forms.iter().any(fits))
+}
+
+#[cfg(test)]
+mod tests;

@@ -160,6 +160,16 @@ metrics! {
         "outcome",
         JobOutcome::LABELS,
     );
+    pub passwords_waiting: IntGauge = gauge("rookery_passwords_waiting", "Passwords that wait to be hashed or checked.");
+    pub password_wait_seconds: Histogram = histogram(
+        "rookery_password_wait_seconds",
+        "How long passwords waited until they were hashed or checked.",
+        WAIT_SECONDS,
+    );
+    pub passwords_refused: IntCounter = counter(
+        "rookery_passwords_refused_total",
+        "Passwords that were not hashed or checked, because their queue was full or too slow.",
+    );
     pub sign_ins_expired: IntCounter = counter(
         "rookery_sign_ins_expired_total",
         "Connections closed because their player had to show a valid token again (auth.reauthenticate_after).",
@@ -360,6 +370,16 @@ metrics! {
     match_paced_missed: IntCounterVec = counters(
         "rookery_match_paced_steps_missed_total",
         "Steps in which a seat stood still because its paced input came up to 300 ms late.",
+        &["module"],
+    );
+    match_players_slowed: IntCounterVec = counters(
+        "rookery_match_players_slowed_total",
+        "Times that a player had to wait because the match logic kept failing on their inputs or joins.",
+        &["module"],
+    );
+    match_players_removed: IntCounterVec = counters(
+        "rookery_match_players_removed_total",
+        "Players who were removed for such failures, because the manifest asks for it.",
         &["module"],
     );
     match_mail_refused: IntCounterVec = counters(
@@ -748,6 +768,8 @@ pub struct ModuleMetrics {
     pub paced_inputs: IntCounter,
     pub paced_wait_seconds: Counter,
     pub paced_missed: IntCounter,
+    pub players_slowed: IntCounter,
+    pub players_removed: IntCounter,
     pub mail_refused: IntCounter,
     traps: [IntCounter; TrapKind::ALL.len()],
 }
@@ -821,6 +843,8 @@ impl Metrics {
             paced_inputs: self.match_paced_inputs.with_label_values(&[module]),
             paced_wait_seconds: self.match_paced_wait.with_label_values(&[module]),
             paced_missed: self.match_paced_missed.with_label_values(&[module]),
+            players_slowed: self.match_players_slowed.with_label_values(&[module]),
+            players_removed: self.match_players_removed.with_label_values(&[module]),
             mail_refused: self.match_mail_refused.with_label_values(&[module]),
             log_dropped: self.match_log_dropped.with_label_values(&[module]),
             traps: TrapKind::ALL.map(|kind| self.match_traps.with_label_values(&[module, kind.as_str()])),

@@ -278,6 +278,7 @@ impl Node {
         }
         let open = || async { Ok(Accounts::open(store.clone(), accounts::auth_options(&config, &metrics)?).await?) };
         let accounts = database::patiently(&config, &orders.end, open).await?;
+        accounts.set_metrics(Arc::clone(&metrics));
         accounts.set_providers(Providers::new(&config.providers, Arc::clone(&metrics)));
         if parts.services.backend.has_gates() {
             accounts.set_gates(Arc::clone(&parts.services.backend) as _);

@@ -1,11 +1,13 @@
 //! A guest becomes a player with a name and a password, and keeps everything.
 
+use std::net::IpAddr;
+
 use rookery_boxed::boxed;
 use rookery_store::{AccountClaim, CredentialKind, NewCredential, Player};
 
 use super::super::error::{AuthError, TokenError};
 use super::super::name;
-use super::{Accounts, EXTERNAL, IssuedTokens, OpenPolicy, check_password, checked_name};
+use super::{Accounts, EXTERNAL, IssuedTokens, OpenPolicy, UNKNOWN_ADDRESS, check_password, checked_name};
 
 const HAS_PASSWORD: AuthError = AuthError::Forbidden("the account has a name and a password already");
 
@@ -13,6 +15,16 @@ const HAS_PASSWORD: AuthError = AuthError::Forbidden("the account has a name and
 impl Accounts {
     /// Gives the guest with this access token a unique name and a password. A client that lost the answer may repeat it.
     pub async fn claim(&self, access_token: &str, name: &str, password: &str) -> Result<IssuedTokens, AuthError> {
+        self.claim_from(access_token, name, password, UNKNOWN_ADDRESS).await
+    }
+
+    pub(crate) async fn claim_from(
+        &self,
+        access_token: &str,
+        name: &str,
+        password: &str,
+        from: IpAddr,
+    ) -> Result<IssuedTokens, AuthError> {
         if let OpenPolicy::External { .. } = &self.policy {
             return Err(EXTERNAL);
         }
@@ -29,7 +41,7 @@ impl Accounts {
             if holder.player.id != id {
                 return Err(AuthError::NameTaken);
             }
-            return match self.verify_password(password, holder.secret).await? {
+            return match self.passwords.verify(password.to_owned(), holder.secret, from).await? {
                 true => self.sign_in(holder.player).await,
                 false => Err(HAS_PASSWORD),
             };
@@ -38,7 +50,7 @@ impl Accounts {
         let credential = NewCredential {
             kind: CredentialKind::Password,
             key: name::key(&name),
-            secret: Some(self.passwords.hash(password.to_owned()).await?),
+            secret: Some(self.passwords.hash(password.to_owned(), from).await?),
         };
         match self.store.claim_account(id, &name, &credential).await? {
             AccountClaim::Done => {

@@ -358,7 +358,7 @@ async fn accounts_of_earlier_versions_sign_in_also_where_two_names_are_one_now()
             credential: Some(NewCredential {
                 kind: CredentialKind::Password,
                 key: key.to_owned(),
-                secret: Some(accounts.passwords.hash(password.to_owned()).await.unwrap()),
+                secret: Some(accounts.hash_password(password.into(), UNKNOWN_ADDRESS).await.unwrap()),
             }),
             on_existing: OnExisting::Refuse,
         };
@@ -423,7 +423,7 @@ async fn a_name_is_one_in_every_case_also_if_an_earlier_version_has_stored_it() 
         credential: Some(NewCredential {
             kind: CredentialKind::Password,
             key: "großfuß".into(),
-            secret: Some(accounts.passwords.hash(password.to_owned()).await.unwrap()),
+            secret: Some(accounts.hash_password(password.into(), UNKNOWN_ADDRESS).await.unwrap()),
         }),
         on_existing: OnExisting::Refuse,
     };
