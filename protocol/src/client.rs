@@ -40,7 +40,7 @@ pub use matches::{
 pub use message::ServerMessage;
 pub use notification::{Notification, NotificationMessage, NotificationPage, NotificationRequest};
 pub use payload::{Encoding, Payload, PayloadCodec, PayloadOut};
-pub use player::{FoundPlayer, PlayerMessage, PlayerRequest};
+pub use player::{CurrentSeat, FoundPlayer, PlayerMessage, PlayerRequest, ReservedSeat, WaitingTicket};
 pub use presence::{PlayerPresence, PresenceMessage, PresenceRequest};
 pub use queue::{MatchedPlayer, PartyRequest, PartyState, QueueMessage, QueueRequest, TicketState};
 pub use region::{Region, RegionMessage, RegionRequest};

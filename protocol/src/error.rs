@@ -120,6 +120,10 @@ error_codes! {
     ///
     /// Continue with the next input.
     MatchInputFailed = "match.input_failed",
+    /// The client has taken the join back by `match.abort`, and the match has not heard of it.
+    ///
+    /// Join again if the seat is still wanted.
+    Aborted = "aborted",
     /// No module of this name or version is published.
     ///
     /// Ask for another module.

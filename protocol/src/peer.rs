@@ -17,6 +17,7 @@ pub mod lineage;
 mod mail;
 pub mod players;
 pub mod replication;
+pub mod seats;
 
 use std::sync::Arc;
 
@@ -165,6 +166,9 @@ pub struct JoinRequest {
     /// [`Item::Dismissed`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gate: Option<admission::GateVerdict>,
+    /// Gateways up to 0.3.0 do not send it, and do not understand [`Item::AskPassword`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub terms: Option<admission::JoinTerms>,
 }
 
 /// What a client that comes back has of the match.
@@ -322,6 +326,9 @@ pub enum Item {
         req: u64,
         gated: Box<admission::GatedMatch>,
     },
+    /// The join `req` would take a new seat in a match with a password. The gateway compares its client's with this hash, and asks again if
+    /// it is right.
+    AskPassword { req: u64, hash: String },
     /// The match logic has kicked the player of the join `req` within its `join`. No output follows for that seat.
     Dismissed {
         req: u64,
@@ -329,7 +336,7 @@ pub enum Item {
     },
     /// Another connection of the player, with the attachment number `held`, has the seat that the join `req` asks for. A gateway whose client still
     /// wants it asks again and names that number; so a join whose socket has closed meanwhile takes nobody's seat. Only sent to gateways whose
-    /// joins have [`JoinRequest::asked`].
+    /// joins have [`JoinRequest::asked`]. With `held` 0 it asks again for a join that has waited for the match's start.
     Contested { req: u64, held: u64 },
     /// The answer to [`UpBody::Leave`] and [`UpBody::Detach`].
     Left { req: u64, seat: Seat },
@@ -459,6 +466,8 @@ pub enum PeerRequest {
     },
     /// Whether this player has a seat in a match that the receiver runs, or where they were transferred from there.
     Standing { target: MatchId, player: PlayerId },
+    /// The seats that these players have in the receiver's matches. Nodes of 0.3.0 do not know it.
+    Seats { players: Vec<PlayerId> },
     /// What a player who has the outputs up to `since` has missed of a match that has lately ended on the receiver.
     LastView {
         target: MatchId,
@@ -605,6 +614,9 @@ pub struct ListQuery {
     pub limit: u32,
     /// Only those that `match.quick` may use: joinable, with room, of this digest.
     pub quick: Option<Digest>,
+    /// Nodes of 0.3.0 ignore it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub joinable: Option<bool>,
 }
 
 /// The answer to a [`PeerRequest`].
@@ -629,6 +641,7 @@ pub enum PeerAnswer {
     /// The directory entry that this node has; it may be stale.
     Whereabouts(Whereabouts),
     Standing(Standing),
+    Seats(seats::SeatSurvey),
     LastView(Box<last_view::LastView>),
     Compiled(Vec<Digest>),
     Position(Box<lineage::Position>),

@@ -19,6 +19,7 @@ mod upgrade {
     mod kept;
     mod launch;
     mod metrics;
+    mod passwords;
     mod recordings;
     mod released;
     mod rolling_back;

@@ -184,7 +184,7 @@ fn verdict_of<T: DeserializeOwned>(
             gate,
             &"its answer is not an object, a boolean or nothing",
         )),
-        Err(CallError::Refused(reason)) => Err(refused().with("reason", reason.as_str())),
+        Err(CallError::Refused(reason)) => Err(refused().with("reason", reason.as_str()).with("gate", gate)),
         Err(error) => Err(broken(module, gate, error)),
     }
 }

@@ -254,6 +254,9 @@ metrics! {
     );
     pub match_list_peer_requests: IntCounter = counter("rookery_match_list_peer_requests_total", "Requests of other nodes for this node's part of a list of matches.");
     pub match_lists_shared: IntCounter = counter("rookery_match_lists_shared_total", "Lists of matches for watchers that were answered without asking other nodes again.");
+    pub room_passwords_wrong: IntCounter = counter("rookery_room_passwords_wrong_total", "Joins that were refused because their password was wrong.");
+    pub room_guesses_limited: IntCounter = counter("rookery_room_guesses_limited_total", "Joins that were refused because their player or address had given too many wrong passwords.");
+    pub seats_found_again: IntCounter = counter("rookery_seats_found_again_total", "Calls of match.quick and queue.join that led a player back to their match.");
     sessions_resumed: IntCounterVec = counters_from(
         "rookery_sessions_resumed_total",
         "Sessions that came back, by where they were before.",

@@ -540,6 +540,7 @@ fn check_limits(config: &Config, faults: &mut Faults) {
         ("limits.match_cpu_max", limits.match_cpu_max.unwrap_or(WAIT_MAX)),
         ("limits.time_per_player", limits.time_per_player.unwrap_or(WAIT_MAX)),
         ("matches.empty_after", config.matches.empty_after),
+        ("matches.empty_max", config.matches.empty_max),
         ("matches.store_every", config.matches.store_every),
         ("matches.records_for", config.matches.records_for),
         ("ops.audit_for", config.ops.audit_for),

@@ -367,6 +367,9 @@ section! {
     MatchesSection {
         /// A match with nobody seated or away for this long ends and frees its name. Zones never do.
         empty_after: Duration = Duration::from_secs(60),
+        /// The longest that a match stays empty if its manifest asks for more than `empty_after`. Lower it if players create such matches and
+        /// abandon them.
+        empty_max: Duration = Duration::from_secs(24 * 60 * 60),
         /// How often a match of durability `stored` is saved.
         store_every: Duration = Duration::from_secs(1),
         /// Bytes a second that a node writes into the database as images of matches whose `save` fails, is missing or is slow. One match gets an

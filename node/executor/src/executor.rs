@@ -13,6 +13,7 @@ mod callbacks;
 mod command;
 mod id_map;
 mod new_match;
+mod seats;
 mod shard;
 mod slow_places;
 mod worker;

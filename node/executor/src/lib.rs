@@ -15,6 +15,7 @@ pub mod rollback;
 pub mod room;
 pub mod save_schedule;
 pub mod saver;
+mod seat_index;
 pub mod stream;
 pub mod throttle;
 pub mod trial;

@@ -84,6 +84,11 @@ pub trait PrimaryIo {
         self.find_backup(except)
     }
 
+    /// Like [`PrimaryIo::find_backup_for`], among the nodes that can continue a match with a password.
+    fn find_backup_for_locked(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
+        self.find_backup_for(module, bytes, except)
+    }
+
     /// Keeps the room as a copy for its next owner, under that one's epoch. Returns whether it does.
     fn keep_copy(&self, _next: &NodeLife, _match_id: MatchId, _epoch: u64, _room: CapturedRoom) -> bool {
         false
@@ -338,6 +343,9 @@ impl Primary {
         }
         let mut inputs = std::mem::take(&mut self.inputs);
         for input in inputs.drain(..) {
+            if matches!(&input, Input::Replace(node) if room.config().password.is_some() && io.is_before_0_4(node)) {
+                continue;
+            }
             if matches!(input, Input::Row(_)) && now_ms < self.begins_alone_by_ms {
                 self.first_backup_by_ms = None;
             }
@@ -482,7 +490,11 @@ impl Primary {
                     let bytes = memory
                         .filter(|_| room.epoch() > rookery_ownership::row::FIRST_EPOCH)
                         .map_or(0, |memory| memory.used);
-                    found = Some(io.find_backup_for(room.game().part().start().digest, bytes, except.as_ref()))
+                    let start = room.game().part().start();
+                    found = Some(match start.is_locked {
+                        true => io.find_backup_for_locked(start.digest, bytes, except.as_ref()),
+                        false => io.find_backup_for(start.digest, bytes, except.as_ref()),
+                    });
                 }
                 Effect::Stayed => self.moving = None,
                 Effect::Stop => self.is_stopped = true,

@@ -9,13 +9,14 @@
 //! its results), `schedule` (what is due when), `gateways` (messages of gateways), `inputs` and `pacing`, `mail` (messages of other matches),
 //! `saving` and `resume` (saved states and images), `copy` (what a backup gets, and makes a room of), `repeats` (which effects the store
 //! may forget), `signals` (an operator's, and the last call), `retries` (timers whose call failed), `watch` (the time after an upgrade),
-//! `admission` (who gets a new seat).
+//! `admission` (who gets a new seat), `starting` (joins that wait for `start`), `coming_back` (players who were here before).
 
 #![deny(clippy::disallowed_methods)]
 
 mod admission;
 mod apply;
 mod backfill;
+mod coming_back;
 mod config;
 mod copy;
 mod effect;
@@ -33,6 +34,7 @@ mod saving;
 mod schedule;
 mod senders;
 mod signals;
+mod starting;
 mod taping;
 mod tick_pace;
 mod watch;
@@ -140,6 +142,11 @@ pub struct Room {
     missed_steps: u64,
     /// Since when no player has been seated, present or away.
     empty_since_ms: Option<u64>,
+    /// How long that may last; none for zones.
+    empty_after_ms: Option<u64>,
+    waiting_joins: Vec<starting::WaitingJoin>,
+    /// What [`Room::take_holds`] saw last: the next seat, how many people sat here, and whether the match was over.
+    holds_mark: Option<(Seat, u32, bool)>,
     saving: Option<SaveSchedule>,
     /// None before the first save.
     save_mode: Option<Box<SaveMode>>,
@@ -199,6 +206,9 @@ impl Room {
         let now_ms = game.part().now_ms();
         let saving = config.save_every_ms.map(|every_ms| SaveSchedule::new(every_ms, 0));
         let mut room = Self {
+            empty_after_ms: empty_after_ms(&game, &config),
+            waiting_joins: Vec::new(),
+            holds_mark: None,
             game,
             config,
             head,
@@ -341,6 +351,14 @@ impl Room {
 
     /// Applies `start`. If the module refuses, the match has ended before anything was sent.
     pub fn start(&mut self, now_ms: u64, out: &mut Vec<RoomEffect>) -> Result<(), Refusal> {
+        // The largest number asks for whatever the operator allows.
+        if let (Some(asked_ms @ ..u32::MAX), Some(granted_ms)) =
+            (self.game.module().manifest().empty_ms(), self.empty_after_ms)
+            && granted_ms < asked_ms.into()
+        {
+            let line = format!("the match stays empty for {granted_ms} ms, not {asked_ms} (matches.empty_max)");
+            self.warn(now_ms, line, out);
+        }
         self.apply(now_ms, Event::Start, out);
         if let Some(reason) = self.applied.refused.take() {
             return Err(
@@ -348,9 +366,7 @@ impl Room {
             );
         }
         match &self.match_end {
-            Some(MatchEnd::Failed { reason }) => {
-                Err(Refusal::new(ErrorCode::ModuleInvalid, "the match failed to start").with("reason", reason.as_str()))
-            }
+            Some(MatchEnd::Failed { reason }) => Err(starting::failed_to_start(reason)),
             Some(MatchEnd::Ended { .. }) | None => Ok(()),
         }
     }
@@ -551,6 +567,7 @@ impl Room {
             max_players: start.max_players,
             label: part.label().to_vec(),
             joinable: part.is_joinable() && part.has_free_seat(),
+            locked: start.is_locked,
             node: self.config.node.to_string(),
             connected: Some(part.present_count() as u32),
         })
@@ -605,6 +622,11 @@ fn head_of(game: &Match, config: &RoomConfig) -> Arc<MatchHead> {
         synced: game.module().schema().is_some(),
         public: !config.private,
     })
+}
+
+fn empty_after_ms(game: &Match, config: &RoomConfig) -> Option<u64> {
+    let asked_ms = game.module().manifest().empty_ms().map_or(0, u64::from);
+    Some(config.empty_after_ms?.max(asked_ms.min(config.empty_max_ms)))
 }
 
 fn tick_ms_of(start: &StartRecord) -> u64 {

@@ -337,7 +337,7 @@ fn class_of(request: &Request) -> Class {
         Request::MatchSend { .. } => Class::Inputs,
         Request::SessionOpen(_) | Request::SessionPing { .. } | Request::SessionClose => Class::Control,
         Request::MatchCreate { .. } | Request::MatchQuick { .. } | Request::MatchList { .. } => Class::Control,
-        Request::MatchJoin { .. } | Request::MatchLeave { .. } => Class::Control,
+        Request::MatchJoin { .. } | Request::MatchAbort { .. } | Request::MatchLeave { .. } => Class::Control,
         Request::Channel(ChannelRequest::Send { .. }) => Class::Chat,
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) => Class::Control,
         Request::Presence(_) | Request::Storage(_) | Request::World(_) => Class::Control,

@@ -100,6 +100,7 @@ impl SessionHost for Host {
             frame_max: None,
             datagrams: None,
             now: None,
+            revision: None,
         };
         Ok((
             Arc::new(Session {

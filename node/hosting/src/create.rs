@@ -31,7 +31,7 @@ use super::matches::Matches;
 use super::start_record;
 use crate::declared::{Declared, Kind};
 use crate::modules::{Published, unavailable};
-use crate::replication::ignores_join_gate;
+use crate::replication::{ignores_join_gate, lacks_passwords};
 
 /// How long another node may take to start a match. On first use this includes compiling the module.
 const START_WITHIN: Duration = Duration::from_secs(20);
@@ -44,6 +44,8 @@ pub struct CreateRequest {
     pub private: bool,
     pub name: Option<String>,
     pub quick_key: Option<String>,
+    /// The hash of its password.
+    pub password: Option<String>,
 }
 
 #[boxed]
@@ -119,7 +121,11 @@ impl Matches {
             .into_bytes(published.manifest.codec)
             .map_err(|error| Refusal::new(ErrorCode::BadMessage, format!("params: {error}")))?;
         self.check_room()?;
-        let row = self.new_row(&published, params, creator);
+        let mut row = self.new_row(&published, params, creator);
+        if let Some(hash) = &request.password {
+            self.check_passwords_are_known()?;
+            row.limits = start_record::locked_limits_text(self.context.config(), hash);
+        }
         let row = NewRow {
             private: request.private || code.is_some(),
             name: code.or(request.name),
@@ -128,6 +134,15 @@ impl Matches {
             ..row
         };
         self.create_row(published, row).await
+    }
+
+    fn check_passwords_are_known(&self) -> Result<(), Refusal> {
+        let members = self.context.cluster().members().borrow().clone();
+        let Some(older) = members.ready().find(|member| lacks_passwords(member)) else {
+            return Ok(());
+        };
+        let message = "rooms can have passwords once all nodes are of 0.4.0 or later";
+        Err(Refusal::new(ErrorCode::Unavailable, message).with("node", older.peer.node.as_str()))
     }
 
     fn new_row(&self, published: &Published, params: Bytes, creator: Option<PlayerId>) -> NewRow {
@@ -360,7 +375,13 @@ impl Matches {
             .or_else(|| self.place_beside(from))
     }
 
-    fn place_among(&self, fits: impl Fn(&NodeName) -> bool) -> Option<NodeName> {
+    /// Whether this node cannot run the match, because it has a password.
+    pub(super) fn is_too_old_for(&self, row: &MatchRow, node: &NodeName) -> bool {
+        self.member.find(node).is_some_and(|member| lacks_passwords(&member))
+            && start_record::password_of(row).is_some()
+    }
+
+    pub(super) fn place_among(&self, fits: impl Fn(&NodeName) -> bool) -> Option<NodeName> {
         let mut candidates = self.candidates();
         candidates.retain(|candidate| fits(&candidate.node.name));
         choose(&candidates).map(|node| node.name)

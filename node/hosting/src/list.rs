@@ -59,7 +59,11 @@ impl Matches {
         limit: Option<u32>,
         cursor: Option<String>,
     ) -> Result<(Vec<ListedMatch>, Option<String>), Refusal> {
-        let query = query_of(module, label, limit, cursor)?;
+        Ok(self.shared_page(query_of(module, label, limit, cursor)?).await)
+    }
+
+    /// Like [`Matches::page`]. All who ask for the same within a period get one answer.
+    pub async fn shared_page(&self, query: ListQuery) -> Page {
         let query_bytes = query.module.as_ref().map_or(0, String::len) + label_bytes(&query.label);
         let (cell, number) = {
             let mut pages = self.shared_pages.lock();
@@ -78,14 +82,17 @@ impl Matches {
                 page.0.capacity() * size_of::<ListedMatch>() + page.0.iter().map(text_bytes).sum::<usize>();
             self.shared_pages.lock().grow(number, page_bytes);
         }
-        Ok(page.clone())
+        page.clone()
     }
 
-    async fn page(&self, query: &ListQuery) -> Page {
+    /// One page of the live matches of the whole cluster.
+    pub async fn page(&self, query: &ListQuery) -> Page {
         let limit = query.limit as usize;
         let mut found = self.gather(query, ASK_WITHIN).await;
         found.truncate(limit);
         let cursor = found.get(limit - 1).map(|last| last.target.to_string());
+        // Nodes of 0.3.0 ignore the filter.
+        found.retain(|listed| query.joinable.is_none_or(|wanted| wanted == listed.joinable));
         (found, cursor)
     }
 
@@ -125,6 +132,7 @@ impl Matches {
             let Some(listed) = &listing.listed else { return false };
             query.module.as_ref().is_none_or(|module| *module == listed.module)
                 && query.label.iter().all(|wanted| listed.label.contains(wanted))
+                && query.joinable.is_none_or(|wanted| wanted == listed.joinable)
                 && query
                     .quick
                     .is_none_or(|digest| listing.quick && listed.joinable && listing.digest == digest)
@@ -133,7 +141,10 @@ impl Matches {
 }
 
 /// The query for a client's request. Requests that mean the same give equal queries.
-fn query_of(
+///
+/// # Errors
+/// `bad_message` for an invalid cursor.
+pub fn query_of(
     module: Option<String>,
     mut label: Vec<(String, String)>,
     limit: Option<u32>,
@@ -147,6 +158,7 @@ fn query_of(
         after: after.map_err(|_| Refusal::new(ErrorCode::BadMessage, "cursor: not one of ours"))?,
         limit: limit.unwrap_or(LIST_LEN).clamp(1, LIST_MAX),
         quick: None,
+        joinable: None,
     })
 }
 

@@ -99,8 +99,8 @@ impl Matches {
         if !row.status.is_live() {
             return Err(Refusal::new(ErrorCode::MatchClosed, "the match is over").with("status", row.status.as_str()));
         }
-        let owner = row.configuration.owner.name;
-        let backup = row.configuration.backup.map(|backup| backup.name);
+        let owner = row.configuration.owner.name.clone();
+        let backup = row.configuration.backup.as_ref().map(|backup| backup.name.clone());
         let has_room = |name: &NodeName| {
             self.member
                 .find(name)
@@ -111,6 +111,8 @@ impl Matches {
             Some(to) => to,
             None => self
                 .place_moving(&owner, backup, &row.digest)
+                .filter(|to| !self.is_too_old_for(&row, to))
+                .or_else(|| self.place_among(|to| *to != owner && !self.is_too_old_for(&row, to)))
                 .ok_or_else(|| Refusal::new(ErrorCode::Unavailable, "there is no other node that takes matches"))?,
         };
         if to == owner {
@@ -166,6 +168,10 @@ async fn try_hand_over(
         .await
         .map_err(|error| unavailable(&error))?;
     let row = row.ok_or_else(|| Refusal::new(ErrorCode::MatchNotFound, "there is no such match"))?;
+    if matches.is_too_old_for(&row, to) {
+        let message = format!("the match has a password, which {to} is too old to check");
+        return Err(Refusal::new(ErrorCode::Unavailable, message));
+    }
     prepare_on(matches, to, row.digest).await?;
     let is_capturable = matches
         .executor

@@ -95,6 +95,9 @@ impl Matches {
                 "matches of a node that is gone continue from their backups here"
             );
         }
+        if !promotions.is_empty() {
+            self.executor.expect_matches();
+        }
         let marked = promotions
             .into_iter()
             .map(|promotion| (self.under_way.mark(promotion.row.id), promotion));

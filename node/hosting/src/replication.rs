@@ -28,7 +28,7 @@ use rookery_ownership::message::{Answer, Batch, Body, ToBackup, ToOwner};
 use rookery_ownership::row::Swap;
 use rookery_protocol::peer::MoveCause;
 use rookery_protocol::peer::replication::{
-    FORMAT, FORMAT_PACKED, IMAGE_PARTS, Piece, RECORDS_2, RECORDS_3, RECORDS_4, Replication, ReplicationBody,
+    Changes, FORMAT, FORMAT_PACKED, IMAGE_PARTS, Piece, RECORDS_2, RECORDS_3, RECORDS_4, Replication, ReplicationBody,
     SYNCED_STATE,
 };
 use rookery_protocol::{Digest, MatchId, NodeLife, NodeName, peer};
@@ -152,6 +152,12 @@ impl Replicator {
         self.rows.check_claims()
     }
 
+    fn note_newest_seats(&self, match_id: MatchId, changes: &Changes) {
+        if let Some(room) = &changes.room {
+            self.parts.executor.note_newest_seats(match_id, &room.newest);
+        }
+    }
+
     pub(crate) fn has_copy(&self, match_id: MatchId) -> bool {
         self.copies.lock().contains(match_id)
     }
@@ -205,6 +211,7 @@ impl Replicator {
         };
         match body {
             ReplicationBody::Snapshot { at, snapshot } => {
+                self.note_newest_seats(match_id, &snapshot.since);
                 let image = CopyImage::Received(snapshot);
                 if self.has_copy(match_id) || self.parts.capacity.admit_copy(image.bytes()) {
                     told(Body::Image { at, image }, None);
@@ -230,7 +237,10 @@ impl Replicator {
                 after,
                 up_to,
                 changes: records,
-            } => told(Body::Append(Batch { after, up_to, records }), None),
+            } => {
+                self.note_newest_seats(match_id, &records);
+                told(Body::Append(Batch { after, up_to, records }), None);
+            }
             ReplicationBody::Yield {
                 last,
                 cause,
@@ -451,11 +461,15 @@ impl PrimaryIo for Replicator {
     }
 
     fn find_backup(&self, except: Option<&NodeLife>) -> BackupChoice {
-        self.choose_backup(None, 0, except)
+        self.choose_backup(None, 0, except, |_| true)
     }
 
     fn find_backup_for(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
-        self.choose_backup(Some(module), bytes, except)
+        self.choose_backup(Some(module), bytes, except, |_| true)
+    }
+
+    fn find_backup_for_locked(&self, module: Digest, bytes: u64, except: Option<&NodeLife>) -> BackupChoice {
+        self.choose_backup(Some(module), bytes, except, |node| !self.is_before_0_4(node))
     }
 
     fn keep_copy(&self, next: &NodeLife, match_id: MatchId, epoch: u64, room: CapturedRoom) -> bool {
@@ -497,6 +511,11 @@ pub fn ignores_accepts(member: &Member) -> bool {
 /// Whether a member is of a version that seats players without the gate `join`.
 pub fn ignores_join_gate(member: &Member) -> bool {
     states(member, RECORDS_3) == Some(false)
+}
+
+/// Whether a member is of a version that knows no passwords of rooms.
+pub(crate) fn lacks_passwords(member: &Member) -> bool {
+    states(member, RECORDS_4) == Some(false)
 }
 
 /// Whether a member has this among its formats; none if they have not arrived.

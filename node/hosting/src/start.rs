@@ -249,6 +249,7 @@ impl Matches {
             self.begin_from_row(row, module).await?;
             return Ok(None);
         }
+        self.executor.expect_matches();
         let image = self.context.store().read_image(row.id).await;
         let mut image_refusal = None;
         if let Some(image) = image.map_err(|error| unavailable(&error))? {
@@ -336,6 +337,8 @@ impl Matches {
                 MatchKind::Match => Some(rules.empty_after.as_millis() as u64),
                 MatchKind::Zone => None,
             },
+            empty_max_ms: rules.empty_max.as_millis() as u64,
+            password: start_record::password_of(row),
             private: row.private,
             reserve_ms: self.context.config().queues.reserve.as_millis() as u64,
             version: module.manifest().version.as_str().into(),

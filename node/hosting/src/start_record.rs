@@ -12,6 +12,22 @@ pub fn limits_text(config: &Config) -> String {
     serde_json::to_string(&limits(config)).expect("limits are plain numbers")
 }
 
+/// The limits of a match with a password, as text for its row: `[limits, hash]`. Nodes of 0.3.0 would let everybody in, and cannot start
+/// a match from it.
+pub(crate) fn locked_limits_text(config: &Config, hash: &str) -> String {
+    serde_json::to_string(&(limits(config), hash)).expect("numbers and a text")
+}
+
+/// The limits and the hash of a match with a password.
+fn locked_limits(row: &MatchRow) -> Option<(Limits, Box<str>)> {
+    serde_json::from_str(&row.limits).ok()
+}
+
+/// The hash of a match's password.
+pub(crate) fn password_of(row: &MatchRow) -> Option<Box<str>> {
+    locked_limits(row).map(|(_, hash)| hash)
+}
+
 /// The limits for a match that is created now, and for functions.
 pub fn limits(config: &Config) -> Limits {
     let mut limits = Limits {
@@ -80,7 +96,13 @@ pub fn record(row: &MatchRow, manifest: &Manifest) -> Result<StartRecord, Refusa
         tracing::error!(target = %row.id, what, %error, "a match's row cannot be read");
         Refusal::new(ErrorCode::Internal, "the match's row cannot be read by this version")
     };
-    let limits: Limits = serde_json::from_str(&row.limits).map_err(|error| unreadable("limits", error))?;
+    let (limits, is_locked) = match locked_limits(row) {
+        Some((limits, _)) => (limits, true),
+        None => (
+            serde_json::from_str(&row.limits).map_err(|error| unreadable("limits", error))?,
+            false,
+        ),
+    };
     let invited: Vec<Invitee> = serde_json::from_str(&row.invited).map_err(|error| unreadable("invited", error))?;
     Ok(StartRecord {
         match_id: row.id,
@@ -102,5 +124,6 @@ pub fn record(row: &MatchRow, manifest: &Manifest) -> Result<StartRecord, Refusa
         invited,
         unix_start_ms: row.created_at_ms,
         incarnation: row.incarnation as u32,
+        is_locked,
     })
 }

@@ -176,6 +176,7 @@ async fn lose_abandoned(matches: &Arc<Matches>) {
 
 async fn restore(matches: &Arc<Matches>, taken: Vec<MatchRow>) {
     if !taken.is_empty() {
+        matches.executor.expect_matches();
         tracing::warn!(matches = taken.len(), "matches are taken over from nodes that are gone");
     }
     let mut restoring = JoinSet::new();

@@ -11,7 +11,7 @@ use rookery_cluster::channels::CHAT;
 use rookery_cluster::context::NodeContext;
 use rookery_config::Service;
 use rookery_gossip::Channel;
-use rookery_protocol::client::{JoinRole, RelationRequest, Request};
+use rookery_protocol::client::{JoinRole, PlayerRequest, RelationRequest, Request, ServerMessage};
 use rookery_protocol::peer::admission::GateVerdict;
 use rookery_protocol::{MatchId, NodeLife, NodeName};
 use rookery_session::Session;
@@ -137,7 +137,9 @@ impl SessionServices for Services {
         match request {
             Request::Queue(mut request) => {
                 let (service, backend) = (Arc::clone(&self.matchmaker), Arc::clone(&self.backend));
+                let held = session.held_matches();
                 session.run_in_background(id, |_, session| async move {
+                    service.lead_back(&session, &held, &request).await?;
                     backend.gate_ticket(&session, &mut request).await?;
                     service.request(session, id, request).await
                 });
@@ -173,6 +175,12 @@ impl SessionServices for Services {
                 });
             }
 
+            Request::Player(PlayerRequest::Current) => {
+                let service = Arc::clone(&self.matchmaker);
+                session.run_in_background(id, |_, session| async move {
+                    Ok(Some(ServerMessage::Player(service.places(&session).await?)))
+                });
+            }
             Request::Player(request) => {
                 let service = Arc::clone(&self.names);
                 session.run_in_background(id, |_, session| service.request(session, request));
@@ -199,6 +207,7 @@ impl SessionServices for Services {
             | Request::MatchQuick { .. }
             | Request::MatchList { .. }
             | Request::MatchJoin { .. }
+            | Request::MatchAbort { .. }
             | Request::MatchLeave { .. }
             | Request::MatchSend { .. } => unreachable!("the session serves these itself"),
         }
@@ -228,6 +237,7 @@ fn service_of(request: &Request) -> Option<Service> {
         | Request::MatchQuick { .. }
         | Request::MatchList { .. }
         | Request::MatchJoin { .. }
+        | Request::MatchAbort { .. }
         | Request::MatchLeave { .. }
         | Request::MatchSend { .. } => None,
     }

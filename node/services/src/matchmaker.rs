@@ -8,10 +8,11 @@
 //! for one queue and claims the tickets. `formers` keeps the leases. `watch` reads the rows of the players here, and
 //! `notifications`* decides what their sessions are sent. `absent` and `seat` handle players who leave.
 //! `pool` adds ratings and blocks to tickets, and `regions`* says where they may play. `vacancies` and `backfill` are the two sides of
-//! sending players to a running match.
+//! sending players to a running match. `coming_back` finds what a player has already.
 
 mod absent;
 mod backfill;
+mod coming_back;
 pub mod form;
 mod formers;
 pub mod notifications;
@@ -285,6 +286,7 @@ impl Matchmaker {
                 query,
                 party,
                 rtt,
+                resume,
             } => {
                 let fields = JoinFields {
                     queue,
@@ -292,6 +294,7 @@ impl Matchmaker {
                     query,
                     party,
                     rtt,
+                    resume,
                 };
                 self.join(&session, id, fields).await.map(|()| None)
             }
@@ -308,7 +311,19 @@ impl Matchmaker {
         fields: JoinFields,
     ) -> Result<(), Refusal> {
         self.notifications().joining(session.player(), session.id());
+        let resume = fields.resume;
         let joined = self.enter(session, fields).await;
+        if let (true, Err(refusal)) = (resume, &joined)
+            && let Some(ticket) = refusal
+                .details
+                .get("ticket")
+                .and_then(|ticket| ticket.as_str()?.parse().ok())
+        {
+            session.refuse(id, refusal.clone());
+            self.notifications().resumed(session.player(), session.id(), ticket);
+            self.changes.add([session.player()]);
+            return Ok(());
+        }
         let ticket = joined.as_ref().ok().map(|entered| entered.ticket);
         if let Ok(Entered { ticket, absent, .. }) = &joined {
             let (ticket, absent) = (*ticket, absent.clone());
@@ -375,7 +390,7 @@ impl Matchmaker {
             waiting_max: queue.waiting_max,
             expires_ms: queue.expires_ms,
         };
-        let outcome = self.context.store().join_queue(new).await;
+        let outcome = self.add_tickets(new).await;
         match outcome.map_err(|error| unavailable(&error))? {
             QueueOutcome::Joined => {
                 let own = ids.iter().find(|(player, _)| *player == session.player());
@@ -500,6 +515,7 @@ struct JoinFields {
     query: String,
     party: Option<String>,
     rtt: Vec<(String, u32)>,
+    resume: bool,
 }
 
 impl Queue {

@@ -44,6 +44,9 @@ impl Names {
         Ok(Some(ServerMessage::Player(match request {
             PlayerRequest::Rename { name } => self.rename(&session, &name).await?,
             PlayerRequest::Find { name } => self.find(session.player(), &name).await?,
+            PlayerRequest::Current => {
+                return Err(Refusal::new(ErrorCode::Internal, "the matchmaker serves this request"));
+            }
         })))
     }
 

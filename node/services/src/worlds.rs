@@ -184,6 +184,8 @@ impl Worlds {
                 ctx: ctx.into(),
                 moved_from: None,
                 returning: None,
+                password: None,
+                via: None,
             },
             reply: None,
         };

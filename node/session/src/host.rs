@@ -288,10 +288,12 @@ impl SessionHost for Host {
             Some(_) => Shortcut::resumed(hub.context().now_ms()),
             None => Shortcut::default(),
         });
-        let session = session.signed_in_until(admission.until_s).with_state(open.state);
+        let mut session = session.signed_in_until(admission.until_s).with_state(open.state);
+        session.origin = Some((Arc::clone(&self.accounts), socket.peer.ip()));
         let session = Arc::new(session.with_shortcut(shortcut));
         *session.place.lock() = Some(place);
-        let resume = open.resume.unwrap_or_default();
+        let mut resume = open.resume.unwrap_or_default();
+        session.defer_match_channels(&mut resume);
         hub.session_opened(&session, resume.channels);
         // The player may have signed out after the token was checked, and before the session could be found.
         self.end_if_barred(&session);
@@ -322,6 +324,7 @@ impl SessionHost for Host {
             heartbeat_ms: self.heartbeat.as_millis() as u64,
             frame_max: Some(hub.context().config().limits.frame.bytes()),
             now: Some(hub.context().unix_ms()),
+            revision: Some(rookery_protocol::version::CLIENT_REVISION),
             // The gateway adds its offer.
             datagrams: None,
         };

@@ -4,6 +4,7 @@
 //! changed, `join` joins a match by id or name, `resume` takes back the seats that a session had before, `quick` serves `match.quick`, `room_code` has the codes of
 //! private rooms, `shortcuts` offers clients the owner of their matches, `player` finds the match in which a player is, and `names` follows
 //! the changes of players' names. `settlements` tells sessions what became of unconfirmed results.
+//! `seats` finds all seats of a player, and `passwords` checks those of rooms.
 //! The rules of a match are in `session::link` on this side and in `hosting::owner::room` on the owner's.
 //! The database is not on the path of a message: it is asked when a match is joined for the first time, or when its
 //! owner has changed.
@@ -14,10 +15,12 @@ mod last_view;
 mod links;
 mod lookup;
 mod names;
+mod passwords;
 mod player;
 pub(super) mod quick;
 mod resume;
 mod room_code;
+mod seats;
 mod settlements;
 mod shortcuts;
 
@@ -35,6 +38,7 @@ use rookery_hosting::matches::Matches;
 use rookery_protocol::MatchId;
 use tokio::sync::mpsc;
 
+use super::guesses::Guesses;
 use super::registry::Sessions;
 use super::services::SessionServices;
 use super::settlement::Unsettled;
@@ -64,6 +68,7 @@ pub struct Hub {
     /// Calls of `match.quick` that wait for a match.
     quick_queues: quick::QuickQueues,
     renames: names::RecentRenames,
+    guesses: Mutex<Guesses>,
     unsettled: Mutex<Unsettled>,
 }
 
@@ -82,6 +87,7 @@ impl Hub {
             lookups,
             quick_queues: quick::QuickQueues::default(),
             renames: names::RecentRenames::default(),
+            guesses: Mutex::default(),
             unsettled: Mutex::default(),
         });
         hub.context().spawn(Arc::clone(&hub).look_up(criteria));

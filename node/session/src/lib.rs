@@ -4,12 +4,15 @@
 //! It has no rules of a match: those are the owner's. `requests` serves the client's requests, `link` has the gateway's
 //! end of each match, and `hub` has all sessions and links of the node.
 
+mod aborts;
 pub mod encoded;
 mod expulsion;
+mod guesses;
 pub mod host;
 pub mod hub;
 pub mod link;
 pub mod listener;
+mod match_channels;
 pub mod registry;
 mod requests;
 pub mod services;
@@ -21,11 +24,13 @@ mod simulation;
 pub use rookery_executor::player_search;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
+use rookery_auth::Accounts;
 use rookery_base::metrics::RateClass;
 use rookery_base::share::{PlayerShare, SessionPlace};
 use rookery_gateway::outbox::{Close, Outbox};
@@ -37,7 +42,7 @@ use rookery_state::wire::{Frame, Kind};
 
 use self::hub::Hub;
 use self::link::{MatchLink, SeatRequest};
-use self::listener::{GateQuestion, Listener, Moved};
+use self::listener::{GateQuestion, Listener, Moved, PasswordQuestion};
 use self::settlement::Claim;
 use self::shortcut::Shortcut;
 
@@ -79,6 +84,12 @@ pub struct Session {
     /// The matches from which the player was transferred last. Inputs for them that need no answer are dropped without
     /// an error.
     departed: Mutex<VecDeque<MatchId>>,
+    /// The ids of the joins that the client has aborted last.
+    aborted: Mutex<Vec<i64>>,
+    /// Channels that wait for the seat in their match, each with the last line that the client has.
+    deferred_channels: Mutex<Vec<(String, u64)>>,
+    /// Who checks its passwords, and the client's address.
+    origin: Option<(Arc<Accounts>, IpAddr)>,
     share: Arc<PlayerShare>,
     /// Its place among its player's sessions, while it has a socket.
     place: Mutex<Option<SessionPlace>>,
@@ -150,6 +161,9 @@ impl Session {
             matches: Mutex::new(BTreeMap::new()),
             names: Mutex::default(),
             departed: Mutex::new(VecDeque::new()),
+            aborted: Mutex::default(),
+            deferred_channels: Mutex::default(),
+            origin: None,
             in_background: AtomicUsize::new(0),
             input_refused_ms: AtomicU64::new(0),
             sent_on_until_ms: AtomicU64::new(0),
@@ -442,6 +456,7 @@ impl Listener for Session {
             joined.seat = Some(seat);
         }
         self.hub.services().seated(self, match_id);
+        self.resume_match_channel(match_id);
     }
 
     fn seated_in_public(&self, match_id: MatchId) {
@@ -491,6 +506,14 @@ impl Listener for Session {
         let (hub, session) = (Arc::clone(&self.hub), Arc::clone(self));
         // In a task of its own: the caller holds the lock of one link, and this takes that of another.
         self.hub.context().spawn(async move { hub.follow(session, moved) });
+    }
+
+    fn has_aborted(&self, id: Option<i64>) -> bool {
+        id.is_some_and(|id| self.aborted.lock().contains(&id))
+    }
+
+    fn ask_password(self: &Arc<Self>, question: PasswordQuestion) -> Result<(), Refusal> {
+        self.hub.ask_password(self, question)
     }
 
     fn ask_gate(self: &Arc<Self>, question: GateQuestion) -> Result<(), Refusal> {

@@ -31,6 +31,13 @@ pub struct GateQuestion {
     pub data: WirePayload,
 }
 
+/// A join whose password is to be compared with the hash of its match.
+pub struct PasswordQuestion {
+    pub join: JoinId,
+    pub given: String,
+    pub hash: String,
+}
+
 /// Names one join among all of this gateway.
 #[derive(Debug, Clone, Copy)]
 pub struct JoinId {
@@ -105,6 +112,19 @@ pub trait Listener: Send + Sync + 'static {
         self.push(message.encode(id, self.encoding()));
     }
 
+    /// Whether the client has taken back the join with this `id`.
+    fn has_aborted(&self, _id: Option<i64>) -> bool {
+        false
+    }
+
+    /// Has a password checked. The result reaches the link later.
+    ///
+    /// # Errors
+    /// Why it is not checked.
+    fn ask_password(self: &Arc<Self>, _question: PasswordQuestion) -> Result<(), Refusal> {
+        Err(no_passwords())
+    }
+
     /// Has the gate `join` called, whose answer reaches the link later.
     ///
     /// # Errors
@@ -125,4 +145,15 @@ pub trait Listener: Send + Sync + 'static {
 /// The refusal of a join that has to pass a gate where none can be called.
 pub(crate) fn no_gates() -> Refusal {
     Refusal::new(ErrorCode::Unavailable, "this node calls no gates")
+}
+
+pub(crate) fn no_passwords() -> Refusal {
+    Refusal::new(ErrorCode::Unavailable, "this node checks no passwords")
+}
+
+/// `how` is for programs, and `reason` for players.
+pub(crate) fn password_refusal(how: &str, reason: &str) -> Refusal {
+    Refusal::new(ErrorCode::MatchRefused, reason)
+        .with("reason", reason)
+        .with("password", how)
 }

@@ -14,9 +14,10 @@ use rookery_gateway::limits::Class;
 use rookery_gateway::outbox::Close;
 use rookery_gateway::{SessionHandle, StateFrame};
 use rookery_hosting::create::CreateRequest;
-use rookery_protocol::client::{Payload, Request, ServerMessage};
+use rookery_hosting::list::query_of;
+use rookery_protocol::client::{ChannelRequest, Payload, Request, ServerMessage};
 use rookery_protocol::error::{ErrorCode, Refusal};
-use rookery_protocol::peer::Returning;
+use rookery_protocol::peer::{ListQuery, Returning};
 use tracing::Instrument;
 
 use super::hub::Hub;
@@ -40,6 +41,10 @@ impl SessionHandle for Session {
         }
         let span = tracing::info_span!(target: TARGET, "request", kind = request.kind());
         let _traced = span.entered();
+        self.forget_abort(id);
+        if let Request::Channel(ChannelRequest::Leave { channel }) = &request {
+            self.take_deferred_channel(channel);
+        }
         match request {
             Request::MatchSend {
                 target: match_id,
@@ -72,11 +77,14 @@ impl SessionHandle for Session {
                 ctx,
                 role,
                 since,
+                password,
             } => {
                 let options = JoinOptions {
                     role,
                     ctx: ctx.into(),
                     moved_from: None,
+                    password,
+                    via: None,
                     returning: since.map(|seq| Returning {
                         seq,
                         session: None,
@@ -85,12 +93,17 @@ impl SessionHandle for Session {
                 };
                 self.match_join(id, match_id, options);
             }
+            Request::MatchAbort { request } => {
+                self.abort_join(request);
+                self.send(id, &ServerMessage::MatchAborting);
+            }
             Request::MatchCreate {
                 module,
                 params,
                 private,
                 name,
                 code,
+                password,
             } => {
                 self.run_in_background(id, move |hub, session| async move {
                     let new_match = CreateRequest {
@@ -99,6 +112,7 @@ impl SessionHandle for Session {
                         private,
                         name,
                         quick_key: None,
+                        password: session.hash_password(password).await?,
                     };
                     let (target, code) = if code {
                         let (match_id, code) = hub.create_with_code(session.player(), new_match).await?;
@@ -114,7 +128,9 @@ impl SessionHandle for Session {
                 label,
                 params,
                 ctx,
+                resume,
             } => {
+                let resume_except = resume.then(|| self.held_matches());
                 self.run_in_background(id, |hub, session| async move {
                     hub.quick(
                         &session,
@@ -124,6 +140,7 @@ impl SessionHandle for Session {
                             label,
                             params,
                             ctx: ctx.into(),
+                            resume_except,
                         },
                     )
                     .await?;
@@ -136,11 +153,16 @@ impl SessionHandle for Session {
                 limit,
                 cursor,
                 shared,
+                joinable,
             } => {
                 self.run_in_background(id, move |hub, _| async move {
+                    let query = ListQuery {
+                        joinable,
+                        ..query_of(module, label, limit, cursor)?
+                    };
                     let (matches, cursor) = match shared {
-                        true => hub.matches().list_shared(module, label, limit, cursor).await?,
-                        false => hub.matches().list(module, label, limit, cursor).await?,
+                        true => hub.matches().shared_page(query).await,
+                        false => hub.matches().page(&query).await,
                     };
                     Ok(Some(ServerMessage::MatchListed { matches, cursor }))
                 });

@@ -274,6 +274,8 @@ impl Simulation {
                     ctx: WirePayload::Absent,
                     moved_from: None,
                     returning: None,
+                    password: None,
+                    via: None,
                 };
                 link.join(
                     0,
@@ -658,6 +660,8 @@ fn a_seat_that_was_given_up_hears_nothing_before_its_reset_although_a_neighbour_
             ctx: WirePayload::Absent,
             moved_from: None,
             returning: None,
+            password: None,
+            via: None,
         },
         reply: None,
     };

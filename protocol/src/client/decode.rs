@@ -17,6 +17,9 @@ use crate::error::{ErrorCode, Refusal};
 mod backend;
 mod services;
 
+/// The longest password of a room.
+const PASSWORD_BYTES_MAX: usize = 256;
+
 /// A frame that is not a request. It had no effect, and the connection may go on.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[error("{code}: {message}")]
@@ -160,6 +163,9 @@ fields! {
     After = "after",
     Number = "number",
     Rtt = "rtt",
+    Password = "password",
+    Joinable = "joinable",
+    Request = "request",
 }
 
 /// The known fields of a frame, not parsed yet.
@@ -201,6 +207,24 @@ impl<'a> Fields<'a> {
         self.get(field).map(|value| value.unsigned(field.name())).transpose()
     }
 
+    fn maybe_boolean(&self, field: Field) -> Result<Option<bool>, Fault> {
+        self.get(field).map(|value| value.boolean(field.name())).transpose()
+    }
+
+    fn flag(&self, field: Field) -> Result<bool, Fault> {
+        Ok(self.maybe_boolean(field)?.unwrap_or(false))
+    }
+
+    /// An empty password is none, as in a form whose field was left empty.
+    fn password(&self) -> Result<Option<String>, Fault> {
+        match self.maybe_text(Field::Password)? {
+            Some(long) if long.len() > PASSWORD_BYTES_MAX => Err(Fault::new(format!(
+                "`password` has more than {PASSWORD_BYTES_MAX} bytes"
+            ))),
+            password => Ok(password.filter(|password| !password.is_empty())),
+        }
+    }
+
     /// An optional payload. Null means that it is absent.
     fn maybe_payload(&self, field: Field, frame: &Bytes) -> Result<Payload, Fault> {
         match self.get(field) {
@@ -223,8 +247,10 @@ impl<'a> Fields<'a> {
             return Ok(label);
         };
         map.entries("label", |key, value| {
-            let value = value.text("label")?;
-            label.push((key.into_owned(), value.into_owned()));
+            let text = (value.boolean("label").map(|flag| flag.to_string()))
+                .or_else(|_| value.number("label").map(|number| number.to_string()))
+                .or_else(|_| value.text("label").map(Into::into))?;
+            label.push((key.into_owned(), text));
             Ok(())
         })?;
         refuse_repeats("label", &label)?;
@@ -240,6 +266,10 @@ impl<'a> Fields<'a> {
                 ctx: self.maybe_payload(Field::Ctx, frame)?,
                 role: self.role()?,
                 since: self.maybe_unsigned(Field::Since)?,
+                password: self.password()?,
+            },
+            "match.abort" => Request::MatchAbort {
+                request: self.need(Field::Request)?.signed("request")?,
             },
             "match.leave" => Request::MatchLeave {
                 target: self.text(Field::Match)?,
@@ -247,26 +277,25 @@ impl<'a> Fields<'a> {
             "match.create" => Request::MatchCreate {
                 module: self.text(Field::Module)?,
                 params: self.maybe_payload(Field::Params, frame)?,
-                private: self
-                    .get(Field::Private)
-                    .map_or(Ok(false), |value| value.boolean("private"))?,
+                private: self.flag(Field::Private)?,
                 name: self.maybe_text(Field::Name)?,
-                code: self.get(Field::Code).map_or(Ok(false), |value| value.boolean("code"))?,
+                code: self.flag(Field::Code)?,
+                password: self.password()?,
             },
             "match.quick" => Request::MatchQuick {
                 module: self.text(Field::Module)?,
                 label: self.label()?,
                 params: self.maybe_payload(Field::Params, frame)?,
                 ctx: self.maybe_payload(Field::Ctx, frame)?,
+                resume: self.flag(Field::Resume)?,
             },
             "match.list" => Request::MatchList {
                 module: self.maybe_text(Field::Module)?,
                 label: self.label()?,
                 limit: self.limit()?,
                 cursor: self.maybe_text(Field::Cursor)?,
-                shared: self
-                    .get(Field::Shared)
-                    .map_or(Ok(false), |value| value.boolean("shared"))?,
+                shared: self.flag(Field::Shared)?,
+                joinable: self.maybe_boolean(Field::Joinable)?,
             },
             "session.open" => Request::SessionOpen(self.session_open()?),
             "session.ping" => Request::SessionPing {

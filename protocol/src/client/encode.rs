@@ -52,6 +52,7 @@ impl ServerMessage {
                 heartbeat_ms,
                 frame_max,
                 now,
+                revision,
                 datagrams,
             } => message(encoding, 512, kind, id, |map| {
                 map.display("session", session);
@@ -70,6 +71,9 @@ impl ServerMessage {
                 if let Some(now) = now {
                     map.unsigned("now", *now);
                 }
+                if let Some(revision) = revision {
+                    map.unsigned("revision", *revision);
+                }
                 if let Some(offer) = datagrams {
                     map.field("datagrams").map(|map| {
                         map.text("url", &offer.url);
@@ -84,7 +88,9 @@ impl ServerMessage {
                 }
                 map.unsigned("now", *now);
             }),
-            Self::SessionClosed | Self::SessionReplaced => message(encoding, 48, kind, id, |_| {}),
+            Self::SessionClosed | Self::SessionReplaced | Self::MatchAborting => {
+                message(encoding, 48, kind, id, |_| {})
+            }
             Self::SessionGoingAway {
                 reason,
                 within_ms,
@@ -205,6 +211,7 @@ impl ServerMessage {
             Self::MatchCreated { .. } => "match.created",
             Self::MatchListed { .. } => "match.listed",
             Self::MatchJoined(_) => "match.joined",
+            Self::MatchAborting => "match.aborting",
             Self::MatchLeft { .. } => "match.left",
             Self::MatchApplied { .. } => "match.applied",
             Self::MatchData { .. } => "match.data",
@@ -232,6 +239,7 @@ impl ServerMessage {
             Self::Notification(said) => backend::notification_kind(said),
             Self::Player(PlayerMessage::Renamed { .. }) => "player.renamed",
             Self::Player(PlayerMessage::Found { .. }) => "player.found",
+            Self::Player(PlayerMessage::Places { .. }) => "player.places",
             Self::Region(RegionMessage::Listed { .. }) => "region.listed",
         }
     }
@@ -647,6 +655,9 @@ impl MapWriter<'_> {
                 out.text(value)
             });
         self.boolean("joinable", listed.joinable);
+        if listed.locked {
+            self.boolean("locked", true);
+        }
         self.text("node", &listed.node);
     }
 }

@@ -164,6 +164,9 @@ pub struct ListedMatch {
     pub label: Vec<(String, String)>,
     /// Whether the match takes players now.
     pub joinable: bool,
+    /// `true` if the match has a password; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub locked: bool,
     /// The node that runs it.
     pub node: String,
     /// How many of the players have a connection now; bots count. Nodes tell each other, and clients are not told; none from a node of a

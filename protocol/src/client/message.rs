@@ -55,6 +55,9 @@ pub enum ServerMessage {
         frame_max: Option<u64>,
         /// The node's time, in Unix milliseconds, as in `session.pong`. Nodes of earlier versions do not send it.
         now: Option<u64>,
+        /// 1 from a node that knows `password`, `match.abort`, `player.current`, and `resume` in `match.quick` and `queue.join`. Nodes of
+        /// earlier versions do not send it.
+        revision: Option<u64>,
         /// The answer to `datagrams`, if the node has `listen.datagrams`.
         datagrams: Option<Box<DatagramOffer>>,
     },
@@ -97,6 +100,8 @@ pub enum ServerMessage {
     },
     /// The player has a seat. Published values that the seat may see follow as `match.data`.
     MatchJoined(MatchJoined),
+    /// The node has noted the abort. The answer to the join says whether it came in time.
+    MatchAborting,
     /// The seat is given up.
     MatchLeft {
         /// The match's id.

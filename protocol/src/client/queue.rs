@@ -29,6 +29,10 @@ pub enum QueueRequest {
         /// The player's round trip to each region of `region.list`, in milliseconds, for at most 64 regions. Fractions are rounded.
         /// [matchmaking.md](matchmaking.md) says how queues use them. Default: none.
         rtt: Vec<(String, u32)>,
+        /// Whether the player [comes back](matchmaking.md#coming-back) to what they have from this queue. If that is a seat which this
+        /// session does not hold, the answer is `queue.already_waiting` with `details.match`. If it is a matched ticket, `queue.matched`
+        /// follows the answer, also if it was sent before. Default: `false`.
+        resume: bool,
     },
     /// Cancels a ticket, in any state. A seat that was reserved for it is freed at once.
     ///

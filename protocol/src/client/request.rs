@@ -62,6 +62,9 @@ pub enum Request {
         /// Whether the node draws a room code for the match: 8 letters and digits, by which it can be joined while it lives. The match
         /// is then private, and cannot have a `name`. Default: `false`.
         code: bool,
+        /// A [password](matchmaking.md#passwords) of at most 256 bytes, which every new seat needs, also the creator's. Send it only to a
+        /// node whose `session.opened` has a `revision`: others ignore it. Default: none, which an empty text also means.
+        password: Option<String>,
     },
     /// Joins the module's open match with the most connected players, or creates one. Concurrent requests, on any
     /// nodes, never create a match while another has a free seat. Only matches of the version that a new
@@ -72,12 +75,15 @@ pub enum Request {
     MatchQuick {
         /// As in `match.create`.
         module: String,
-        /// Keys and values that the match's label must have. Default: none.
+        /// Keys and values that the match's label must have. A boolean or a number counts as its text. Default: none.
         label: Vec<(String, String)>,
         /// Parameters for the new match, if one is created. Default: nothing.
         params: Payload,
         /// Data that is passed to the match logic's `join`, unless the player has the seat already (`rejoined`). Default: nothing.
         ctx: Payload,
+        /// Whether the player [comes back](matchmaking.md#coming-back) to a seat that they have and this session does not hold, instead of
+        /// getting another. Default: `false`.
+        resume: bool,
     },
     /// Lists live matches of the whole cluster in the order of their creation, without private ones. A node that does not answer in time is
     /// left out.
@@ -86,8 +92,10 @@ pub enum Request {
     MatchList {
         /// Only matches of this module. Default: all modules.
         module: Option<String>,
-        /// Keys and values that the match's label must have. Default: none.
+        /// Keys and values that the match's label must have. A boolean or a number counts as its text. Default: none.
         label: Vec<(String, String)>,
+        /// Only matches that take players now, or with `false` only the others. Default: both.
+        joinable: Option<bool>,
         /// How many matches to list, at most 500. Default: 100.
         limit: Option<u32>,
         /// The `cursor` of the previous page. Default: the first match.
@@ -115,6 +123,17 @@ pub enum Request {
         /// When rejoining, the highest `seq` without `key` that the client has received. Missed outputs follow the
         /// answer, or `match.reset` if some are no longer kept. Default: none.
         since: Option<u64>,
+        /// The match's password, if it has one and the player has no seat in it. Without the right one the join is `match.refused`, and
+        /// `details.password` is `needed` or `wrong`. Default: none.
+        password: Option<String>,
+    },
+    /// Takes back a `match.join`, `match.quick` or `world.enter` of this connection. That request is still answered: with `aborted` if
+    /// the match has not heard of it, and otherwise as usual. Leave the seat then.
+    ///
+    /// Answered by `match.aborting`.
+    MatchAbort {
+        /// The `id` of the request.
+        request: i64,
     },
     /// Gives up the seat in a match.
     ///
@@ -162,6 +181,7 @@ impl Request {
             Self::MatchQuick { .. } => "match.quick",
             Self::MatchList { .. } => "match.list",
             Self::MatchJoin { .. } => "match.join",
+            Self::MatchAbort { .. } => "match.abort",
             Self::MatchLeave { .. } => "match.leave",
             Self::MatchSend { .. } => "match.send",
             Self::Queue(_) => "queue",

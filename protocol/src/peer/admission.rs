@@ -1,4 +1,4 @@
-//! What a gateway and an owner say about a join before the player has a seat: the module's gate `join`, and a kick within `join`.
+//! What a gateway and an owner say about a join before the player has a seat: the password, the module's gate `join`, and a kick within `join`.
 //!
 //! Only the owner knows whether a join takes a new seat, and which version of the module runs. So it asks for the gate, and the gateway
 //! calls it under its player's share and repeats the join with the verdict. A join of a module without the gate is answered at once.
@@ -8,9 +8,27 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::WirePayload;
+use super::seats::Via;
 use crate::Digest;
 use crate::client::{PayloadCodec, PlayerInfo};
+use crate::error::{ErrorCode, Refusal};
 use crate::output::Output;
+
+/// What a gateway knows of a join, besides the verdict of its gate.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct JoinTerms {
+    /// The client has given the match's password.
+    pub is_unlocked: bool,
+    /// The client has taken the join back. Only the owner knows whether that is in time.
+    pub is_aborted: bool,
+    pub via: Option<Via>,
+}
+
+/// The answer to a join that was taken back in time.
+pub fn aborted() -> Refusal {
+    Refusal::new(ErrorCode::Aborted, "the join was aborted")
+}
 
 /// What the gate `join` has said about a join.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

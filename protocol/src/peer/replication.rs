@@ -144,6 +144,9 @@ pub struct RoomState {
     pub over: Option<Over>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upgrade: Option<Box<LastUpgrade>>,
+    /// The players of the newest seats. If the owner dies before the database has them, they find their match through its backup.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub newest: Vec<crate::PlayerId>,
 }
 
 /// Part of an encoded [`Replication`] that is too large to be sent between small ones. The pieces of a sender follow each other.

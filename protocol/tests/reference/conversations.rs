@@ -125,6 +125,7 @@ fn opened(matches: Vec<ResumedMatch>) -> ServerMessage {
         frame_max: Some(65_536),
         datagrams: None,
         now: Some(NOW),
+        revision: Some(1),
     }
 }
 

@@ -174,6 +174,8 @@ impl Script {
             role: Role::Player,
             team,
             attachment,
+            previous_seat: None,
+            via: None,
         };
         self.apply(
             1,

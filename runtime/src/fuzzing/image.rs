@@ -107,6 +107,7 @@ pub fn image_seeds() -> Vec<Vec<u8>> {
             away_since_ms: player.map(|_| 40),
             joined_seq: 1,
             is_unclaimed: true,
+            via: None,
         };
         part.seats.insert(seat, state);
     }

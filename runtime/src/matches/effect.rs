@@ -91,7 +91,7 @@ pub enum Effect {
 }
 
 /// The first number of the requests that a script awaits. Their promises are not part of what `save` returns.
-const FIRST_AWAITED: u32 = 1 << 31;
+pub const FIRST_AWAITED: u32 = 1 << 31;
 
 impl Effect {
     /// The number under which the guest expects an answer; none for effects without an answer.

@@ -6,6 +6,7 @@ use rookery_protocol::client::{LeaveReason, Role};
 pub use rookery_protocol::output::Attachment;
 pub use rookery_protocol::peer::TransferredPlayer;
 use rookery_protocol::peer::backfill::Invitee;
+use rookery_protocol::peer::seats::Via;
 pub use rookery_protocol::trap::TrapKind;
 use rookery_protocol::{Digest, MatchId, PlayerId, Seat};
 use serde::{Deserialize, Serialize};
@@ -238,6 +239,11 @@ pub struct Occupant {
     pub role: Role,
     pub team: Option<u32>,
     pub attachment: Attachment,
+    /// The seat whose grace period has run out. Nodes of 0.3.0 ignore it, and would call the guest without it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous_seat: Option<Seat>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub via: Option<Via>,
 }
 
 /// One durable value and its key (match.wit, `entry`).

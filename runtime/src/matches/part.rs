@@ -27,10 +27,12 @@ use super::seats::{SeatState, Seats};
 use super::timers::Timers;
 use crate::wasm::manifest::TICK_HZ_MAX;
 
+mod lapsed;
 mod mail;
 mod packed;
 mod start_record;
 
+pub use self::lapsed::Lapsed;
 pub use self::mail::{FORWARDED_FOR_MS, Forward, Mark, Posted};
 pub use self::start_record::{Invitee, StartRecord};
 
@@ -59,6 +61,9 @@ const RETURNED_BYTES_MAX: usize = 512 << 10;
 /// The first byte of an encoded part. The encoding has field names, so a new field with a default needs no new version.
 const ENCODING_VERSION: u8 = 1;
 
+/// The same encoding, for a match with a password. Nodes of 0.3.0 would let everybody in, and cannot continue a match from it.
+const ENCODING_LOCKED: u8 = 2;
+
 /// Limits for values of a part that was decoded. No match reaches them, and sums of values below them do not overflow.
 pub(crate) const TIME_MS_MAX: u64 = 1 << 53;
 const INCARNATION_MAX: u32 = 1 << 22;
@@ -84,7 +89,7 @@ pub enum Admission {
 /// An encoded part that this version cannot read.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
-    #[error("the match's state has encoding {found}, this version reads {ENCODING_VERSION}")]
+    #[error("the match's state has encoding {found}, this version reads {ENCODING_VERSION} and {ENCODING_LOCKED}")]
     Version { found: u8 },
     #[error("the match's state is damaged")]
     Damaged(#[source] PeerDecodeError),
@@ -132,6 +137,8 @@ pub struct HostPart {
     pub(crate) ring: Ring,
     pub(crate) seats: Seats,
     pub(crate) next_seat: Seat,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    lapsed: Vec<Lapsed>,
     pub(crate) timers: Timers,
     pub(crate) published: Published,
     pub(crate) label: Vec<(String, String)>,
@@ -193,6 +200,7 @@ impl HostPart {
             ring: Ring::starting_after(u64::from(start.incarnation) * SEQ_PER_INCARNATION),
             seats: Seats::default(),
             next_seat: 1,
+            lapsed: Vec::new(),
             timers: Timers::default(),
             published: Published::default(),
             label: Vec::new(),
@@ -232,7 +240,11 @@ impl HostPart {
 
     /// Encodes the whole part, for snapshots and for other nodes.
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![ENCODING_VERSION];
+        let mut bytes = vec![if self.start.is_locked {
+            ENCODING_LOCKED
+        } else {
+            ENCODING_VERSION
+        }];
         rmp_serde::encode::write_named(&mut bytes, self).expect("plain data into memory");
         bytes
     }
@@ -241,7 +253,7 @@ impl HostPart {
     pub fn decode(bytes: &[u8]) -> Result<HostPart, DecodeError> {
         match bytes.split_first() {
             None => Err(DecodeError::Empty),
-            Some((&ENCODING_VERSION, body)) => {
+            Some((&(ENCODING_VERSION | ENCODING_LOCKED), body)) => {
                 let part: HostPart = peer::decode(body).map_err(DecodeError::Damaged)?;
                 part.find_impossible()
                     .map_or(Ok(part), |what| Err(DecodeError::Impossible { what }))
@@ -318,6 +330,11 @@ impl HostPart {
 
     /// Decides whether a player may take a seat. Nothing is changed: the event that follows assigns the seat.
     pub fn admit(&self, player: PlayerId, role: Role) -> Admission {
+        self.admit_as_if(self.joinable, player, role)
+    }
+
+    /// Like [`admit`](Self::admit), as if the match logic had said this of new players.
+    pub fn admit_as_if(&self, joinable: bool, player: PlayerId, role: Role) -> Admission {
         if let Some(seat) = self.seats.seat_of(player) {
             return Admission::Seated { seat };
         }
@@ -334,7 +351,7 @@ impl HostPart {
                 team: Some(invitee.team),
             },
             (Role::Player | Role::Bot, Some(_)) => Admission::Full,
-            (Role::Player | Role::Bot, None) if !self.joinable => Admission::Closed,
+            (Role::Player | Role::Bot, None) if !joinable => Admission::Closed,
             (Role::Player | Role::Bot, None) if !self.has_room(self.reservations.len()) => Admission::Full,
             (Role::Player | Role::Bot, None) => Admission::Free { seat, team: None },
         }
@@ -359,12 +376,17 @@ impl HostPart {
         self.seats.get(seat)
     }
 
-    pub fn seats(&self) -> impl Iterator<Item = (Seat, &SeatState)> {
+    pub fn seats(&self) -> impl DoubleEndedIterator<Item = (Seat, &SeatState)> {
         self.seats.iter()
     }
 
     pub fn seat_of(&self, player: PlayerId) -> Option<Seat> {
         self.seats.seat_of(player)
+    }
+
+    /// The seat that the next player gets.
+    pub fn next_seat(&self) -> Seat {
+        self.next_seat
     }
 
     /// Everyone in the match: players, bots and spectators.
@@ -561,6 +583,10 @@ impl HostPart {
         [self.next_timer_ms(), self.next_tick_ms()].into_iter().flatten().min()
     }
 
+    pub fn has_timer(&self, id: u32) -> bool {
+        self.timers.due_ms(id).is_some()
+    }
+
     /// When the first timer is due.
     pub fn next_timer_ms(&self) -> Option<u64> {
         self.timers.first().map(|(due_ms, _)| due_ms)
@@ -603,6 +629,7 @@ impl HostPart {
                     seat,
                     SeatState {
                         attachment: None,
+                        via: None,
                         ..state.clone()
                     },
                 )

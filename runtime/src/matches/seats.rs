@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rookery_protocol::client::Role;
+use rookery_protocol::peer::seats::Via;
 use rookery_protocol::{PlayerId, Seat};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -27,6 +28,9 @@ pub struct SeatState {
     /// The player was transferred here, and their connection has not arrived yet.
     #[serde(default)]
     pub is_unclaimed: bool,
+    /// How the player has found the seat. Nodes of 0.3.0 drop it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub via: Option<Via>,
 }
 
 /// All seats of a match.
@@ -74,7 +78,7 @@ impl Seats {
         self.by_seat.contains_key(&seat)
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (Seat, &SeatState)> {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (Seat, &SeatState)> {
         self.by_seat.iter().map(|(seat, state)| (*seat, state))
     }
 

@@ -28,6 +28,7 @@ impl StartRecord {
             limits: self.limits,
             invited: self.invited,
             incarnation: self.incarnation,
+            is_locked: self.is_locked,
             ..own
         }
     }

@@ -197,6 +197,8 @@ impl DryRun<'_> {
             role: Role::Player,
             team,
             attachment: attachment.clone(),
+            previous_seat: None,
+            via: None,
         };
         self.step(
             "join",

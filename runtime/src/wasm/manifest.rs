@@ -125,9 +125,29 @@ impl Manifest {
         self.millis(CPU_KEYS[1])
     }
 
+    /// How long the author wants a match to stay while it is empty.
+    pub fn empty_ms(&self) -> Option<u32> {
+        self.millis("empty-ms")
+    }
+
+    /// Whether players whose grace period has run out still belong to their match.
+    pub fn comes_back(&self) -> bool {
+        self.value("come-back")
+            .is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// Nobody gets a new seat while this timer is set.
+    pub fn start_timer(&self) -> Option<u32> {
+        self.value("start-timer")?.parse().ok()
+    }
+
     pub(super) fn millis(&self, key: &str) -> Option<u32> {
+        self.value(key)?.parse().ok().filter(|ms| *ms > 0)
+    }
+
+    fn value(&self, key: &str) -> Option<&str> {
         let (_, value) = self.extra.iter().rfind(|(name, _)| name == key)?;
-        value.trim().parse().ok().filter(|ms| *ms > 0)
+        Some(value.trim())
     }
 
     /// A summary for the author, in one line.

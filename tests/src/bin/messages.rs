@@ -80,6 +80,8 @@ fn started(module: &Module) -> anyhow::Result<Match> {
             node: "bench".parse()?,
             generation: 1,
         },
+        previous_seat: None,
+        via: None,
     };
     let (mut game, mut applied) = (Match::create(module, start)?, Applied::default());
     let (seat, ctx) = (1, Default::default());

@@ -95,6 +95,8 @@ impl Playing {
                 node: "bench".parse().expect("a node's name"),
                 generation: 1,
             },
+            previous_seat: None,
+            via: None,
         };
         self.seat = 1;
         let (seat, ctx) = (self.seat, Bytes::new());

@@ -18,6 +18,7 @@ impl Operator {
             private: request.private,
             name: request.name,
             quick_key: None,
+            password: None,
         };
         let id = self.parts.matches.create_for_operator(request).await?;
         tracing::info!(target = %id, "an operator has created a match");

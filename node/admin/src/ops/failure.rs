@@ -76,6 +76,7 @@ pub(super) fn status_of(code: ErrorCode) -> StatusCode {
         | ErrorCode::MatchRefused
         | ErrorCode::MatchTooMany
         | ErrorCode::MatchInputFailed
+        | ErrorCode::Aborted
         | ErrorCode::ModuleTooMany
         | ErrorCode::ModuleInUse
         | ErrorCode::NameTaken

@@ -39,6 +39,7 @@ impl Backend {
             private: asked.private.unwrap_or_default(),
             name: asked.name,
             quick_key: None,
+            password: None,
         };
         match self.matches.create_for_operator(request).await {
             Ok(id) => Ok(json!({ "match": id }).to_string()),

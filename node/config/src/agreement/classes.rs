@@ -112,6 +112,7 @@ pub(super) const CLASSES: &[(&str, Class)] = &[
     ("limits.match_cpu_max", MayDiffer),
     ("limits.match_failures", MayDiffer),
     ("matches.empty_after", MayDiffer),
+    ("matches.empty_max", MayDiffer),
     ("matches.store_every", MayDiffer),
     ("matches.image_rate", MayDiffer),
     ("matches.records_for", MustAgree),

@@ -19,6 +19,7 @@ use super::id_map::IdMap;
 use super::slow_places::SlowPlaces;
 use crate::last_views::LastViews;
 use crate::room::SaveHealth;
+use crate::seat_index::SeatIndex;
 use crate::throttle::Throttle;
 
 /// Commands that wait for one thread. A full inbox refuses: a client's input is resent, a request is answered `unavailable`.
@@ -149,6 +150,8 @@ pub(super) struct Threads {
     pub(super) slow_places: Mutex<SlowPlaces>,
     /// Locked only when a match ends, and when a player comes back after that.
     pub(super) last_views: Mutex<LastViews>,
+    /// Locked only when a seat is taken or freed, and when a player looks for theirs.
+    pub(super) seats: Mutex<SeatIndex>,
     /// Locked only when a call took long, and when a match is created.
     throttle: Mutex<Throttle>,
 }
@@ -162,6 +165,7 @@ impl Threads {
             slow: (0..slow_places.threads()).map(|_| Arc::default()).collect(),
             slow_places: Mutex::new(slow_places),
             last_views: Mutex::default(),
+            seats: Mutex::default(),
             throttle: Mutex::default(),
         }
     }

@@ -142,6 +142,7 @@ pub(super) fn join(number: u64) -> Up {
         returning: None,
         syncs: true,
         gate: None,
+        terms: None,
     };
     Up {
         target: MatchId::from_u128(number.into()),

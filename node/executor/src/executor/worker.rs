@@ -528,6 +528,12 @@ impl Worker {
     }
 
     fn flush_room(&mut self, slot: usize) {
+        // Before the frames: a player who hears that they have left must not be led back.
+        if let Some(Some(owned)) = self.rooms.get_mut(slot)
+            && let Some(holds) = owned.room.take_holds()
+        {
+            self.threads.seats.lock().set(owned.room.id(), holds);
+        }
         self.flush_replicated(slot);
         self.write(slot);
         let Some(Some(owned)) = self.rooms.get_mut(slot) else {
@@ -635,6 +641,10 @@ impl Worker {
         let match_id = owned.room.id();
         owned.hand_out_tape(&*self.callbacks);
         self.callbacks.tape_ended(match_id);
+        self.threads
+            .seats
+            .lock()
+            .remove(self.clock.as_millis() as u64, match_id);
         let home = self.threads.home_of(match_id);
         if home.listings().remove(&match_id).is_some() {
             self.callbacks.match_gone(match_id);

@@ -1,4 +1,4 @@
-//! Who gets a new seat: the module's gate `join` before it, and the match logic's `join` on it.
+//! Who gets a new seat: the match's password and the module's gate `join` before it, and the match logic's `join` on it.
 //!
 //! Pure, as the room is. Invariants: no client gets a new seat in a match with a gate unless the gate of the running version has let it
 //! pass. A player who is kicked within `join` is in no stream when the outputs of that call are collected. The event and its outputs are
@@ -17,6 +17,22 @@ use rookery_runtime::matches::machine::Applied;
 use super::{Room, RoomEffect};
 
 impl Room {
+    /// Returns the answer to the gateway of a join that has not shown the match's password.
+    pub(super) fn pass_lock(&self, request: &JoinRequest) -> Result<(), Box<Item>> {
+        let (req, terms) = (request.req, request.terms.as_ref());
+        if !self.game.part().start().is_locked || terms.is_some_and(|terms| terms.is_unlocked) {
+            return Ok(());
+        }
+        Err(Box::new(match terms.and(self.config.password.as_deref()) {
+            Some(hash) => Item::AskPassword { req, hash: hash.into() },
+            None => {
+                let message = "the match has a password, which your node is too old to check: connect to another one";
+                let refusal = Refusal::new(ErrorCode::Unavailable, message);
+                Item::Refused { req, refusal }
+            }
+        }))
+    }
+
     /// Returns the data with which a join takes a new seat, or else the answer to its gateway.
     pub(super) fn pass_gate(&self, request: &JoinRequest) -> Result<WirePayload, Box<Item>> {
         let (module, req) = (self.game.module(), request.req);

@@ -112,6 +112,7 @@ impl Room {
             }
         }
         if self.applied.failure.is_some() {
+            self.fail_with_start();
             self.counts.undone += u64::from(self.applied.given_up.is_none());
             if self.applied.cost > COST_FREE {
                 self.counts.cut_cost += self.applied.cost;
@@ -140,6 +141,7 @@ impl Room {
             }),
             (None, None) => None,
         };
+        self.answer_waiting_joins(match_end.as_ref());
         if let Some(match_end) = match_end {
             let match_end = self.call_last(now_ms, ending, match_end, out);
             self.finish(now_ms, match_end, out);

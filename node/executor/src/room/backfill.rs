@@ -26,7 +26,7 @@ impl Room {
         if asked == 0 && (part.backfilled().is_empty() || part.reservations().is_empty()) {
             return None;
         }
-        if self.phase != Phase::Running || self.match_end.is_some() || part.is_finishing() {
+        if self.phase != Phase::Running || self.match_end.is_some() || part.is_finishing() || part.start().is_locked {
             return None;
         }
         let awaited = self.awaited().len();

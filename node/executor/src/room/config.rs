@@ -23,6 +23,10 @@ pub struct RoomConfig {
     pub backups: BackupRule,
     /// The match ends when no player has been seated, present or away, for this long; none for zones.
     pub empty_after_ms: Option<u64>,
+    /// The most that a manifest may ask for in place of that.
+    pub empty_max_ms: u64,
+    /// The hash of the match's password.
+    pub password: Option<Box<str>>,
     pub private: bool,
     /// The version of the module, which is saved with the state for the next owner.
     pub version: Arc<str>,
@@ -60,6 +64,8 @@ impl RoomConfig {
             generation: 1,
             backups: BackupRule::NotWanted,
             empty_after_ms: None,
+            empty_max_ms: 0,
+            password: None,
             private: false,
             version: "1.0.0".into(),
             leased: false,

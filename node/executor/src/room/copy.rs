@@ -341,6 +341,7 @@ impl Room {
             streams: self.streams.iter().map(stream).collect(),
             saved_event: self.saving.as_ref().map_or(0, SaveSchedule::saved_event),
             over: self.match_end.as_ref().map(MatchEnd::over),
+            newest: self.newest_players(),
             upgrade: self.upgraded.as_ref().map(|upgraded| Box::new(upgraded.last.clone())),
         })
     }

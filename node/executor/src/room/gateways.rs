@@ -11,7 +11,7 @@ use std::cmp::Ordering;
 use rookery_protocol::client::{JoinRole, LeaveReason, Payload, Role};
 use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::output::Attachment;
-use rookery_protocol::peer::admission::GateVerdict;
+use rookery_protocol::peer::admission::{GateVerdict, aborted};
 use rookery_protocol::peer::{Item, JoinRequest, Up, UpBody, WirePayload};
 use rookery_protocol::{NodeLife, NodeName, PlayerId, Seat, SessionId};
 
@@ -20,7 +20,7 @@ use super::admission::refused;
 use super::inputs::input_of;
 use super::{Phase, Room, RoomEffect, mail, missed};
 use crate::stream::Stream;
-use rookery_runtime::matches::event::{Event, Occupant, Topic};
+use rookery_runtime::matches::event::{Event, Topic};
 use rookery_runtime::matches::part::Admission;
 
 /// Streams of one match at once: one for each node of the cluster, and some that are ending.
@@ -154,32 +154,36 @@ impl Room {
             JoinRole::Player => Role::Player,
             JoinRole::Spectator => Role::Spectator,
         };
-        let admission = self.game.part().admit(request.player, role);
+        let admission = self.admit(request.player, role);
+        let is_answered =
+            matches!(admission, Admission::Seated { seat } if self.streams[index].has_join(seat, request.req));
+        if !is_answered && request.terms.as_ref().is_some_and(|terms| terms.is_aborted) {
+            return refuse(self, aborted());
+        }
         let keeps_seat = request.returning.is_some_and(|returning| returning.keeps_seat);
         if keeps_seat && !matches!(admission, Admission::Seated { .. }) {
             return refuse(self, not_here());
         }
         match admission {
+            Admission::Seated { seat } => self.rejoin(now_ms, index, seat, request, out),
+            _ if self.is_starting() => self.await_start(index, &request),
             Admission::Full => refuse(self, Refusal::new(ErrorCode::MatchFull, "no seat is free")),
             Admission::Closed => refuse(
                 self,
                 Refusal::new(ErrorCode::MatchClosed, "the match takes no more players"),
             ),
-            Admission::Seated { seat } => self.rejoin(now_ms, index, seat, request, out),
-            Admission::Free { seat, team } => {
-                let ctx = match self.pass_gate(&request).map(decode) {
+            Admission::Free { seat, .. } => {
+                let ctx = match self
+                    .pass_lock(&request)
+                    .and_then(|()| self.pass_gate(&request))
+                    .map(decode)
+                {
                     Ok(Ok(ctx)) => ctx,
                     Ok(Err(refusal)) => return refuse(self, refusal),
                     Err(answer) => return self.streams[index].item(*answer),
                 };
                 let asked_ms = claims::asked_ms(now_ms, &request);
-                let occupant = Occupant {
-                    player: request.player,
-                    name: request.name.clone(),
-                    role,
-                    team,
-                    attachment: request.attachment.clone(),
-                };
+                let occupant = self.occupant(&request, role);
                 let since = self.game.part().last_seq();
                 self.streams[index].seat(seat, role, request.req, since);
                 self.streams[index].set_asked(seat, asked_ms);
@@ -417,7 +421,7 @@ impl Room {
         self.run_follow_ups(now_ms, out);
     }
 
-    fn send_item(&mut self, from: &NodeLife, number: u64, item: Item) {
+    pub(super) fn send_item(&mut self, from: &NodeLife, number: u64, item: Item) {
         if let Some(index) = self.open_stream(from, number) {
             self.streams[index].item(item);
         }

@@ -272,6 +272,8 @@ impl Room {
                     let stamp = Some(stamp);
                     self.apply(now_ms, Event::Receive { sender, data, stamp }, out);
                 }
+                // The sender resends it.
+                MailBody::Player(_) if self.is_starting() => {}
                 MailBody::Player(traveller) => {
                     let player = traveller.player;
                     let traveller = *traveller;

@@ -9,7 +9,7 @@ use rookery_protocol::error::{ErrorCode, Refusal};
 use rookery_protocol::peer::HandedStream;
 
 use super::gateways::STREAMS_MAX;
-use super::{HandedRoom, MatchEnd, Phase, Resumption, Room, RoomEffect, head_of, tick_ms_of};
+use super::{HandedRoom, MatchEnd, Phase, Resumption, Room, RoomEffect, empty_after_ms, head_of, tick_ms_of};
 use crate::stream::Stream;
 use crate::trial::Portable;
 use rookery_runtime::matches::effect::{Effect, EffectId};
@@ -118,6 +118,7 @@ impl Room {
         self.is_changed = true;
         let (start, was_synced) = (self.game.part().start(), self.head.synced);
         self.head = head_of(&self.game, &self.config);
+        (self.empty_after_ms, self.holds_mark) = (empty_after_ms(&self.game, &self.config), None);
         (self.grace_ms, self.tick_ms) = (u64::from(start.grace_ms), tick_ms_of(start));
         if self.head.synced != was_synced {
             self.streams.iter_mut().for_each(Stream::renew_head);

@@ -51,7 +51,6 @@ impl Room {
                 let part = self.game.part();
                 let grace = part.first_away_since_ms().map(|since_ms| since_ms + self.grace_ms);
                 let empty = self
-                    .config
                     .empty_after_ms
                     .and_then(|after_ms| self.empty_since_ms.map(|since_ms| since_ms + after_ms));
                 let save = self.saving.as_ref().and_then(|saving| saving.due_ms(part.event_no()));
@@ -116,7 +115,7 @@ impl Room {
             self.mark_unclaimed_away(now_ms, out);
         }
         self.expire_reservations(now_ms, out);
-        if let (Some(after_ms), Some(since_ms)) = (self.config.empty_after_ms, self.empty_since_ms)
+        if let (Some(after_ms), Some(since_ms)) = (self.empty_after_ms, self.empty_since_ms)
             && now_ms >= since_ms + after_ms
             && !self.game.part().is_finishing()
         {

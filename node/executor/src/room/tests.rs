@@ -123,6 +123,7 @@ fn join(room: &mut Room, from: &str, who: u64) -> Seat {
         returning: None,
         syncs: true,
         gate: None,
+        terms: None,
     };
     say(room, 0, from, UpBody::Join(Box::new(request)));
     room.game().part().seat_of(player(who)).expect("there is room")
@@ -451,6 +452,7 @@ fn a_join_on_which_the_match_logic_fails_is_refused_and_the_seat_is_free() {
         returning: None,
         syncs: true,
         gate: None,
+        terms: None,
     };
     let before = room.game().part().last_seq();
     let out = say(&mut room, 0, "a", UpBody::Join(Box::new(request)));

@@ -1,7 +1,8 @@
 //! What each session on this node has been sent about its player's tickets, and what it is to be sent next.
 //!
 //! Pure: it takes the tickets' rows as they were read, and returns what to push. Invariants: a session is notified once that a ticket was
-//! matched with a match, however often the row is read; nothing is sent about a ticket before the answer to `queue.join`, nor after
+//! matched with a match, however often the row is read, unless it asks to resume the ticket;
+//! nothing is sent about a ticket before the answer to `queue.join`, nor after
 //! `queue.left`; and the store deletes an expired ticket only after its player was notified.
 
 #![deny(clippy::disallowed_methods)]
@@ -39,6 +40,8 @@ struct Player {
     sessions: BTreeMap<SessionId, Connection>,
     /// The tickets as last read, and those that were created here since; each with its match.
     tickets: BTreeMap<TicketId, Option<MatchId>>,
+    /// The ticket with which the player took a seat last.
+    used: Option<TicketId>,
 }
 
 #[derive(Debug, Default)]
@@ -54,6 +57,8 @@ struct Notified {
     last: Option<Last>,
     /// The store has lost writes since, and the row was not read yet.
     is_doubted: bool,
+    /// The last reading had no row of it. That reading may have begun before the row was written.
+    is_missed: bool,
     /// The matches that it was notified of, each with the ticket's wait: a ticket may be sent to a running match a second time.
     matches: BTreeSet<(MatchId, u64)>,
 }
@@ -115,6 +120,20 @@ impl Notifications {
         }
     }
 
+    /// The request to join was answered with a ticket that the player had. The session waits for it as for a new one.
+    pub(super) fn resumed(&mut self, player: PlayerId, session: SessionId, ticket: TicketId) {
+        if let Some(connection) = self.connection(player, session) {
+            connection.notified.remove(&ticket);
+        }
+        self.answered(player, session, Some(ticket));
+    }
+
+    pub(super) fn has_used(&self, player: PlayerId, ticket: TicketId) -> bool {
+        self.players
+            .get(&player)
+            .is_some_and(|known| known.used == Some(ticket))
+    }
+
     /// The player left the queue: nothing more is sent about the ticket than the answer to that.
     pub fn left(&mut self, player: PlayerId, ticket: TicketId) {
         if let Some(known) = self.players.get_mut(&player) {
@@ -130,14 +149,20 @@ impl Notifications {
         let Some(known) = self.players.get_mut(&player) else {
             return false;
         };
-        let before = known.tickets.len();
-        known.tickets.retain(|_, matched| *matched != Some(match_id));
-        known.tickets.len() < before
+        let used = known
+            .tickets
+            .extract_if(.., |_, matched| *matched == Some(match_id))
+            .last();
+        used.inspect(|(ticket, _)| known.used = Some(*ticket)).is_some()
     }
 
     /// The players with known tickets. Their rows are read periodically.
     pub fn with_tickets(&self) -> Vec<PlayerId> {
-        let known = self.players.iter().filter(|(_, known)| !known.tickets.is_empty());
+        let misses = |connection: &Connection| connection.notified.values().any(|notified| notified.is_missed);
+        let known = self
+            .players
+            .iter()
+            .filter(|(_, known)| !known.tickets.is_empty() || known.sessions.values().any(misses));
         known.map(|(player, _)| *player).collect()
     }
 
@@ -254,11 +279,14 @@ impl Connection {
         }
     }
 
+    /// Ends the wait for tickets whose rows are gone: lost by the store, or used or left through another node.
     fn expire_lost(&mut self, rows: &[&TicketRow]) -> Vec<QueueMessage> {
         let mut expired = Vec::new();
         for (&ticket, notified) in &mut self.notified {
-            let is_lost = std::mem::take(&mut notified.is_doubted) && rows.iter().all(|row| row.id != ticket);
-            if is_lost && notified.last == Some(Last::Waiting) {
+            let is_gone = notified.last == Some(Last::Waiting) && rows.iter().all(|row| row.id != ticket);
+            let is_certain = std::mem::take(&mut notified.is_doubted) || notified.is_missed;
+            notified.is_missed = is_gone && !is_certain;
+            if is_gone && is_certain {
                 notified.last = Some(Last::Expired);
                 expired.push(QueueMessage::Expired { ticket });
             }

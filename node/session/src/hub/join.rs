@@ -132,6 +132,8 @@ impl Hub {
                 ctx: WirePayload::Absent,
                 moved_from: Some(from),
                 returning: None,
+                password: None,
+                via: None,
             },
             reply: None,
         };

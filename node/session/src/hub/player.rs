@@ -72,7 +72,7 @@ impl Hub {
         }
     }
 
-    async fn standing_at(&self, owner: &NodeName, match_id: MatchId, player: PlayerId) -> Option<Standing> {
+    pub(super) async fn standing_at(&self, owner: &NodeName, match_id: MatchId, player: PlayerId) -> Option<Standing> {
         let request = PeerRequest::Standing {
             target: match_id,
             player,

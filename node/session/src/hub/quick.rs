@@ -5,6 +5,8 @@
 //! starts the next round when the players have joined. So a crowd costs one listing for each round, and one new match
 //! for each that it fills. Between nodes the store prevents duplicates: under one queue's key it accepts one new match
 //! at a time that others can find. Other regions are asked only if this node's own lacks room.
+//!
+//! A round also asks for the seats that its players have already, so that they come back to those.
 
 mod assignment;
 
@@ -20,6 +22,8 @@ use rookery_hosting::list::LIST_MAX;
 use rookery_hosting::modules::{Published, unavailable};
 use rookery_protocol::client::{JoinRole, ListedMatch, Payload};
 use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::admission::aborted;
+use rookery_protocol::peer::seats::{FoundSeat, SeatSurvey, Via};
 use rookery_protocol::peer::{ListQuery, WirePayload};
 use rookery_protocol::{Digest, MatchId, PlayerId};
 use tokio::sync::{mpsc, oneshot};
@@ -57,6 +61,8 @@ pub struct QuickPlayRequest {
     pub label: Vec<(String, String)>,
     pub params: Payload,
     pub ctx: WirePayload,
+    /// Set if the player is to come back to a seat that they have, except in these matches.
+    pub resume_except: Option<Vec<MatchId>>,
 }
 
 /// The queues of this node, by key. A queue exists while a task serves it.
@@ -71,6 +77,9 @@ impl QuickQueues {
 
 /// A call that waits in a queue. Their number is bounded by the requests that sessions may have in the background.
 struct QueuedCall {
+    id: Option<i64>,
+    /// It has not looked for the seats of its player yet.
+    looks_back: bool,
     session: Arc<Session>,
     params: Payload,
     /// Matches that refused the player for lack of room.
@@ -86,6 +95,8 @@ impl QueuedCall {
 }
 
 enum Assignment {
+    /// The player may have a seat already.
+    LookBack(Arc<SeatSurvey>),
     Join {
         to: MatchId,
         is_new: bool,
@@ -120,7 +131,7 @@ impl Hub {
         self: &Arc<Self>,
         session: &Arc<Session>,
         id: Option<i64>,
-        request: QuickPlayRequest,
+        mut request: QuickPlayRequest,
     ) -> Result<(), Refusal> {
         let published = self.matches().version_for_new(&request.module).await?;
         if !published.manifest.quick_play {
@@ -134,6 +145,8 @@ impl Hub {
             ctx: request.ctx,
             moved_from: None,
             returning: None,
+            password: None,
+            via: Some(via_of(&request.label)),
         };
         let criteria = Arc::new(Criteria {
             key: key_of(&published, &request.label),
@@ -148,16 +161,39 @@ impl Hub {
         while unusable < UNUSABLE_MATCHES_MAX && Instant::now() < until {
             let (answer, answered) = oneshot::channel();
             let call = QueuedCall {
+                id,
+                looks_back: request.resume_except.is_some(),
                 session: Arc::clone(session),
                 params: request.params.clone(),
                 tried: tried.clone(),
                 answer,
             };
             self.enqueue(&criteria, call);
-            // The queue drops calls when the node stops, and those whose session is closed.
+            // The queue drops calls when the node stops, and those that are aborted or whose session is closed.
             let Ok(answer) = answered.await else { break };
+            let held = request.resume_except.take().unwrap_or_default();
             let (to, is_new, guard) = match answer {
                 Assignment::Join { to, is_new, guard } => (to, is_new, guard),
+                Assignment::LookBack(survey) => {
+                    let seats = self.complete(&survey, session.player(), Some(&criteria.name)).await;
+                    let fits = |seat: &FoundSeat| {
+                        seat.hold.via == options.via
+                            || seat
+                                .quick_label
+                                .as_ref()
+                                .is_some_and(|label| criteria.label.iter().all(|pair| label.contains(pair)))
+                    };
+                    let Some(back) = Session::way_back(&seats, &held, fits) else {
+                        continue;
+                    };
+                    match self.try_join(session, id, back, &options).await {
+                        Err(refusal) if has_no_room(&refusal) || refusal.code == ErrorCode::MatchRefused => {
+                            tried.insert(back)
+                        }
+                        joined => return joined.inspect(|()| self.context().metrics().seats_found_again.inc()),
+                    };
+                    continue;
+                }
                 Assignment::Retry => continue,
                 Assignment::Refused(refusal) => return Err(refusal),
             };
@@ -173,6 +209,9 @@ impl Hub {
                 }
                 joined => return joined,
             }
+        }
+        if session.has_aborted(id) {
+            return Err(aborted());
         }
         Err(Refusal::new(ErrorCode::Unavailable, "no match could be found or made"))
     }
@@ -248,6 +287,7 @@ impl Hub {
                 private: false,
                 name: None,
                 quick_key: new_match.key.clone(),
+                password: None,
             };
             let refusal = match self.matches().create(first.session.player(), create).await {
                 Ok(match_id) => return send_group(group, match_id, true),
@@ -323,6 +363,7 @@ impl QueueWorker {
             after: None,
             limit: LIST_MAX,
             quick: Some(self.criteria.digest),
+            joinable: None,
         };
         let is_untried = |listed: &ListedMatch| !calls.iter().any(|call| call.tried.contains(&listed.target));
         let (matches, member) = (self.hub.matches(), self.hub.member());
@@ -343,8 +384,19 @@ impl QueueWorker {
     }
 
     async fn serve(&self, mut calls: Vec<QueuedCall>, guard: JoinGuard) {
-        let open = self.list(&calls).await;
+        let looking = calls.iter().filter(|call| call.looks_back);
+        let looking: Vec<PlayerId> = looking.map(|call| call.session.player()).collect();
+        let (open, survey) = tokio::join!(self.list(&calls), self.hub.survey_seats(&looking));
+        let survey = Arc::new(survey);
+        let seated = survey.seats.iter().filter(|seat| seat.module == self.criteria.name);
+        let seated: HashSet<PlayerId> = seated.map(|seat| seat.player).collect();
+        calls.retain(|call| !call.session.has_aborted(call.id));
         calls.retain(|call| !call.session.is_closed() && !call.session.outbox().is_closed_by_client());
+        let may_sit =
+            |call: &mut QueuedCall| call.looks_back && (survey.is_partial || seated.contains(&call.session.player()));
+        for call in calls.extract_if(.., may_sit) {
+            call.answer(Assignment::LookBack(Arc::clone(&survey)));
+        }
 
         let abandoned = open.iter().filter(|listed| is_abandoned(listed));
         let abandoned: Arc<[MatchId]> = abandoned.map(|listed| listed.target).collect();
@@ -414,14 +466,25 @@ fn is_about_the_creator(refusal: &Refusal) -> bool {
 /// The key of the queue: equal for calls that may share a match. It leaves out the parameters with which each would
 /// create one, as they do not count for a match that exists either. All versions must compute the same key.
 fn key_of(published: &Published, label: &[(String, String)]) -> String {
+    hash_of(&published.row.digest.0, label).to_string()
+}
+
+/// Equal for calls with the same label, whatever the module's version.
+fn via_of(label: &[(String, String)]) -> Via {
+    Via::Quick(u64::from_be_bytes(
+        *hash_of(&[], label).0.first_chunk().expect("SHA-256 is 32 bytes"),
+    ))
+}
+
+fn hash_of(version: &[u8], label: &[(String, String)]) -> Digest {
     let mut label = label.to_vec();
     label.sort();
     let mut hash = ring::digest::Context::new(&ring::digest::SHA256);
     let label = serde_json::to_vec(&label).expect("pairs of strings");
-    for part in [published.row.digest.0.as_slice(), &label] {
+    for part in [version, &label] {
         hash.update(&(part.len() as u64).to_be_bytes());
         hash.update(part);
     }
     let digest: [u8; 32] = hash.finish().as_ref().try_into().expect("SHA-256 is 32 bytes");
-    rookery_protocol::Digest(digest).to_string()
+    Digest(digest)
 }

@@ -34,6 +34,8 @@ impl Hub {
                 ctx: WirePayload::Absent,
                 moved_from: None,
                 returning: Some(returning),
+                password: None,
+                via: None,
             },
             reply: Some(reply),
         };

@@ -1,18 +1,73 @@
-//! Joins that the owner does not simply seat: those that wait for the module's gate `join`, and those that the match logic kicks at once.
+//! Joins that the owner does not simply seat: those that wait for their password or the module's gate `join`, those that the client
+//! aborts, and those that the match logic kicks at once.
 //!
 //! Invariants: the gate is called once for a join and a version of the module, however often the owner asks. A join is not resent while
 //! its gate runs, and times out like any other.
 
 use rookery_protocol::client::{MatchJoined, ResumedMatch, ServerMessage};
 use rookery_protocol::error::Refusal;
-use rookery_protocol::peer::admission::{Dismissal, GateVerdict, GatedMatch};
+use rookery_protocol::peer::admission::{Dismissal, GateVerdict, GatedMatch, aborted};
 
 use super::delivery::send_missed;
 use super::requests::PendingKind;
 use super::{MatchLink, Uplink};
-use crate::listener::{GateQuestion, JoinId, Listener};
+use crate::listener::{GateQuestion, JoinId, Listener, PasswordQuestion, password_refusal};
 
 impl<L: Listener> MatchLink<L> {
+    /// The client has taken a join back. One that is being checked here has no seat. Of any other only the owner knows.
+    pub(crate) fn abort(&mut self, now_ms: u64, session: &L, id: i64, uplink: &impl Uplink) {
+        let found = self
+            .pending
+            .iter()
+            .find(|(_, pending)| pending.id == Some(id) && std::ptr::eq(&*pending.session, session));
+        match found {
+            Some((&req, pending)) if pending.verdict.is_none() => self.refuse_pending(req, aborted()),
+            Some((&req, pending)) => self.send_pending(now_ms, req, pending, uplink),
+            None => {}
+        }
+    }
+
+    /// The owner has a seat for this join if its password has this hash.
+    pub(super) fn ask_password(&mut self, req: u64, hash: String) {
+        let join = JoinId {
+            match_id: self.match_id,
+            stream: self.stream,
+            req,
+        };
+        let Some(pending) = self
+            .pending
+            .get_mut(&req)
+            .filter(|pending| pending.verdict.is_some() && !pending.is_unlocked)
+        else {
+            return;
+        };
+        let PendingKind::Join(options) = &mut pending.kind else {
+            return;
+        };
+        pending.verdict = None;
+        let asked = match options.password.take() {
+            Some(given) => pending.session.ask_password(PasswordQuestion { join, given, hash }),
+            None => Err(password_refusal("needed", "the room needs a password")),
+        };
+        if let Err(refusal) = asked {
+            self.refuse_pending(req, refusal);
+        }
+    }
+
+    /// Repeats a join whose password is right, or refuses it.
+    pub(crate) fn password_checked(
+        &mut self,
+        now_ms: u64,
+        join: JoinId,
+        result: Result<(), Refusal>,
+        uplink: &impl Uplink,
+    ) {
+        if let Some(pending) = self.pending.get_mut(&join.req).filter(|_| join.stream == self.stream) {
+            pending.is_unlocked = result.is_ok();
+        }
+        self.gate_answered(now_ms, join, result.map(|()| GateVerdict::NotAsked), uplink);
+    }
+
     /// The owner has a seat for this join if the gate lets it pass.
     pub(super) fn ask_gate(&mut self, req: u64, gated: GatedMatch) {
         let (match_id, stream) = (self.match_id, self.stream);
@@ -27,6 +82,9 @@ impl<L: Listener> MatchLink<L> {
         let (PendingKind::Join(options), true) = (&pending.kind, is_open) else {
             return;
         };
+        if pending.session.has_aborted(pending.id) {
+            return self.refuse_pending(req, aborted());
+        }
         pending.verdict = None;
         let question = GateQuestion {
             join: JoinId { match_id, stream, req },

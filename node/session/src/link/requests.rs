@@ -7,7 +7,8 @@ use std::sync::Arc;
 use rookery_protocol::client::{JoinRole, ResumedMatch, Role, ServerMessage};
 use rookery_protocol::error::Refusal;
 use rookery_protocol::output::Attachment;
-use rookery_protocol::peer::admission::GateVerdict;
+use rookery_protocol::peer::admission::{GateVerdict, JoinTerms};
+use rookery_protocol::peer::seats::Via;
 use rookery_protocol::peer::{Asked, JoinRequest, Returning, UpBody, WirePayload};
 use rookery_protocol::{MatchId, Seat, SessionId};
 use tokio::sync::oneshot;
@@ -28,8 +29,10 @@ pub(super) struct Pending<L> {
     /// The attachment number of the player's other connection that has the seat, as the owner named it. This join still
     /// wants the seat.
     pub(super) contested: Option<u64>,
-    /// What the module's gate `join` has said; none while it runs.
+    /// What the module's gate `join` has said; none while it runs, or the password is checked.
     pub(super) verdict: Option<GateVerdict>,
+    /// The client has given the match's password.
+    pub(super) is_unlocked: bool,
     /// The reason in the `match.kicked` that the client gets if it follows its player and they are in no match.
     pub(super) kick_reason: &'static str,
 }
@@ -123,6 +126,9 @@ pub struct JoinOptions {
     /// What the client has of the match, if it was in it before. A client that keeps its seat is not told of it by
     /// `match.joined`: the caller tells it.
     pub returning: Option<Returning>,
+    pub password: Option<String>,
+    /// The search that has led to the match.
+    pub via: Option<Via>,
 }
 
 /// A session asks for a seat in a match.
@@ -199,6 +205,7 @@ impl<L: Listener> MatchLink<L> {
                 kind: PendingKind::Join(options),
                 reply,
                 contested: None,
+                is_unlocked: false,
                 verdict: Some(GateVerdict::NotAsked),
                 kick_reason: "gone",
             },
@@ -224,6 +231,7 @@ impl<L: Listener> MatchLink<L> {
                 kind: PendingKind::Leave { seat, number },
                 reply: None,
                 contested: None,
+                is_unlocked: false,
                 verdict: Some(GateVerdict::NotAsked),
                 kick_reason: "gone",
             },
@@ -261,6 +269,8 @@ impl<L: Listener> MatchLink<L> {
             ctx: WirePayload::Absent,
             moved_from: Some(self.match_id),
             returning: None,
+            password: None,
+            via: None,
         };
         let pending = Pending {
             session: local.session,
@@ -271,6 +281,7 @@ impl<L: Listener> MatchLink<L> {
             kind: PendingKind::Join(options),
             reply: None,
             contested: None,
+            is_unlocked: false,
             verdict: Some(GateVerdict::NotAsked),
             kick_reason,
         };
@@ -379,6 +390,11 @@ impl<L: Listener> MatchLink<L> {
                 returning: options.returning,
                 syncs: true,
                 gate: Some(verdict.clone()),
+                terms: Some(JoinTerms {
+                    is_unlocked: pending.is_unlocked,
+                    is_aborted: session.has_aborted(pending.id),
+                    via: options.via.clone(),
+                }),
             })),
             PendingKind::Leave { seat, number } => UpBody::Leave {
                 req,

@@ -354,6 +354,8 @@ impl World {
                 ctx: WirePayload::Absent,
                 moved_from: None,
                 returning,
+                password: None,
+                via: None,
             },
             reply,
         };

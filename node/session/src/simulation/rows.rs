@@ -87,6 +87,8 @@ impl Run {
             role: Role::Player,
             team: None,
             attachment,
+            previous_seat: None,
+            via: None,
         };
         let (seat, ctx) = (SEAT, Bytes::new());
         for event in [

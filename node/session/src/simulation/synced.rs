@@ -344,6 +344,8 @@ impl Game {
                 ctx: WirePayload::Absent,
                 moved_from: None,
                 returning,
+                password: None,
+                via: None,
             },
             reply: None,
         };

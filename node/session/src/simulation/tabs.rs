@@ -171,6 +171,8 @@ impl TabSimulation {
                 ctx: WirePayload::Absent,
                 moved_from: None,
                 returning: None,
+                password: None,
+                via: None,
             },
             reply: None,
         };

@@ -42,6 +42,7 @@ impl Fields<'_> {
             "player.rename" => Request::Player(PlayerRequest::Rename {
                 name: self.text(Field::Name)?,
             }),
+            "player.current" => Request::Player(PlayerRequest::Current),
             "player.find" => Request::Player(PlayerRequest::Find {
                 name: self.text(Field::Name)?,
             }),
@@ -104,9 +105,5 @@ impl Fields<'_> {
             period: self.get(Field::Period).map_or(Ok(0), |value| value.signed("period"))?,
             limit: self.limit()?,
         })
-    }
-
-    fn flag(&self, field: Field) -> Result<bool, Fault> {
-        self.get(field).map_or(Ok(false), |value| value.boolean(field.name()))
     }
 }

@@ -25,6 +25,7 @@ impl Fields<'_> {
                 query: self.object(Field::Query)?,
                 party: self.maybe_text(Field::Party)?,
                 rtt: self.round_trips()?,
+                resume: self.flag(Field::Resume)?,
             }),
             "queue.leave" => Request::Queue(QueueRequest::Leave {
                 ticket: self.text(Field::Ticket)?,

@@ -90,8 +90,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     params: Payload::Absent,
                     private: false,
                     name: None,
-                    code: false,
-                },
+                    code: false, password: None,},
             ),
         ),
         (
@@ -103,8 +102,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     params: text_of(r#"{"size":3}"#),
                     private: true,
                     name: Some("n-1".into()),
-                    code: false,
-                },
+                    code: false, password: None,},
             ),
         ),
         (
@@ -116,8 +114,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     params: Payload::Absent,
                     private: false,
                     name: None,
-                    code: true,
-                },
+                    code: true, password: None,},
             ),
         ),
         (
@@ -128,8 +125,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     module: "duel".into(),
                     label: vec![pair("mode", "ffa"), pair("region", "eu")],
                     params: text_of("[1]"),
-                    ctx: text_of(r#""hi""#),
-                },
+                    ctx: text_of(r#""hi""#), resume: false,},
             ),
         ),
         (
@@ -141,8 +137,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     label: vec![],
                     limit: None,
                     cursor: None,
-                    shared: false,
-                },
+                    shared: false, joinable: None,},
             ),
         ),
         (
@@ -154,8 +149,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     label: vec![pair("a", "b")],
                     limit: Some(50),
                     cursor: Some("c".into()),
-                    shared: false,
-                },
+                    shared: false, joinable: None,},
             ),
         ),
         (
@@ -167,8 +161,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     label: vec![],
                     limit: None,
                     cursor: None,
-                    shared: true,
-                },
+                    shared: true, joinable: None,},
             ),
         ),
         (
@@ -179,8 +172,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     target: "m".into(),
                     ctx: Payload::Absent,
                     role: JoinRole::Player,
-                    since: None,
-                },
+                    since: None, password: None,},
             ),
         ),
         (
@@ -191,8 +183,7 @@ fn requests() -> Vec<(&'static str, Envelope)> {
                     target: "village/square".into(),
                     ctx: text_of("[null]"),
                     role: JoinRole::Spectator,
-                    since: Some(9),
-                },
+                    since: Some(9), password: None,},
             ),
         ),
         (
@@ -240,6 +231,7 @@ fn service_requests() -> Vec<(&'static str, Envelope)> {
                 query: text("{}"),
                 party: None,
                 rtt: Vec::new(),
+                resume: false,
             })),
         ),
         (
@@ -252,6 +244,7 @@ fn service_requests() -> Vec<(&'static str, Envelope)> {
                     query: text(r#"{"skill":{"max":1.5,"min":-2}}"#),
                     party: Some(text("p")),
                     rtt: Vec::new(),
+                    resume: false,
                 }),
             },
         ),
@@ -414,6 +407,7 @@ fn as_raw(mut envelope: Envelope) -> Envelope {
         Request::World(WorldRequest::Enter { ctx, .. }) => raw(ctx),
         Request::Queue(_) | Request::Party(_) | Request::Channel(_) | Request::Presence(_) => {}
         Request::Storage(_) | Request::World(_) | Request::Counter(_) | Request::Leaderboard(_) => {}
+        Request::MatchAbort { .. } => {}
         Request::Player(_) | Request::Relation(_) | Request::Notification(_) | Request::Region(_) => {}
     }
     envelope
@@ -599,7 +593,10 @@ fn nonsense_is_bad_message_with_the_number_that_could_be_read() {
             Some(3),
         ),
         (r#"{"id":3,"type":"match.create","module":"m","name":[]}"#, Some(3)),
-        (r#"{"id":3,"type":"match.quick","module":"m","label":{"a":1}}"#, Some(3)),
+        (
+            r#"{"id":3,"type":"match.quick","module":"m","label":{"a":[1]}}"#,
+            Some(3),
+        ),
         (r#"{"id":3,"type":"match.quick","module":"m","label":["a"]}"#, Some(3)),
         (
             r#"{"id":3,"type":"match.quick","module":"m","label":{"a":"1","a":"2"}}"#,
@@ -680,6 +677,7 @@ fn null_means_not_there() {
         ctx: Payload::Absent,
         role: JoinRole::Player,
         since: None,
+        password: None,
     };
     assert_eq!(
         json(text),
@@ -696,6 +694,7 @@ fn null_means_not_there() {
         ctx: Payload::Absent,
         role: JoinRole::Player,
         since: None,
+        password: None,
     };
     assert_eq!(
         decode(Encoding::MsgPack, &nil),
@@ -868,4 +867,23 @@ fn an_object_is_measured_before_it_is_read() {
     for read in with(24_000) {
         assert_eq!(read.map_err(|fault| fault.code), Err(ErrorCode::BadMessage));
     }
+}
+
+#[test]
+fn a_label_takes_booleans_and_numbers_as_texts_and_a_password_has_a_bound() {
+    let read = |frame: String| decode(Encoding::Json, &frame.into()).map(|envelope| envelope.request);
+    let list = |label| read(format!(r#"{{"type":"match.list","label":{label}}}"#)).unwrap();
+    assert_eq!(
+        list(r#"{"a":false,"b":2,"c":0.5}"#),
+        list(r#"{"a":"false","b":"2","c":"0.5"}"#)
+    );
+    let join = |letters| {
+        read(format!(
+            r#"{{"type":"match.join","match":"m","password":"{}"}}"#,
+            "é".repeat(letters)
+        ))
+    };
+    assert!(matches!(join(0), Ok(Request::MatchJoin { password: None, .. })));
+    assert!(matches!(join(128), Ok(Request::MatchJoin { password: Some(_), .. })));
+    assert_eq!(join(129).unwrap_err().message, "`password` has more than 256 bytes");
 }

@@ -61,6 +61,37 @@ pub(super) fn leaderboard(page: &LeaderboardPage, encoding: Encoding, kind: &'st
 
 pub(super) fn player(said: &PlayerMessage, encoding: Encoding, kind: &'static str, id: Option<i64>) -> Bytes {
     message(encoding, 256, kind, id, |map| match said {
+        PlayerMessage::Places {
+            seats,
+            lapsed,
+            reserved,
+            tickets,
+        } => {
+            for (name, seats) in [("seats", seats), ("lapsed", lapsed)] {
+                map.list(name, seats, |seat, out| {
+                    out.map(|map| {
+                        map.display("match", &seat.target);
+                        map.text("module", &seat.module);
+                        map.text("role", seat.role.as_str());
+                    });
+                });
+            }
+            map.list("reserved", reserved, |seat, out| {
+                out.map(|map| {
+                    map.display("match", &seat.target);
+                    map.display("ticket", &seat.ticket);
+                    map.text("queue", &seat.queue);
+                    map.unsigned("team", seat.team.into());
+                });
+            });
+            map.list("tickets", tickets, |ticket, out| {
+                out.map(|map| {
+                    map.display("ticket", &ticket.ticket);
+                    map.text("queue", &ticket.queue);
+                    map.unsigned("waited_ms", ticket.waited_ms);
+                });
+            });
+        }
         PlayerMessage::Renamed { name } => map.text("name", name),
         PlayerMessage::Found { players, more } => {
             map.list("players", players, |found, out| {

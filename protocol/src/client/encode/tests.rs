@@ -96,6 +96,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                 frame_max: Some(65_536),
                 datagrams: None,
                 now: Some(1_700_000_000_003),
+                revision: Some(1),
             },
         ),
         (
@@ -119,6 +120,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                     hashes: vec!["0f".repeat(32)],
                     ticket: "a1".repeat(16),
                 })),
+                revision: None,
             },
         ),
         (
@@ -184,6 +186,7 @@ fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
                     joinable: true,
                     node: "n1".into(),
                     connected: Some(2),
+                    locked: false,
                 }],
                 cursor: Some("c2".into()),
             },

@@ -99,6 +99,8 @@ fn every_event() -> Vec<Event> {
                 role: Role::Spectator,
                 team: None,
                 attachment: attachment(),
+                previous_seat: None,
+                via: None,
             },
             ctx: Bytes::new(),
         },

@@ -31,8 +31,12 @@ impl Match {
             away_since_ms: None,
             joined_seq: 0,
             is_unclaimed: false,
+            via: occupant.via.clone(),
         };
-        let call_result = self.seat_player(seat, state, ctx, Vec::new());
+        let previous = occupant
+            .previous_seat
+            .map(|seat| ("previous-seat".to_owned(), seat.to_string()));
+        let call_result = self.seat_player(seat, state, ctx, Vec::from_iter(previous));
         match &call_result {
             CallResult::Done => self.take_reservation(occupant.player),
             CallResult::Refused(_) => self.host().discard_refused(seat),
@@ -50,6 +54,7 @@ impl Match {
         let part = self.part();
         let call_result = match part.admit(traveller.player, traveller.role) {
             _ if part.is_finishing() => CallResult::Refused("the match is ending".into()),
+            _ if part.start.is_locked => CallResult::Refused("the match has a password".into()),
             Admission::Seated { .. } => CallResult::Refused("the player sits here already".into()),
             Admission::Full => CallResult::Refused("no seat is free".into()),
             Admission::Closed => CallResult::Refused("the match takes no more players".into()),
@@ -105,6 +110,9 @@ impl Match {
             return CallResult::Stale;
         };
         host.part.published.remove_seat(seat);
+        if reason == LeaveReason::TimedOut {
+            host.part.note_lapse(seat, &state);
+        }
         if reason == LeaveReason::Transferred && state.attachment.is_some() {
             host.call.outputs.push((Audience::One(seat), Body::Transferring));
         }
@@ -129,7 +137,7 @@ impl Match {
             .into()
     }
 
-    /// Assigns a seat and calls the guest's `join`. The caller handles a refusal. `extra` is the [`origin`] of a player
+    /// Assigns a seat and calls the guest's `join`. The caller handles a refusal. `extra` has the [`origin`] of a player
     /// who was transferred: then that match wrote `ctx`. Without it, the client did.
     fn seat_player(&mut self, seat: Seat, state: SeatState, ctx: &[u8], extra: Vec<(String, String)>) -> CallResult {
         let next_seat_was = self.part().next_seat;
@@ -163,6 +171,9 @@ impl Match {
                 let part = &mut self.host().part;
                 if let Some(player) = part.seats.get(seat).and_then(|state| state.player) {
                     part.forwards.remove(&player);
+                    if role == Role::Player {
+                        part.forget_lapse(player);
+                    }
                 }
             }
             // The rest of the guest's share is undone when the event is committed.
@@ -299,5 +310,6 @@ fn transferred_seat(traveller: &TransferredPlayer, team: Option<u32>) -> SeatSta
         away_since_ms: None,
         joined_seq: 0,
         is_unclaimed: true,
+        via: None,
     }
 }

@@ -170,6 +170,8 @@ pub(super) fn occupant(person: u128, role: Role, team: Option<u32>) -> Occupant 
         role,
         team,
         attachment: attachment(person as u64),
+        previous_seat: None,
+        via: None,
     }
 }
 

@@ -37,6 +37,9 @@ pub struct StartRecord {
     pub unix_start_ms: u64,
     /// How often the match was restored from a state older than its last output.
     pub incarnation: u32,
+    /// The match has a password. Its hash is in the match's row alone, so no copy or recording has it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_locked: bool,
 }
 
 impl StartRecord {
@@ -67,6 +70,7 @@ impl StartRecord {
             invited: Vec::new(),
             unix_start_ms,
             incarnation: 0,
+            is_locked: false,
         }
     }
 }

@@ -227,6 +227,7 @@ fn unclaimed(joined_seq: u64) -> SeatState {
         away_since_ms: None,
         joined_seq,
         is_unclaimed: true,
+        via: None,
     }
 }
 

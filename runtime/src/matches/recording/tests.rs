@@ -125,6 +125,8 @@ impl Play {
             role: Role::Player,
             team,
             attachment,
+            previous_seat: None,
+            via: None,
         };
         let ctx = Bytes::new();
         self.apply(Event::Join { seat, occupant, ctx });

@@ -100,6 +100,7 @@ impl bindings::rookery::game::room::Host for HostState {
             away_since_ms: None,
             joined_seq: 0,
             is_unclaimed: false,
+            via: None,
         };
         let joined = Body::Players {
             joined: vec![player_info(seat, &state)],
@@ -372,6 +373,10 @@ impl bindings::rookery::game::backfill::Host for HostState {
     fn open(&mut self, seats: u32) -> wasmtime::Result<()> {
         self.charge(0)?;
         let was = self.part.backfill.replace(seats);
+        if self.part.start.is_locked && was.is_none() {
+            let line = "the match has a password, so no queue sends it players";
+            self.call.log.push((LogLevel::Warn, line.into()));
+        }
         self.call.undo.push(Undo::Backfill(was));
         Ok(())
     }

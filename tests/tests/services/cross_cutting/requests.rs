@@ -39,6 +39,8 @@ impl Scene<'_> {
         let room = json!({"match": self.room});
         self.ask("match.join", room.clone()).await;
         self.ask("match.send", json!({"match": self.room, "data": {}})).await;
+        self.ask("match.abort", json!({"request": 0})).await;
+        self.ask("player.current", json!({})).await;
         self.ask("match.leave", room).await;
         self.ask("session.close", json!({})).await;
     }

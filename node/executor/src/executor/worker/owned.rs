@@ -205,7 +205,7 @@ impl Owned {
             module: start.module.clone(),
             listed: listed.clone(),
             digest: start.digest,
-            quick: start.quick_play,
+            quick: start.quick_play && !start.is_locked,
             is_zone: self.room.config().empty_after_ms.is_none(),
             leased: self.room.config().leased,
             is_saved: self.room.config().save_every_ms.is_some(),

@@ -108,6 +108,7 @@ mod tests {
             returning: None,
             syncs: true,
             gate: None,
+            terms: None,
         }
     }
 

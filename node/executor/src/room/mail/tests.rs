@@ -138,6 +138,7 @@ impl World {
                 returning: None,
                 syncs: true,
                 gate: None,
+                terms: None,
             };
             world.up(place, UpBody::Join(Box::new(request)));
         }
@@ -352,6 +353,7 @@ impl World {
             returning: None,
             syncs: true,
             gate: None,
+            terms: None,
         };
         self.up(place, UpBody::Join(Box::new(request)));
     }

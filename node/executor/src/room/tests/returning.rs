@@ -37,6 +37,7 @@ fn a_client_whose_answer_was_lost_can_ask_again_for_what_it_missed() {
             session: Some(SessionId::from_u128(2)),
             keeps_seat: true,
         }),
+        terms: None,
     };
     say(&mut room, 1_000, "a", UpBody::Join(Box::new(request)));
     let last = frames(&mut room).last().expect("the answer").1.last;

@@ -164,3 +164,23 @@ fn a_ticket_that_the_store_has_lost_expires_and_one_that_was_left_stays_left() {
     assert_eq!(node.reads(&[row(7, TicketStatus::Waiting)]), ["1: expired"]);
     assert_eq!(node.reads(&[]), Vec::<String>::new());
 }
+
+#[test]
+fn a_session_that_resumes_a_ticket_hears_of_its_match_again_or_that_it_is_gone() {
+    let mut node = Node::with_sessions(&[1]);
+    let (ana, session, ticket) = (
+        PlayerId::from_u128(ANA),
+        SessionId::from_u128(1),
+        TicketId::from_u128(7),
+    );
+    let rows = [row(7, matched(9, MatchStatus::Running))];
+    for _ in 0..2 {
+        assert_eq!(node.reads(&rows), ["1: match 9"]);
+        node.0.joining(ana, session);
+        node.0.resumed(ana, session, ticket);
+    }
+    // Another window has used it. One reading proves nothing, and causes the next.
+    assert_eq!((node.reads(&[]).len(), node.0.with_tickets()), (0, vec![ana]));
+    assert_eq!(node.reads(&[]), ["1: expired"]);
+    assert!(node.0.with_tickets().is_empty());
+}

@@ -121,6 +121,7 @@ mod tests {
             joinable: true,
             node: "n1".into(),
             connected,
+            locked: false,
         }
     }
 

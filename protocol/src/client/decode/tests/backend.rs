@@ -98,6 +98,11 @@ pub(super) fn requests() -> Vec<(&'static str, Envelope)> {
             r#"{"type":"queue.join","queue":"duel","rtt":{"eu":24,"us":110}}"#,
             join(vec![("eu".into(), 24), ("us".into(), 110)]),
         ),
+        (r#"{"type":"player.current"}"#, Request::Player(PlayerRequest::Current)),
+        (
+            r#"{"type":"match.abort","request":7}"#,
+            Request::MatchAbort { request: 7 },
+        ),
     ];
     let relations = relations()
         .into_iter()
@@ -217,6 +222,7 @@ fn join(rtt: Vec<(String, u32)>) -> Request {
         query: "{}".into(),
         party: None,
         rtt,
+        resume: false,
     })
 }
 

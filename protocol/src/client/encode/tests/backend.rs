@@ -5,9 +5,9 @@ use serde::de::DeserializeOwned;
 
 use super::*;
 use crate::client::{
-    FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, Notification,
+    CurrentSeat, FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage, Notification,
     NotificationMessage, NotificationPage, Region, Relation, RelationKind, RelationMessage, RelationPage,
-    RelationState,
+    RelationState, ReservedSeat, WaitingTicket,
 };
 use crate::peer;
 
@@ -109,7 +109,50 @@ pub(super) fn messages() -> Vec<(&'static str, Option<i64>, ServerMessage)> {
             Some(13),
             ServerMessage::Player(PlayerMessage::Found { players, more: false }),
         ),
+        ("player_places", Some(14), ServerMessage::Player(places())),
+        ("match_aborting", Some(15), ServerMessage::MatchAborting),
+        (
+            "match_listed_locked",
+            Some(16),
+            ServerMessage::MatchListed {
+                matches: vec![ListedMatch {
+                    target: MatchId::from_u128(1),
+                    module: "office".into(),
+                    players: 1,
+                    max_players: 8,
+                    label: Vec::new(),
+                    joinable: true,
+                    locked: true,
+                    node: "a".into(),
+                    connected: None,
+                }],
+                cursor: None,
+            },
+        ),
     ]
+}
+
+fn places() -> PlayerMessage {
+    let seat = |id| CurrentSeat {
+        target: MatchId::from_u128(id),
+        module: "duel".into(),
+        role: Role::Player,
+    };
+    PlayerMessage::Places {
+        seats: vec![seat(1)],
+        lapsed: vec![seat(2)],
+        reserved: vec![ReservedSeat {
+            target: MatchId::from_u128(3),
+            ticket: crate::TicketId::from_u128(4),
+            queue: "ranked".into(),
+            team: 1,
+        }],
+        tickets: vec![WaitingTicket {
+            ticket: crate::TicketId::from_u128(5),
+            queue: "casual".into(),
+            waited_ms: 900,
+        }],
+    }
 }
 
 fn board() -> LeaderboardPage {

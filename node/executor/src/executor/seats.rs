@@ -1,0 +1,55 @@
+//! Questions to the node's [`SeatIndex`](crate::seat_index::SeatIndex), and what the rest of the node tells it.
+
+use rookery_protocol::peer::seats::{FoundSeat, SeatSurvey};
+use rookery_protocol::{MatchId, PlayerId};
+
+use super::Executor;
+
+/// The most matches that one node names for a player: as many as a session may be in by default.
+const FOUND_MAX: usize = 64;
+
+impl Executor {
+    /// The seats that these players have in this node's matches.
+    pub fn seats_of(&self, players: &[PlayerId]) -> SeatSurvey {
+        let now_ms = self.uptime_ms();
+        let mut survey = SeatSurvey::default();
+        for &player in players {
+            let mut index = self.threads.seats.lock();
+            survey.is_partial |= !index.is_settled(now_ms);
+            survey
+                .recent
+                .extend(index.recent(now_ms, player).take(FOUND_MAX).map(|id| (player, id)));
+            let holds: Vec<_> = index.holds(player).take(FOUND_MAX).collect();
+            drop(index);
+            survey.seats.extend(holds.into_iter().filter_map(|(target, hold)| {
+                let listing = self.listing_of(target)?;
+                let quick_label = listing.listed.filter(|_| listing.quick).map(|listed| listed.label);
+                Some(FoundSeat {
+                    player,
+                    target,
+                    module: listing.module,
+                    quick_label,
+                    hold,
+                })
+            }));
+        }
+        survey
+    }
+
+    /// These players have the newest seats of a match of which this node is the backup.
+    pub fn note_newest_seats(&self, match_id: MatchId, players: &[PlayerId]) {
+        self.threads
+            .seats
+            .lock()
+            .note_recent(self.uptime_ms(), match_id, players);
+    }
+
+    /// This node is taking matches over that do not run here yet.
+    pub fn expect_matches(&self) {
+        self.threads.seats.lock().unsettle(self.uptime_ms());
+    }
+
+    fn uptime_ms(&self) -> u64 {
+        self.clock_start.elapsed().as_millis() as u64
+    }
+}

@@ -1,0 +1,120 @@
+//! What a new session of a player learns of the seats and tickets that they have: `player.current`, and `resume` of `queue.join`.
+
+use rookery_hosting::modules::unavailable;
+use rookery_protocol::MatchId;
+use rookery_protocol::client::{CurrentSeat, PlayerMessage, QueueRequest, ReservedSeat, WaitingTicket};
+use rookery_protocol::error::{ErrorCode, Refusal};
+use rookery_protocol::peer::seats::Via;
+use rookery_session::Session;
+use rookery_session::listener::Listener;
+use rookery_store::{MatchStatus, NewTickets, QueueOutcome, StoreError, TicketRow, TicketStatus};
+
+use super::Matchmaker;
+
+impl Matchmaker {
+    /// The answer to `player.current`. A ticket becomes a seat, so the tickets are read first.
+    pub(crate) async fn places(&self, session: &Session) -> Result<PlayerMessage, Refusal> {
+        let player = session.player();
+        let rows = match self.queues.is_empty() {
+            true => Vec::new(),
+            false => self
+                .context
+                .store()
+                .tickets_of(&[player])
+                .await
+                .map_err(|error| unavailable(&error))?,
+        };
+        let (mut seats, mut lapsed, mut reserved, mut tickets) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        for found in session.hub().seats_of(player, None).await {
+            let list = if found.hold.is_lapsed { &mut lapsed } else { &mut seats };
+            list.push(CurrentSeat {
+                target: found.target,
+                module: found.module,
+                role: found.hold.role,
+            });
+        }
+        for row in rows.into_iter().filter(|row| self.spent_on(row).is_none()) {
+            let (ticket, queue, waited_ms) = (row.id, row.queue, row.waited_ms);
+            match row.standing {
+                TicketStatus::Matched { match_id, .. }
+                    if seats.iter().chain(&lapsed).any(|seat| seat.target == match_id) => {}
+                TicketStatus::Matched {
+                    match_id: target,
+                    team,
+                    status: Some(MatchStatus::Running),
+                    ..
+                } => reserved.push(ReservedSeat {
+                    target,
+                    ticket,
+                    queue,
+                    team,
+                }),
+                // The match will run, or its tickets will wait again.
+                TicketStatus::Waiting | TicketStatus::Matched { .. } => tickets.push(WaitingTicket {
+                    ticket,
+                    queue,
+                    waited_ms,
+                }),
+                TicketStatus::Expired => {}
+            }
+        }
+        Ok(PlayerMessage::Places {
+            seats,
+            lapsed,
+            reserved,
+            tickets,
+        })
+    }
+
+    /// Refuses a `queue.join` with `resume` if its player has a match from that queue, other than the `held` ones, and names it.
+    pub(crate) async fn lead_back(
+        &self,
+        session: &Session,
+        held: &[MatchId],
+        request: &QueueRequest,
+    ) -> Result<(), Refusal> {
+        let QueueRequest::Join {
+            queue, resume: true, ..
+        } = request
+        else {
+            return Ok(());
+        };
+        let Some(queue) = self.queues.get(queue) else {
+            return Ok(());
+        };
+        let seats = session
+            .hub()
+            .seats_of(session.player(), queue.module.split('@').next())
+            .await;
+        let via = Some(Via::Queue(queue.name.as_str().into()));
+        Session::way_back(&seats, held, |seat| seat.hold.via == via).map_or(Ok(()), |back| {
+            self.context.metrics().seats_found_again.inc();
+            let refusal = Refusal::new(ErrorCode::QueueAlreadyWaiting, "the player has a match from this queue");
+            Err(refusal.with("match", back.to_string()))
+        })
+    }
+
+    /// Adds tickets. One that is in their way is deleted first if it is spent: nothing more would ever be said of it.
+    pub(super) async fn add_tickets(&self, new: NewTickets) -> Result<QueueOutcome, StoreError> {
+        let store = self.context.store();
+        let outcome = store.join_queue(new.clone()).await?;
+        let QueueOutcome::AlreadyWaiting { player, ticket } = outcome else {
+            return Ok(outcome);
+        };
+        if let Some(row) = store.read_ticket(ticket, player).await? {
+            let Some(match_id) = self.spent_on(&row) else {
+                return Ok(outcome);
+            };
+            store.use_tickets(&[(player, match_id)]).await?;
+        }
+        store.join_queue(new).await
+    }
+
+    /// The match of a ticket whose row only waits to be deleted: its player has taken the seat, or the match has ended.
+    fn spent_on(&self, row: &TicketRow) -> Option<MatchId> {
+        let TicketStatus::Matched { match_id, status, .. } = row.standing else {
+            return None;
+        };
+        (status == Some(MatchStatus::Ended) || self.notifications().has_used(row.player, row.id)).then_some(match_id)
+    }
+}

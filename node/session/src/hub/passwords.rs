@@ -1,0 +1,78 @@
+//! Hashes and checks the passwords of rooms, in the queue of those of accounts. A password never leaves the node of its client.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use rookery_auth::{Accounts, rate_limit_key};
+use rookery_protocol::MatchId;
+use rookery_protocol::error::{ErrorCode, Refusal};
+
+use super::Hub;
+use crate::Session;
+use crate::guesses::Guesser;
+use crate::listener::{PasswordQuestion, no_passwords, password_refusal};
+
+impl Session {
+    pub(crate) async fn hash_password(&self, password: Option<String>) -> Result<Option<String>, Refusal> {
+        let Some(password) = password else { return Ok(None) };
+        let (accounts, address) = self.origin()?;
+        accounts.hash_password(password, *address).await.map(Some)
+    }
+
+    fn origin(&self) -> Result<&(Arc<Accounts>, IpAddr), Refusal> {
+        self.origin.as_ref().ok_or_else(no_passwords)
+    }
+}
+
+impl Hub {
+    /// Begins the check. Its result goes to the match's link.
+    ///
+    /// # Errors
+    /// The player has too many requests under way.
+    pub(crate) fn ask_password(
+        self: &Arc<Self>,
+        session: &Arc<Session>,
+        question: PasswordQuestion,
+    ) -> Result<(), Refusal> {
+        let payer = session.share().request()?;
+        let (hub, session, PasswordQuestion { join, given, hash }) = (Arc::clone(self), Arc::clone(session), question);
+        self.context().spawn(payer.run(async move {
+            let result = hub.check_password(&session, join.match_id, given, hash).await;
+            if let Some(link) = hub.link(join.match_id) {
+                link.lock()
+                    .password_checked(hub.context().now_ms(), join, result, &*hub);
+            }
+        }));
+        Ok(())
+    }
+
+    async fn check_password(
+        &self,
+        session: &Session,
+        room: MatchId,
+        given: String,
+        hash: String,
+    ) -> Result<(), Refusal> {
+        let ((accounts, address), context) = (session.origin()?, self.context());
+        let guesser = Guesser {
+            player: session.player,
+            address: rate_limit_key(*address),
+            room,
+        };
+        let too_many = |wait_ms: u64| {
+            context.metrics().room_guesses_limited.inc();
+            Refusal::new(ErrorCode::RateLimited, "too many wrong passwords").with("retry_ms", wait_ms)
+        };
+        self.guesses.lock().allow(context.now_ms(), guesser).map_err(too_many)?;
+        let is_right = accounts.verify_password(given, hash, *address).await?;
+        self.guesses
+            .lock()
+            .count(context.now_ms(), guesser, is_right)
+            .map_err(too_many)?;
+        if !is_right {
+            context.metrics().room_passwords_wrong.inc();
+            return Err(password_refusal("wrong", "the password is wrong"));
+        }
+        Ok(())
+    }
+}

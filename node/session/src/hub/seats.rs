@@ -1,0 +1,177 @@
+//! Finds the seats that a player has anywhere in the cluster, for a session that knows of none.
+//!
+//! Every node is asked, and answers from memory. That misses a match whose owner is being replaced. So while any node reports such a
+//! change, the database and the backups name the matches in which the player has been, and their next owners are waited for.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use rookery_boxed::boxed;
+use rookery_protocol::client::Role;
+use rookery_protocol::peer::seats::{FoundSeat, Hold, SeatSurvey};
+use rookery_protocol::peer::{PeerAnswer, PeerRequest, Standing};
+use rookery_protocol::{MatchId, PlayerId};
+use rookery_store::{MatchRow, StoreError};
+
+use super::Hub;
+use crate::Session;
+
+/// As long as `match.quick` waits for the lists of other nodes.
+const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
+
+/// A take-over is done within this time.
+const OWNED_WITHIN: Duration = Duration::from_secs(10);
+const LOOK_AGAIN: Duration = Duration::from_millis(400);
+
+const PLAYERS_AT_ONCE: usize = 512;
+const MATCHES_AT_ONCE: usize = 8;
+
+#[boxed]
+impl Hub {
+    /// A player's seats, the newest first. With a `module`, only those in its matches.
+    pub async fn seats_of(&self, player: PlayerId, module: Option<&str>) -> Vec<FoundSeat> {
+        self.complete(&self.survey_seats(&[player]).await, player, module).await
+    }
+
+    /// Asks all nodes for the seats of these players.
+    pub(super) async fn survey_seats(&self, players: &[PlayerId]) -> SeatSurvey {
+        let mut survey = self.matches().executor().seats_of(players);
+        for players in players.chunks(PLAYERS_AT_ONCE) {
+            let request = PeerRequest::Seats {
+                players: players.to_vec(),
+            };
+            let members = self.context().cluster().members().borrow().clone();
+            let answers = self.parts.peers.ask_those(&|_| true, &request, ANSWERED_WITHIN).await;
+            let heard = answers
+                .iter()
+                .map(|(name, _)| name)
+                .chain([&self.context().local().name]);
+            let heard: BTreeSet<&str> = heard.map(|name| name.as_str()).collect();
+            survey.is_partial |= self.member().suspects_failure()
+                || members.ready().any(|member| !heard.contains(member.peer.node.as_str()));
+            answers.into_iter().for_each(|(_, answer)| add(&mut survey, answer));
+        }
+        survey
+    }
+
+    /// A player's part of a survey, with what the survey may have missed.
+    pub(super) async fn complete(&self, survey: &SeatSurvey, player: PlayerId, module: Option<&str>) -> Vec<FoundSeat> {
+        let is_wanted = |of: &str| module.is_none_or(|module| module == of);
+        let own = survey
+            .seats
+            .iter()
+            .filter(|seat| seat.player == player && is_wanted(&seat.module));
+        let mut seats: Vec<FoundSeat> = own.cloned().collect();
+        // Without the store no match gets another owner.
+        if survey.is_partial && *self.context().store().up().borrow() {
+            let mut rows = self.rows_with(survey, player).await.unwrap_or_default();
+            rows.retain(|row| is_wanted(&row.module) && seats.iter().all(|seat| seat.target != row.id));
+            let asking: Vec<_> = rows.into_iter().map(|row| self.seat_in(row, player)).collect();
+            let found = futures_util::stream::iter(asking).buffer_unordered(MATCHES_AT_ONCE);
+            let found: Vec<_> = found.take_until(tokio::time::sleep(OWNED_WITHIN)).collect().await;
+            seats.extend(found.into_iter().flatten());
+        }
+        seats.sort_by_key(|seat| Reverse(seat.target));
+        seats.dedup_by_key(|seat| seat.target);
+        seats
+    }
+
+    /// The matches in which a player has been, and may still be.
+    async fn rows_with(&self, survey: &SeatSurvey, player: PlayerId) -> Result<Vec<MatchRow>, StoreError> {
+        let store = self.context().store();
+        let mut rows = store.live_matches_with(player).await?;
+        let recent = survey
+            .recent
+            .iter()
+            .filter(|(who, id)| *who == player && rows.iter().all(|row| row.id != *id));
+        let recent: Vec<MatchId> = recent.map(|(_, id)| *id).collect();
+        if !recent.is_empty() {
+            rows.extend(store.read_matches(&recent).await?.into_values());
+        }
+        Ok(rows)
+    }
+
+    /// Asks the owner of a match, or the next one if there will be one.
+    async fn seat_in(&self, mut row: MatchRow, player: PlayerId) -> Option<FoundSeat> {
+        let is_member = |node| self.member().is_member(&node);
+        while row.status.is_live() {
+            let owner = &row.configuration.owner;
+            if is_member(owner.clone()) {
+                // This answer shows that the match runs there, so the next one has it.
+                if let Some(standing) = self.standing_at(&owner.name, row.id, player).await {
+                    let request = PeerRequest::Seats { players: vec![player] };
+                    match self.parts.peers.ask(&owner.name, &request, ANSWERED_WITHIN).await {
+                        Ok(PeerAnswer::Seats(survey)) => {
+                            let seat = survey.seats.into_iter().find(|seat| seat.target == row.id);
+                            if seat.is_some() || standing != Standing::Seated {
+                                return seat;
+                            }
+                        }
+                        Ok(_) => return (standing == Standing::Seated).then(|| on_older_node(row, player)),
+                        Err(_) => {}
+                    }
+                }
+            } else if !row.is_saved() && !row.configuration.backup.clone().is_some_and(is_member) {
+                return None;
+            }
+            tokio::time::sleep(LOOK_AGAIN).await;
+            row = self.context().store().read_match(row.id).await.ok()??;
+        }
+        None
+    }
+}
+
+impl Session {
+    /// The match to which a search leads back: the newest that `fits`, and one with a seat before one whose seat has lapsed. `held` is what
+    /// [`Session::held_matches`] said when the client asked.
+    pub fn way_back(seats: &[FoundSeat], held: &[MatchId], fits: impl Fn(&FoundSeat) -> bool) -> Option<MatchId> {
+        let open = seats
+            .iter()
+            .filter(|seat| seat.hold.is_resumable && seat.hold.role == Role::Player && !held.contains(&seat.target));
+        Some(
+            open.filter(|seat| fits(seat))
+                .min_by_key(|seat| seat.hold.is_lapsed)?
+                .target,
+        )
+    }
+
+    /// The matches that the client knows of. A search means another one.
+    pub fn held_matches(&self) -> Vec<MatchId> {
+        let matches = self.matches();
+        matches
+            .iter()
+            .filter(|(_, joined)| joined.seat.is_some())
+            .map(|(id, _)| *id)
+            .collect()
+    }
+}
+
+fn add(survey: &mut SeatSurvey, answer: PeerAnswer) {
+    match answer {
+        PeerAnswer::Seats(part) => {
+            survey.seats.extend(part.seats);
+            survey.recent.extend(part.recent);
+            survey.is_partial |= part.is_partial;
+        }
+        _ => survey.is_partial = true,
+    }
+}
+
+/// A node of 0.3.0 only says that there is a seat.
+fn on_older_node(row: MatchRow, player: PlayerId) -> FoundSeat {
+    let hold = Hold {
+        role: Role::Player,
+        is_lapsed: false,
+        is_resumable: false,
+        via: None,
+    };
+    FoundSeat {
+        player,
+        target: row.id,
+        module: row.module,
+        quick_label: None,
+        hold,
+    }
+}

@@ -1,0 +1,36 @@
+//! The chat channels of the matches that a resumed session names. Only a seat admits to one, so each is joined when its seat is back.
+
+use rookery_protocol::MatchId;
+use rookery_protocol::client::{ChannelRequest, Request, Resume};
+
+use super::Session;
+
+impl Session {
+    /// Takes these channels out of the resume.
+    pub(crate) fn defer_match_channels(&self, resume: &mut Resume) {
+        let channels_max = self.hub.context().config().limits.channels_per_session as usize;
+        resume.channels.truncate(channels_max);
+        let is_named = |id: &str| resume.matches.iter().any(|(named, _)| named == id);
+        let deferred = resume
+            .channels
+            .extract_if(.., |(channel, _)| channel.strip_prefix("match:").is_some_and(is_named));
+        *self.deferred_channels.lock() = deferred.collect();
+    }
+
+    pub(crate) fn resume_match_channel(&self, match_id: MatchId) {
+        let channel = format!("match:{match_id}");
+        if let since @ Some(_) = self.take_deferred_channel(&channel)
+            && let Some(session) = self.hub.sessions().get(self.id())
+        {
+            let join = Request::Channel(ChannelRequest::Join { channel, since });
+            self.hub.services().request(&session, None, join);
+        }
+    }
+
+    /// Returns the last line that the client has of the channel, if it was deferred.
+    pub(crate) fn take_deferred_channel(&self, channel: &str) -> Option<u64> {
+        let mut deferred = self.deferred_channels.lock();
+        let index = deferred.iter().position(|(name, _)| name == channel)?;
+        Some(deferred.swap_remove(index).1)
+    }
+}
