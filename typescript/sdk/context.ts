@@ -2,11 +2,12 @@
 
 import { entriesOf } from "./awaited.ts";
 import { type Host, TO } from "./host.ts";
+import { labelTexts } from "./label.ts";
 import type { Context, Mail, Random } from "./rookery.d.ts";
 import { type Channel, content, storageOf } from "./storage.ts";
 import { delayOf, FIRST_TIMEOUT, type Timeouts } from "./timeouts.ts";
 
-export function contextOf(channel: Channel, timeouts: Timeouts): Context {
+export function contextOf(channel: Channel, timeouts: Timeouts, matchId: () => string): Context {
   const { host } = channel;
   const { encode } = channel.codec;
   return {
@@ -36,8 +37,11 @@ export function contextOf(channel: Channel, timeouts: Timeouts): Context {
     kick: (seat, reason) => host.kick(seat, reason),
     addBot: (name) => host.addBot(name),
     setJoinable: (joinable) => host.setJoinable(joinable ? 1 : 0),
-    setLabel: (label) => host.setLabel(...(Array.isArray(label) ? label : Object.entries(label)).flat()),
+    setLabel: (label) => host.setLabel(...labelTexts(label)),
     finish: (result) => host.finish(encode(result)),
+    get matchId() {
+      return matchId();
+    },
     get nowMs() {
       return host.now();
     },

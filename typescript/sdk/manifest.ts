@@ -15,6 +15,9 @@ const DEFAULTS: Required<Manifest> = {
   graceMs: 15_000,
   quickPlay: true,
   listed: true,
+  comeBack: false,
+  emptyMs: 0,
+  joinsAwait: "requests",
   cpuMs: 0,
   stateCpuMs: 0,
   backend: false,
@@ -26,6 +29,7 @@ const DEFAULTS: Required<Manifest> = {
 /** In the order of match.wit. */
 const CHOICES: Record<string, unknown[]> = {
   codec: ["json", "binary"],
+  joinsAwait: ["start", "requests", "nothing"],
   durability: ["memory", "replicated", "stored"],
   accepts: ["any", "namespace"],
 };
@@ -38,7 +42,7 @@ export function manifestOf(logic: MatchClass): Required<Manifest> {
   const given = Object.entries(logic.manifest).filter(([, value]) => value !== undefined);
   for (const [key, value] of given) {
     if (!Object.hasOwn(DEFAULTS, key)) throw new TypeError(`a manifest has no \`${key}\`, only ${Object.keys(DEFAULTS).join(", ")}`);
-    if (key === "pace") continue;
+    if (key === "pace" || (key === "emptyMs" && typeof value === "number" && value >= 2 ** 32)) continue;
     const kind = typeof DEFAULTS[key as keyof Manifest];
     const fits = CHOICES[key]?.includes(value) ?? (kind === "number" ? value === value >>> 0 : typeof value === kind);
     const wanted = CHOICES[key]?.join(" or ") ?? (kind === "number" ? "a whole number" : `of type ${kind}`);
@@ -76,11 +80,13 @@ function refusePrivateFields(kind: unknown): void {
 }
 
 /** The values as engine/exports.c reads them: in the order of `DEFAULTS`, then the number of extras, then these. */
-export function manifestRow({ extra: own, cpuMs, stateCpuMs, backend: _, accepts, pace, ...manifest }: Required<Manifest>): unknown[] {
+export function manifestRow(whole: Required<Manifest>): unknown[] {
+  const { extra: own, cpuMs, stateCpuMs, backend: _, accepts, pace, comeBack, emptyMs, joinsAwait: __, ...manifest } = whole;
+  const staying = { ...(comeBack && { "come-back": true }), ...(emptyMs > 0 && { "empty-ms": Math.min(emptyMs, 2 ** 32 - 1) }) };
   const budgets = { ...(cpuMs > 0 && { "cpu-ms": cpuMs }), ...(stateCpuMs > 0 && { "state-cpu-ms": stateCpuMs }) };
   const { hz = manifest.tickHz, except = [] } = typeof pace === "object" ? { ...pace } : {};
   const paced = pace !== false && { "paced-hz": hz, "paced-except": JSON.stringify(except) };
-  const extra = { ...own, ...budgets, ...paced, ...(accepts !== "any" && { accepts }) };
+  const extra = { ...own, ...staying, ...budgets, ...paced, ...(accepts !== "any" && { accepts }) };
   const values = Object.entries(manifest).map(([key, value]) => CHOICES[key]?.indexOf(value) ?? value);
   return [...values, Object.keys(extra).length, ...Object.entries(extra).flat().map(String)].map((value) =>
     typeof value === "string" ? value.toWellFormed() : value,

@@ -70,6 +70,9 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   readonly #sights = new Map<Seat, Sight>();
   /** The ids of the players whose seats are reserved. */
   readonly #awaited: Set<string>;
+  /** The players in the seats, and by their ids those whose grace period has run out. */
+  readonly #players = new Map<Seat, { name: string; team: number | undefined }>();
+  readonly #lapsed = new Map<string, Seat>();
   #runner: Runner;
   #tickedMs = 0;
   #isOver = false;
@@ -122,21 +125,31 @@ export class MockHost<M extends object, V = unknown, C = unknown> {
   /** Seats a player, whose id is their name. Unless they are transferred, the gate `join` of the option `backend` is asked first. */
   join(name: string, { data, role = "player", team, transferredFrom, transferredFromModule }: JoinOptions = {}): Seat {
     const from = transferredFrom === undefined ? {} : { from: transferredFrom, "from-module": this.#accepted(transferredFromModule) };
-    if (!this.#node.isJoinable && role === "player") throw new Refusal("the match is closed");
+    const previous = role === "player" && transferredFrom === undefined ? this.#lapsed.get(name) : undefined;
+    if (previous) team ??= this.#players.get(previous)?.team;
+    if (!this.#node.isJoinable && role === "player" && !(previous && this.#runner.manifest.comeBack))
+      throw new Refusal("the match is closed");
     const given = transferredFrom !== undefined || this.#node.isFull(role) ? data : this.#passGate(name, role, data);
     const seat = this.#node.seat(role);
     if (seat === undefined) throw new Refusal("the match is full");
-    const extra: Pairs = Object.entries(from);
+    const extra: Pairs = previous ? [["previous-seat", String(previous)]] : Object.entries(from);
     const refusal = this.#call((runner) =>
       this.#node.admit(seat, () => runner.join([seat, name, name, ROLES.indexOf(role), team, extra], this.#payload(given))),
     );
     if (refusal !== undefined) this.#node.seats.delete(seat);
     refuse(refusal);
     this.#awaited.delete(name);
+    if (role === "player") {
+      this.#players.set(seat, { name, team });
+      this.#lapsed.delete(name);
+    }
     return seat;
   }
 
+  /** Frees a seat. After `"timed-out"`, the player's next `join` has their team and `previousSeat`. */
   leave(seat: Seat, reason: LeaveReason = "left"): void {
+    const player = this.#node.seats.has(seat) && this.#players.get(seat);
+    if (player && reason === "timed-out") this.#lapsed.set(player.name, seat);
     if (this.#node.seats.delete(seat)) this.#call((runner) => runner.leave(seat, LEAVE_REASONS.indexOf(reason)));
   }
 

@@ -63,6 +63,18 @@ export interface Manifest {
   maxSpectators?: number;
   /** How long a seat is kept for a player whose connection dropped. Default: 15,000. */
   graceMs?: number;
+  /**
+   * Whether a player still belongs to the match after `graceMs`. They get a free seat although the match is not joinable, and `game.quick`
+   * and `game.queue` lead them back to it. Default: false.
+   */
+  comeBack?: boolean;
+  /** How long the match stays while nobody is in it, up to the operator's limit, which `Infinity` asks for. Default: a minute. */
+  emptyMs?: number;
+  /**
+   * What joins wait for while an `async start` runs: all of `"start"`, its `"requests"` until it first awaits something else, such as a
+   * timer, or `"nothing"`. Default: `"requests"`.
+   */
+  joinsAwait?: "start" | "requests" | "nothing";
   /** Whether `game.quick` may put players into its matches. Default: true. */
   quickPlay?: boolean;
   /** Whether its matches are shown in lists. Default: true. */
@@ -191,6 +203,8 @@ export interface Player {
   name: string;
   role: "player" | "spectator" | "bot";
   team: number | undefined;
+  /** The seat that the player had until their grace period ran out. They have its team again. */
+  previousSeat?: Seat;
   /** The id of the match that transferred the player. Without it, the `data` of `join` comes from the client and must not be trusted. */
   transferredFrom: string | undefined;
   /** The module of that match. It is unknown only during an upgrade from 0.2.0. */
@@ -260,10 +274,12 @@ export interface Context<T extends MatchTypes = MatchTypes> extends Services {
   addBot(name: string): Seat | undefined;
   /** Opens or closes the match for further players. */
   setJoinable(joinable: boolean): void;
-  /** Sets the label that match lists show and filter by; at most 16 keys. */
-  setLabel(label: Record<string, string> | [string, string][]): void;
+  /** Sets the label that match lists show and filter by; its values become texts. Throws a `RangeError` above 16 keys, or 256 bytes in a text. */
+  setLabel(label: Record<string, string | number | boolean> | [string, string | number | boolean][]): void;
   /** Ends the match after this call and the signal `match.ending`. Its writes, chat and mail still happen, and its record is written after them. */
   finish(result: T["result"]): void;
+  /** The match's id. Whoever knows it can ask for a seat. */
+  readonly matchId: string;
   /** Milliseconds since the match began, as `performance.now()`. The value is constant within a call. */
   readonly nowMs: number;
   /** Milliseconds since 1970, as `Date.now()`. */

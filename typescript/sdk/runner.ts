@@ -14,9 +14,10 @@ import { engine, type Host, LEAVE_REASONS, LEVELS, type Pairs, type Payload, ROL
 import { Inputs, MISFIT } from "./inputs.ts";
 import { manifestOf, manifestRow } from "./manifest.ts";
 import { Refusal } from "./refusal.ts";
-import type { Context, Manifest, Match, MatchClass, Setup } from "./rookery.d.ts";
+import type { Context, Manifest, Match, MatchClass, Player, Setup } from "./rookery.d.ts";
 import { Rounding } from "./rounding.ts";
 import type { Type } from "./schema.ts";
+import { START_STALL_MS, START_TIMER, Starting } from "./starting.ts";
 import { takeCursor } from "./storage.ts";
 import { Synced } from "./synced.ts";
 import { Tables } from "./tables.ts";
@@ -45,6 +46,7 @@ export class Runner {
   readonly backend: Backend | undefined;
   private readonly codec: Codec;
   private readonly ctx: Context;
+  private readonly starting: Starting;
   /** Made when the match begins, so that initial values of fields may draw random numbers. */
   game: Match = {};
   private matchId = "";
@@ -62,7 +64,8 @@ export class Runner {
     this.codec = CODECS[this.manifest.codec];
     this.awaited = new Awaited(() => host.unit());
     this.timeouts = new Timeouts(host, this);
-    this.ctx = contextOf({ host, codec: this.codec, awaited: this.awaited }, this.timeouts);
+    this.ctx = contextOf({ host, codec: this.codec, awaited: this.awaited }, this.timeouts, () => this.matchId);
+    this.starting = new Starting(host, this.awaited, this.manifest.joinsAwait);
     this.backend = backendOf?.(host, this.awaited);
     this.backend?.equip(this.ctx);
     if (logic.schema !== undefined) this.synced = new Synced(new Tables(logic.schema as unknown as Type), host, this.manifest.tickHz > 0);
@@ -78,20 +81,39 @@ export class Runner {
   describe(): unknown[] {
     const schema = this.synced && { state: JSON.stringify({ tables: this.synced.tables.tables }) };
     const backend = this.backend && { backend: this.backend.describe(this.logic) };
-    return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, scan: "cursor", sender: "module", ...schema, ...backend } });
+    const own = { scan: "cursor", sender: "module", "start-timer": String(START_TIMER) };
+    return manifestRow({ ...this.manifest, extra: { ...this.manifest.extra, ...own, ...schema, ...backend } });
   }
 
   start(setup: SetupRow): string | undefined {
     this.matchId = setup[0];
     this.constructed = construct(this.logic);
     this.game = this.constructed.game;
-    return this.begin(() => this.game.start?.(this.ctx, this.setupOf(setup)));
+    const refusal = this.begin(() => {
+      const result: unknown = this.game.start?.(this.ctx, this.setupOf(setup));
+      this.starting.follow(result);
+      return result;
+    });
+    this.starting.advance();
+    return refusal;
   }
 
   join([seat, id, name, role, team, pairs]: PlayerRow, data: Payload): string | undefined {
+    // A node of 0.3.0 and the mock host do not make a join wait.
+    if (this.starting.isPending) return "the match's `start` has not finished yet";
     const extra = Object.fromEntries(pairs);
     const transferredFromModule = extra.from === this.matchId ? this.manifest.name : extra["from-module"];
-    const player = { seat, id, name, role: ROLES[role] ?? "player", team, transferredFrom: extra.from, transferredFromModule, extra };
+    const player: Player = {
+      seat,
+      id,
+      name,
+      role: ROLES[role] ?? "player",
+      team,
+      transferredFrom: extra.from,
+      transferredFromModule,
+      extra,
+    };
+    if (extra["previous-seat"]) player.previousSeat = Number(extra["previous-seat"]);
     return this.refusalOf(() => this.game.join?.(this.ctx, player, this.decodeForeign(data)), seat);
   }
 
@@ -123,7 +145,11 @@ export class Runner {
   }
 
   timer(id: number): void {
-    if (id >= FIRST_TIMEOUT) this.timeouts.fire(id, this.ctx);
+    if (id === START_TIMER) {
+      const why = `\`start\` has neither finished nor got an answer for ${START_STALL_MS / 1_000} s, while joins waited for it`;
+      this.host.log(LEVELS.error, `the match ends: ${why} (\`joinsAwait\` in the manifest)`);
+      this.refuseLate("the match did not start in time");
+    } else if (id >= FIRST_TIMEOUT) this.timeouts.fire(id, this.ctx);
     else this.game.timer?.(this.ctx, id);
   }
 
@@ -135,7 +161,10 @@ export class Runner {
 
   answer(request: number, rows: Answer): void {
     if (request >= FIRST_AWAITED) {
-      if (this.awaited.answer(request, rows)) return;
+      if (this.awaited.answer(request, rows)) {
+        this.starting.advance();
+        return;
+      }
       // A script that has awaited nothing may use such numbers itself.
       if (this.awaited.count !== 0) {
         this.host.log(
@@ -227,11 +256,16 @@ export class Runner {
       result.catch((error: unknown) => {
         if (!(isLate && error instanceof Refusal)) throw error;
         if (seat !== undefined) this.ctx.kick(seat, error.message);
-        else this.ctx.finish(this.manifest.codec === "json" ? { refused: error.message } : error.message);
+        else this.refuseLate(error.message);
       });
     }
     engine.settle();
     isLate = true;
+  }
+
+  /** The node gives the reason to the joins that wait. */
+  private refuseLate(reason: string): void {
+    this.ctx.finish(this.manifest.codec === "json" ? { refused: reason } : reason);
   }
 
   private setupOf([matchId, name, params, rows, extra]: SetupRow): Setup {

@@ -109,6 +109,7 @@ export class Timeouts {
   }
 
   #nextId(): number {
-    return FIRST_TIMEOUT + (this.count++ % FIRST_TIMEOUT);
+    // The last id is that of starting.ts.
+    return FIRST_TIMEOUT + (this.count++ % (FIRST_TIMEOUT - 1));
   }
 }
