@@ -2,7 +2,7 @@
 
 import { type Code, isTemporary, type Reason, reason } from "./refusal.js";
 
-/** A request failed. `code` is the server's, or one of the client's own. */
+/** A request failed. `code` is the server's, or one of the client's own. If the game has refused, `message` is the game's text. */
 export class RookeryError extends Error {
   override name = "RookeryError";
   readonly code: Code;
@@ -12,7 +12,8 @@ export class RookeryError extends Error {
   readonly retry: boolean;
 
   constructor(why: Reason) {
-    super(why.message || why.code);
+    const { reason, gate } = why.details ?? {};
+    super(((gate || why.code.endsWith(".refused")) && (reason as string)) || why.message || why.code);
     this.code = why.code;
     this.details = why.details ?? {};
     this.retry = isTemporary(why);

@@ -2,10 +2,12 @@
 // join returns an object of its own.
 
 import type { Driver } from "./driver.js";
+import { errorOf } from "./errors.js";
 import { Events, type Missed } from "./events.js";
 import { type Codec, copyPayload } from "./frames.js";
 import type { FrameReceiver, MakeReceiver, SeatInput } from "./port.js";
 import type { PlayerInfo, Pushes } from "./protocol.js";
+import type { Reason } from "./refusal.js";
 import type { Joined, MatchEvent, Over } from "./seat.js";
 import { IGNORE } from "./signals.js";
 
@@ -20,12 +22,14 @@ export interface MatchTypes {
 export interface MatchEvents<T extends MatchTypes> {
   /** A message from the match logic; each arrives once and in order. `at` is the match's clock in milliseconds, `seq` its number. */
   data: (data: T["data"], at: number, seq: number) => void;
-  /** Players joined, left, disconnected or reconnected. `match.players` is already updated. */
+  /** Players joined, left, disconnected or reconnected. `match.players` is already updated. Before a `reset`, one change stands for all that were missed. */
   players: (change: Pushes["match.players"]) => void;
   /** The match is paused for the reason `why`, or has resumed (`null`). */
   waiting: (why: string | null) => void;
   /** Missed outputs are no longer available: discard all local state of the match. Its published values and a full view follow. */
   reset: () => void;
+  /** The player was away for longer than the grace period, and the match's `join` has run again: `match.seat` is new. It follows a `reset`. */
+  reseated: (previousSeat: number) => void;
   /** The player was transferred to another match, which this object now represents. */
   moved: () => void;
   /** The match is over for this client. `result` is its outcome when it has ended. */
@@ -64,6 +68,8 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
   /** The objects that hear the events of the seat. */
   readonly #listeners: Set<unknown>;
   #leaving: Promise<void> | null = null;
+  /** The seat and the players before the join that was answered last, until the next event. */
+  #before: Pick<Match, "seat" | "players"> | undefined;
   #holds = 0;
   /** The calls of handlers that are held back, in the order of their events. */
   #held: (() => void)[] = [];
@@ -170,8 +176,11 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
 
   #tell(event: MatchEvent): void {
     if (this.isOver) return;
+    const { seat, players } = (event.is === "reset" && this.#before) || this;
+    this.#before = undefined;
     switch (event.is) {
       case "seated":
+        this.#before = { seat, players };
         return this.#sit(event.joined);
       case "data":
         return this.emit("data", event.data, event.at, event.seq);
@@ -184,16 +193,26 @@ export class Match<T extends MatchTypes = MatchTypes> extends Events<MatchEvents
         return this.emit("waiting", event.why);
       case "reset":
         if (event.players) this.#seatAll(event.players);
+        this.#tellMissed(players, seat);
         this.emit("reset");
-        return this.state.clear();
+        this.state.clear();
+        return seat === this.seat ? undefined : this.emit("reseated", seat);
       case "moved":
         this.#sit(event.joined);
         this.state.clear();
         return this.emit("moved");
       case "over":
         this.isOver = true;
-        return this.emit("over", event.why, event.result);
+        return this.emit("over", event.why, event.why === "refused" ? errorOf(event.result as Reason) : event.result);
     }
+  }
+
+  /** Tells how the players differ from those `before`. Why the others have left is not known. */
+  #tellMissed(before: Match["players"], own: number): void {
+    const only = (one: Match["players"], other: Match["players"]) => Array.from(one.values()).filter(({ seat, player }) => other.get(seat)?.player !== player);
+    const joined = only(this.players, before);
+    const left = only(before, this.players).map(({ seat }) => ({ seat, reason: seat === own ? ("timed_out" as const) : ("left" as const) }));
+    if (joined.length || left.length) this.emit("players", { match: this.id, seq: 0, joined, left, away: [], back: [] });
   }
 
   #sit(joined: Joined): void {

@@ -7,7 +7,7 @@ import type { Requester } from "./requester.js";
 import type { LinkState } from "./session.js";
 
 /** Which matches to list. */
-export type MatchFilter = Pick<Requests["match.list"], "module" | "label" | "limit">;
+export type MatchFilter = Pick<Requests["match.list"], "module" | "label" | "joinable" | "limit">;
 
 interface Client extends Requester {
   readonly link: LinkState;

@@ -68,6 +68,7 @@ function sit<T extends MatchTypes>(
       const changed = () => show({ match, error: undefined });
       match.on("over", changed);
       match.on("moved", changed);
+      match.on("reseated", changed);
       show({ match, error: undefined }, match.hold());
     },
     (error) => {

@@ -249,20 +249,28 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
 
   // Matches.
 
-  /** Joins the module's fullest match that has room, or creates one. `ctx` is passed to the match logic's `join`. */
+  /** Returns the matches in which the player sits or is expected, and their tickets: also after a reload, and from another device. */
+  current(signal?: AbortSignal): Promise<Answers["player.places"]> {
+    return this.request("player.current", {}, signal);
+  }
+
+  /**
+   * Joins the module's fullest match that has room, or creates one. `ctx` is passed to the match logic's `join`. After a reload, and on
+   * another device, it returns the match in which the player still sits, unless `resume` is `false`.
+   */
   quick<T extends MatchTypes>(
     module: string,
     ctx?: unknown,
-    { signal, ...options }: JoinOptions & Pick<Requests["match.quick"], "label" | "params"> = {},
+    { signal, ...options }: JoinOptions & Pick<Requests["match.quick"], "label" | "params" | "resume"> = {},
   ): Promise<Match<T>> {
-    return this.#join<T>({ type: "match.quick", module, ctx, ...options }, signal);
+    return this.#join<T>({ type: "match.quick", module, ctx, resume: true, ...options }, signal);
   }
 
   /** Joins a match by its id, its name or its room code. */
   join<T extends MatchTypes>(
     match: string,
     ctx?: unknown,
-    { signal, ...options }: JoinOptions & Pick<Requests["match.join"], "role"> = {},
+    { signal, ...options }: JoinOptions & Pick<Requests["match.join"], "role" | "password"> = {},
   ): Promise<Match<T>> {
     return this.#join<T>({ type: "match.join", match, ctx, ...options }, signal);
   }
@@ -276,15 +284,23 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     return this.#join<T>({ type: "world.enter", world, ctx, ...options }, signal);
   }
 
-  /** Waits in a queue until a match is formed, and joins it. Aborting the signal cancels the ticket. */
+  /**
+   * Waits in a queue until a match is formed, and joins it. Aborting the signal cancels the ticket. After a reload, and on another device, it
+   * returns the match that the player has from this queue, unless `resume` is `false`.
+   */
   async queue<T extends MatchTypes>(
     queue: string,
     properties: Record<string, unknown> = {},
-    { signal, ctx, ...options }: JoinOptions & { ctx?: unknown } & Pick<Requests["queue.join"], "query" | "party" | "rtt"> = {},
+    { signal, ctx, ...options }: JoinOptions & { ctx?: unknown } & Pick<Requests["queue.join"], "query" | "party" | "rtt" | "resume"> = {},
   ): Promise<Match<T>> {
-    const { ctx: copy, ...fields } = copyMessage({ type: "queue.join", queue, properties, ...options, ctx });
+    const { ctx: copy, ...fields } = copyMessage({ type: "queue.join", queue, properties, resume: true, ...options, ctx });
     const join = (match: string) => this.join<T>(match, copy, signal ? { signal } : {});
-    return this.#whenSignedIn(() => this.#tickets.wait(fields as Message & Requests["queue.join"], join, signal), signal);
+    const wait = (change?: object) => this.#whenSignedIn(() => this.#tickets.wait({ ...fields, queue, ...change }, join, signal), signal);
+    return wait().catch((error) => {
+      if (!hasCode(error, "queue.already_waiting") || !error.details.match) throw error;
+      // That match may have ended, or have no seat for the player any more.
+      return join(error.details.match).catch((why) => (/^match\./.test(why?.code) ? wait({ resume: false }) : Promise.reject(why)));
+    });
   }
 
   /** Creates a match and returns its id. It seats nobody: join it next. */
@@ -295,7 +311,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   /** Creates a private match with a short code, which the server draws. It seats nobody: everybody joins by `game.join(code)`. */
   async createRoom(
     module: string,
-    { signal, ...options }: JoinOptions & Pick<Requests["match.create"], "params"> = {},
+    { signal, ...options }: JoinOptions & Pick<Requests["match.create"], "params" | "password"> = {},
   ): Promise<{ match: string; code: string }> {
     const { match, code } = await this.request("match.create", { module, ...options, private: true, code: true }, signal);
     // A node of an earlier version draws no code. The match's id works in its place.

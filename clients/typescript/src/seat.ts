@@ -74,6 +74,8 @@ export class Seat {
   /** When `match.leave` may be sent; never while it is under way. */
   #leaveAt = NEVER;
   #isWaiting = false;
+  /** The answer to a join has reset the seat, and nothing has come since. */
+  #isReset = false;
   #inputs: Input[] = [];
   #last: number;
   /** Inputs up to this number are under way on this connection. */
@@ -92,7 +94,7 @@ export class Seat {
     private readonly host: SeatHost,
     readonly key: number,
     joined: Joined,
-    private how: { role?: unknown; ctx?: unknown },
+    private how: { role?: unknown; ctx?: unknown; password?: unknown },
   ) {
     this.match = joined.match;
     this.seq = joined.seq;
@@ -207,7 +209,8 @@ export class Seat {
     const isSameSeat = joined.seat === this.#seat;
     this.#codec = joined.codec;
     this.host.tell(this, { is: "seated", joined });
-    if (joined.seq > this.seq || !isSameSeat) this.#reset(joined.seq);
+    this.#isReset = joined.seq > this.seq || !isSameSeat;
+    if (this.#isReset) this.#reset(joined.seq);
     // Whether the seat before applied them is not known, and its numbers are void.
     if (!isSameSeat) this.#abandon();
     this.#sit(joined.seat, joined.n);
@@ -224,6 +227,9 @@ export class Seat {
   hear(push: Message): void {
     if (this.#status === "over") return;
     if (push.type !== "match.waiting") this.#goOn();
+    const isRepeat = this.#isReset && push.type === "match.reset" && push.seq === this.seq;
+    this.#isReset = false;
+    if (isRepeat) return;
     switch (push.type) {
       case "match.data":
         return this.#hearData(push);

@@ -60,6 +60,8 @@ interface Call {
   dueAt: number;
   /** Whether the request was sent before, on any connection. */
   wasSent?: boolean;
+  /** The `id` under which it was sent last. */
+  id?: number;
   /** For a call of a function: how often it had to pause, and whether it does so now, until `dueAt`. */
   pauses: number;
   isPaused?: boolean;
@@ -473,6 +475,7 @@ export class Session implements SeatHost {
       if (waiting.call !== call) continue;
       waiting.call = 0;
       if (waiting.dueAt === NEVER || waiting.isPaused) this.#calls.delete(waiting);
+      else if (JOINS.has(waiting.message.type) && this.opened?.revision) this.#say({ type: "match.abort", request: waiting.id });
     }
   }
 
@@ -493,12 +496,22 @@ export class Session implements SeatHost {
 
   #sendCall(waiting: Call): void {
     const { message, wasSent } = waiting;
+    // Such a node would create the room without its password.
+    if (message.type === "match.create" && message.password && !this.opened?.revision) {
+      return this.#refuse(waiting, reason("unavailable", "the node is too old for passwords"));
+    }
+    waiting.id = this.#lastId + 1;
     waiting.dueAt = this.now + ANSWER_MS;
     waiting.wasSent = true;
     waiting.isPaused = false;
     if (wasSent) delete message.fresh;
     this.ask(message, (answer) => {
       if (answer.type === "error" && isKeyed(message)) return this.#callFailed(waiting, answer as Message & Reason, wasSent);
+      // The join was asked for again after its abort.
+      if (answer.code === "aborted" && waiting.call) {
+        waiting.dueAt = NEVER;
+        return;
+      }
       // The player waits already: an answer was lost, or the page was loaded again.
       const ticket = answer.code === "queue.already_waiting" && answer.details.ticket;
       if (ticket) answer = { type: "queue.joined", ticket };
@@ -539,7 +552,7 @@ export class Session implements SeatHost {
       seat.joined(joined);
     } else {
       this.#lastSeat += 1;
-      seat = new Seat(this, this.#lastSeat, joined, { role: message.role, ctx: message.ctx });
+      seat = new Seat(this, this.#lastSeat, joined, { role: message.role, ctx: message.ctx, ...(message.password && { password: message.password }) });
       this.#seats.set(seat.key, seat);
       if (!call) seat.leave(0);
     }

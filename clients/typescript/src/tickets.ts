@@ -105,7 +105,7 @@ export class Tickets {
       this.#drop(entry, caller);
     } catch (error) {
       // A match that was formed and lost before the player came puts the ticket back into the queue.
-      const isLost = error instanceof RookeryError && error.code.startsWith("match.");
+      const isLost = error instanceof RookeryError && error.code.startsWith("match.") && error.code !== "match.refused";
       const status = isLost && (await this.server.request("queue.status", { ticket }).catch(IGNORE));
       if (!status || status.state === "expired" || !entry.ticket || caller.signal?.aborted) this.#drop(entry, caller, error);
       else if (entry.match === match) entry.match = "";

@@ -103,7 +103,8 @@ function readFields(rows: string[]): Field[] {
     const otherwise = isRequest && isOptional ? ` Default: ${plain(third)}.` : "";
     return {
       name: name.replaceAll("`", ""),
-      type: typeOf(type.replace(/, or absent$/, "")),
+      // The node reads a boolean or a number in a filter as its text.
+      type: isRequest && name === "`label`" ? "Record<string, string | number | boolean>" : typeOf(type.replace(/, or absent$/, "")),
       isOptional,
       comment: plain(isRequest ? fourth : third) + otherwise,
     };

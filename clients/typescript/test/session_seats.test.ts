@@ -279,3 +279,39 @@ test("when a proxy closes the socket for a frame's size, the largest request is 
     [undefined, "too_large", undefined, undefined],
   );
 });
+
+test("a join that is aborted is taken back at the node, and is sent again if it was asked for meanwhile", () => {
+  const talk = new Conversation();
+  talk.open({ revision: 1 });
+  const quick = { type: "match.quick", module: "x" };
+  talk.step({ type: "cancel", call: talk.ask(quick) });
+  const again = talk.ask(quick);
+  const { request } = talk.answer("match.abort", { type: "match.aborting" });
+  assert.equal(talk.refuse("match.quick", "aborted").id, request);
+  assert.deepEqual([kinds(talk), talk.results.has(again)], [["match.quick"], false]);
+  talk.step({ type: "cancel", call: again });
+  talk.refuse("match.quick", "aborted");
+  assert.deepEqual(kinds(talk), ["match.abort"]);
+});
+
+test("a node that would ignore a password gets no request for such a room", () => {
+  const talk = opened();
+  const call = talk.ask({ type: "match.create", module: "x", password: "secret" });
+  assert.deepEqual([talk.results.get(call), kinds(talk)], ["unavailable", []]);
+  talk.ask({ type: "match.create", module: "x", password: "" });
+  assert.deepEqual(kinds(talk), ["match.create"]);
+});
+
+test("after the grace period the seat joins again with its password, and is reset once", () => {
+  const talk = opened();
+  talk.ask({ type: "match.join", match: "m", password: "secret" });
+  talk.answer("match.join", JOINED);
+  talk.cut();
+  talk.open({ resumed: true, gone: [{ match: "m", why: "join_again" }] });
+  talk.heard = [];
+  assert.equal(talk.answer("match.join", { ...JOINED, seat: 2, seq: 20 }).password, "secret");
+  talk.push({ type: "match.reset", match: "m", seq: 20, n: 0 });
+  assert.deepEqual(talk.heard, ["seated", "reset"]);
+  talk.push({ type: "match.reset", match: "m", seq: 20, n: 0 });
+  assert.deepEqual(talk.heard, ["seated", "reset", "reset"]);
+});

@@ -1,0 +1,118 @@
+// Two real nodes with a game that reports its joins, and pages that can go offline and be reloaded.
+
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { WebSocket } from "ws";
+import { type Match, Rookery } from "../src/index.js";
+import { RealNode, temporaryFolder } from "./node.js";
+
+export const BINARY = process.env.ROOKERY_BIN ?? "";
+export const REAL = { skip: BINARY ? false : "ROOKERY_BIN does not name a binary" };
+
+const script = (manifest: object) => `
+import { Refusal } from "rookery";
+export const gates = {
+  async join(ctx, { data }) {
+    if (data === "slow") await ctx.http("slow");
+    if (data === "stranger") throw new Refusal("members only");
+  },
+};
+export default class {
+  static manifest = ${JSON.stringify({ durability: "replicated", maxSpectators: 1, ...manifest })};
+  joins = [];
+  async start(ctx, { params: { reads = 0, waits, sleeps, secret, refuses, fails, label = {} } = {} }) {
+    try { ctx.setLabel(label); } catch (error) { throw new Refusal(error.message); }
+    for (let read = 0; read < reads; read++) await ctx.storage("rooms").get("one");
+    if (waits) await ctx.http("slow");
+    if (sleeps) await new Promise((resolve) => setTimeout(resolve, sleeps));
+    if (refuses) throw new Refusal(refuses);
+    if (fails) throw new Error(fails);
+    this.secret = secret;
+  }
+  join(ctx, { seat, name, team, previousSeat }, data) {
+    if (data === "rude" || (this.secret && data !== this.secret)) throw new Refusal("not you");
+    this.joins.push({ seat, name, team, previousSeat, match: ctx.matchId });
+    ctx.publish("joins", this.joins);
+  }
+  message(ctx, seat, { close, go }) {
+    if (go) ctx.mail.transfer(1, seat, go, null);
+    if (close) {
+      ctx.setJoinable(false);
+      ctx.setLabel({ phase: "playing" });
+    }
+  }
+  answer(ctx, request, { error }) {
+    ctx.publish("transfer", error);
+  }
+}`;
+
+export async function eventually<T>(what: string, find: () => T | Promise<T>): Promise<NonNullable<T>> {
+  for (const until = Date.now() + 30_000; ; await sleep(50)) {
+    const found = await find();
+    if (found) return found;
+    assert.ok(Date.now() < until, `not within 30 s: ${what}`);
+  }
+}
+
+type Join = { seat: number; name: string; team?: number; previousSeat?: number; match: string };
+
+/** All calls of the match's `join`, up to that of this seat at least. */
+export async function joinsOf(match: Match): Promise<Join[]> {
+  const joins = () => match.state.get("joins") as Join[] | undefined;
+  await eventually("the join", () => joins()?.some(({ seat }) => seat === match.seat));
+  return joins() ?? [];
+}
+
+export interface Page extends Rookery {
+  setOnline(isOnline: boolean): void;
+  /** A new client of the same player, on a node. This one stays offline. */
+  reload(node?: number): Promise<Page>;
+}
+
+/** Starts the nodes before the tests of a suite, with the game under each manifest. */
+export function lobby(manifests: object[], settings: () => object) {
+  const { folder, remove } = temporaryFolder();
+  const [nodes, pages] = [[] as RealNode[], [] as Page[]];
+  before(async () => {
+    for (const name of ["one", "two"]) nodes.push(await RealNode.start(BINARY, folder, name, nodes[0], settings()));
+    for (const node of nodes) for (const other of nodes) await node.knows(other);
+    for (const manifest of manifests) {
+      writeFileSync(join(folder, "match.js"), script(manifest));
+      nodes[0]?.publish(BINARY, join(folder, "match.js"));
+    }
+  });
+  after(() => {
+    for (const page of pages) page.close();
+    for (const node of nodes) node.kill();
+    remove();
+  });
+
+  async function page(name: string, node = 0, device: string = crypto.randomUUID()): Promise<Page> {
+    const sockets: WebSocket[] = [];
+    let isOnline = true;
+    class Line extends WebSocket {
+      constructor(url: string, protocols?: string | string[]) {
+        super(url, protocols);
+        sockets.push(this.on("error", () => {}));
+        if (!isOnline) this.terminate();
+      }
+    }
+    const game: Page = Object.assign(new Rookery(nodes[node]?.url ?? "", { WebSocket: Line }), {
+      setOnline(is: boolean) {
+        isOnline = is;
+        for (const socket of sockets.splice(0)) socket.terminate();
+      },
+      reload(on = 1 - node) {
+        game.setOnline(false);
+        return page(name, on, device);
+      },
+    });
+    pages.push(game);
+    await game.guest(name, { device });
+    return game;
+  }
+  return { nodes, page, folder };
+}
