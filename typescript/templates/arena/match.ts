@@ -23,6 +23,8 @@ export default class Arena implements Match<Types> {
     // Each ship makes one step in each tick, however unevenly its inputs arrive. Sending more of them makes nobody faster.
     pace: true,
     maxPlayers: 64,
+    comeBack: true,
+    joinsAwait: "start",
     durability: "replicated",
     accepts: "namespace",
   };

@@ -34,6 +34,7 @@ export default class Eights implements Match<Types> {
     name: "template-game",
     minPlayers: 2,
     maxPlayers: 4,
+    joinsAwait: "start",
     maxSpectators: 20,
     // A phone that was locked for a moment keeps its seat.
     graceMs: 60_000,

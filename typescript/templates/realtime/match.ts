@@ -16,6 +16,8 @@ export default class Race implements Match<Types> {
     // Each car makes one step in each tick, however unevenly its inputs arrive. Sending more of them makes nobody faster.
     pace: true,
     maxPlayers: 8,
+    comeBack: true,
+    joinsAwait: "start",
     durability: "replicated",
     accepts: "namespace",
   };

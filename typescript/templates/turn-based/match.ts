@@ -10,7 +10,15 @@ const TURN_MS = 20_000;
 const BETWEEN_ROUNDS_MS = 4000;
 
 export default class Boxes implements Match<Types> {
-  static manifest: Manifest = { name: "template-game", minPlayers: 2, maxPlayers: 4, durability: "stored", accepts: "namespace" };
+  static manifest: Manifest = {
+    name: "template-game",
+    minPlayers: 2,
+    maxPlayers: 4,
+    comeBack: true,
+    joinsAwait: "start",
+    durability: "stored",
+    accepts: "namespace",
+  };
   static schema = State;
   static inputs = Inputs;
 

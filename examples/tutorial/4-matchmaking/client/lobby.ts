@@ -8,12 +8,7 @@ export function show(id: string, text: string): void {
 
 export async function findMatch(game: Rookery): Promise<Match<Types>> {
   show("status", "Waiting for an opponent…");
-  const leaving = new AbortController();
-  addEventListener("pagehide", () => leaving.abort());
-  const last = sessionStorage.getItem("match");
-  const running = last && (await game.join<Types>(last).catch(() => undefined));
-  const match = running || (await game.queue<Types>("duel", {}, { signal: leaving.signal }));
-  sessionStorage.setItem("match", match.id);
+  const match = await game.queue<Types>("duel");
 
   show("status", "Ten points win. Click here, then steer with the arrow keys.");
   match.on("over", (why, result) => {

@@ -34,14 +34,9 @@ function Room({ way, code }: { way: string; code: string }) {
   const [attempt, setAttempt] = useState(0);
   const { match, error } = useMatch<Types>(
     game,
-    async (signal) => {
+    (signal) => {
       if (way === "play" || way === "watch") return game.join(code, null, { signal, role: way === "watch" ? "spectator" : "player" });
-      // The game is remembered for a reload, in the history's entry: a new URL would leave it and join again.
-      const last = history.state && (await game.join<Types>(history.state, null, { signal }).catch(() => undefined));
-      const found =
-        last || (await (way === "ranked" ? game.queue<Types>(name, {}, { signal }) : game.quick<Types>(name, null, { signal })));
-      history.replaceState(found.id, "");
-      return found;
+      return way === "ranked" ? game.queue<Types>(name, {}, { signal }) : game.quick<Types>(name, null, { signal });
     },
     [way, code, attempt],
   );

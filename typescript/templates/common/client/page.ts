@@ -1,7 +1,7 @@
 // What is around the game: signing in, and the lines above and below the field.
 
-import { type Match, Rookery } from "@rookery/client";
-import { name, server, type Types } from "rookery/game";
+import { Rookery } from "@rookery/client";
+import { server } from "rookery/game";
 
 const COLOURS = ["#ffcf4d", "#5cc8ff", "#ff7d8a", "#8ee887", "#d49bff", "#ffa45c", "#6ff0dd", "#f2f2f2"];
 const BIRDS = ["Rook", "Wren", "Finch", "Heron", "Swift", "Jay", "Kite", "Lark", "Raven", "Tern", "Owl", "Crane"];
@@ -39,12 +39,4 @@ export async function signIn(): Promise<Rookery> {
   });
   await game.guest(new URLSearchParams(location.search).get("name") ?? BIRDS[Math.floor(Math.random() * BIRDS.length)]);
   return game;
-}
-
-/** The match that this tab was in before it was reloaded, or else any that has room. */
-export async function findMatch(game: Rookery): Promise<Match<Types>> {
-  const last = sessionStorage.getItem(name);
-  const match = (last && (await game.join<Types>(last).catch(() => undefined))) || (await game.quick<Types>(name));
-  sessionStorage.setItem(name, match.id);
-  return match;
 }

@@ -1,12 +1,14 @@
 import { sync } from "@rookery/client/state";
+import { name, type Types } from "rookery/game";
 import { run } from "../shared/running.ts";
 import { State } from "../shared/state.ts";
 import type { Controls } from "../shared/types.ts";
 import { draw } from "./draw.ts";
-import { findMatch, showStatus, signIn } from "./page.ts";
+import { showStatus, signIn } from "./page.ts";
 
 const game = await signIn();
-const match = await findMatch(game);
+// After a reload, this leads back to the same match.
+const match = await game.quick<Types>(name);
 const synced = await sync(match, State);
 // The own player answers at once: each input moves them here, as it will in the match. A collision is corrected and faded out.
 const me = synced.predict("runners", match.seat, run);

@@ -1,12 +1,14 @@
 import { sync } from "@rookery/client/state";
+import { name, type Types } from "rookery/game";
 import { drive, lapsOf } from "../shared/driving.ts";
 import { State } from "../shared/state.ts";
 import type { Controls } from "../shared/types.ts";
 import { draw, Sprite } from "./draw.ts";
-import { colourOf, findMatch, showScores, showStatus, signIn } from "./page.ts";
+import { colourOf, showScores, showStatus, signIn } from "./page.ts";
 
 const game = await signIn();
-const match = await findMatch(game);
+// After a reload, this leads back to the same match.
+const match = await game.quick<Types>(name);
 const synced = await sync(match, State);
 // The player's own car answers at once: each input moves it here, as it will in the match.
 const me = synced.predict("racers", match.seat, drive);
