@@ -7,6 +7,7 @@ import { hasCode, overtaken, RookeryError } from "./errors.js";
 import { Claim, lock, Turns } from "./locks.js";
 import type { Places } from "./places.js";
 import { type Reason, reason } from "./refusal.js";
+import { withRetries } from "./retries.js";
 
 export interface Account {
   player: string;
@@ -50,6 +51,8 @@ export interface Holder {
 }
 
 const ANSWER_MS = 8000;
+/** A password waits its turn in the node's queue. */
+const PASSWORD_MS = 30_000;
 /** An export has all that a player has stored, which the default limits let be 32 MB. */
 const EXPORT_MS = 120_000;
 // A window that the browser has frozen keeps its lock. The server accepts the same refresh token twice within 30 s.
@@ -202,7 +205,8 @@ export class Accounts {
   }
 
   async revoke({ refresh_token }: Account): Promise<void> {
-    if (refresh_token) await this.#post("logout", { refresh_token });
+    const post = () => this.#post("logout", { refresh_token });
+    if (refresh_token) await withRetries(post, () => true);
   }
 
   /** Runs `work` while no other client that shares the storage runs any. */
@@ -215,12 +219,13 @@ export class Accounts {
 
   /** Asks the nodes one after the other until one answers. No caller can abort it: an answer with new tokens must not be lost. */
   async #post<T = Account>(call: string, body: object, token?: string): Promise<T> {
-    let failure = new RookeryError(reason("network", "no node answers"));
+    const silence = new RookeryError(reason("network", "no node answers"));
+    let failure = silence;
     // A browser's `fetch` refuses any other object as `this`.
     const { fetch } = this;
     for (const place of this.places.all) {
       const inTime = new AbortController();
-      const timer = setTimeout(() => inTime.abort(), call === "export" ? EXPORT_MS : ANSWER_MS);
+      const timer = setTimeout(() => inTime.abort(), call === "export" ? EXPORT_MS : "password" in body ? PASSWORD_MS : ANSWER_MS);
       try {
         const response = await fetch(`${place}/v1/auth/${call}`, {
           method: "POST",
@@ -233,8 +238,9 @@ export class Accounts {
         failure = new RookeryError({ code: "internal", message: `HTTP ${response.status}`, details: {}, ...(answer as Partial<Reason>) });
         if (response.status < 500) throw failure;
       } catch (error) {
+        if (error === failure) throw failure;
         // The answer to a registration may be lost after the name was taken by it.
-        if (error === failure || call === "register") throw failure;
+        if (call === "register") throw silence;
       } finally {
         clearTimeout(timer);
       }

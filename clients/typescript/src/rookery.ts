@@ -17,6 +17,7 @@ import { Presence } from "./presence.js";
 import type { Answers, AnswerTo, ChatLine, ListedMatch, PlayerPresence, Requests, WorldState } from "./protocol.js";
 import { type Reason, reason } from "./refusal.js";
 import type { Requester } from "./requester.js";
+import { withRetries } from "./retries.js";
 import type { Joined } from "./seat.js";
 import { ServerClock } from "./server_clock.js";
 import { type Effect, type LinkState, Session } from "./session.js";
@@ -168,7 +169,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
       await this.#accounts.promote(signedIn, name, password);
       signedIn.driver.feed({ type: "token", token: signedIn.account.access_token });
     };
-    return this.#whenSignedIn((signedIn) => until(promote(signedIn), signal), signal);
+    return this.#callAsPlayer(promote, signal);
   }
 
   /** Changes the player's name, and returns it as others see it. A player with a password signs in with the new name from then on. */
@@ -196,7 +197,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
       if (signedIn.token) signedIn.account.access_token = await signedIn.token();
       return this.#accounts.authorized<T>(signedIn, call, body);
     };
-    return this.#whenSignedIn((signedIn) => until(ask(signedIn), signal), signal);
+    return this.#callAsPlayer(ask, signal);
   }
 
   /** Signs in with an external access token. `token` is called again whenever the server rejects the current one. */
@@ -389,6 +390,16 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
     });
   }
 
+  /** Makes an account call of the player who is signed in. Its retries end with `close` and with the next sign-in. */
+  #callAsPlayer<T>(call: (signedIn: SignedIn) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    return this.#whenSignedIn((signedIn) => {
+      const { epoch } = this.#signIns;
+      const isWanted = () => epoch === this.#signIns.epoch && !signal?.aborted;
+      const answer = withRetries(() => call(signedIn), isWanted);
+      return until(answer, signal);
+    }, signal);
+  }
+
   #join<T extends MatchTypes>(message: Message, signal?: AbortSignal): Promise<Match<T>> {
     const read = (joined: Message, seat: number, driver: Driver) => {
       const matches = this.#matches.get(seat) ?? new Set();
@@ -413,7 +424,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
 
   #signInKept(what: string, find: (isWanted: () => boolean) => Promise<Account | null>, signal?: AbortSignal): Promise<boolean> {
     const signIn = async (isWanted: () => boolean) => {
-      const account = await find(isWanted);
+      const account = await withRetries(() => find(isWanted), isWanted);
       // The player who plays already keeps their session and their seats.
       if (account && isWanted() && (this.link === "offline" || account.player !== this.#signedIn?.account.player)) this.#begin(account);
       if (this.link === "offline" && !this.#signIns.isBusy) this.#accounts.release();
@@ -425,7 +436,7 @@ export class Rookery<Modules = AnyModules> extends Events<GameEvents> implements
   #signInNamed(call: string, body: Proof & Record<string, unknown>, signal?: AbortSignal): Promise<ProviderSignIn> {
     const signIn = async (isWanted: () => boolean) => {
       // The provider's token is not stored with the account.
-      const { created, provider_token, ...account } = await this.#accounts.named(call, body);
+      const { created, provider_token, ...account } = await withRetries(() => this.#accounts.named(call, body), isWanted);
       if (isWanted()) {
         this.#accounts.kept = account;
         this.#begin(account);

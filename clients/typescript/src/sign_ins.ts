@@ -12,6 +12,8 @@ interface Attempt {
 }
 
 export class SignIns {
+  /** Grows with each `run` and each `cancel`. */
+  epoch = 0;
   #attempt: Attempt | null = null;
   #waiting: (() => void)[] = [];
 
@@ -26,6 +28,7 @@ export class SignIns {
         reject(why);
         if (attempt.callers.delete(caller) && !attempt.callers.size && attempt === this.#attempt) this.cancel();
       });
+      this.epoch += 1;
       const caller = { resolve, reject, done };
       const before = this.#attempt;
       const attempt: Attempt = before && before.what === what ? before : { what, callers: new Set(), isWanted: true };
@@ -43,6 +46,7 @@ export class SignIns {
 
   /** Gives up the attempt under way, unless it is asked for again at once, as React's StrictMode does. */
   cancel(): void {
+    this.epoch += 1;
     const attempt = this.#attempt;
     if (!attempt) return;
     attempt.isWanted = false;

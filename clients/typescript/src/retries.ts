@@ -1,0 +1,27 @@
+// Repeats an account call that the node has refused for now. Only a refusal that names a time is repeated, never a call without an answer.
+
+import { overtaken, RookeryError } from "./errors.js";
+
+const PATIENCE_MS = 60_000;
+// Players who were refused together do not come back together.
+const JITTER_MS = 1000;
+// A wait has steps, so that no timer of a call that was given up keeps a process alive.
+const STEP_MS = 50;
+
+/** Runs `call` until it is not refused. A refusal that outlasts the patience is thrown at once. */
+export async function withRetries<T>(call: () => Promise<T>, isWanted: () => boolean): Promise<T> {
+  const lastAt = performance.now() + PATIENCE_MS;
+  for (;;) {
+    try {
+      return await call();
+    } catch (error) {
+      const waitMs = (error instanceof RookeryError && error.retry && error.retryMs) || PATIENCE_MS;
+      const dueAt = performance.now() + waitMs + Math.random() * JITTER_MS;
+      if (!(dueAt < lastAt)) throw error;
+      do {
+        await new Promise((resolve) => setTimeout(resolve, STEP_MS));
+        if (!isWanted()) throw overtaken();
+      } while (performance.now() < dueAt);
+    }
+  }
+}
