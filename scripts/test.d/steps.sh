@@ -80,7 +80,7 @@ step_client() {
 # The C# client on .NET and Mono, and its packages.
 step_csharp() {
     local parts=()
-    ! short_without 'csharp: Mono, two of three cultures, the sample and the packed client' || parts=(build format unity short)
+    ! short_without 'csharp: Mono, two of three cultures, the networks, the sample and the packed client' || parts=(build format unity short)
     counted scripts/checks/csharp --binary "$bin/rookery" "${parts[@]}"
 }
 

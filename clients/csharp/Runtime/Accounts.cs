@@ -14,6 +14,7 @@ namespace Rookery
     internal sealed class Accounts
     {
         private readonly AuthCalls calls;
+        private readonly Loop loop;
         private readonly ITokenStore? store;
         private readonly string key;
         private readonly Action<Identity, Identity, string> replaced;
@@ -24,8 +25,8 @@ namespace Rookery
         private int logouts;
 
         /// <summary><paramref name="replaced"/> hears that a new guest is stored in the place of another player.</summary>
-        public Accounts(AuthCalls calls, ITokenStore? store, string key, Action<Identity, Identity, string> replaced) =>
-            (this.calls, this.store, this.key, this.replaced) = (calls, store, key, replaced);
+        public Accounts(AuthCalls calls, Loop loop, ITokenStore? store, string key, Action<Identity, Identity, string> replaced) =>
+            (this.calls, this.loop, this.store, this.key, this.replaced) = (calls, loop, store, key, replaced);
 
         public Identity? Kept
         {
@@ -144,7 +145,7 @@ namespace Rookery
         }
 
         public void Revoke(string? refreshToken, Action done, Action<RookeryException> failed) =>
-            calls.Post("logout", new Json { ["refresh_token"] = refreshToken }, null, _ => done(), failed);
+            Retries.Run(loop, () => true, failed, refused => calls.Post("logout", new Json { ["refresh_token"] = refreshToken }, null, _ => done(), refused));
 
         // Runs the work when all earlier work has called EndTurn.
         private void InTurn(Action work)

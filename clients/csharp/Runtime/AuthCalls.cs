@@ -11,6 +11,8 @@ namespace Rookery
     internal sealed class AuthCalls
     {
         private const double AnswerMs = 8000;
+        // A password waits its turn in the node's queue.
+        private const double PasswordMs = 30_000;
         // An export has all that a player has stored, which the default limits let be 32 MB.
         private const double ExportMs = 120_000;
 
@@ -24,13 +26,14 @@ namespace Rookery
         public void Post(string call, Json body, string? token, Action<Json> done, Action<RookeryException> failed)
         {
             var (text, left) = (body.ToString(), new Queue<string>(places.All));
+            var withinMs = call == "export" ? ExportMs : body["password"].HasValue ? PasswordMs : AnswerMs;
             RookeryException? refusal = null;
             Next();
 
             void Next()
             {
                 var place = left.Dequeue();
-                Send($"{place}/v1/auth/{call}", text, token, call == "export" ? ExportMs : AnswerMs, (status, response) => Hear(place, status, response));
+                Send($"{place}/v1/auth/{call}", text, token, withinMs, (status, response) => Hear(place, status, response));
             }
 
             void Hear(string place, int status, string response)
@@ -43,6 +46,8 @@ namespace Rookery
                 }
                 var isRefusal = status >= 400 && answer?["code"].Kind == JsonKind.String;
                 if (isRefusal) refusal = RookeryException.Of(answer!);
+                // The refusal of an earlier node would have the registration repeated.
+                else if (call == "register") refusal = null;
                 var cause = status == 0 ? response : $"HTTP {status}, and not the answer of a Rookery server";
                 if (loop.IsClosed) failed(RookeryException.Disposed());
                 // The answer to a registration may be lost after the name was taken by it.

@@ -17,7 +17,7 @@ namespace Rookery
         {
             var who = new Json { ["name"] = name, ["device"] = device };
             return SignIn<bool>($"guest {device}", cancellation, attempt =>
-                accounts.Guest(who, () => attempt.IsWanted, identity => Found(attempt, identity), attempt.Fail));
+                WithRetries(attempt, refused => accounts.Guest(who, () => attempt.IsWanted, identity => Found(attempt, identity), refused)));
         }
 
         /// <summary>Signs in with the account in <see cref="RookeryOptions.TokenStore"/>. Returns false if there is none.</summary>
@@ -54,7 +54,7 @@ namespace Rookery
             Loop.Start<bool>(cancellation, pending => WhenSignedIn(pending, () =>
             {
                 var holder = signedIn!;
-                if (holder.TokenSource is null) accounts.Promote(holder, name, password, Promoted, pending.Reject);
+                if (holder.TokenSource is null) WithRetries(pending, refused => accounts.Promote(holder, name, password, Promoted, refused));
                 else pending.Reject(new RookeryException("offline", "an external token has no account to claim: sign in as a guest first"));
 
                 void Promoted(Identity identity)
@@ -89,9 +89,17 @@ namespace Rookery
                 void Post(Identity identity)
                 {
                     holder.Identity = identity;
-                    accounts.Authorized(holder, call, copy, answer => pending.Resolve(read(answer)), pending.Reject);
+                    WithRetries(pending, refused => accounts.Authorized(holder, call, copy, answer => pending.Resolve(read(answer)), refused));
                 }
             }));
+        }
+
+        private void WithRetries(SignIns.Attempt attempt, Action<Action<RookeryException>> call) => Retries.Run(Loop, () => attempt.IsWanted, attempt.Fail, call);
+
+        private void WithRetries<T>(Pending<T> pending, Action<Action<RookeryException>> call)
+        {
+            var epoch = signIns.Epoch;
+            Retries.Run(Loop, () => !pending.IsDone && epoch == signIns.Epoch, pending.Reject, call);
         }
 
         private Task<T> SignIn<T>(object what, CancellationToken cancellation, Action<SignIns.Attempt> signIn) =>
@@ -113,7 +121,7 @@ namespace Rookery
         private Task<ProviderSignIn> SignInNamed(string call, Json body, CancellationToken cancellation) =>
             SignIn<ProviderSignIn>((call, body), cancellation, attempt =>
             {
-                accounts.Named(call, body, Answered, attempt.Fail);
+                WithRetries(attempt, refused => accounts.Named(call, body, Answered, refused));
 
                 void Answered(Identity identity, Json answer)
                 {

@@ -41,7 +41,6 @@ namespace Rookery
         private readonly SignIns signIns = new SignIns();
         private readonly ServerClock serverClock = new ServerClock();
         private readonly ISocketFactory sockets;
-        private readonly DefaultHttp? ownHttp;
         private readonly FrameEncoding encoding;
         private readonly Action<string> log;
         private SignedIn? signedIn;
@@ -69,8 +68,8 @@ namespace Rookery
             (encoding, log, polledAt) = (options.Encoding, options.Log ?? Console.Error.WriteLine, Now);
             sockets = options.Sockets ?? new DefaultSockets(options.TrustCertificate);
             nearest = new Nearest(places, sockets, Loop);
-            var http = options.Http ?? (ownHttp = new DefaultHttp(options.TrustCertificate));
-            accounts = new Accounts(new AuthCalls(places, http, Loop), options.TokenStore, $"rookery:{places.Current}", Replaced);
+            var http = options.Http ?? new DefaultHttp(options.TrustCertificate);
+            accounts = new Accounts(new AuthCalls(places, http, Loop), Loop, options.TokenStore, $"rookery:{places.Current}", Replaced);
             OnCreated();
         }
 
@@ -143,7 +142,6 @@ namespace Rookery
                 if (!Loop.IsClosed) return;
                 Loop.RunWatches();
                 Loop.RunPosted();
-                ownHttp?.Dispose();
             }
             finally
             {

@@ -28,10 +28,10 @@ namespace Rookery
         /// <summary>Where the account is kept. Default: nowhere, so that it lasts as long as the client.</summary>
         public ITokenStore? TokenStore { get; set; }
 
-        /// <summary>Opens the sockets. Default: <c>ClientWebSocket</c>.</summary>
+        /// <summary>Opens the sockets. Default: the library's own transport.</summary>
         public ISocketFactory? Sockets { get; set; }
 
-        /// <summary>Makes the calls for accounts. Default: <c>HttpClient</c>.</summary>
+        /// <summary>Makes the calls for accounts. Default: the library's own transport.</summary>
         public IHttp? Http { get; set; }
 
         /// <summary>

@@ -12,6 +12,9 @@ namespace Rookery
         private readonly Queue<Action> waiting = new Queue<Action>();
         private Attempt? current;
 
+        /// <summary>Grows with each new attempt and each <see cref="Cancel"/>.</summary>
+        public int Epoch { get; private set; }
+
         /// <summary>Starts <paramref name="signIn"/>, or shares the attempt under way that has the same <paramref name="what"/>.</summary>
         public void Run<T>(object what, Pending<T> pending, Action<Attempt> signIn)
         {
@@ -28,13 +31,18 @@ namespace Rookery
                 if (attempt.Callers.Remove(caller) && attempt.Callers.Count == 0) attempt.Fail(RookeryException.Overtaken());
             };
             if (attempt == before) return;
+            Epoch++;
             current = attempt;
             before?.Fail(RookeryException.Overtaken());
             signIn(attempt);
         }
 
         /// <summary>Gives up the attempt under way.</summary>
-        public void Cancel(Exception why) => current?.Fail(why);
+        public void Cancel(Exception why)
+        {
+            Epoch++;
+            current?.Fail(why);
+        }
 
         /// <summary>Calls <paramref name="then"/> at once, or when no attempt is under way any more. Those that wait are called in order.</summary>
         public void After(Action then)

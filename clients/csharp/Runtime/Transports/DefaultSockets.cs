@@ -1,5 +1,5 @@
-// WebSockets by `ClientWebSocket`. A socket reads all the time, also while nobody polls: only then are the node's pings answered. A receive
-// is cancelled only to end the socket, since cancelling aborts it.
+// WebSockets on a connection of the Dialer, or by `ClientWebSocket` where there is a proxy. A socket reads all the time, also while nobody
+// polls: only then are the node's pings answered. A receive is cancelled only to end the socket, since cancelling aborts it.
 
 #nullable enable
 
@@ -31,9 +31,9 @@ namespace Rookery.Transports
 
         private async Task<WebSocket> OpenAsync(Uri uri, string protocol, CancellationToken stop)
         {
-            // Mono and Unity's IL2CPP have the class library of version 4.
-            var isMono = Environment.Version.Major == 4;
-            if (isMono || (trust != null && uri.Scheme == "wss")) return await Handshake.OpenAsync(uri, protocol, trust, stop).ConfigureAwait(false);
+            // ClientWebSocket leaves Nagle's algorithm on under Mono, and does not ask the callback for certificates there.
+            if (Dialer.IsMono || (trust != null && uri.Scheme == "wss") || Dialer.IsDirect(uri))
+                return await HttpExchange.RunAsync(uri, trust, http => Handshake.UpgradeAsync(http, protocol), stop).ConfigureAwait(false);
             var socket = new ClientWebSocket();
             try
             {

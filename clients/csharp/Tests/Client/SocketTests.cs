@@ -3,13 +3,10 @@
 #nullable enable
 
 using System;
-using System.Globalization;
 using System.IO;
-using System.Linq;
 using System.Net;
 using System.Net.Sockets;
 using System.Net.WebSockets;
-using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 using System.Threading;
@@ -63,50 +60,27 @@ namespace Rookery.Tests.Client
             Check.Equal(SocketEventKind.Closed, pair.Next().Kind);
         }
 
-        // No runtime shows the socket under its WebSocket, so the test asks Linux about the descriptor with the client's port.
         [Test]
         public static void AnInputDoesNotWaitForTheAcknowledgementOfTheLast()
         {
-            const int Tcp = 6, NoDelay = 1;
             using var pair = new Pair(1000);
-            bool IsClient(int descriptor)
-            {
-                var (address, size) = (new byte[28], 28);
-                var isInternet = getsockname(descriptor, address, ref size) == 0 && (address[0] == 2 || address[0] == 10);
-                return isInternet && address[2] * 256 + address[3] == pair.ClientPort;
-            }
-            var descriptors = Directory.GetFileSystemEntries("/proc/self/fd").Select(path => int.Parse(Path.GetFileName(path), CultureInfo.InvariantCulture));
-            var length = sizeof(int);
-            Check.Equal(0, getsockopt(descriptors.First(IsClient), Tcp, NoDelay, out var isOn, ref length));
-            Check.That(isOn != 0, "Nagle's algorithm is off");
+            Nagle.CheckOffAtPeerOf(pair.Accepted);
         }
 
-        [DllImport("libc")]
-        private static extern int getsockname(int descriptor, byte[] address, ref int size);
-
-        [DllImport("libc")]
-        private static extern int getsockopt(int descriptor, int level, int name, out int value, ref int size);
-
-        private sealed class Pair : IDisposable
+        internal sealed class Pair : IDisposable
         {
-            private readonly TcpClient accepted;
-
-            public Pair(int bufferMax)
+            public Pair(int bufferMax, TcpListener? listener = null, string host = "127.0.0.1")
             {
-                var listener = new TcpListener(IPAddress.Loopback, 0);
-                listener.Start();
-                Client = new DefaultSockets(null, bufferMax).Connect($"ws://{listener.LocalEndpoint}/", "test");
-                var accept = listener.AcceptTcpClientAsync();
-                Check.That(accept.Wait(WaitMs), "the client connects");
-                accepted = accept.Result;
-                listener.Stop();
-                Server = Upgrade(accepted.GetStream());
+                listener ??= HttpTests.Listen(IPAddress.Loopback);
+                Client = new DefaultSockets(null, bufferMax).Connect($"ws://{host}:{((IPEndPoint)listener.LocalEndpoint).Port}/", "test");
+                Accepted = HttpTests.Accept(listener);
+                Server = Upgrade(Accepted.GetStream());
                 Check.Equal(SocketEventKind.Opened, Next().Kind);
             }
 
             public ISocket Client { get; }
             public WebSocket Server { get; }
-            public int ClientPort => ((IPEndPoint)accepted.Client.RemoteEndPoint!).Port;
+            public TcpClient Accepted { get; }
 
             public void Send(byte[] bytes, WebSocketMessageType type) => Server.SendAsync(new ArraySegment<byte>(bytes), type, true, default).Wait(WaitMs);
 
@@ -121,7 +95,7 @@ namespace Rookery.Tests.Client
             {
                 Client.Dispose();
                 Server.Dispose();
-                accepted.Dispose();
+                Accepted.Dispose();
             }
 
             private static WebSocket Upgrade(Stream stream)

@@ -43,7 +43,7 @@ namespace Rookery.Tests.Nodes
                 File.WriteAllText(Path.Combine(Folder, "nodes.toml"), options.Toml);
                 while (nodes.Count < options.Nodes) nodes.Add(Start($"node-{nodes.Count + 1}", options));
                 int ReadyOf(Node node) => Ask("/v1/cluster", node)["nodes"].Items.Count(other => other["state"].AsString() == "ready");
-                Until(() => nodes.All(node => ReadyOf(node) == nodes.Count), "each node knows the others");
+                Until(() => nodes.Count == 1 || nodes.All(node => ReadyOf(node) == nodes.Count), "each node knows the others");
             }
             catch
             {
