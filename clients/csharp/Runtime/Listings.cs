@@ -50,6 +50,7 @@ namespace Rookery
             MaxPlayers = json["max_players"].AsInt();
             Label = json["label"];
             IsJoinable = json["joinable"].AsBool();
+            IsLocked = json["locked"].AsBool();
             Node = json["node"].AsString();
         }
 
@@ -70,6 +71,9 @@ namespace Rookery
 
         /// <summary>Whether it takes more players.</summary>
         public bool IsJoinable { get; }
+
+        /// <summary>Whether it has a password.</summary>
+        public bool IsLocked { get; }
 
         /// <summary>The node that runs it.</summary>
         public string Node { get; }

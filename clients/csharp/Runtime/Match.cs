@@ -28,6 +28,8 @@ namespace Rookery
         private int holds;
         private List<Pending<bool>>? leaving;
         private bool hasLeft;
+        // The seat and the players before the join that was answered last, until the next event.
+        private (int Seat, IReadOnlyDictionary<int, PlayerInfo> Players)? beforeJoin;
 
         /// <summary><paramref name="listeners"/> are the objects that hear the seat's events; <paramref name="forget"/> is called when the last has left.</summary>
         internal Match(Driver driver, int key, Json joined, List<Match> listeners, Action forget)
@@ -45,7 +47,10 @@ namespace Rookery
         /// <summary>A message from the match logic. Each arrives once and in order.</summary>
         public event Action<MatchData>? Data;
 
-        /// <summary>Players have joined, left, disconnected or reconnected. <see cref="Players"/> is up to date already.</summary>
+        /// <summary>
+        /// Players have joined, left, disconnected or reconnected. <see cref="Players"/> is up to date already. Before a <see cref="Reset"/>,
+        /// one change stands for the joins and leaves that were missed.
+        /// </summary>
         public event Action<PlayersChange>? PlayersChanged;
 
         /// <summary>The match is paused for this reason, or goes on (<c>null</c>).</summary>
@@ -53,6 +58,12 @@ namespace Rookery
 
         /// <summary>Missed outputs are no longer available: discard all local state of the match. Its values and a full view follow.</summary>
         public event Action? Reset;
+
+        /// <summary>
+        /// The player was away for longer than the grace period, and the match logic's <c>join</c> has run again: <see cref="Seat"/> is new.
+        /// It follows a <see cref="Reset"/>, and has the previous seat.
+        /// </summary>
+        public event Action<int>? Reseated;
 
         /// <summary>The player was transferred to another match, which this object now represents.</summary>
         public event Action? Moved;
@@ -210,9 +221,12 @@ namespace Rookery
         private void Tell(MatchEvent heard)
         {
             if (IsOver) return;
+            var before = beforeJoin ?? (Seat, Players);
+            beforeJoin = null;
             switch (heard)
             {
                 case MatchEvent.Seated seated:
+                    beforeJoin = (Seat, Players);
                     Sit(seated.Joined);
                     break;
                 case MatchEvent.Data data:
@@ -230,8 +244,7 @@ namespace Rookery
                     break;
                 case MatchEvent.Reset reset:
                     if (reset.Roster.HasValue) Players = BySeat(PlayerInfo.ListOf(reset.Roster));
-                    events.Raise(() => Reset, handler => handler());
-                    Values.Clear();
+                    TellReset(before.Seat, before.Players);
                     break;
                 case MatchEvent.Moved moved:
                     Sit(moved.Joined);
@@ -240,9 +253,19 @@ namespace Rookery
                     break;
                 case MatchEvent.Over over:
                     IsOver = true;
-                    events.Raise(() => Over, handler => handler(over.Why, over.Result));
+                    var result = over.Why == "refused" ? over.Result.With("message", Reason.Of(over.Result).Text) : over.Result;
+                    events.Raise(() => Over, handler => handler(over.Why, result));
                     break;
             }
+        }
+
+        private void TellReset(int previousSeat, IReadOnlyDictionary<int, PlayerInfo> previousPlayers)
+        {
+            var missed = new PlayersChange(previousPlayers, Players, previousSeat);
+            if (missed.Joined.Count + missed.Left.Count > 0) events.Raise(() => PlayersChanged, handler => handler(missed));
+            events.Raise(() => Reset, handler => handler());
+            Values.Clear();
+            if (previousSeat != Seat) events.Raise(() => Reseated, handler => handler(previousSeat));
         }
 
         private void Change(PlayersChange change)

@@ -51,11 +51,7 @@ namespace Rookery
     /// <summary>A seat that was given up.</summary>
     public sealed class Departure
     {
-        internal Departure(Json json)
-        {
-            Seat = json["seat"].AsInt();
-            Reason = json["reason"].AsString();
-        }
+        internal Departure(int seat, string reason) => (Seat, Reason) = (seat, reason);
 
         /// <summary>The seat.</summary>
         public int Seat { get; }
@@ -70,9 +66,20 @@ namespace Rookery
         internal PlayersChange(Json json)
         {
             Joined = PlayerInfo.ListOf(json["joined"]);
-            Left = json["left"].Items.Select(item => new Departure(item)).ToList();
+            Left = json["left"].Items.Select(item => new Departure(item["seat"].AsInt(), item["reason"].AsString())).ToList();
             Away = json["away"].Items.Select(item => item.AsInt()).ToList();
             Back = json["back"].Items.Select(item => item.AsInt()).ToList();
+        }
+
+        /// <summary>The difference of two lists of players. <paramref name="own"/> was this player's seat. Why the others have left is not known.</summary>
+        internal PlayersChange(IReadOnlyDictionary<int, PlayerInfo> before, IReadOnlyDictionary<int, PlayerInfo> after, int own)
+        {
+            Joined = Only(after, before).ToList();
+            Left = Only(before, after).Select(gone => new Departure(gone.Seat, gone.Seat == own ? "timed_out" : "left")).ToList();
+            Away = Back = new List<int>();
+
+            static IEnumerable<PlayerInfo> Only(IReadOnlyDictionary<int, PlayerInfo> one, IReadOnlyDictionary<int, PlayerInfo> other) =>
+                one.Values.Where(seated => other.GetValueOrDefault(seated.Seat)?.Player != seated.Player);
         }
 
         /// <summary>The players who have joined.</summary>

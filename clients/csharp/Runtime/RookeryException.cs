@@ -7,13 +7,13 @@ using Rookery.Machine;
 
 namespace Rookery
 {
-    /// <summary>A request failed.</summary>
+    /// <summary>A request failed. If the game has refused, the message is the game's text.</summary>
     public class RookeryException : Exception
     {
         /// <summary>Makes an error, for example in a source of external tokens.</summary>
         public RookeryException(string code, string message, Json? details = null) : this(new Reason(code, message, details)) { }
 
-        internal RookeryException(Reason why, Exception? cause = null) : base(why.Message.Length > 0 ? why.Message : why.Code, cause) => Why = why;
+        internal RookeryException(Reason why, Exception? cause = null) : base(why.Text, cause) => Why = why;
 
         /// <summary>
         /// The server's code, or one of the client's own: <c>connection_lost</c>, <c>timeout</c>, <c>offline</c>, <c>backlog_full</c>,

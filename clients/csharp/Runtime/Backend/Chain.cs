@@ -18,6 +18,14 @@ namespace Rookery
                 TaskContinuationOptions.ExecuteSynchronously,
                 TaskScheduler.Default);
 
+        /// <summary>Goes on with the task that <paramref name="recover"/> returns for a refusal. With <c>null</c> the refusal stands.</summary>
+        public static Task<T> Catch<T>(this Task<T> task, Func<RookeryException, Task<T>?> recover) =>
+            task.ContinueWith(
+                ended => ended.Exception?.InnerException is RookeryException refusal ? recover(refusal) ?? ended : ended,
+                CancellationToken.None,
+                TaskContinuationOptions.ExecuteSynchronously,
+                TaskScheduler.Default).Unwrap();
+
         /// <summary>Lets nobody wait for the task, and keeps its error from being reported as unobserved.</summary>
         public static void Forget(this Task task) => task.Then(_ => { });
 

@@ -24,9 +24,13 @@ namespace Rookery
         /// <summary>What the match logic's <c>join</c> is given.</summary>
         public Json? Context { get; set; }
 
+        /// <summary>Whether the call leads back to the match that the player has from this queue, after a restart or on another device.</summary>
+        public bool Resume { get; set; } = true;
+
         internal Json ToRequest(string queue)
         {
             var fields = new Json { ["queue"] = queue, ["properties"] = Properties ?? new Json(), ["query"] = Query, ["party"] = Party };
+            fields["resume"] = Resume;
             if (RoundTrips is { })
             {
                 fields["rtt"] = new Json();

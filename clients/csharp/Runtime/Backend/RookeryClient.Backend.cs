@@ -51,12 +51,22 @@ namespace Rookery
 
         /// <summary>
         /// Waits in a queue until a match is formed, and joins it. Cancelling gives the ticket up. Fails with <c>queue.expired</c> if nobody
-        /// fitted in time, and with <c>aborted</c> if a later call asks the same queue for something else.
+        /// fitted in time, and with <c>aborted</c> if a later call asks the same queue for something else. After a restart it returns the
+        /// match that the player has from this queue: see <see cref="QueueOptions.Resume"/>.
         /// </summary>
         public Task<Match> QueueAsync(string queue, QueueOptions? options = null, CancellationToken cancellation = default)
         {
             var (fields, ctx) = ((options ?? new QueueOptions()).ToRequest(queue), Machine.Frames.CopyPayload(options?.Context));
-            return tickets.Wait(fields, match => JoinMatchAsync(match, options?.Context is null ? null : ctx, null, cancellation), cancellation);
+            return tickets.Wait(fields, Enter, cancellation).Catch(GoBack);
+
+            Task<Match> Enter(string match) => JoinMatchAsync(match, options?.Context is null ? null : ctx, cancellation: cancellation);
+
+            Task<Match>? GoBack(RookeryException why) =>
+                why.Code == "queue.already_waiting" && why.Details["match"].AsStringOrNull() is { } match ? Enter(match).Catch(WaitAgain) : null;
+
+            // That match may have ended, or have no seat for the player any more.
+            Task<Match>? WaitAgain(RookeryException why) =>
+                why.Code.StartsWith("match.", StringComparison.Ordinal) ? tickets.Wait(fields.With("resume", false), Enter, cancellation) : null;
         }
 
         /// <summary>Joins a chat channel, such as <c>room:lobby</c>. With <paramref name="since"/>, stored messages above that number come first.</summary>

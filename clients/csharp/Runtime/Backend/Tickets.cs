@@ -130,7 +130,7 @@ namespace Rookery
                     Forget(entry, caller);
                     caller.Result.Resolve(joined.Result);
                 }
-                else if (error is RookeryException refusal && refusal.Code.StartsWith("match.", StringComparison.Ordinal))
+                else if (error is RookeryException { Code: not "match.refused" } refusal && refusal.Code.StartsWith("match.", StringComparison.Ordinal))
                 {
                     // A match that was formed and lost before the player came puts the ticket back into the queue.
                     var status = client.RequestAsync("queue.status", new Json { ["ticket"] = ticket }, CancellationToken.None);

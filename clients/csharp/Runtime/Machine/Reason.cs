@@ -2,6 +2,8 @@
 
 #nullable enable
 
+using System;
+
 namespace Rookery.Machine
 {
     internal sealed class Reason
@@ -19,6 +21,17 @@ namespace Rookery.Machine
         /// <summary>Whether the same call may succeed later.</summary>
         public bool IsTemporary => Retry ?? Code is "rate_limited" or "not_ready" or "draining" or "unavailable" or "internal"
             or "queue.full" or "world.not_online" or "network" or "backlog_full" or "connection_lost" or "timeout";
+
+        /// <summary>The text for people: the game's own if the game has refused.</summary>
+        public string Text
+        {
+            get
+            {
+                var isOfGame = Details["gate"].HasValue || Code.EndsWith(".refused", StringComparison.Ordinal);
+                if (isOfGame && Details["reason"].AsString() is { Length: > 0 } reason) return reason;
+                return Message.Length > 0 ? Message : Code;
+            }
+        }
 
         /// <summary>Reads an <c>error</c> message.</summary>
         public static Reason Of(Json error) => new Reason(

@@ -20,6 +20,7 @@ namespace Rookery.Machine
         // The fields of the join that the seat needs when it has to join again.
         private readonly Json role;
         private Json ctx;
+        private Json password;
         private long number;
         private string codec;
         private Status status = Status.Seated;
@@ -30,6 +31,8 @@ namespace Rookery.Machine
         // When `match.leave` may be sent; never while it is under way.
         private double leaveAt = Never;
         private bool isWaiting;
+        // The answer to a join has reset the seat, and nothing has come since.
+        private bool isReset;
         // Keys that the server has not named since the seat came back.
         private OrderedMap<bool> unconfirmed = new OrderedMap<bool>();
         private double joinAt = Never;
@@ -40,6 +43,7 @@ namespace Rookery.Machine
             Key = key;
             role = request["role"];
             ctx = request["ctx"];
+            password = request["password"].AsString().Length > 0 ? request["password"] : Json.Absent;
             Match = joined["match"].AsString();
             Seq = joined["seq"].AsLong();
             number = joined["seat"].AsLong();
@@ -139,7 +143,8 @@ namespace Rookery.Machine
             var isSameSeat = joined["seat"].AsLong() == number;
             codec = joined["codec"].AsString();
             host.Tell(this, new MatchEvent.Seated(joined));
-            if (joined["seq"].AsLong() > Seq || !isSameSeat) Reset(joined["seq"].AsLong(), Json.Absent);
+            isReset = joined["seq"].AsLong() > Seq || !isSameSeat;
+            if (isReset) Reset(joined["seq"].AsLong(), Json.Absent);
             // Whether the seat before applied them is not known, and its numbers are void.
             if (!isSameSeat) Abandon();
             Sit(joined["seat"].AsLong(), joined["n"].AsLong());
@@ -158,6 +163,9 @@ namespace Rookery.Machine
             if (status == Status.Over) return;
             var type = push["type"].AsString();
             if (type != "match.waiting") GoOn();
+            var isRepeat = isReset && type == "match.reset" && push["seq"].AsLong() == Seq;
+            isReset = false;
+            if (isRepeat) return;
             switch (type)
             {
                 case "match.data":
@@ -264,7 +272,7 @@ namespace Rookery.Machine
         {
             status = Status.Away;
             joinAt = host.Now + JoinMs;
-            var request = new Json { ["type"] = "match.join", ["match"] = match, ["role"] = role, ["ctx"] = ctx };
+            var request = new Json { ["type"] = "match.join", ["match"] = match, ["role"] = role, ["ctx"] = ctx, ["password"] = password };
             if (match == Match) request["since"] = Seq;
             host.Ask(request, answer =>
             {
@@ -337,7 +345,7 @@ namespace Rookery.Machine
             Abandon();
             latest.Clear();
             ForgetValues();
-            ctx = Json.Absent;
+            ctx = password = Json.Absent;
             Match = joined["match"].AsString();
             Seq = joined["seq"].AsLong();
             codec = joined["codec"].AsString();

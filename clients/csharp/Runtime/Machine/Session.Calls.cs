@@ -21,6 +21,9 @@ namespace Rookery.Machine
         private readonly List<Call> calls = new List<Call>();
         private int lastSeat;
 
+        // Whether the node knows passwords and aborts.
+        private bool HasRevision => Opened?["revision"].AsInt() > 0;
+
         private bool RefusesCalls(long call)
         {
             if (link.Phase != Phase.Stopped) return false;
@@ -43,6 +46,7 @@ namespace Rookery.Machine
             {
                 waiting.Number = 0;
                 if (waiting.DueAt == Never || waiting.IsPaused) calls.Remove(waiting);
+                else if (waiting.IsJoin && HasRevision) Say(Message("match.abort").With("request", waiting.Id));
             }
         }
 
@@ -91,9 +95,17 @@ namespace Rookery.Machine
             {
                 if (seat.IsLeaving && !IsBeingJoined(seat)) seat.SendLeave();
             }
-            foreach (var waiting in calls)
+            for (var at = 0; at < calls.Count; at++)
             {
-                if (waiting.DueAt == Never && !WaitsForLeave(waiting)) SendCall(waiting);
+                var waiting = calls[at];
+                if (waiting.DueAt != Never || WaitsForLeave(waiting)) continue;
+                // Such a node would create the room without its password.
+                if (waiting.LocksRoom && !HasRevision)
+                {
+                    Refuse(waiting, new Reason("unavailable", "the node is too old for passwords"));
+                    at--;
+                }
+                else SendCall(waiting);
             }
         }
 
@@ -104,6 +116,7 @@ namespace Rookery.Machine
         private void SendCall(Call waiting)
         {
             var isRepeat = waiting.WasSent;
+            waiting.Id = lastId + 1;
             waiting.DueAt = Now + AnswerMs;
             waiting.WasSent = true;
             waiting.IsPaused = false;
@@ -111,6 +124,8 @@ namespace Rookery.Machine
             Ask(waiting.Message, answer =>
             {
                 if (answer["type"].AsString() == "error" && waiting.IsKeyed) CallFailed(waiting, Reason.Of(answer), isRepeat);
+                // The join was asked for again after its abort.
+                else if (answer["code"].AsString() == "aborted" && waiting.Number != 0) waiting.DueAt = Never;
                 else CallAnswered(waiting, answer);
             });
         }
@@ -189,11 +204,16 @@ namespace Rookery.Machine
             // Whether the request was sent before, on any connection.
             public bool WasSent { get; set; }
 
+            // The `id` under which it was sent last.
+            public long Id { get; set; }
+
             // For a call of a function: how often it had to pause, and whether it does so now, until it is due.
             public int Pauses { get; set; }
             public bool IsPaused { get; set; }
 
             public bool IsJoin => Type is "match.join" or "match.quick" or "world.enter";
+
+            public bool LocksRoom => Type == "match.create" && Message["password"].HasValue && Message["password"].AsStringOrNull() != "";
 
             // Twice is not the same as once for these, so the application decides what to do when the answer was lost.
             public bool IsOnce => Type is "match.create" or "channel.send" or "storage.put" or "storage.delete" or "party.leave"

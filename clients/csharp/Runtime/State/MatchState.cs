@@ -88,14 +88,17 @@ namespace Rookery.State
             public Action Follow(World world)
             {
                 void Over(string why, Json result) => world.Dispose();
+                void Reseated(int previousSeat) => world.OnReseated();
                 match.Moved += world.OnMoved;
                 match.Reset += world.OnReset;
+                match.Reseated += Reseated;
                 match.Over += Over;
                 match.Left += world.Dispose;
                 return () =>
                 {
                     match.Moved -= world.OnMoved;
                     match.Reset -= world.OnReset;
+                    match.Reseated -= Reseated;
                     match.Over -= Over;
                     match.Left -= world.Dispose;
                 };

@@ -157,6 +157,15 @@ namespace Rookery.State
             foreach (var predictor in predictors) predictor.Reset();
         }
 
+        internal void OnReseated()
+        {
+            foreach (var predictor in predictors)
+            {
+                predictor.Clear();
+                predictor.Reconcile();
+            }
+        }
+
         internal void OnMoved()
         {
             ShownTime = null;

@@ -49,6 +49,50 @@ export default class {
         }
 
         [Test]
+        public static void ANewClientComesBackToItsPlayersMatches()
+        {
+            using var cluster = new Cluster(new ClusterOptions { Toml = "[queues.pair]\nmodule = 'isle'" });
+            cluster.Publish(Isle);
+            cluster.Publish("export default class { static manifest = { name: 'solo', maxPlayers: 1 }; message() {} }");
+            var device = Guid.NewGuid().ToString();
+            RookeryClient Ana()
+            {
+                var client = cluster.Client();
+                cluster.Wait(client.SignInAsGuestAsync("Ana", device));
+                return client;
+            }
+
+            var solo = cluster.Wait(Ana().QuickMatchAsync("solo"));
+            var seat = cluster.Wait(Ana().CurrentAsync()).Seats.Single();
+            Check.Equal((solo.Id, "solo", "player"), (seat.Match, seat.Module, seat.Role));
+            Check.Equal(solo.Id, cluster.Wait(Ana().QuickMatchAsync("solo")).Id);
+            Check.That(solo.Id != cluster.Wait(Ana().QuickMatchAsync("solo", resume: false)).Id, "without resume the match is another");
+
+            var queued = Ana().QueueAsync("pair");
+            cluster.Wait(cluster.Guest("Ben").QueueAsync("pair"));
+            var (first, again) = (cluster.Wait(queued), cluster.Wait(Ana().QueueAsync("pair")));
+            Check.Equal((first.Id, first.Seat, true), (again.Id, again.Seat, again.Rejoined));
+        }
+
+        [Test]
+        public static void ALockedRoomIsListedAndNeedsItsPassword()
+        {
+            using var cluster = new Cluster();
+            cluster.Publish("export default class { static manifest = { name: 'den' }; start(ctx) { ctx.setLabel({ custom: true }); } message() {} }");
+            var ana = cluster.Guest("Ana");
+            var id = cluster.Wait(ana.CreateMatchAsync("den", password: "sesame"));
+            foreach (var room in new[] { id, cluster.Wait(ana.CreateRoomAsync("den", password: "sesame")).Code })
+            {
+                Check.Equal("needed", cluster.Refusal(ana.JoinMatchAsync(room)).Details["password"].AsString());
+                Check.Equal("wrong", cluster.Refusal(ana.JoinMatchAsync(room, password: "barley")).Details["password"].AsString());
+                cluster.Wait(ana.JoinMatchAsync(room, password: "sesame"));
+            }
+            var listed = cluster.Wait(ana.ListMatchesAsync(label: new Json { ["custom"] = true }, joinable: true)).Matches.Single();
+            Check.Equal((id, true), (listed.Match, listed.IsLocked));
+            Check.Equal(0, cluster.Wait(ana.ListMatchesAsync(joinable: false)).Matches.Count);
+        }
+
+        [Test]
         public static void FunctionsAndWorlds()
         {
             using var cluster = new Cluster(new ClusterOptions { Toml = World });

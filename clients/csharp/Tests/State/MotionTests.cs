@@ -142,6 +142,19 @@ namespace Rookery.Tests.Synced
             Check.Throws<ArgumentException>(() => world.Predict("cars", 1, (_, _) => { }, 241));
         }
 
+        [Test]
+        public static void ANewSeatIsPredictedWithoutTheInputsOfTheOldOne()
+        {
+            var stage = new Stage();
+            var world = stage.Sync();
+            var me = world.Predict(world.State.Cars, 1, (car, _) => car.X++);
+            me.Advance(0, _ => 1);
+            (stage.Seat, stage.State) = (5, Stage.Parse("{'cars':{'5':{'x':7}}}"));
+            stage.Begin();
+            world.OnReseated();
+            Check.Equal(7.0, me.Row.X);
+        }
+
         private static void Apply(Stage stage, double by)
         {
             var (input, settled) = stage.Inputs.Dequeue();
