@@ -1,6 +1,7 @@
 //! A game's backend: functions and counters here, and leaderboards, relations, notifications and regions in the files below. All of it
 //! is requests of the session, with types.
 
+pub(crate) mod current;
 pub(crate) mod leaderboard;
 pub(crate) mod names;
 pub(crate) mod notifications;

@@ -69,6 +69,8 @@ pub(crate) enum Command {
     Renew(Reply<()>),
     /// The application dropped the match.
     Dropped(SeatId),
+    /// The application may have dropped the future of a join.
+    JoinEnded,
     /// The session is wanted again, or another node, or the network may have changed.
     Feed(Input),
     /// The socket breaks, for tests.
@@ -102,6 +104,16 @@ pub struct Status {
     pub node: String,
     /// The URL of the node that the client is connected or connecting to.
     pub url: String,
+}
+
+/// Tells the client's task when the future of a join is dropped, so that it can abort the join.
+pub(crate) struct JoinGuard<'a>(pub(crate) &'a mpsc::Sender<Command>);
+
+impl Drop for JoinGuard<'_> {
+    fn drop(&mut self) {
+        // If there is no room the client leaves the seat when the answer comes.
+        let _ = self.0.try_send(Command::JoinEnded);
+    }
 }
 
 /// Says why nobody hears the application.

@@ -272,6 +272,7 @@ impl Driver {
                 return;
             }
             Command::Dropped(seat) => return self.abandon(seat),
+            Command::JoinEnded => return self.cancel_unwanted(),
             Command::Feed(input) => {
                 if matches!(input, Input::Start) && self.status.borrow().link == LinkState::Offline {
                     self.if_gone = IfGone::NewGuest;
@@ -366,7 +367,7 @@ impl Driver {
         }
     }
 
-    /// What nobody waits for any more is not asked on the next connection.
+    /// What nobody waits for any more is not asked on the next connection, and a join that is under way is aborted.
     fn cancel_unwanted(&mut self) {
         let unwanted = |waiting: &Waiting| matches!(waiting, Waiting::Answer(reply) if reply.is_closed());
         for (call, _) in self.calls.extract_if(.., |_, waiting| unwanted(waiting)) {

@@ -63,7 +63,7 @@ impl From<ErrorCode> for Code {
 pub struct Error {
     /// The kind of error.
     pub code: Code,
-    /// A human-readable description.
+    /// A human-readable description. If the game has refused, it is the game's text.
     pub message: String,
     /// Machine-readable details. The keys depend on the code.
     pub details: Map<String, Value>,
@@ -98,7 +98,12 @@ impl Error {
         if retry && matches!(code, Code::Unknown(_)) {
             details.insert("retry".into(), true.into());
         }
-        let message = message.to_owned();
+        let is_of_game = details.contains_key("gate") || code.as_str().ends_with(".refused");
+        let reason = details.get("reason").and_then(Value::as_str);
+        let message = reason
+            .filter(|reason| is_of_game && !reason.is_empty())
+            .unwrap_or(message)
+            .to_owned();
         Self { code, message, details }
     }
 

@@ -49,6 +49,7 @@ mod tap;
 mod world;
 
 pub use account::{Account, TokenSource};
+pub use backend::current::CurrentPlaces;
 pub use backend::leaderboard::Leaderboard;
 pub use backend::names::FoundPlayers;
 pub use backend::notifications::Inbox;
@@ -62,9 +63,9 @@ pub use payload::Payload;
 pub use rookery::{Connect, Rookery, Room, token_source};
 pub use rookery_datagrams::Transport;
 pub use rookery_protocol::client::{
-    DatagramOffer, Encoding, FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry, LeaderboardPage,
-    ListedMatch, Notification, NotificationPage, PayloadCodec as Codec, Region, Relation, RelationKind, RelationPage,
-    RelationState,
+    CurrentSeat, DatagramOffer, Encoding, FoundPlayer, Group, GroupPage, GroupRole, JsonText, LeaderboardEntry,
+    LeaderboardPage, ListedMatch, Notification, NotificationPage, PayloadCodec as Codec, Region, Relation,
+    RelationKind, RelationPage, RelationState, ReservedSeat, Role, WaitingTicket,
 };
 pub use rookery_state::Key;
 pub use tap::{Tap, Tapped};

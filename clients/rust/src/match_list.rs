@@ -29,7 +29,7 @@ pub struct MatchList {
 }
 
 impl Rookery {
-    /// Watches the public matches, through reconnects and errors. `filter` has the `module`, `label` and `limit` of `match.list`:
+    /// Watches the public matches, through reconnects and errors. `filter` has the `module`, `label`, `joinable` and `limit` of `match.list`:
     /// `game.watch_matches(json!({"module": "duel"}))`.
     ///
     /// # Panics
@@ -48,7 +48,7 @@ impl MatchList {
     /// Waits for the first list, and then for one that has changed. A slow reader gets the newest. Safe to cancel.
     ///
     /// # Errors
-    /// The server refuses for a reason that will not pass by itself, such as a label that is no text. That is returned once, and the
+    /// The server refuses for a reason that will not pass by itself, such as an array in the label. That is returned once, and the
     /// watching goes on.
     pub async fn next(&mut self) -> Result<Vec<ListedMatch>, Error> {
         self.newest.changed().await.map_err(|_| over())?;

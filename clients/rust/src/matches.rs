@@ -10,7 +10,7 @@ use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::command::{Command, ask, over};
 use crate::error::Error;
-use crate::machine::{Joined, MatchEvent, Over, PlayerInfo, SeatId};
+use crate::machine::{Joined, MatchEvent, Over, PlayerInfo, PlayersChange, SeatId};
 use crate::mailbox::Mailbox;
 use crate::payload::Payload;
 use crate::shared_copy::SharedCopy;
@@ -60,6 +60,9 @@ pub(crate) struct Table {
 struct View {
     joined: Joined,
     players: BTreeMap<u64, PlayerInfo>,
+    /// The seat and the players before the join that was answered last, until the next event.
+    before: Option<(u64, BTreeMap<u64, PlayerInfo>)>,
+    previous_seat: Option<u64>,
     values: BTreeMap<String, Payload>,
     is_over: bool,
 }
@@ -161,6 +164,12 @@ impl Match {
         self.table.view().joined.seat
     }
 
+    /// Returns the seat that this handle had in this match before the current one. A player who was away for longer than the grace period
+    /// gets a new seat, which [`MatchEvent::Seated`] announces.
+    pub fn previous_seat(&self) -> Option<u64> {
+        self.table.view().previous_seat
+    }
+
     /// Returns the codec of the match's payloads: JSON, or bytes.
     pub fn codec(&self) -> PayloadCodec {
         self.table.view().joined.codec
@@ -203,6 +212,8 @@ impl Table {
         let view = View {
             players: by_seat(&joined.players),
             joined,
+            before: None,
+            previous_seat: None,
             values: BTreeMap::new(),
             is_over: false,
         };
@@ -224,8 +235,13 @@ impl Table {
 
     /// Notes what happened and tells the application. Returns false when it did not keep up, and what it had not read is dropped.
     pub(crate) fn hear(&self, event: MatchEvent) -> bool {
-        self.view().note(&event);
+        let missed = self.view().note(&event);
         self.wake();
+        let had_room = missed.is_none_or(|change| self.tell(MatchEvent::Players(change)));
+        self.tell(event) && had_room
+    }
+
+    fn tell(&self, event: MatchEvent) -> bool {
         let is_over = matches!(event, MatchEvent::Over(_));
         let overflow = self.events.push(event).err();
         let is_full = overflow.is_some();
@@ -264,10 +280,19 @@ impl Drop for Table {
 }
 
 impl View {
-    fn note(&mut self, event: &MatchEvent) {
+    /// For a reset, returns the joins and leaves that were missed.
+    fn note(&mut self, event: &MatchEvent) -> Option<PlayersChange> {
+        let before = self.before.take();
         match event {
-            MatchEvent::Seated(joined) => self.sit(joined),
+            MatchEvent::Seated(joined) => {
+                if joined.seat != self.joined.seat {
+                    self.previous_seat = Some(self.joined.seat);
+                }
+                self.before = Some((self.joined.seat, std::mem::take(&mut self.players)));
+                self.sit(joined);
+            }
             MatchEvent::Moved(joined) => {
+                self.previous_seat = None;
                 self.values.clear();
                 self.sit(joined);
             }
@@ -283,13 +308,32 @@ impl View {
             }
             MatchEvent::Reset { players } => {
                 self.values.clear();
+                let (own, before) = before.unwrap_or_else(|| (self.joined.seat, self.players.clone()));
                 if let Some(players) = players {
                     self.players = by_seat(players);
                 }
+                return self.change_since(&before, own);
             }
             MatchEvent::Over(_) => self.is_over = true,
             MatchEvent::Data { .. } | MatchEvent::Waiting(_) => {}
         }
+        None
+    }
+
+    /// Returns how the players differ from those `before`, when this player had the seat `own`. Why the others have left is not known.
+    fn change_since(&self, before: &BTreeMap<u64, PlayerInfo>, own: u64) -> Option<PlayersChange> {
+        let lacks = |players: &BTreeMap<u64, PlayerInfo>, one: &PlayerInfo| {
+            players.get(&one.seat).is_none_or(|other| other.player != one.player)
+        };
+        let reason = |seat| if seat == own { "timed_out" } else { "left" };
+        let joined = self.players.values().filter(|one| lacks(before, one));
+        let left = before.values().filter(|one| lacks(&self.players, one));
+        let change = PlayersChange {
+            joined: joined.cloned().collect(),
+            left: left.map(|one| (one.seat, reason(one.seat).to_owned())).collect(),
+            ..PlayersChange::default()
+        };
+        (change != PlayersChange::default()).then_some(change)
     }
 
     fn sit(&mut self, joined: &Joined) {

@@ -9,7 +9,7 @@ use serde_json::Value;
 use tokio::sync::watch;
 
 use crate::account::{self, Account, TokenSource, Tokens};
-use crate::command::{Answer, Breakage, Command, Handle, Status, ask};
+use crate::command::{Answer, Breakage, Command, Handle, JoinGuard, Status, ask};
 use crate::driver::{self, Options};
 use crate::error::{Code, Error};
 use crate::machine::{Input, Message, Places, tree_of};
@@ -190,12 +190,22 @@ impl Rookery {
     }
 
     /// Joins the module's fullest match that has room, or creates one. `ctx` is passed to the match logic's `join`; use
-    /// `()` for nothing.
+    /// `()` for nothing. After a restart, and on another device, it returns the match in which the player still sits.
     ///
     /// # Errors
     /// The server refuses.
     pub async fn quick(&self, module: &str, ctx: impl Into<Payload>) -> Result<Match, Error> {
-        let message = Message::new("match.quick").with_text("module", module);
+        self.quick_with(module, ctx, Value::Null).await
+    }
+
+    /// Searches as [`Rookery::quick`] does, with the `label`, `params` and `resume` of `match.quick` in `fields`. With `"resume": false`
+    /// the search does not lead back to the player's seat.
+    ///
+    /// # Errors
+    /// The server refuses.
+    pub async fn quick_with(&self, module: &str, ctx: impl Into<Payload>, fields: Value) -> Result<Match, Error> {
+        let mut message = request("match.quick", fields).with_text("module", module);
+        message.fields.entry("resume".into()).or_insert(Tree::Bool(true));
         self.seat(message, ctx.into()).await
     }
 
@@ -204,7 +214,15 @@ impl Rookery {
     /// # Errors
     /// The server refuses.
     pub async fn join(&self, target: &str, ctx: impl Into<Payload>) -> Result<Match, Error> {
-        let message = Message::new("match.join").with_text("match", target);
+        self.join_with(target, ctx, Value::Null).await
+    }
+
+    /// Joins as [`Rookery::join`] does, with the `password` and `role` of `match.join` in `fields`.
+    ///
+    /// # Errors
+    /// The server refuses. Without the right password, the error's details have `password`: `needed` or `wrong`.
+    pub async fn join_with(&self, target: &str, ctx: impl Into<Payload>, fields: Value) -> Result<Match, Error> {
+        let message = request("match.join", fields).with_text("match", target);
         self.seat(message, ctx.into()).await
     }
 
@@ -218,7 +236,7 @@ impl Rookery {
     }
 
     /// Sends any request that is answered by `match.joined`, for fields that [`Rookery::quick`] and the other join
-    /// methods lack: `game.join_by("match.join", json!({"match": id, "role": "spectator"}))`.
+    /// methods lack: `game.join_by("world.enter", json!({"world": "isle", "zone": "cave"}))`.
     ///
     /// # Errors
     /// The server refuses, or the answer is not `match.joined`.
@@ -229,7 +247,7 @@ impl Rookery {
     /// Creates a match and returns its id. It seats nobody: join it next. `fields` are those of `match.create` besides `module`.
     ///
     /// # Errors
-    /// The server refuses. With [`Code::ConnectionLost`] the match may exist.
+    /// The server refuses. With [`Code::ConnectionLost`] the match may exist. A `password` is `unavailable` on a node of 0.3.0.
     pub async fn create(&self, module: &str, fields: Value) -> Result<String, Error> {
         let answer = self
             .ask(request("match.create", fields).with_text("module", module))
@@ -272,6 +290,7 @@ impl Rookery {
         if ctx != Payload::Json(Value::Null) {
             message = message.with("ctx", ctx.into());
         }
+        let _guard = JoinGuard(&self.handle.commands);
         match self.ask(message).await? {
             Answer::Match(joined) => Ok(joined),
             Answer::Message(answer) => Err(Error::new(

@@ -8,5 +8,6 @@ mod client {
     mod loopback;
     mod overlap;
     mod playing;
+    mod seats;
     mod tls;
 }

@@ -1,4 +1,4 @@
-//! Private rooms by their codes, and joins of players who sit already.
+//! Rooms with codes and passwords, and joins of players who sit already.
 
 use rookery_client::Rookery;
 use rookery_tests::harness::{Encoding, TestCluster, eventually};
@@ -75,4 +75,50 @@ async fn a_player_who_sits_already_is_told_that_the_ctx_was_not_used() {
             "{kind}"
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_client_finds_the_seat_of_its_player_unless_it_opts_out() {
+    let cluster = TestCluster::start(2).await;
+    cluster.publish("duel").await;
+    let connect = |node| Rookery::connect(format!("http://{}", cluster.node(node).client_address()));
+    let (ana, ben) = (
+        connect(0).guest("Ana").await.unwrap(),
+        connect(0).guest("Ben").await.unwrap(),
+    );
+    let (first, full) = (
+        ana.quick("duel", ()).await.unwrap(),
+        ben.quick("duel", ()).await.unwrap(),
+    );
+    assert_eq!(first.id(), full.id());
+
+    let restarted = connect(1).account(ana.status().account).unwrap();
+    let seats = restarted.current().await.unwrap().seats;
+    assert_eq!((seats.len(), seats[0].target.to_string()), (1, first.id()));
+    let back = restarted.quick("duel", ()).await.unwrap();
+    assert_eq!(
+        (back.id(), back.seat(), back.rejoined()),
+        (first.id(), first.seat(), true)
+    );
+
+    let third = connect(0).account(ana.status().account).unwrap();
+    let other = third.quick_with("duel", (), json!({"resume": false})).await.unwrap();
+    assert_ne!(other.id(), first.id());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_locked_room_is_listed_and_needs_its_password() {
+    let cluster = TestCluster::start(1).await;
+    cluster.publish("echo").await;
+    let url = format!("http://{}", cluster.node(0).client_address());
+    let ana = Rookery::connect(url).guest("Ana").await.unwrap();
+    let room = ana.create("echo", json!({"password": "sesame"})).await.unwrap();
+    for (password, why) in [("", "needed"), ("barley", "wrong")] {
+        let refused = ana.join_with(&room, (), json!({"password": password})).await;
+        assert_eq!(refused.unwrap_err().details["password"], why);
+    }
+    let _seat = ana.join_with(&room, (), json!({"password": "sesame"})).await.unwrap();
+    let list = async |joinable: bool| ana.watch_matches(json!({"joinable": joinable})).next().await.unwrap();
+    assert!(list(true).await[0].locked);
+    assert!(list(false).await.is_empty());
 }

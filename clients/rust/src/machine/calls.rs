@@ -52,6 +52,10 @@ struct Call {
     state: State,
     /// Until when a seat may still come of the request, also if nobody waits for it.
     expected_until: Option<Time>,
+    /// The `id` under which it was sent last.
+    request: i64,
+    /// A `match.abort` has followed that request.
+    is_aborted: bool,
     /// How often the request was sent, on all connections.
     sends: u32,
     /// Its key was never sent before. One that the application has chosen may have been.
@@ -74,6 +78,19 @@ impl Calls {
     }
 
     pub(super) fn push(&mut self, call: CallId, message: Message, wire: &mut Wire) {
+        // A join that was cancelled and is asked for again takes over the request that is under way, so the match sees one join.
+        let is_same = |_: &CallId, other: &mut Call| {
+            other.state == State::Unwanted && other.expected_until.is_some() && other.message == message
+        };
+        let cancelled = message.is_join().then(|| self.calls.extract_if(.., is_same).next());
+        if let Some((_, mut join)) = cancelled.flatten()
+            && let Some(due_at) = join.expected_until
+        {
+            join.state = State::Sent { due_at };
+            wire.hand_over(join.request, call);
+            self.calls.insert(call, join);
+            return;
+        }
         if self.calls.len() >= CALLS_MAX {
             return wire.refuse(
                 call,
@@ -88,16 +105,22 @@ impl Calls {
                 message,
                 state,
                 expected_until: None,
+                request: 0,
+                is_aborted: false,
                 sends: 0,
                 pauses: 0,
             },
         );
     }
 
-    pub(super) fn cancel(&mut self, call: CallId) {
+    pub(super) fn cancel(&mut self, call: CallId, wire: &mut Wire) {
         match self.calls.get_mut(&call) {
             Some(waiting) if matches!(waiting.state, State::Sent { .. } | State::Unwanted) => {
-                waiting.state = State::Unwanted
+                if waiting.state != State::Unwanted && waiting.message.is_join() && wire.revision > 0 {
+                    wire.say(Message::new("match.abort").with("request", Tree::Int(waiting.request)));
+                    waiting.is_aborted = true;
+                }
+                waiting.state = State::Unwanted;
             }
             Some(_) | None => drop(self.calls.remove(&call)),
         }
@@ -105,15 +128,27 @@ impl Calls {
 
     /// Sends what waits, except for joins that may lead to one of the matches that are being left.
     pub(super) fn send(&mut self, leaving: &[String], wire: &mut Wire) {
-        for (id, call) in &mut self.calls {
-            if call.state == State::Unsent && !leaving.iter().any(|target| call.message.may_join(target)) {
-                let due_at = wire.now + ANSWER_MS;
-                (call.state, call.expected_until) = (State::Sent { due_at }, Some(due_at));
-                wire.ask(call.message.clone(), Asked::Call(*id));
-                call.sends += 1;
-                call.message.fields.remove("fresh");
+        self.calls.retain(|id, call| {
+            if call.state != State::Unsent || leaving.iter().any(|target| call.message.may_join(target)) {
+                return true;
             }
-        }
+            // Such a node would create the room without its password.
+            if wire.revision == 0 && call.message.kind == "match.create" && call.message.has_password() {
+                wire.refuse(
+                    *id,
+                    Error::new(ErrorCode::Unavailable, "the node is too old for passwords"),
+                );
+                return false;
+            }
+            let due_at = wire.now + ANSWER_MS;
+            (call.state, call.expected_until) = (State::Sent { due_at }, Some(due_at));
+            let mut message = call.message.clone();
+            call.request = *message.id.get_or_insert_with(|| wire.next_id());
+            wire.ask(message, Asked::Call(*id));
+            call.sends += 1;
+            call.message.fields.remove("fresh");
+            true
+        });
     }
 
     /// Returns whether a request is under way that may give the player a seat in this match.
@@ -154,6 +189,12 @@ impl Calls {
         let Some(mut call) = self.calls.remove(&id).filter(|call| call.state != State::Unwanted) else {
             return;
         };
+        // The join was asked for again after its abort. A tool that sends `match.abort` itself gets the error.
+        if error.is(ErrorCode::Aborted) && std::mem::take(&mut call.is_aborted) {
+            (call.state, call.expected_until) = (State::Unsent, None);
+            self.calls.insert(id, call);
+            return;
+        }
         // Only the function's own errors say that an earlier attempt has not counted either.
         let is_only = call.sends == 1 && (call.is_fresh || !error.is_temporary());
         let is_certain = error.code.as_str().starts_with("function.") || (is_only && !error.is(ErrorCode::Unavailable));

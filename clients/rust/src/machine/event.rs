@@ -192,7 +192,8 @@ pub enum LinkState {
 /// An event of a joined match.
 #[derive(Debug, Clone, PartialEq)]
 pub enum MatchEvent {
-    /// The session rejoined the match. The players may have changed.
+    /// The session rejoined the match. The players may have changed. If the seat is another than before, the grace period had run out: the
+    /// match logic's `join` has run again, and a [`MatchEvent::Reset`] follows.
     Seated(Joined),
     /// A message from the match logic. Each arrives once and in order.
     Data {
@@ -212,7 +213,8 @@ pub enum MatchEvent {
         /// The match's clock in milliseconds; `None` when the client inferred the change.
         at: Option<u64>,
     },
-    /// Players joined, left, disconnected or reconnected.
+    /// Players joined, left, disconnected or reconnected. Before a reset, a [`Match`](crate::Match) reports one change that stands for
+    /// the joins and leaves that were missed.
     Players(PlayersChange),
     /// The match is paused for this reason, or has resumed (`None`).
     Waiting(Option<String>),

@@ -4,6 +4,7 @@
 #![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -21,7 +22,7 @@ const PAYLOADS: [&str; 4] = ["data", "ctx", "params", "value"];
 const STATE_FRAME: &str = "state.frame";
 
 /// One message: its type, the number that an answer shares with its request, and its other fields.
-#[derive(Debug, Clone, PartialEq, Default)]
+#[derive(Clone, PartialEq, Default)]
 pub struct Message {
     /// The message's `type`.
     pub kind: String,
@@ -29,6 +30,18 @@ pub struct Message {
     pub id: Option<i64>,
     /// All other fields.
     pub fields: BTreeMap<String, Tree>,
+}
+
+/// Hides a room's password.
+impl fmt::Debug for Message {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let fields: BTreeMap<_, _> = self.fields.iter().filter(|(name, _)| *name != "password").collect();
+        f.debug_struct("Message")
+            .field("kind", &self.kind)
+            .field("id", &self.id)
+            .field("fields", &fields)
+            .finish()
+    }
 }
 
 /// A frame or value is not a valid message.
@@ -106,7 +119,17 @@ impl Message {
     pub(super) fn may_join(&self, target: &str) -> bool {
         let named = self.text("match");
         let is_other = named.parse::<MatchId>().is_ok() && !named.eq_ignore_ascii_case(target);
-        matches!(self.kind.as_str(), "match.join" | "match.quick" | "world.enter") && !is_other
+        self.is_join() && !is_other
+    }
+
+    pub(super) fn is_join(&self) -> bool {
+        matches!(self.kind.as_str(), "match.join" | "match.quick" | "world.enter")
+    }
+
+    /// Returns whether the request has a room's password. An empty one is none.
+    pub(super) fn has_password(&self) -> bool {
+        self.get("password")
+            .is_some_and(|password| *password != Tree::Null && password.as_text() != Some(""))
     }
 
     /// Sets a field.

@@ -70,6 +70,8 @@ pub(super) struct Seat {
     holders: usize,
     leaving: Option<Leaving>,
     is_waiting: bool,
+    /// The answer to a join has reset the seat, and nothing has come since.
+    is_reset: bool,
     /// The application did not keep up: until the match was joined once more, what it says is not told.
     is_behind: bool,
     inputs: Inputs,
@@ -83,7 +85,10 @@ impl Seat {
     /// `asked` is the request that gave the seat.
     pub(super) fn new(id: SeatId, joined: &Joined, asked: &Message) -> Self {
         let mut how = Message::new("match.join");
-        for field in ["role", "ctx"] {
+        for field in ["role", "ctx"]
+            .into_iter()
+            .chain(asked.has_password().then_some("password"))
+        {
             if let Some(value) = asked.get(field) {
                 how.fields.insert(field.into(), value.clone());
             }
@@ -100,6 +105,7 @@ impl Seat {
             holders: 1,
             leaving: None,
             is_waiting: false,
+            is_reset: false,
             is_behind: false,
             inputs: Inputs::new(joined.n),
             values: Values::default(),
@@ -313,7 +319,8 @@ impl Seat {
         let (number, seq, n) = (joined.seat, joined.seq, joined.n);
         self.codec = joined.codec;
         wire.tell(self.id, MatchEvent::Seated(joined));
-        if seq > self.seq || !is_same_seat || was_behind {
+        self.is_reset = seq > self.seq || !is_same_seat;
+        if self.is_reset || was_behind {
             self.reset(seq, None, wire);
         }
         // Whether the seat before applied them is not known, and its numbers are void.
@@ -331,6 +338,7 @@ impl Seat {
         let seq = push.number("seq").unwrap_or_default();
         let n = push.number("n").unwrap_or_default();
         let reason = push.text("reason").to_owned();
+        let was_reset = std::mem::take(&mut self.is_reset);
         match push.kind.as_str() {
             "match.data" | "match.players" if self.is_behind => {}
             "match.data" => self.hear_data(push, wire),
@@ -348,6 +356,7 @@ impl Seat {
                 self.is_waiting = true;
                 wire.tell(self.id, MatchEvent::Waiting(Some(push.text("why").to_owned())));
             }
+            "match.reset" if was_reset && seq == self.seq => {}
             "match.reset" => {
                 let players = push.get("players").map(|_| PlayerInfo::read_all(push.list("players")));
                 self.reset(seq, players, wire);
@@ -466,7 +475,7 @@ impl Seat {
         self.channel = None;
         self.values.forget();
         self.is_behind = false;
-        self.how.fields.remove("ctx");
+        self.how.fields.retain(|field, _| field == "role");
         self.target.clone_from(&joined.target);
         self.seq = joined.seq;
         self.codec = joined.codec;

@@ -204,7 +204,7 @@ impl Session {
                 }
             }
             Input::TooLarge(id) => self.too_large(id),
-            Input::Cancel(call) => self.calls.cancel(call),
+            Input::Cancel(call) => self.calls.cancel(call, &mut self.wire),
             Input::Send { seat, call, data } => {
                 if self.refuses_calls(call) {
                     return;
@@ -349,6 +349,7 @@ impl Session {
             resume_token: opened.text("resume_token").to_owned(),
         });
         self.wire.open_again_at = None;
+        self.wire.revision = opened.number("revision").unwrap_or_default();
         let heartbeat_ms = opened.number("heartbeat_ms").unwrap_or(15_000);
         self.wire
             .link

@@ -43,6 +43,8 @@ pub(super) struct Wire {
     pub(super) clock: ServerClock,
     /// The session is to be opened again then: where a player went was not decided.
     pub(super) open_again_at: Option<Time>,
+    /// The `revision` of the node's `session.opened`; 0 if it has none.
+    pub(super) revision: u64,
     effects: Vec<Effect>,
     /// The requests without an answer, with their sizes and the times at which they left.
     asked: BTreeMap<i64, (Asked, usize, Time)>,
@@ -57,6 +59,7 @@ impl Wire {
             link,
             clock: ServerClock::default(),
             open_again_at: None,
+            revision: 0,
             effects: Vec::new(),
             asked: BTreeMap::new(),
             last_id: 0,
@@ -83,6 +86,13 @@ impl Wire {
     /// Notes a request that was sent on this connection before it became the current one.
     pub(super) fn expect(&mut self, id: i64, asked: Asked, sent_at: Time) {
         self.asked.insert(id, (asked, 0, sent_at));
+    }
+
+    /// Gives the answer to a request that is under way to another call.
+    pub(super) fn hand_over(&mut self, id: i64, call: CallId) {
+        if let Some((asked, ..)) = self.asked.get_mut(&id) {
+            *asked = Asked::Call(call);
+        }
     }
 
     /// Sends a request whose answer changes nothing. There will be one all the same, and it shows that the connection lives.

@@ -19,12 +19,11 @@ fn said(talk: &Conversation) -> Vec<&str> {
 }
 
 #[test]
-fn join_cancel_join_ends_with_a_seat() {
+fn join_cancel_join_is_one_request_and_ends_with_a_seat() {
     let mut talk = Conversation::opened();
     let first = talk.ask(join());
     talk.step(Input::Cancel(first));
     let second = talk.ask(join());
-    talk.answer("match.join", joined(json!({})));
     talk.answer("match.join", joined(json!({})));
     assert_eq!((talk.result(second), said(&talk)), (Some("done"), vec![]));
 }

@@ -118,7 +118,7 @@ impl Game {
                 }
                 Effect::Joined { seat, joined, .. } => (self.seat, self.copy) = (seat, SyncedCopy::new(&joined)),
                 Effect::Match {
-                    event: MatchEvent::Moved(joined),
+                    event: MatchEvent::Moved(joined) | MatchEvent::Seated(joined),
                     ..
                 } => self.copy.sit(&joined),
                 Effect::Done(call) => self.copy.drop_ticket(self.tickets.remove(&call).unwrap()),
@@ -424,6 +424,22 @@ fn a_repeat_that_is_answered_during_a_stall_is_no_misprediction() {
     game.pass(200);
     let me = game.me.as_ref().unwrap();
     assert_eq!((me.predictions(), me.mispredictions(), game.tickets.len()), (1, 0, 0));
+}
+
+#[test]
+fn a_new_seat_is_predicted_without_the_inputs_of_the_old_one() {
+    let mut game = Game::new(1, 20, 0);
+    game.predict();
+    game.node.is_stalled = true;
+    game.pass(200);
+    game.is_driving = false;
+    game.pass(100);
+    assert!(!game.tickets.is_empty());
+    game.node.reseat();
+    game.node.is_stalled = false;
+    game.pass(200);
+    assert_ne!(game.node.cars[&1], Car::default());
+    assert_eq!(game.me.as_ref().unwrap().row(), Some(&Car::default()));
 }
 
 #[test]

@@ -144,6 +144,14 @@ impl Node {
         self.announce();
     }
 
+    /// Forgets the player's seat. Their next join gets another, with a new car.
+    pub(super) fn reseat(&mut self) {
+        (self.seat, self.n, self.viewer) = (self.seat + 1, 0, None);
+        self.cars.insert(self.seat, Car::default());
+        let kicked = json!({"type": "match.kicked", "match": self.id(), "reason": "restored"});
+        self.out.push(Down::Message(kicked));
+    }
+
     pub(super) fn hear(&mut self, message: Message) {
         if let Some(frame) = message.state_frame() {
             return self.hear_frame(ClientFrame::read(frame).unwrap());

@@ -172,6 +172,9 @@ fn read_tree(value: &Value) -> Tree {
 
 fn write_message(mut message: Message) -> Value {
     message.id = message.id.map(|id| -id);
+    if let ("match.abort", Some(Tree::Int(request))) = (message.kind.as_str(), message.fields.get_mut("request")) {
+        *request = -*request;
+    }
     let mut written = Value::from(message.clone());
     for (name, field) in message.fields {
         written[name] = write_payload(field.into());

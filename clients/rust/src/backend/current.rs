@@ -1,0 +1,32 @@
+//! The matches and queues that the player is in, through any of their sessions.
+
+use rookery_protocol::client::{CurrentSeat, ReservedSeat, WaitingTicket};
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::error::Error;
+use crate::rookery::Rookery;
+
+/// The result of [`Rookery::current`]. Join one of its matches to take the seat.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct CurrentPlaces {
+    /// The matches in which the player has a seat, connected or not, the newest first.
+    pub seats: Vec<CurrentSeat>,
+    /// The matches in which the player's grace period has run out, and whose manifests let them come back.
+    pub lapsed: Vec<CurrentSeat>,
+    /// The matches that a queue has formed, and that the player has not joined yet.
+    pub reserved: Vec<ReservedSeat>,
+    /// The tickets that wait for a match.
+    pub tickets: Vec<WaitingTicket>,
+}
+
+impl Rookery {
+    /// Returns the matches in which the player sits or is expected, and their tickets: also after a restart, and from another device.
+    ///
+    /// # Errors
+    /// The server refuses. A node of 0.3.0 does not know the request.
+    pub async fn current(&self) -> Result<CurrentPlaces, Error> {
+        self.read("player.current", Value::Null).await
+    }
+}
