@@ -3,6 +3,7 @@
 
 use serde::Serialize;
 
+use crate::label::{self, BadLabel};
 use crate::payload::{to_json, to_msgpack};
 use crate::synced::{Key, RowKey, Seen};
 use crate::types::{Entry, Failure, Seat, To};
@@ -31,6 +32,8 @@ pub(crate) trait Imports {
     fn log(&mut self, level: Level, line: &str);
     /// Is no import: each side keeps its match's [`Misfits`](crate::inputs::Misfits).
     fn is_new_misfit(&mut self, kind: &str) -> bool;
+    /// Is no import: each side keeps the id from the match's setup.
+    fn match_id(&self) -> String;
     fn tell(&mut self, request: u32, target: &str, data: &[u8]);
     fn transfer(&mut self, request: u32, seat: Seat, target: &str, ctx: &[u8]);
     fn say(&mut self, channel: &str, text: &str);
@@ -177,9 +180,17 @@ impl Context {
         self.host.set_joinable(joinable);
     }
 
-    /// Sets the label that match lists show and filter by; at most 16 keys.
+    /// Sets the label that match lists show and filter by. More than 16 keys, or 256 bytes in a text, fail the whole call: for texts that
+    /// players type, use [`try_set_label`](Context::try_set_label).
     pub fn set_label(&mut self, label: &[(&str, &str)]) {
         self.host.set_label(label);
+    }
+
+    /// Sets the label if it is within the limits of [`set_label`](Context::set_label). Otherwise the label stays as it was.
+    pub fn try_set_label(&mut self, label: &[(&str, &str)]) -> Result<(), BadLabel> {
+        label::check(label)?;
+        self.set_label(label);
+        Ok(())
     }
 
     /// Ends the match after this call. The outcome is sent to the players, and stored after the match's last writes.
@@ -202,6 +213,11 @@ impl Context {
     /// As [`send_msgpack`](Context::send_msgpack).
     pub fn finish_msgpack<T: Serialize + ?Sized>(&mut self, outcome: &T) {
         self.finish(&to_msgpack(outcome));
+    }
+
+    /// Returns the match's id. Whoever knows it can ask for a seat.
+    pub fn match_id(&self) -> String {
+        self.host.match_id()
     }
 
     /// Returns the client's number of the input that is being applied; none when the client did not number it, and outside

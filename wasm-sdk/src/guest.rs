@@ -3,6 +3,7 @@
 
 pub mod functions;
 mod requests;
+mod starting;
 mod tables;
 
 use std::cell::{OnceCell, RefCell};
@@ -14,7 +15,9 @@ use crate::matches::Match;
 use crate::payload::Payload;
 use crate::synced::layout::Layout;
 use crate::synced::{Root, RowKey, Seen};
-use crate::types::{Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, Saved, Seat, Setup, Signal, To};
+use crate::types::{
+    Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, STILL_STARTING, Saved, Seat, Setup, Signal, To,
+};
 
 use bindings::rookery::game as wit;
 
@@ -32,7 +35,6 @@ pub mod bindings {
 }
 
 thread_local! {
-    /// The id of the match, by which a player who returns is known.
     static MATCH_ID: OnceCell<String> = const { OnceCell::new() };
     static MISFITS: RefCell<Misfits> = RefCell::default();
 }
@@ -151,12 +153,18 @@ impl<S: Slot> bindings::Guest for S {
     fn start(made: bindings::Setup) -> Result<(), String> {
         tell_panics();
         S::prepare();
+        starting::follow(S::Game::manifest().start_timer_id());
         begin::<S>(S::Game::start(&mut context(), &setup(made)))
     }
 
     fn join(joined: bindings::Player, ctx: Vec<u8>) -> Result<(), String> {
+        let player = player::<S>(joined);
+        // A player who returns from a refused transfer cannot be refused.
+        if starting::is_pending() && player.transferred_from() != Some(Node.match_id().as_str()) {
+            return Err(STILL_STARTING.to_owned());
+        }
         play::<S, _>(context(), |game, context| {
-            game.join(context, &player::<S>(joined), Payload::from(ctx))
+            game.join(context, &player, Payload::from(ctx))
         })
         .map_err(|refusal| refusal.to_string())
     }
@@ -243,6 +251,7 @@ impl<S: Slot> bindings::Guest for S {
     fn load(made: bindings::Setup, saved_by: String, state: Vec<u8>) -> Result<(), String> {
         tell_panics();
         S::prepare();
+        starting::follow(S::Game::manifest().start_timer_id());
         begin::<S>(S::Game::load(
             &mut context(),
             &setup(made),
@@ -294,10 +303,12 @@ impl Imports for Node {
 
     fn set_timer(&mut self, id: u32, after_ms: u32) {
         wit::clock::set_timer(id, after_ms);
+        starting::note_timer(id, Some(after_ms));
     }
 
     fn cancel_timer(&mut self, id: u32) {
         wit::clock::cancel_timer(id);
+        starting::note_timer(id, None);
     }
 
     fn random_bits(&mut self) -> u64 {
@@ -324,6 +335,12 @@ impl Imports for Node {
 
     fn is_new_misfit(&mut self, kind: &str) -> bool {
         MISFITS.with_borrow_mut(|misfits| misfits.is_new(kind))
+    }
+
+    fn match_id(&self) -> String {
+        MATCH_ID
+            .with(|id| id.get().cloned())
+            .expect("the node calls start or load first")
     }
 
     fn tell(&mut self, request: u32, target: &str, data: &[u8]) {

@@ -68,6 +68,7 @@ pub mod guide;
 #[doc(hidden)]
 pub mod heap;
 mod inputs;
+mod label;
 pub mod manifest;
 mod matches;
 #[cfg(not(target_arch = "wasm32"))]
@@ -78,6 +79,7 @@ pub mod synced;
 pub mod types;
 
 pub use context::Context;
+pub use label::BadLabel;
 pub use manifest::{Accepts, Codec, Durability, Manifest};
 pub use matches::Match;
 pub use payload::{BadPayload, Payload};

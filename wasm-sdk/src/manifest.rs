@@ -110,6 +110,27 @@ impl Manifest {
         self
     }
 
+    /// Lets a player belong to the match after the grace period too. They get a free seat although the match is not joinable, and quick
+    /// play and queues lead them back to it.
+    pub fn come_back(self) -> Self {
+        self.extra("come-back", "true")
+    }
+
+    /// Keeps a match for this long while nobody is in it, up to what the operator allows (a day by default), which `u32::MAX` asks for.
+    /// Without it that is a minute.
+    pub fn empty_ms(self, ms: u32) -> Self {
+        self.extra("empty-ms", &ms.to_string())
+    }
+
+    /// Makes joins and transfers wait while the timer with this id is set. Set it in [`start`](crate::Match::start), and cancel it in the
+    /// [`answer`](crate::Match::answer) that makes the match ready. If it fires first, the players get in unless
+    /// [`timer`](crate::Match::timer) finishes the match or sets it again.
+    ///
+    /// A join waits for at most 10 s. The mock host and nodes of 0.3.0 refuse it instead.
+    pub fn start_timer(self, id: u32) -> Self {
+        self.extra("start-timer", &id.to_string())
+    }
+
     /// Sets what a match survives.
     pub fn durability(mut self, durability: Durability) -> Self {
         self.durability = durability;
@@ -183,6 +204,16 @@ impl Manifest {
         #[cfg(not(target_arch = "wasm32"))]
         faults.extend(rookery_state::steps::StepRule::of_manifest(&self.extra, self.tick_hz).err());
         faults
+    }
+
+    pub(crate) fn start_timer_id(&self) -> Option<u32> {
+        self.property("start-timer")?.parse().ok()
+    }
+
+    /// As on a node, the last value counts.
+    pub(crate) fn property(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.extra.iter().rfind(|(key, _)| key == name)?;
+        Some(value)
     }
 }
 

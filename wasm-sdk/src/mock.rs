@@ -65,7 +65,10 @@ use crate::context::{Context, Level, take_cursor};
 use crate::matches::Match;
 use crate::payload::Payload;
 use crate::synced::syncer::NOT_SYNCED;
-use crate::types::{Entry, FROM, Failure, Invitee, LeaveReason, Player, Refusal, Role, Saved, Seat, Setup, Signal};
+use crate::types::{
+    Entry, FROM, Failure, Invitee, LeaveReason, PREVIOUS_SEAT, Player, Refusal, Role, STILL_STARTING, Saved, Seat,
+    Setup, Signal,
+};
 
 use link::Link;
 use pace::{Input, Pace};
@@ -91,7 +94,7 @@ pub enum JoinError {
     /// The match closed itself to further players.
     #[error("the match is not joinable")]
     Closed,
-    /// The match or its gate refused.
+    /// The match or its gate refused, or a node would make the join wait for the [start timer](crate::Manifest::start_timer).
     #[error("the match refused: {0}")]
     Refused(String),
 }
@@ -271,6 +274,7 @@ impl<M: Match> Host<M> {
 
     fn begin(beginning: Beginning, link: Link) -> Result<Self, Refusal> {
         let mut recorder = Recorder::new(M::manifest(), beginning.seed);
+        recorder.match_id.clone_from(&beginning.setup.match_id);
         recorder.scripted.extend(&beginning.scripted);
         recorder.unix_start_ms = beginning.unix_ms;
         recorder.has_cluster = beginning.cluster.is_some();
@@ -343,8 +347,7 @@ impl<M: Match> Host<M> {
 
     fn accepted(&self, id: &str, module: &str) -> Result<Sender, Refusal> {
         let (manifest, id, module) = (&self.ctx.host.manifest, id.to_owned(), module.to_owned());
-        let accepts = manifest.extra.iter().rfind(|(key, _)| key == "accepts");
-        if accepts.is_none_or(|(_, accepts)| accepts == "any")
+        if manifest.property("accepts").is_none_or(|accepts| accepts == "any")
             || module == manifest.name
             || self.beginning.kin.contains(&module)
         {
@@ -373,12 +376,21 @@ impl<M: Match> Host<M> {
         if let Some((seat, _)) = recorder.seats.iter().find(|(_, occupant)| occupant.player_id == name) {
             return Ok(*seat);
         }
+        if recorder.is_starting() && from.as_ref().is_none_or(|from| from.id != recorder.match_id) {
+            return Err(JoinError::Refused(STILL_STARTING.to_owned()));
+        }
         if recorder.is_full(role) {
             return Err(JoinError::Full);
         }
-        if role == Role::Player && !recorder.joinable {
+        let is_open = recorder.joinable || from.is_none() && recorder.belongs(name);
+        if role == Role::Player && !is_open {
             return Err(JoinError::Closed);
         }
+        let extra = match (&from, recorder.lapsed.get(name)) {
+            (Some(from), _) => vec![(FROM.to_owned(), from.id.clone())],
+            (None, Some(seat)) if role == Role::Player => vec![(PREVIOUS_SEAT.to_owned(), seat.to_string())],
+            (None, _) => Vec::new(),
+        };
         let seat = recorder.seat(Occupant {
             player_id: name.to_owned(),
             name: name.to_owned(),
@@ -396,7 +408,7 @@ impl<M: Match> Host<M> {
             name: name.to_owned(),
             role,
             team,
-            extra: from.iter().map(|from| (FROM.to_owned(), from.id.clone())).collect(),
+            extra,
             from_module: from.map(|from| from.module),
         };
         self.ctx.host.begin(0);
@@ -407,6 +419,9 @@ impl<M: Match> Host<M> {
             self.ctx.host.free(seat);
             self.settle();
             return Err(JoinError::Refused(refusal.to_string()));
+        }
+        if role == Role::Player {
+            self.ctx.host.lapsed.remove(name);
         }
         self.settle();
         Ok(seat)
@@ -424,13 +439,17 @@ impl<M: Match> Host<M> {
         self.hear(signal);
     }
 
-    /// Frees a seat and calls `leave`.
+    /// Frees a seat and calls `leave`. After [`LeaveReason::TimedOut`], the player's next join has a [`Player::previous_seat`].
     ///
     /// # Panics
     /// When the seat is empty.
     pub fn leave(&mut self, seat: Seat, reason: LeaveReason) {
         self.steps.push(Step::Leave(seat, reason));
         assert!(self.ctx.host.seats.contains_key(&seat), "nobody sits on seat {seat}");
+        let occupant = &self.ctx.host.seats[&seat];
+        if reason == LeaveReason::TimedOut && occupant.role == Role::Player {
+            self.ctx.host.lapsed.insert(occupant.player_id.clone(), seat);
+        }
         self.follow(0, FollowUp::Leave { seat, reason });
         self.settle();
     }

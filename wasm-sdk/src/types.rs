@@ -108,10 +108,22 @@ impl Player {
     pub fn transferred_from_module(&self) -> Option<&str> {
         self.from_module.as_deref()
     }
+
+    /// Returns the seat that the player had until their grace period ran out. They have its team again.
+    pub fn previous_seat(&self) -> Option<Seat> {
+        let (_, seat) = self.extra.iter().find(|(name, _)| name == PREVIOUS_SEAT)?;
+        seat.parse().ok().map(Seat)
+    }
 }
 
 /// The property of a player who was transferred.
 pub(crate) const FROM: &str = "from";
+
+/// The property of a player who has come back after the grace period.
+pub(crate) const PREVIOUS_SEAT: &str = "previous-seat";
+
+/// The refusal of a join that cannot wait for the start timer.
+pub(crate) const STILL_STARTING: &str = "the match's `start` has not finished yet";
 
 /// A player for whom the matchmaker reserved a seat.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,6 +3,8 @@
 
 use std::cell::Cell;
 
+pub(crate) use crate::label::{LABEL_KEYS_MAX, LABEL_TEXT_BYTES_MAX};
+
 /// Calls of imports in one call.
 pub(crate) const HOST_CALLS_MAX: u32 = 10_000;
 /// Bytes given to imports in one call: payloads, keys, mail, log lines.
@@ -23,10 +25,6 @@ pub(crate) const REQUEST_BYTES_MAX: usize = 4 << 20;
 pub(crate) const TIMERS_MAX: usize = 1_024;
 /// Seats that the match plays itself.
 pub(crate) const BOTS_MAX: usize = 1_000;
-/// Keys of the label.
-pub(crate) const LABEL_KEYS_MAX: usize = 16;
-/// A key or a value of the label.
-pub(crate) const LABEL_TEXT_BYTES_MAX: usize = 256;
 /// What `save` may return.
 pub(crate) const SAVE_BYTES_MAX: usize = 16 << 20;
 /// How often in a row a refusal or a leaving may be met by asking for the next one.

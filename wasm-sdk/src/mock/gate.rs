@@ -14,7 +14,8 @@ impl<M: Match> Host<M> {
     pub(super) fn pass_gate(&mut self, name: &str, role: Role, data: Payload) -> Result<Payload, JoinError> {
         let node = &self.ctx.host;
         let is_seated = node.seats.values().any(|occupant| occupant.player_id == name);
-        let has_seat = !is_seated && !node.is_full(role) && (role != Role::Player || node.joinable);
+        let is_open = role != Role::Player || node.joinable || node.belongs(name);
+        let has_seat = !is_seated && !node.is_starting() && !node.is_full(role) && is_open;
         let cluster = self.beginning.cluster.as_ref();
         let Some(cluster) = cluster.filter(|cluster| has_seat && cluster.has_gate("join")) else {
             return Ok(data);

@@ -61,12 +61,15 @@ struct Joining {
 /// What the match asked for so far.
 pub(crate) struct Recorder {
     pub(super) manifest: Manifest,
+    pub(super) match_id: String,
     pub(super) unix_start_ms: u64,
     pub(super) now_ms: u64,
     random: u64,
     pub(super) scripted: VecDeque<u64>,
     next_seat: u32,
     pub(super) seats: BTreeMap<Seat, Occupant>,
+    /// By player id, the seats whose grace period has run out.
+    pub(super) lapsed: BTreeMap<String, Seat>,
     pub(super) outputs: Vec<Output>,
     pub(super) published: BTreeMap<(Option<Seat>, String), Payload>,
     pub(super) publishes: usize,
@@ -107,12 +110,14 @@ impl Recorder {
         );
         Self {
             manifest,
+            match_id: String::new(),
             unix_start_ms: EPOCH_MS,
             now_ms: 0,
             random: seed,
             scripted: VecDeque::new(),
             next_seat: 1,
             seats: BTreeMap::new(),
+            lapsed: BTreeMap::new(),
             outputs: Vec::new(),
             published: BTreeMap::new(),
             publishes: 0,
@@ -189,6 +194,17 @@ impl Recorder {
             Role::Player | Role::Bot => self.seats.len() - watching >= self.manifest.max_players as usize,
             Role::Spectator => watching >= self.manifest.max_spectators as usize,
         }
+    }
+
+    pub(super) fn is_starting(&self) -> bool {
+        self.manifest
+            .start_timer_id()
+            .is_some_and(|id| self.timers.contains_key(&id))
+    }
+
+    /// Whether a player who joins by themselves gets in although the match is not joinable.
+    pub(super) fn belongs(&self, player_id: &str) -> bool {
+        self.manifest.property("come-back") == Some("true") && self.lapsed.contains_key(player_id)
     }
 
     fn hears(to: &To, seat: Seat, role: Role) -> bool {
@@ -450,6 +466,10 @@ impl Imports for Recorder {
 
     fn is_new_misfit(&mut self, kind: &str) -> bool {
         self.misfits.is_new(kind)
+    }
+
+    fn match_id(&self) -> String {
+        self.match_id.clone()
     }
 
     fn tell(&mut self, request: u32, target: &str, data: &[u8]) {

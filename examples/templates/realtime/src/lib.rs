@@ -63,6 +63,7 @@ impl Match for Game {
             .spectators(100)
             .tick_hz(20)
             .quick_play()
+            .come_back()
     }
 
     fn start(_ctx: &mut Context, _setup: &Setup) -> Result<Self, Refusal> {
